@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actions/mysql/binlog.h"
-#include "actions/mysql/locks.h"
+#include "actions/mysql/base/binlog.h"
+#include "actions/mysql/base/locks.h"
 #include "actions/mysql/stages.h"
 #include "actions/mysql/tasks/copies.h"
 #include "actions/mysql/tasks/log.h"

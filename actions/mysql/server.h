@@ -2,10 +2,10 @@
 #pragma once
 
 #include "actions/agent/agent.h"
+#include "actions/mysql/base/own-settings.h"
+#include "actions/mysql/base/rows.h"
+#include "actions/mysql/base/session.h"
 #include "actions/mysql/jobs/jobs.h"
-#include "actions/mysql/own-settings.h"
-#include "actions/mysql/rows.h"
-#include "actions/mysql/session.h"
 #include "actions/mysql/tasks/admin-port.h"
 #include "actions/mysql/tasks/delayed.h"
 #include "actions/mysql/tasks/errant.h"
@@ -18,7 +18,7 @@
 #include "actions/mysql/tasks/proofs.h"
 #include "actions/mysql/tasks/silence.h"
 #include "actions/mysql/tasks/veto.h"
-#include "actions/mysql/view.h"
+#include "actions/mysql/tasks/view.h"
 
 /* What a closed server was, from when it ran. */
 struct last_seen {

@@ -5,9 +5,9 @@
 
 #include "actions/agent/cluster.h"
 #include "actions/agent/work.h"
-#include "actions/mysql/acks.h"
-#include "actions/mysql/own-settings.h"
-#include "actions/mysql/session.h"
+#include "actions/mysql/base/acks.h"
+#include "actions/mysql/base/own-settings.h"
+#include "actions/mysql/base/session.h"
 #include "actions/mysql/tasks/delayed.h"
 #include "election/base/gtid.h"
 

@@ -5,11 +5,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "actions/mysql/jobs/base/option-files.h"
+#include "actions/mysql/jobs/base/options.h"
+#include "actions/mysql/jobs/base/preflight-rights.h"
 #include "actions/mysql/jobs/data/differences.h"
 #include "actions/mysql/jobs/jobs.h"
-#include "actions/mysql/jobs/option-files.h"
-#include "actions/mysql/jobs/options.h"
-#include "actions/mysql/jobs/setup/preflight-rights.h"
 #include "election/base/cleanup.h"
 #include "election/base/crc32c.h"
 #include "election/base/endpoint.h"

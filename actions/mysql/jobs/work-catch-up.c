@@ -8,11 +8,11 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "actions/mysql/jobs/base/replica.h"
+#include "actions/mysql/jobs/base/survey.h"
 #include "actions/mysql/jobs/data/differences.h"
 #include "actions/mysql/jobs/data/hazards.h"
 #include "actions/mysql/jobs/jobs.h"
-#include "actions/mysql/jobs/replica.h"
-#include "actions/mysql/jobs/survey.h"
 #include "election/base/cleanup.h"
 #include "election/base/status/conditions.h"
 #include "system/clock.h"

@@ -5,10 +5,10 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "actions/mysql/base/tables.h"
+#include "actions/mysql/jobs/base/replica.h"
+#include "actions/mysql/jobs/base/survey.h"
 #include "actions/mysql/jobs/jobs.h"
-#include "actions/mysql/jobs/replica.h"
-#include "actions/mysql/jobs/survey.h"
-#include "actions/mysql/tables.h"
 #include "election/base/cleanup.h"
 #include "system/clock.h"
 

@@ -1,16 +1,16 @@
 /* The job that begins the time in which the server accepts writes. */
 #include <stdio.h>
 
-#include "actions/mysql/jobs/clients.h"
+#include "actions/mysql/base/tables.h"
+#include "actions/mysql/jobs/base/clients.h"
+#include "actions/mysql/jobs/base/identity.h"
+#include "actions/mysql/jobs/base/position.h"
+#include "actions/mysql/jobs/base/replica.h"
+#include "actions/mysql/jobs/base/semi-sync.h"
+#include "actions/mysql/jobs/base/server-id.h"
+#include "actions/mysql/jobs/base/sql.h"
 #include "actions/mysql/jobs/data/hazards.h"
-#include "actions/mysql/jobs/identity.h"
 #include "actions/mysql/jobs/jobs.h"
-#include "actions/mysql/jobs/position.h"
-#include "actions/mysql/jobs/replica.h"
-#include "actions/mysql/jobs/semi-sync.h"
-#include "actions/mysql/jobs/server-id.h"
-#include "actions/mysql/jobs/sql.h"
-#include "actions/mysql/tables.h"
 #include "election/base/cleanup.h"
 
 /* The row is the first transaction of the mastership: whoever has it has the data of this one. */

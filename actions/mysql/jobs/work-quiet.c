@@ -4,13 +4,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "actions/mysql/jobs/clients.h"
+#include "actions/mysql/jobs/base/clients.h"
+#include "actions/mysql/jobs/base/events.h"
+#include "actions/mysql/jobs/base/replica.h"
+#include "actions/mysql/jobs/base/semi-sync.h"
+#include "actions/mysql/jobs/base/survey.h"
 #include "actions/mysql/jobs/data/hazards.h"
-#include "actions/mysql/jobs/events.h"
 #include "actions/mysql/jobs/jobs.h"
-#include "actions/mysql/jobs/replica.h"
-#include "actions/mysql/jobs/semi-sync.h"
-#include "actions/mysql/jobs/survey.h"
 #include "election/base/cleanup.h"
 #include "system/clock.h"
 

@@ -3,10 +3,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "actions/mysql/jobs/base/replica.h"
+#include "actions/mysql/jobs/base/semi-sync.h"
+#include "actions/mysql/jobs/base/strangers.h"
 #include "actions/mysql/jobs/jobs.h"
-#include "actions/mysql/jobs/replica.h"
-#include "actions/mysql/jobs/semi-sync.h"
-#include "actions/mysql/jobs/strangers.h"
 #include "election/base/cleanup.h"
 
 /* It needs mysql.h before it. */

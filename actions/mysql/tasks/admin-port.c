@@ -2,8 +2,8 @@
 #include "actions/mysql/tasks/admin-port.h"
 
 #include "actions/agent/jobs/advice.h"
-#include "actions/mysql/jobs/replica.h"
-#include "actions/mysql/jobs/setup/preflight-rights.h"
+#include "actions/mysql/jobs/base/preflight-rights.h"
+#include "actions/mysql/jobs/base/replica.h"
 #include "actions/mysql/server.h"
 #include "election/base/cleanup.h"
 #include "election/base/endpoint.h"

@@ -2,8 +2,8 @@
 #pragma once
 
 #include "actions/agent/agent.h"
-#include "actions/mysql/jobs/options.h"
-#include "actions/mysql/session.h"
+#include "actions/mysql/base/session.h"
+#include "actions/mysql/jobs/base/options.h"
 
 /* Leads the session of the health check there, if the server has had no room for it. */
 extern const struct task_kind admin_port_task;

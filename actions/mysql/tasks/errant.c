@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "actions/mysql/jobs/replica.h"
+#include "actions/mysql/jobs/base/replica.h"
 #include "actions/mysql/server.h"
 #include "election/base/cleanup.h"
 

@@ -5,11 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actions/mysql/jobs/clients.h"
-#include "actions/mysql/jobs/semi-sync.h"
-#include "actions/mysql/jobs/survey.h"
+#include "actions/mysql/base/tables.h"
+#include "actions/mysql/jobs/base/clients.h"
+#include "actions/mysql/jobs/base/semi-sync.h"
+#include "actions/mysql/jobs/base/survey.h"
 #include "actions/mysql/server.h"
-#include "actions/mysql/tables.h"
 #include "election/base/cleanup.h"
 
 enum {

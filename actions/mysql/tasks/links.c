@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "actions/mysql/jobs/semi-sync.h"
+#include "actions/mysql/jobs/base/semi-sync.h"
 #include "actions/mysql/server.h"
 #include "election/base/cleanup.h"
 

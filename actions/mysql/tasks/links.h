@@ -5,7 +5,7 @@
 #pragma once
 
 #include "actions/agent/agent.h"
-#include "actions/mysql/acks.h"
+#include "actions/mysql/base/acks.h"
 
 struct links {
         struct acks acks;

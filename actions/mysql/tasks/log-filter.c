@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "actions/mysql/jobs/sql.h"
+#include "actions/mysql/jobs/base/sql.h"
 #include "actions/mysql/server.h"
 #include "election/base/cleanup.h"
 

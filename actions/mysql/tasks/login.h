@@ -5,7 +5,7 @@
 #pragma once
 
 #include "actions/agent/agent.h"
-#include "actions/mysql/session.h"
+#include "actions/mysql/base/session.h"
 
 struct login {
         struct session *session; /* open only for a try */

@@ -7,8 +7,8 @@
 #include <mysqld_error.h>
 #include <stdio.h>
 
+#include "actions/mysql/base/tables.h"
 #include "actions/mysql/server.h"
-#include "actions/mysql/tables.h"
 
 #define INTERVAL USEC_PER_SEC
 #define LATE (2 * USEC_PER_SEC) /* longer than the wait for a lock */

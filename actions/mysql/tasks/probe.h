@@ -2,7 +2,7 @@
 #pragma once
 
 #include "actions/agent/agent.h"
-#include "actions/mysql/session.h"
+#include "actions/mysql/base/session.h"
 
 struct probe {
         struct session *session;

@@ -1,7 +1,7 @@
 /* The timeout counts from the receiver's next connection on. */
 #include "actions/mysql/tasks/silence.h"
 
-#include "actions/mysql/jobs/sql.h"
+#include "actions/mysql/jobs/base/sql.h"
 #include "actions/mysql/server.h"
 #include "election/base/cleanup.h"
 

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "actions/mysql/binlog.h"
+#include "actions/mysql/base/binlog.h"
 #include "tests/lib/tempdir.h"
 
 enum {

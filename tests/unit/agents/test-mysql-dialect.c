@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "actions/mysql/dialect.h"
+#include "actions/mysql/base/dialect.h"
 
 static const char *name_of(const struct dialect *d)
 {

@@ -9,8 +9,8 @@
 
 #include <cmocka.h>
 
-#include "actions/mysql/jobs/options.h"
-#include "actions/mysql/own-settings.h"
+#include "actions/mysql/base/own-settings.h"
+#include "actions/mysql/jobs/base/options.h"
 #include "tests/lib/tempdir.h"
 
 #define MARIADB                                                                                    \

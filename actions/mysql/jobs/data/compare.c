@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "actions/mysql/rows.h"
+#include "actions/mysql/base/rows.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
 #include "system/clock.h"

@@ -1,7 +1,7 @@
 /* Whether a table is the same on a master and on its standby, while both are in use. */
 #pragma once
 
-#include "actions/mysql/jobs/sql.h"
+#include "actions/mysql/jobs/base/sql.h"
 
 /* For a query: the name in @column, as an identifier. */
 #define QUOTED(column) "concat('`', replace(" column ", '`', '``'), '`')"

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "actions/mysql/tables.h"
+#include "actions/mysql/base/tables.h"
 #include "election/base/cleanup.h"
 
 static int unless_table_is_missing(struct work *w, MYSQL *m, int r)

@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "actions/mysql/jobs/sql.h"
+#include "actions/mysql/jobs/base/sql.h"
 
 /* On the master. Returns 0, or fails the job. */
 int differences_note(struct work *w, const struct member *standby, bool differs);

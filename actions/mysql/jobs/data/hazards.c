@@ -4,11 +4,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "actions/mysql/binlog.h"
-#include "actions/mysql/jobs/identity.h"
+#include "actions/mysql/base/binlog.h"
+#include "actions/mysql/jobs/base/identity.h"
+#include "actions/mysql/jobs/base/options.h"
+#include "actions/mysql/jobs/base/preflight-rights.h"
 #include "actions/mysql/jobs/jobs.h"
-#include "actions/mysql/jobs/options.h"
-#include "actions/mysql/jobs/setup/preflight-rights.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 #include "system/io.h"

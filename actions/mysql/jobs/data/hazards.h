@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "actions/mysql/jobs/sql.h"
+#include "actions/mysql/jobs/base/sql.h"
 
 enum { HAZARDS_LIST_SIZE = 100 };
 

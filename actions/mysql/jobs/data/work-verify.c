@@ -7,11 +7,11 @@
 #include <sys/random.h>
 
 #include "actions/agent/jobs/advice.h"
+#include "actions/mysql/jobs/base/accounts.h"
+#include "actions/mysql/jobs/base/replica.h"
 #include "actions/mysql/jobs/data/compare.h"
 #include "actions/mysql/jobs/data/differences.h"
 #include "actions/mysql/jobs/jobs.h"
-#include "actions/mysql/jobs/replica.h"
-#include "actions/mysql/jobs/setup/accounts.h"
 #include "election/base/cleanup.h"
 
 #define READ_RIGHTS "SELECT, LOCK TABLES ON *.*"

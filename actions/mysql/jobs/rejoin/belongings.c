@@ -9,10 +9,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "actions/mysql/jobs/base/options.h"
+#include "actions/mysql/jobs/base/position.h"
+#include "actions/mysql/jobs/base/replica.h"
 #include "actions/mysql/jobs/jobs.h"
-#include "actions/mysql/jobs/options.h"
-#include "actions/mysql/jobs/position.h"
-#include "actions/mysql/jobs/replica.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 #include "system/io.h"

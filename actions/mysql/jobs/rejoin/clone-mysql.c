@@ -14,10 +14,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "actions/mysql/base/own-settings.h"
+#include "actions/mysql/jobs/base/create.h"
+#include "actions/mysql/jobs/base/password.h"
 #include "actions/mysql/jobs/jobs.h"
-#include "actions/mysql/jobs/password.h"
-#include "actions/mysql/jobs/setup/create.h"
-#include "actions/mysql/own-settings.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 #include "system/io.h"

@@ -1,7 +1,7 @@
 /* Copying a running primary into a directory, which then is what a server can start on. */
 #pragma once
 
-#include "actions/mysql/jobs/sql.h"
+#include "actions/mysql/jobs/base/sql.h"
 
 /*
  * For the table in dialect.c. @there is the primary; @dir is there and empty. Return 0, or fail the job; what is in @dir

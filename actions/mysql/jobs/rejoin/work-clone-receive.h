@@ -1,7 +1,7 @@
 /* The way of a copy from the primary into a directory here. */
 #pragma once
 
-#include "actions/mysql/jobs/sql.h"
+#include "actions/mysql/jobs/base/sql.h"
 #include "election/base/gtid.h"
 
 /*

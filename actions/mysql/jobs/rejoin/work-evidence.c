@@ -10,13 +10,13 @@
 #include <unistd.h>
 
 #include "actions/agent/jobs/evidence.h"
-#include "actions/mysql/jobs/identity.h"
+#include "actions/mysql/jobs/base/identity.h"
+#include "actions/mysql/jobs/base/lost.h"
+#include "actions/mysql/jobs/base/options.h"
+#include "actions/mysql/jobs/base/replica.h"
 #include "actions/mysql/jobs/jobs.h"
-#include "actions/mysql/jobs/lost.h"
-#include "actions/mysql/jobs/options.h"
 #include "actions/mysql/jobs/rejoin/backup.h"
 #include "actions/mysql/jobs/rejoin/lost-list.h"
-#include "actions/mysql/jobs/replica.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 #include "system/io.h"

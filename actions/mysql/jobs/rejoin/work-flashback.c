@@ -9,17 +9,17 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "actions/mysql/base/own-settings.h"
 #include "actions/mysql/formats/row-event.h"
-#include "actions/mysql/jobs/clients.h"
+#include "actions/mysql/jobs/base/clients.h"
+#include "actions/mysql/jobs/base/lost.h"
+#include "actions/mysql/jobs/base/position.h"
+#include "actions/mysql/jobs/base/preflight-rights.h"
+#include "actions/mysql/jobs/base/replica.h"
+#include "actions/mysql/jobs/base/survey.h"
 #include "actions/mysql/jobs/data/hazards.h"
 #include "actions/mysql/jobs/jobs.h"
-#include "actions/mysql/jobs/lost.h"
-#include "actions/mysql/jobs/position.h"
 #include "actions/mysql/jobs/rejoin/backup.h"
-#include "actions/mysql/jobs/replica.h"
-#include "actions/mysql/jobs/setup/preflight-rights.h"
-#include "actions/mysql/jobs/survey.h"
-#include "actions/mysql/own-settings.h"
 #include "election/base/cleanup.h"
 #include "system/io.h"
 

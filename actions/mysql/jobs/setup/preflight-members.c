@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "actions/agent/jobs/advice.h"
-#include "actions/mysql/jobs/setup/preflight-rights.h"
+#include "actions/mysql/jobs/base/preflight-rights.h"
 #include "election/base/cleanup.h"
 
 #define SHOW_POLICY "SHOW GLOBAL VARIABLES LIKE '%s%%'"

@@ -4,11 +4,11 @@
 #include <string.h>
 
 #include "actions/agent/jobs/advice.h"
+#include "actions/mysql/base/tables.h"
+#include "actions/mysql/jobs/base/options.h"
+#include "actions/mysql/jobs/base/password.h"
+#include "actions/mysql/jobs/base/sql.h"
 #include "actions/mysql/jobs/jobs.h"
-#include "actions/mysql/jobs/options.h"
-#include "actions/mysql/jobs/password.h"
-#include "actions/mysql/jobs/sql.h"
-#include "actions/mysql/tables.h"
 #include "election/base/cleanup.h"
 
 enum {

@@ -1,0 +1,75 @@
+/* The last file of the binary log has a flag that is set while a server writes to it. */
+#include "actions/mysql/base/binlog.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "election/base/cleanup.h"
+#include "system/files.h"
+#include "system/io.h"
+
+enum {
+        FLAGS_OFFSET = 21, /* behind the magic number, in the header of the first event */
+        FLAG_IN_USE = 1,
+        TAIL_SIZE = PATH_MAX,
+};
+
+/* The last line of the index. */
+static int find_last(const char *data_dir, const char *index, char ret[static PATH_MAX])
+{
+        _cleanup_(closep) int fd = open(index, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+        char tail[TAIL_SIZE + 1], *name;
+        off_t size = fd < 0 ? -1 : lseek(fd, 0, SEEK_END);
+        ssize_t n;
+
+        if (size < 0)
+                return -errno;
+        n = pread(fd, tail, TAIL_SIZE, size > TAIL_SIZE ? size - TAIL_SIZE : 0);
+        if (n <= 0)
+                return -ENODATA;
+        while (n > 0 && tail[n - 1] == '\n')
+                n--;
+        tail[n] = '\0';
+        name = strrchr(tail, '\n');
+        name = name ? name + 1 : tail;
+        n = name[0] == '/' ? snprintf(ret, PATH_MAX, "%s", name)
+                           : snprintf(ret, PATH_MAX, "%s/%s", data_dir, name);
+        return n < PATH_MAX ? 0 : -ENAMETOOLONG;
+}
+
+bool binlog_is_open(const char *data_dir, const char *index)
+{
+        char path[PATH_MAX];
+        _cleanup_(closep) int fd = -1;
+        uint8_t flags = 0;
+
+        if (index[0] == '\0' || find_last(data_dir, index, path) < 0)
+                return false;
+        fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+        return fd >= 0 && pread(fd, &flags, 1, FLAGS_OFFSET) == 1 && (flags & FLAG_IN_USE) != 0;
+}
+
+/* The server writes them into a file of its own, a line each. */
+int binlog_read_end(const char *base, struct gtid_set *ret)
+{
+        _cleanup_(freep) char *text = NULL;
+        char path[PATH_MAX], why[GTID_ERROR_SIZE];
+        int r;
+
+        if (snprintf(path, sizeof(path), "%s.state", base) >= (int)sizeof(path))
+                return -ENAMETOOLONG;
+        r = file_read(path, &text);
+        if (r < 0)
+                return r;
+        for (size_t n = strlen(text); n > 0 && text[n - 1] == '\n'; n--)
+                text[n - 1] = '\0';
+        for (char *s = text; *s; s++)
+                if (*s == '\n')
+                        *s = ',';
+        return gtid_parse(text, ret, why);
+}

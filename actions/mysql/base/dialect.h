@@ -1,0 +1,158 @@
+/* How a server wants to be spoken to: what differs between the families stands in one table. */
+#pragma once
+
+#include <mysql.h>
+
+#include "actions/agent/work.h"
+#include "actions/mysql/base/rights.h"
+
+#define EXAMPLES "/usr/share/doc/failoverd/examples/" /* of option files */
+#define DIALECTS "failoverd supports MariaDB 10.5 or later and MySQL 8.0.26 or later"
+
+#define SQL_MODE "sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION'"
+
+/*
+ * The first statement of each connection, so that no default of the server changes what the others
+ * mean, cuts their answers short, or ends a connection that is idle during a clone. MariaDB skips
+ * comments that are for MySQL 8.
+ */
+#define SESSION_SETUP                                                                              \
+        "SET NAMES utf8mb4, SESSION " SQL_MODE ", autocommit = ON, completion_type = 'NO_CHAIN',"  \
+        " wait_timeout = 2147483, lc_messages = 'en_US', time_zone = '+00:00',"                    \
+        " sql_safe_updates = OFF, sql_select_limit = 18446744073709551615,"                        \
+        " max_join_size = 18446744073709551615, group_concat_max_len = 1048576"                    \
+        " /*M! , max_statement_time = 0, old_passwords = OFF */ /*!80000 , max_execution_time = 0 */"
+
+/* The columns of state_sql. */
+enum state_column {
+        STATE_IS_READ_ONLY,
+        STATE_OWNED, /* see owned_sql; it is read first, so that no transaction slips through */
+        STATE_WRITTEN, /* all transactions of the binary log, as a set of GTIDs */
+        STATE_LOG_INDEX, /* the file that lists the files of the binary log */
+        STATE_VERSION,
+        STATE_COLUMNS,
+};
+
+/* An option that the server has to find in its files whenever it starts, whoever starts it. */
+struct needed_option {
+        const char *name; /* as "--verbose --help" prints it */
+        const char *line; /* as a person writes it */
+};
+
+/* One without which things go on, until the day that it was made for. */
+struct advised_option {
+        const char *name, *value; /* as above; what begins with the value is the same */
+        const char *line;
+        const char *why; /* what may happen without it */
+};
+
+enum {
+        NEEDED_OPTIONS_MAX = 8,
+        ADVISED_OPTIONS_MAX = 6,
+        COPY_PROGRAMS_MAX = 3,
+        START_ARGS_MAX = 9,
+};
+
+struct dialect {
+        const char *name;
+        unsigned oldest, newest_tested; /* versions, as numbers */
+        size_t password_max; /* bytes that a replica accepts */
+
+        /* Questions. */
+        const char *state_sql;
+        const char *written_sql;
+        const char *owned_sql; /* for rows_find_committing(); NULL if written_sql has those too */
+        const char *goal_sql; /* the same in the form that wait takes */
+        const char *origin_sql; /* the first GTID that the server could have made itself */
+        const char *log_status_sql; /* waits for whoever writes the binary log, as a commit does */
+        const char *log_seconds_sql; /* how long that is kept; 0: for ever */
+        /* appliers in the middle of a transaction, for which a stop waits a minute; or NULL */
+        const char *unfinished_sql;
+        const char *refuses_repeats_sql; /* 1 if no transaction can be applied twice */
+        const char *is_fit_sql; /* 1 if the running server has what a master needs */
+        /* All sources that the server replicates from, a row each, and the columns of those that matter here. */
+        const char *sources_sql;
+        const char *channel, *host, *port, *user, *receiver, *applier, *received, *receiver_error,
+                *applier_error;
+        /* how a source says that it has not kept, or never had, what comes next */
+        const char *purged[2];
+        /* a column, and what is in it when nothing is left to apply */
+        const char *applier_state, *all_applied;
+        const char *relay_file, *relay_place; /* where the applier is */
+        const char *receiver_state;
+        const char *source_file, *source_place; /* where the receiver is, in its source's log */
+        const char *heartbeats, *heartbeat_period;
+        const char *heartbeat_sql; /* has those two columns; NULL: sources_sql does */
+        const char *all_sent; /* the state of a connection that has sent a standby everything */
+
+        /* Statements. */
+        const char *close;
+        /* with the number of a connection: ends it where that damages no table */
+        const char *kill_softly;
+        /* ends a statement of replication that is for the channel without a name alone */
+        const char *our_channel;
+        const char *stop_channels; /* all of them */
+        const char *open_for_us; /* lets the agent write, and no client; NULL: it always may */
+        /* lets in nobody but administrators until the server ends; NULL: its end waits for
+         * nobody */
+        const char *turn_away;
+        /* replicates on from what is in the binary log; NULL: it always does */
+        const char *take_position;
+        /*
+         * With file and place of the applier: what was received and not applied yet outlives its next start. NULL: it
+         * always does.
+         */
+        const char *keep_received;
+        const char *end_delay; /* the same, and it is applied at once */
+        const char *wait; /* a function of a set of GTIDs and seconds; 0: they are applied */
+        /* the statement, and what the names of its options begin with */
+        const char *change_source, *source;
+        const char *source_options; /* that only this one has */
+        /* in their place while other channels run, and forbid take_position */
+        const char *options_beside_others;
+        const char *without_password; /* more of them, for an account that has none; or NULL */
+        const char *network_timeout;
+
+        /* Semi-synchronous replication. */
+        bool has_semi_sync_plugins;
+        bool counts_standbys; /* a commit can wait for more than one */
+        const char *keep_acknowledged; /* a statement: what a standby acknowledges is on its disk */
+
+        /* The program, and its option files. */
+        const char *start_args[START_ARGS_MAX]; /* closed, and following nobody */
+        const char *validate; /* makes it check its options; NULL: --help does */
+        struct needed_option needed[NEEDED_OPTIONS_MAX];
+        struct advised_option advised[ADVISED_OPTIONS_MAX];
+        /* of bin_dir, that send and receive copies on copy_port */
+        const char *copy_programs[COPY_PROGRAMS_MAX];
+        /* The options for a port that has connections of its own, and a line that opens it. */
+        /* without an address: where the others are */
+        const char *admin_port, *admin_address, *admin_line;
+        const char *example, *example_place;
+        bool clones_only_innodb;
+        unsigned clones_across_patches; /* from this version on */
+        const char *log_program; /* writes a binary log in words */
+
+        const struct rights *rights; /* of our accounts */
+
+        /* What takes more than other words. All return 0, or fail the job. */
+        /* a new, empty database, in which the user who owns it is the administrator */
+        int (*create)(struct work *w);
+        int (*clone)(struct work *w, MYSQL *there, const char *dir); /* see clone.h */
+        /* lets others copy a new master; NULL: they always can */
+        int (*offer)(struct work *w, MYSQL *m);
+        /* both quoted */
+        int (*let_in)(struct work *w, MYSQL *m, const char *account, const char *password);
+};
+
+/* By what a server calls itself when somebody connects; NULL if it is none that this agent knows. */
+const struct dialect *dialect_of(const char *version);
+
+/* By the first line that the program prints: "mysqld  Ver 9.6.0 for Linux on x86_64". */
+const struct dialect *dialect_of_program(const char *output);
+
+/* The statement whose row has the filters of the binary log. MySQL 8.2 has renamed it. */
+const char *dialect_log_filters_sql(const char *version);
+
+/* "10.11.6-MariaDB-1" is 101106. */
+unsigned dialect_version_number(const char *version);

@@ -1,0 +1,52 @@
+/* Reading what only MariaDB's agent needs: where its programs and its socket are. */
+#include "actions/mysql/base/own-settings.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+#include "election/base/memory.h"
+
+#define PORT_DEFAULT 3306
+#define COPY_PORT_DEFAULT 4444
+
+/* Below bin_dir if that is given, as in an unpacked archive; else where distributions have them. */
+static void find_server(const struct settings *s, char ret[static PATH_SIZE])
+{
+        static const char *const usual[] = { "/usr/sbin", "/usr/libexec", "/usr/bin" };
+        static const char *const names[] = { "mariadbd", "mysqld" };
+        bool is_given = s->bin_dir[0] != '\0';
+
+        for (size_t i = 0; i < (is_given ? 1 : sizeof(usual) / sizeof(usual[0])); i++) {
+                for (size_t k = 0; k < sizeof(names) / sizeof(names[0]); k++) {
+                        snprintf(ret, PATH_SIZE, "%.*s/%s", PATH_MAX_GIVEN,
+                                 is_given ? s->bin_dir : usual[i], names[k]);
+                        if (access(ret, X_OK) == 0)
+                                return;
+                }
+        }
+        ret[0] = '\0';
+}
+
+static int read_own(const json_t *config, struct settings *s, char *why)
+{
+        struct own_settings *own = must_alloc(1, sizeof(*own));
+        uint64_t copy_port = COPY_PORT_DEFAULT;
+        int r;
+
+        snprintf(own->socket, sizeof(own->socket), "/run/mysqld/mysqld.sock");
+        s->own = own;
+        r = settings_path(config, "socket", own->socket, why);
+        if (r == 0)
+                r = settings_path(config, "config_file", own->config_file, why);
+        if (r == 0)
+                r = settings_number(config, "copy_port", 1, UINT16_MAX, &copy_port, why);
+        if (r < 0)
+                return r;
+        own->copy_port = (uint16_t)copy_port;
+        find_server(s, own->server);
+        if (s->bin_dir[0] == '\0')
+                snprintf(s->bin_dir, sizeof(s->bin_dir), "/usr/bin");
+        return 0;
+}
+
+const struct settings_kind mysql_settings = { .port = PORT_DEFAULT, .read_own = read_own };

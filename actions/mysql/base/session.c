@@ -1,0 +1,385 @@
+/* Connections that do not block: the library says what it waits for, and libevent waits. */
+#include "actions/mysql/base/session.h"
+
+#include <errmsg.h>
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include "election/base/charset.h"
+#include "election/base/memory.h"
+#include "system/clock.h"
+
+enum session_state {
+        SESSION_CLOSED,
+        SESSION_CONNECTING,
+        SESSION_FREE,
+        SESSION_ASKING, /* until the server has answered */
+        SESSION_READING, /* until its rows are here */
+};
+
+enum {
+        ROUNDS_MAX = 100, /* a call whose socket is shut down ends after one or two */
+        ADMIN_TRIES = 5, /* that port has room for one, and the job that found it may still count */
+
+        /* Errors of the server. */
+        TOO_MANY_CONNECTIONS = 1040,
+        ACCESS_DENIED = 1045,
+        PLUGIN_NOT_LOADED = 1524, /* MySQL answers for an unknown account with a random plugin */
+        ACCESS_DENIED_WITHOUT_PASSWORD = 1698,
+};
+
+struct session {
+        struct event_base *base;
+        const struct settings *settings;
+        const char *setup;
+        struct session_events events;
+        void *userdata;
+        struct admin_login admin;
+        unsigned admin_tries; /* that are left */
+        enum session_state state;
+        MYSQL *mysql;
+        int waits; /* what the call under way waits for, MYSQL_WAIT_...; 0: there is none */
+        struct event *socket;
+        struct event *timeout;
+        char *sql; /* the library reads it while it sends */
+        session_answer *answer;
+        void *answer_userdata;
+        unsigned error; /* of the last try to connect */
+        char trouble[TEXT_SIZE];
+};
+
+static void on_socket(evutil_socket_t fd, short what, void *userdata);
+
+/* Goes on with the call under way. What it has come to is in the other two. */
+static int go_on(struct session *s, int ready, int *ret_error, MYSQL_RES **ret_result)
+{
+        MYSQL *connected = NULL;
+        int waits = 0;
+
+        *ret_error = 0;
+        *ret_result = NULL;
+        if (s->state == SESSION_CONNECTING) {
+                waits = mysql_real_connect_cont(&connected, s->mysql, ready);
+                *ret_error = waits == 0 && !connected;
+        } else if (s->state == SESSION_ASKING) {
+                waits = mysql_real_query_cont(ret_error, s->mysql, ready);
+        } else {
+                waits = mysql_store_result_cont(ret_result, s->mysql, ready);
+        }
+        return waits;
+}
+
+/* The library keeps a stack for the call under way, which must have come to its end before the handle is closed. */
+static void end_call(struct session *s)
+{
+        MYSQL_RES *result = NULL;
+        int error;
+
+        if (s->waits != 0)
+                /* it may not be connected yet */
+                (void)shutdown(mysql_get_socket(s->mysql), SHUT_RDWR);
+        for (unsigned i = 0; s->waits != 0 && i < ROUNDS_MAX; i++)
+                s->waits = go_on(s, s->waits, &error, &result);
+        mysql_free_result(result);
+        s->waits = 0;
+}
+
+static void drop(struct session *s)
+{
+        if (s->socket)
+                event_free(s->socket);
+        s->socket = NULL;
+        event_del(s->timeout);
+        if (s->mysql) {
+                end_call(s);
+                mysql_close(s->mysql);
+        }
+        s->mysql = NULL;
+        free(s->sql);
+        s->sql = NULL;
+        s->state = SESSION_CLOSED;
+}
+
+static void note_trouble(struct session *s)
+{
+        snprintf(s->trouble, sizeof(s->trouble), "%s", mysql_error(s->mysql));
+        charset_make_plain(s->trouble);
+}
+
+/* The connection is of no use any more; whoever waits is told. */
+static void lose(struct session *s, int error)
+{
+        enum session_state before = s->state;
+        session_answer *answer = s->answer;
+
+        drop(s);
+        s->answer = NULL;
+        if (before > SESSION_FREE && answer)
+                answer(NULL, error, s->trouble, s->answer_userdata);
+        if (before >= SESSION_FREE && s->events.on_lost)
+                s->events.on_lost(s->userdata);
+}
+
+/* The socket may change while the library connects, so the event is made anew each time. */
+static int wait_for(struct session *s)
+{
+        short what = (short)(((s->waits & MYSQL_WAIT_READ) ? EV_READ : 0) |
+                             ((s->waits & MYSQL_WAIT_WRITE) ? EV_WRITE : 0));
+
+        if (s->socket)
+                event_free(s->socket);
+        s->socket = event_new(s->base, mysql_get_socket(s->mysql), what, on_socket, s);
+        return s->socket && event_add(s->socket, NULL) == 0 ? 0 : -ENOMEM;
+}
+
+static void finish(struct session *s, MYSQL_RES *result, int error)
+{
+        session_answer *answer = s->answer;
+
+        event_del(s->timeout);
+        s->answer = NULL;
+        s->state = SESSION_FREE;
+        free(s->sql);
+        s->sql = NULL;
+        if (answer)
+                answer(result, error, error < 0 ? s->trouble : "", s->answer_userdata);
+        mysql_free_result(result);
+}
+
+static void on_connected(struct session *s, int error)
+{
+        if (error) {
+                s->error = mysql_errno(s->mysql);
+                note_trouble(s);
+                lose(s, -ECONNRESET);
+                return;
+        }
+        event_del(s->timeout);
+        s->error = 0;
+        s->trouble[0] = '\0';
+        s->state = SESSION_FREE;
+        if (s->events.on_ready)
+                s->events.on_ready(s->userdata);
+}
+
+/* A refusal leaves the connection as it is; an error of the library's own means that there is none any more. */
+static void on_refused(struct session *s)
+{
+        note_trouble(s);
+        if (mysql_errno(s->mysql) >= CR_MIN_ERROR && mysql_errno(s->mysql) <= CR_MAX_ERROR)
+                lose(s, -ECONNRESET);
+        else
+                finish(s, NULL, -EPROTO);
+}
+
+/* The call under way is over, and the next one begins, until one has to wait. */
+static void proceed(struct session *s, int error, MYSQL_RES *result)
+{
+        if (s->state == SESSION_CONNECTING) {
+                on_connected(s, error);
+        } else if (error ||
+                   (s->state == SESSION_READING && !result && mysql_errno(s->mysql) != 0)) {
+                on_refused(s);
+        } else if (s->state == SESSION_ASKING) {
+                s->state = SESSION_READING;
+                s->waits = mysql_store_result_start(&result, s->mysql);
+                if (s->waits == 0)
+                        proceed(s, 0, result);
+                else if (wait_for(s) < 0)
+                        lose(s, -ENOMEM);
+        } else {
+                finish(s, result, 0);
+        }
+}
+
+static void on_socket(evutil_socket_t fd, short what, void *userdata)
+{
+        struct session *s = userdata;
+        int ready = ((what & EV_READ) ? MYSQL_WAIT_READ : 0) |
+                    ((what & EV_WRITE) ? MYSQL_WAIT_WRITE : 0),
+            error;
+        MYSQL_RES *result;
+
+        (void)fd;
+        s->waits = go_on(s, ready, &error, &result);
+        if (s->waits == 0)
+                proceed(s, error, result);
+        else if (wait_for(s) < 0)
+                lose(s, -ENOMEM);
+}
+
+static void on_timeout(evutil_socket_t fd, short what, void *userdata)
+{
+        struct session *s = userdata;
+
+        (void)fd;
+        (void)what;
+        snprintf(s->trouble, sizeof(s->trouble), "%s",
+                 s->state == SESSION_CONNECTING ? "connecting timed out" : "a query timed out");
+        s->error = 0;
+        lose(s, -ETIMEDOUT);
+}
+
+int session_new(struct event_base *base, const struct settings *settings, const char *setup,
+                const struct session_events *events, void *userdata, struct session **ret)
+{
+        _cleanup_(session_freep) struct session *s = NULL;
+
+        s = malloc(sizeof(*s));
+        if (!s)
+                return -ENOMEM;
+        *s = (struct session){ .base = base,
+                               .settings = settings,
+                               .setup = setup,
+                               .events = *events,
+                               .userdata = userdata };
+        s->timeout = event_new(base, -1, 0, on_timeout, s);
+        if (!s->timeout)
+                return -ENOMEM;
+        *ret = TAKE_PTR(s);
+        return 0;
+}
+
+void session_free(struct session *s)
+{
+        if (!s)
+                return;
+        if (s->timeout) {
+                drop(s);
+                event_free(s->timeout);
+        }
+        free(s);
+}
+
+/* The replication account is let in from the members' addresses only. */
+static int begin_connecting(struct session *s, MYSQL **ret)
+{
+        const struct settings *settings = s->settings;
+        const struct member *self = settings_self(settings);
+        bool as_admin = s->admin_tries > 0 && self &&
+                        mysql_options(s->mysql, MYSQL_OPT_BIND, self->address) == 0;
+
+        s->admin_tries -= s->admin_tries > 0;
+        if (as_admin)
+                return mysql_real_connect_start(ret, s->mysql, s->admin.where.address,
+                                                settings->replication_user, s->admin.password, NULL,
+                                                s->admin.where.port, NULL, 0);
+        return mysql_real_connect_start(ret, s->mysql, NULL, settings->user, NULL, NULL, 0,
+                                        settings->own->socket, 0);
+}
+
+void session_ensure(struct session *s)
+{
+        struct timeval tv = timeval_of(s->settings->health_timeout);
+        MYSQL *connected;
+
+        if (s->state != SESSION_CLOSED)
+                return;
+        s->mysql = mysql_init(NULL);
+        if (!s->mysql || mysql_options(s->mysql, MYSQL_OPT_NONBLOCK, 0) != 0 ||
+            (s->setup && mysql_options(s->mysql, MYSQL_INIT_COMMAND, s->setup) != 0) ||
+            event_add(s->timeout, &tv) < 0) {
+                drop(s);
+                return;
+        }
+        s->state = SESSION_CONNECTING;
+        s->waits = begin_connecting(s, &connected);
+        if (s->waits == 0)
+                proceed(s, !connected, NULL);
+        else if (wait_for(s) < 0)
+                drop(s);
+}
+
+bool session_is_free(const struct session *s)
+{
+        return s->state == SESSION_FREE;
+}
+
+bool session_is_connected(const struct session *s)
+{
+        return s->state >= SESSION_FREE;
+}
+
+unsigned long session_id(const struct session *s)
+{
+        return session_is_connected(s) ? mysql_thread_id(s->mysql) : 0;
+}
+
+const struct dialect *session_dialect(const struct session *s)
+{
+        return session_is_connected(s) ? dialect_of(mysql_get_server_info(s->mysql)) : NULL;
+}
+
+const char *session_trouble(const struct session *s)
+{
+        return s->trouble;
+}
+
+bool session_is_absent(const struct session *s)
+{
+        return s->error == CR_CONNECTION_ERROR;
+}
+
+bool session_is_refused(const struct session *s)
+{
+        return s->error != 0 && (s->error < CR_MIN_ERROR || s->error > CR_MAX_ERROR);
+}
+
+bool session_is_denied(const struct session *s)
+{
+        return s->error == ACCESS_DENIED || s->error == PLUGIN_NOT_LOADED ||
+               s->error == ACCESS_DENIED_WITHOUT_PASSWORD;
+}
+
+bool session_is_crowded_out(const struct session *s)
+{
+        return s->error == TOO_MANY_CONNECTIONS;
+}
+
+void session_try_admin(struct session *s, const struct admin_login *login)
+{
+        s->admin = *login;
+        s->admin_tries = ADMIN_TRIES;
+}
+
+int session_query(struct session *s, const char *sql, usec_t timeout, session_answer *answer,
+                  void *userdata)
+{
+        struct timeval tv = timeval_of(timeout);
+        int error;
+
+        if (s->state < SESSION_FREE)
+                return -ENOTCONN;
+        s->admin_tries = 0;
+        if (s->state != SESSION_FREE)
+                return -EBUSY;
+        if (event_add(s->timeout, &tv) < 0)
+                return -EIO;
+        s->sql = must_copy(sql, strlen(sql));
+        s->state = SESSION_ASKING;
+        s->answer = answer;
+        s->answer_userdata = userdata;
+        s->waits = mysql_real_query_start(&error, s->mysql, s->sql, strlen(s->sql));
+        if (s->waits == 0)
+                proceed(s, error, NULL);
+        else if (wait_for(s) < 0)
+                lose(s, -ENOMEM);
+        return 0;
+}
+
+unsigned session_refusal(const struct session *s)
+{
+        return s->mysql ? mysql_errno(s->mysql) : 0;
+}
+
+void session_reset(struct session *s)
+{
+        drop(s);
+        s->admin_tries = 0;
+        s->answer = NULL;
+        s->error = 0;
+        s->trouble[0] = '\0';
+}

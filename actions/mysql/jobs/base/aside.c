@@ -1,0 +1,28 @@
+/* By their permissions, which count for the server as they do for us. */
+#include "actions/mysql/jobs/base/aside.h"
+
+#include <sys/stat.h>
+
+#include "actions/agent/jobs/swap.h"
+
+static void set_mode(const struct work *w, mode_t mode)
+{
+        static const char *const names[] = { SWAP_MADE, SWAP_REPLACED };
+
+        for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+                char path[SWAP_PATH_SIZE];
+
+                swap_path(w->settings->data_dir, names[i], path);
+                (void)chmod(path, mode); /* mostly there is none */
+        }
+}
+
+void aside_close(const struct work *w)
+{
+        set_mode(w, 0);
+}
+
+void aside_open(const struct work *w)
+{
+        set_mode(w, 0700);
+}

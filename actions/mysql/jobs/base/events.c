@@ -1,0 +1,126 @@
+/*
+ * Events run on the master alone. A standby gets them disabled, by replication or by us; whoever alters one becomes its
+ * definer and gives it the settings of his session, so both are kept.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "actions/mysql/base/tables.h"
+#include "actions/mysql/jobs/base/events.h"
+#include "election/base/cleanup.h"
+
+enum column {
+        COLUMN_STATEMENT,
+        COLUMN_SQL_MODE,
+        COLUMN_CHARACTER_SET,
+        COLUMN_COLLATION,
+        COLUMN_TIME_ZONE,
+};
+
+/* The server puts each statement together, since it knows how names are quoted. */
+#define STATEMENTS                                                                                                      \
+        "SELECT concat('ALTER DEFINER = ', quote(left(definer, char_length(definer) - locate('@', reverse(definer))))," \
+        " '@', quote(substring_index(definer, '@', -1)), ' EVENT `', replace(event_schema, '`', '``'), '`.`',"          \
+        " replace(event_name, '`', '``'), '` %s'), sql_mode, character_set_client, collation_connection, time_zone"     \
+        " FROM information_schema.events e WHERE status LIKE '%s' AND (%s)"
+
+/* Our table has the server's default collation, which may not mix with that of information_schema. */
+#define EXACT(column) "convert(" column " USING utf8mb4) COLLATE utf8mb4_bin"
+
+/* Those that ran on the last master. */
+#define NOTED                                                                                      \
+        "EXISTS (SELECT * FROM " TABLE_EVENTS                                                      \
+        " n WHERE n.db = " EXACT("e.event_schema") " AND n.name = " EXACT("e.event_name") ")"
+
+static int set_session(struct work *w, MYSQL *m, MYSQL_ROW row)
+{
+        static const char *const names[] = {
+                [COLUMN_SQL_MODE] = "sql_mode",
+                [COLUMN_CHARACTER_SET] = "character_set_client",
+                [COLUMN_COLLATION] = "collation_connection",
+                [COLUMN_TIME_ZONE] = "time_zone",
+        };
+        char value[2 * TEXT_SIZE + 3];
+        int r = 0;
+
+        for (size_t i = COLUMN_SQL_MODE; r == 0 && i <= COLUMN_TIME_ZONE; i++) {
+                sql_quote(m, row[i] ? row[i] : "", value, sizeof(value));
+                r = sql_run(w, m, "SET SESSION %s = %s", names[i], value);
+        }
+        return r;
+}
+
+static int alter(struct work *w, MYSQL *m, const char *now, const char *which, const char *then)
+{
+        _cleanup_(sql_freep) MYSQL_RES *result = NULL;
+        char sql[2048];
+        MYSQL_ROW row;
+        int r;
+
+        snprintf(sql, sizeof(sql), STATEMENTS, then, now, which);
+        r = sql_query(w, m, sql, &result);
+        while (r == 0 && result && (row = mysql_fetch_row(result))) {
+                r = set_session(w, m, row);
+                if (r == 0)
+                        r = sql_run(w, m, "%s", row[COLUMN_STATEMENT]);
+                if (r == 0)
+                        r = sql_run(w, m, SESSION_SETUP);
+        }
+        return r;
+}
+
+/* What should stand in our table. */
+#define RUNNING                                                                                    \
+        "(SELECT " EXACT("event_schema") " AS db, " EXACT(                                         \
+                "event_name") " AS name"                                                           \
+                              " FROM information_schema.events WHERE status = 'ENABLED'"           \
+                              " UNION SELECT '', '' FROM DUAL WHERE @@global.event_scheduler = 'ON') running"
+
+/* Rows that are right already are no transaction, so that this may be done often. */
+int events_note(struct work *w, MYSQL *m)
+{
+        int r;
+
+        r = sql_run(w, m,
+                    "DELETE FROM " TABLE_EVENTS
+                    " WHERE (db, name) NOT IN (SELECT db, name FROM " RUNNING ")");
+        return r < 0 ? r
+                     : sql_run(w, m,
+                               "INSERT INTO " TABLE_EVENTS
+                               " (db, name) SELECT db, name FROM " RUNNING
+                               " WHERE (db, name) NOT IN (SELECT db, name FROM " TABLE_EVENTS ")");
+}
+
+/* What one machine's option files say must not decide whether they run. */
+static int start_scheduler(struct work *w, MYSQL *m, bool is_wanted)
+{
+        char is_due[8];
+        int r;
+
+        r = sql_get(w, m,
+                    "SELECT count(*) FROM " TABLE_EVENTS
+                    " WHERE db = '' AND @@global.event_scheduler = 'OFF'",
+                    is_due, sizeof(is_due));
+        return r < 0 || (strcmp(is_due, "0") == 0 && !is_wanted)
+                       ? r
+                       : sql_run(w, m, "SET GLOBAL event_scheduler = ON");
+}
+
+int events_enable(struct work *w, MYSQL *m, bool is_wanted)
+{
+        int r = alter(w, m, "%SIDE_DISABLED", NOTED, "ENABLE"); /* SLAVESIDE_, or REPLICA_SIDE_ */
+
+        return r < 0 ? r : start_scheduler(w, m, is_wanted);
+}
+
+int events_disable(struct work *w, MYSQL *m)
+{
+        int r;
+
+        if (sql_dialect(m)->open_for_us) /* where it lets not even us write, it runs no events */
+                return 0;
+        r = sql_run(w, m, "SET SESSION sql_log_bin = OFF"); /* the primary has it otherwise */
+        if (r == 0)
+                r = alter(w, m, "ENABLED", "true", "DISABLE ON SLAVE");
+        return r < 0 ? r : sql_run(w, m, "SET SESSION sql_log_bin = ON");
+}

@@ -1,0 +1,111 @@
+/* The number that bootstrap has put into the database, and a copy of it in a file beside the data. */
+#include "actions/mysql/jobs/base/identity.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "actions/agent/jobs/swap.h"
+#include "actions/mysql/base/tables.h"
+#include "actions/mysql/jobs/base/replica.h"
+#include "election/base/cleanup.h"
+#include "system/files.h"
+#include "system/io.h"
+
+#define NOTE "failoverd.service"
+
+int identity_note(struct work *w, MYSQL *m, const char *dir)
+{
+        char path[PATH_SIZE + 64], id[NAME_SIZE];
+        _cleanup_(freep) char *noted = NULL;
+        int r;
+
+        r = replica_get_system_id(w, m, id);
+        if (r < 0)
+                return r;
+        snprintf(path, sizeof(path), "%s/" NOTE, dir);
+        if (file_read(path, &noted) == 0 && strcmp(noted, id) == 0)
+                return 0;
+        r = file_write(path, id, 0600);
+        return r < 0 ? work_fail_errno(w, r, "cannot write %s", path) : 0;
+}
+
+/* A server that does not run, or lets nobody in, leaves it to the file. */
+static void find(struct work *w, char ret[static NAME_SIZE])
+{
+        _cleanup_(sql_closep) MYSQL *here = NULL;
+        _cleanup_(freep) char *noted = NULL;
+        char path[PATH_SIZE];
+
+        ret[0] = '\0';
+        if (sql_connect_here(w, &here) == 0 && replica_get_system_id(w, here, ret) == 0)
+                return;
+        w->error[0] = '\0';
+        work_path(w, NOTE, path);
+        if (file_read(path, &noted) == 0)
+                snprintf(ret, NAME_SIZE, "%s", noted);
+}
+
+/* --- What else is there */
+
+bool identity_is_system(const char *name)
+{
+        static const char *const names[] = { "mysql", "performance_schema", "sys", SCHEMA };
+
+        if (strchr(".#", name[0]) || strncmp(name, SWAP_PREFIX, strlen(SWAP_PREFIX)) == 0)
+                return true;
+        for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+                if (strcmp(name, names[i]) == 0)
+                        return true;
+        return false;
+}
+
+/* Each table has its description in a file of MariaDB's, and its rows in one of InnoDB's. */
+static bool has_table(const char *dir)
+{
+        _cleanup_(closedirp) DIR *d = opendir(dir);
+        struct dirent *entry;
+
+        while (d && (entry = readdir(d))) {
+                size_t n = strlen(entry->d_name);
+
+                if (n > 4 && (strcmp(entry->d_name + n - 4, ".frm") == 0 ||
+                              strcmp(entry->d_name + n - 4, ".ibd") == 0))
+                        return true;
+        }
+        return false;
+}
+
+/* The name of a database that somebody has made, or empty. */
+static void find_database(const struct work *w, char ret[static NAME_SIZE])
+{
+        _cleanup_(closedirp) DIR *d = opendir(w->settings->data_dir);
+        struct dirent *entry;
+        char path[PATH_SIZE];
+
+        ret[0] = '\0';
+        while (d && (entry = readdir(d))) {
+                work_path(w, entry->d_name, path);
+                if (!identity_is_system(entry->d_name) && has_table(path))
+                        snprintf(ret, NAME_SIZE, "%.60s", entry->d_name);
+        }
+}
+
+int identity_check(struct work *w, MYSQL *there)
+{
+        char own[NAME_SIZE], theirs[NAME_SIZE], database[NAME_SIZE];
+        int r;
+
+        r = replica_get_system_id(w, there, theirs);
+        if (r < 0)
+                return r;
+        if (theirs[0] == '\0')
+                return work_fail(w, "%s was never bootstrapped", w->order.primary.name);
+        find(w, own);
+        find_database(w, database);
+        if (database[0] == '\0' || strcmp(own, theirs) == 0)
+                return 0;
+        return work_fail(
+                w,
+                "%.140s holds different data from %s, for example the database \"%s\": move the data away first",
+                w->settings->data_dir, w->order.primary.name, database);
+}

@@ -1,0 +1,335 @@
+/* Reading how a server replicates, and changing it. */
+#include "actions/mysql/jobs/base/replica.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <mysqld_error.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "actions/mysql/base/heartbeat.h"
+#include "actions/mysql/base/rows.h"
+#include "actions/mysql/base/tables.h"
+#include "actions/mysql/jobs/base/clients.h"
+#include "actions/mysql/jobs/base/options.h"
+#include "actions/mysql/jobs/base/password.h"
+#include "actions/mysql/jobs/jobs.h"
+#include "system/clock.h"
+#include "system/files.h"
+#include "system/io.h"
+
+enum { UNFINISHED_POLL_MSEC = 20 };
+
+static bool runs(const struct dialect *d, MYSQL_RES *result, MYSQL_ROW row)
+{
+        return strcmp(rows_text(result, row, d->receiver), "No") != 0 ||
+               strcmp(rows_text(result, row, d->applier), "No") != 0;
+}
+
+static void take(const struct dialect *d, MYSQL_RES *result, MYSQL_ROW row, struct replica *ret)
+{
+        ret->has_source = true;
+        ret->receives = strcmp(rows_text(result, row, d->receiver), "No") != 0;
+        ret->applies = strcmp(rows_text(result, row, d->applier), "Yes") == 0;
+        ret->is_connected = strcmp(rows_text(result, row, d->receiver), "Yes") == 0;
+        ret->is_denied = !ret->is_connected && strtoul(rows_text(result, row, "Last_IO_Errno"),
+                                                       NULL, 10) == ER_ACCESS_DENIED_ERROR;
+        ret->delay_seconds = strtoul(rows_text(result, row, "SQL_Delay"), NULL, 10);
+        ret->filter = rows_find_filter(result, row);
+        ret->port = (unsigned)strtoul(rows_text(result, row, d->port), NULL, 10);
+        snprintf(ret->host, sizeof(ret->host), "%s", rows_text(result, row, d->host));
+        snprintf(ret->user, sizeof(ret->user), "%s", rows_text(result, row, d->user));
+        snprintf(ret->error, sizeof(ret->error), "%s", rows_text(result, row, d->applier_error));
+        snprintf(ret->received, sizeof(ret->received), "%s", rows_text(result, row, d->received));
+        ret->is_all_applied = strncmp(rows_text(result, row, d->applier_state), d->all_applied,
+                                      strlen(d->all_applied)) == 0;
+        snprintf(ret->source_file, sizeof(ret->source_file), "%s",
+                 rows_text(result, row, d->source_file));
+        ret->source_place = strtoul(rows_text(result, row, d->source_place), NULL, 10);
+        snprintf(ret->relay.file, sizeof(ret->relay.file), "%s",
+                 rows_text(result, row, d->relay_file));
+        ret->relay.offset = strtoull(rows_text(result, row, d->relay_place), NULL, 10);
+}
+
+int replica_read(struct work *w, MYSQL *m, struct replica *ret)
+{
+        const struct dialect *d = sql_dialect(m);
+        _cleanup_(sql_freep) MYSQL_RES *result = NULL;
+        MYSQL_ROW row;
+        int r;
+
+        *ret = (struct replica){ 0 };
+        r = sql_query(w, m, d->sources_sql, &result);
+        while (r == 0 && result && (row = mysql_fetch_row(result)))
+                if (*rows_text(result, row, d->channel) == '\0')
+                        take(d, result, row, ret);
+                else if (runs(d, result, row))
+                        ret->others_run = true;
+        return r;
+}
+
+int replica_run(struct work *w, MYSQL *m, const char *statement)
+{
+        const struct details *details = w->order.details;
+        char sql[4 * TEXT_SIZE];
+
+        snprintf(sql, sizeof(sql), "%s%s", statement, sql_dialect(m)->our_channel);
+        return details && details->is_for_promotion ? clients_overrule(w, m, sql)
+                                                    : sql_run(w, m, "%s", sql);
+}
+
+/*
+ * A stop waits a minute for the rest of a transaction, which will not come. So the applier that has
+ * it is ended. That one may not have begun it yet, and is looked for until the stop has returned.
+ */
+static int stop_unfinished(struct work *w, MYSQL *m)
+{
+        const struct dialect *d = sql_dialect(m);
+        _cleanup_(sql_closep) MYSQL *stopper = NULL;
+        struct pollfd answer = { .events = POLLIN };
+        char sql[TEXT_SIZE];
+        int r;
+
+        snprintf(sql, sizeof(sql), "STOP REPLICA%s", d->our_channel);
+        r = sql_connect_here(w, &stopper);
+        if (r == 0)
+                r = sql_run(w, stopper, "SET SESSION lock_wait_timeout = 1");
+        if (r < 0)
+                return r;
+        if (mysql_send_query(stopper, sql, strlen(sql)) != 0)
+                return work_fail(w, "cannot stop the replication: %s", mysql_error(stopper));
+        answer.fd = mysql_get_socket(stopper);
+        do
+                r = clients_end_listed(w, m, d->unfinished_sql);
+        while (r == 0 && poll(&answer, 1, UNFINISHED_POLL_MSEC) == 0 &&
+               !instant_reached(w->order.deadline, clock_now()));
+        return r;
+}
+
+int replica_stop(struct work *w, MYSQL *m)
+{
+        bool is_for_promotion = w->order.details && w->order.details->is_for_promotion;
+        struct replica here;
+        int r = replica_read(w, m, &here);
+
+        /* Before a promotion, all that is whole has been applied. */
+        if (r == 0 && sql_dialect(m)->unfinished_sql && here.applies &&
+            (here.is_all_applied || is_for_promotion) && !here.is_connected && !here.others_run)
+                r = stop_unfinished(w, m);
+        /* Again, if a lock was in the way of that. */
+        return r < 0 ? r : replica_run(w, m, "STOP REPLICA");
+}
+
+/* MariaDB does not sync the file; without it, nothing tells of the relay log behind a power failure. */
+static int sync_source_file(struct work *w)
+{
+        char path[PATH_SIZE];
+        _cleanup_(closep) int fd = -1;
+
+        work_path(w, "master.info", path);
+        fd = open(path, O_RDONLY | O_CLOEXEC);
+        return fd >= 0 && fsync(fd) < 0 ? work_fail_errno(w, -errno, "cannot sync %s", path) : 0;
+}
+
+static int change_source(struct work *w, MYSQL *m, const struct member *p, const char *options)
+{
+        const struct dialect *d = sql_dialect(m);
+        char password[PASSWORD_SIZE], quoted[2 * TEXT_SIZE + 3];
+        int r;
+
+        r = password_read(w, password);
+        if (r < 0)
+                return r;
+        sql_quote(m, password, quoted, sizeof(quoted));
+        r = sql_run(
+                w, m,
+                "%s TO %s_host = '%s', %s_port = %u, %s_user = '%s', %s_password = %s, %s_connect_retry = 1,"
+                " %s_heartbeat_period = %d, %s%s%s",
+                d->change_source, d->source, p->address, d->source, p->port, d->source,
+                w->settings->replication_user, d->source, quoted, d->source, d->source,
+                HEARTBEAT_PERIOD_SECONDS, options,
+                password[0] == '\0' && d->without_password ? d->without_password : "",
+                d->our_channel);
+        return r < 0 ? r : sync_source_file(w);
+}
+
+/*
+ * MariaDB's parallel applier crashes the server if it starts in the middle of a relay log that was
+ * received by GTIDs. So what is left there is applied by one thread, until there is a new source.
+ */
+static int apply_serially(struct work *w, MYSQL *m)
+{
+        char threads[16];
+        int r = sql_get(w, m, "SELECT @@global.slave_parallel_threads", threads, sizeof(threads));
+
+        return r < 0 || strcmp(threads, "0") == 0
+                       ? r
+                       : sql_run(w, m, "SET GLOBAL slave_parallel_mode = 'none'");
+}
+
+static int apply_as_configured(struct work *w, MYSQL *m)
+{
+        char mode[NAME_SIZE];
+        struct options o;
+        int r = sql_get(w, m, "SELECT @@global.slave_parallel_mode", mode, sizeof(mode));
+
+        if (r < 0 || strcmp(mode, "none") != 0)
+                return r;
+        r = options_read(w, &o);
+        return r < 0 ? r : sql_run(w, m, "SET GLOBAL slave_parallel_mode = '%s'", o.parallel_mode);
+}
+
+/* A delay is named again, because a clone or RESET REPLICA has lost it. */
+static int start_from(struct work *w, MYSQL *m, const struct member *source,
+                      const struct replica *here)
+{
+        const struct dialect *d = sql_dialect(m);
+        bool is_beside_others = d->take_position && here->others_run;
+        char options[TEXT_SIZE], delay[NAME_SIZE] = "";
+        int r = 0;
+
+        if (here->delay_seconds > 0)
+                snprintf(delay, sizeof(delay), ", %s_delay = %lu", d->source, here->delay_seconds);
+        snprintf(options, sizeof(options), "%s%s",
+                 is_beside_others ? d->options_beside_others : d->source_options, delay);
+        if (d->take_position && !is_beside_others)
+                r = sql_run(w, m, "%s", d->take_position);
+        if (r == 0 && d->keep_received)
+                r = apply_as_configured(w, m);
+        if (r == 0)
+                r = sql_run(w, m, "SET GLOBAL %s = %d", d->network_timeout,
+                            HEARTBEAT_TIMEOUT_SECONDS);
+        if (r < 0 ||
+            (change_source(w, m, source, options) == 0 && replica_run(w, m, "START REPLICA") == 0))
+                return r;
+        /* A power failure can tear the files in which a replica keeps its source and relay log. The source has it all. */
+        r = replica_run(w, m, "RESET REPLICA ALL");
+        if (r == 0)
+                r = change_source(w, m, source, options);
+        return r < 0 ? r : replica_run(w, m, "START REPLICA");
+}
+
+int replica_start_from(struct work *w, MYSQL *m, const struct member *source)
+{
+        _cleanup_(freep) char *seconds = NULL;
+        char note[PATH_SIZE];
+        struct replica here;
+        int r = replica_read(w, m, &here);
+
+        if (r != 0)
+                return r;
+        work_path(w, REPLICA_DELAY_NOTE, note);
+        r = file_read(note, &seconds);
+        if (r == -ENOENT)
+                return start_from(w, m, source, &here);
+        if (r < 0)
+                return work_fail_errno(w, r, "cannot read %s", note);
+        here.delay_seconds = strtoul(seconds, NULL, 10);
+        r = start_from(w, m, source, &here);
+        if (r == 0 && (r = file_remove(note)) < 0)
+                r = work_fail_errno(w, r, "cannot remove %s", note);
+        return r;
+}
+
+/* A change that names the place of the applier leaves the relay log as it is. */
+static int change_in_place(struct work *w, MYSQL *m, const struct replica *here, const char *format)
+{
+        char file[2 * TEXT_SIZE + 3], sql[3 * TEXT_SIZE];
+        struct relay_place place = here->relay;
+
+        if (!format || !here->has_source || place.file[0] == '\0')
+                return 0;
+        if (sql_dialect(m)->keep_received) {
+                struct gtid_set applied;
+                int r = replica_get_written(w, m, "the local server", &applied);
+
+                if (r == 0)
+                        r = apply_serially(w, m);
+                if (r < 0)
+                        return r;
+                relay_log_skip_applied(m, &applied, &place);
+        }
+        sql_quote(m, place.file, file, sizeof(file));
+        snprintf(sql, sizeof(sql), format, file, place.offset);
+        return replica_run(w, m, sql);
+}
+
+int replica_keep_received(struct work *w, MYSQL *m, const struct replica *here)
+{
+        return change_in_place(w, m, here, sql_dialect(m)->keep_received);
+}
+
+int replica_end_delay(struct work *w, MYSQL *m)
+{
+        struct replica here;
+        int r = replica_run(w, m, "STOP REPLICA");
+
+        if (r == 0)
+                r = replica_read(w, m, &here);
+        return r != 0 ? r : change_in_place(w, m, &here, sql_dialect(m)->end_delay);
+}
+
+int replica_get_written(struct work *w, MYSQL *m, const char *whom, struct gtid_set *ret)
+{
+        _cleanup_(freep) char *text = NULL;
+        char why[GTID_ERROR_SIZE];
+        int r;
+
+        r = sql_get_whole(w, m, &text, "%s", sql_dialect(m)->written_sql);
+        if (r < 0)
+                return r;
+        return gtid_parse(text, ret, why) < 0
+                       ? work_fail(w, "cannot read the GTIDs of %s: %s", whom, why)
+                       : 0;
+}
+
+static int get_committing(struct work *w, MYSQL *m, struct gtid_set *ret)
+{
+        const char *sql = sql_dialect(m)->owned_sql;
+        _cleanup_(freep) char *owned = NULL;
+        _cleanup_(freep) char *text = NULL;
+        int r = sql ? sql_get_whole(w, m, &owned, "%s", sql) : 0;
+
+        text = rows_find_committing(owned ? owned : "");
+        rows_add_gtids(ret, text);
+        return r;
+}
+
+/* Ours first: what the primary writes meanwhile is no difference. */
+int replica_get_surplus(struct work *w, MYSQL *here, MYSQL *there, struct gtid_set *ret,
+                        uint64_t *ret_n)
+{
+        _cleanup_(freep) char *own = NULL;
+        _cleanup_(freep) char *theirs = NULL;
+        struct gtid_set committing = { 0 };
+        int r = sql_get_whole(w, here, &own, "%s", sql_dialect(here)->written_sql);
+
+        if (r == 0)
+                r = get_committing(w, there, &committing);
+        if (r == 0)
+                r = sql_get_whole(w, there, &theirs, "%s", sql_dialect(there)->written_sql);
+        if (r == 0 && rows_subtract_gtids(own, theirs, ret, ret_n) < 0)
+                return work_fail(w, "cannot compare the GTIDs of the two servers");
+        if (r == 0 && committing.n > 0 && !ret->partial)
+                *ret_n = gtid_subtract(ret, &committing, ret);
+        return r;
+}
+
+int replica_get_system_id(struct work *w, MYSQL *m, char ret[static NAME_SIZE])
+{
+        char there[8];
+        int r;
+
+        ret[0] = '\0';
+        r = sql_get(w, m,
+                    "SELECT count(*) FROM information_schema.tables WHERE table_schema = '" SCHEMA
+                    "'"
+                    " AND table_name = 'service'",
+                    there, sizeof(there));
+        if (r < 0 || strcmp(there, "0") == 0)
+                return r;
+        return sql_get(w, m, "SELECT system_id FROM " TABLE_SERVICE, ret, NAME_SIZE);
+}

@@ -1,0 +1,246 @@
+/* The blocking half of the library, for jobs: the agent kills one that takes too long. */
+#include "actions/mysql/jobs/base/sql.h"
+
+#include <errno.h>
+#include <mysqld_error.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "actions/mysql/base/own-settings.h"
+#include "actions/mysql/base/rows.h"
+#include "actions/mysql/jobs/base/password.h"
+#include "election/base/cleanup.h"
+#include "election/base/memory.h"
+
+enum {
+        CONNECT_SECONDS = 5,
+        /* A failure counts at the second try, and must show within 15 s. */
+        PROBE_CONNECT_SECONDS = 3,
+        ANSWER_SECONDS = 10, /* of another machine, which may have vanished */
+};
+
+/* Seconds. */
+struct timeouts {
+        unsigned connect;
+        unsigned answer; /* 0: none */
+        sql_wait *wait; /* or NULL; it replaces both */
+};
+
+const struct dialect *sql_dialect(MYSQL *m)
+{
+        return dialect_of(mysql_get_server_info(m));
+}
+
+static bool is_connection_limit(unsigned error)
+{
+        return error == ER_CON_COUNT_ERROR || error == ER_TOO_MANY_USER_CONNECTIONS ||
+               error == ER_USER_LIMIT_REACHED;
+}
+
+static bool is_denial(unsigned error)
+{
+        return error == ER_ACCESS_DENIED_ERROR || error == ER_ACCESS_DENIED_NO_PASSWORD_ERROR;
+}
+
+/* The library gives only the errno, and a stale EINPROGRESS if the attempt failed before its timeout. */
+static const char *explain(const char *error)
+{
+        const char *number = strrchr(error, '(');
+
+        if (!number || !strstr(error, "Can't connect to server on"))
+                return "";
+        switch (strtol(number + 1, NULL, 10)) {
+        case ETIMEDOUT:
+                return ", timed out";
+        case EINPROGRESS:
+        case ECONNREFUSED:
+                return ", refused or unreachable";
+        default:
+                return "";
+        }
+}
+
+static int connect_to(struct work *w, const char *whom, const char *host, const char *user,
+                      const char *password, unsigned port, const char *socket,
+                      struct timeouts timeouts, MYSQL **ret)
+{
+        _cleanup_(sql_closep) MYSQL *m = mysql_init(NULL);
+
+        if (!m || mysql_options(m, MYSQL_OPT_CONNECT_TIMEOUT, &timeouts.connect) != 0 ||
+            mysql_options(m, MYSQL_INIT_COMMAND, SESSION_SETUP) != 0 ||
+            mysql_options(m, MYSQL_OPT_READ_TIMEOUT, &timeouts.answer) != 0 ||
+            mysql_optionsv(m, MARIADB_OPT_IO_WAIT, timeouts.wait) != 0)
+                return work_fail(w, "out of memory for a connection");
+        w->is_server_full = false;
+        if (!mysql_real_connect(m, host, user, password, NULL, port, socket, 0)) {
+                int r = work_fail(w, "cannot connect to %s: %s%s", whom, mysql_error(m),
+                                  explain(mysql_error(m)));
+
+                w->is_server_full = is_connection_limit(mysql_errno(m));
+                return is_denial(mysql_errno(m)) ? -EKEYREJECTED : r;
+        }
+        if (!sql_dialect(m))
+                return work_fail(w, "%s has version %s: " DIALECTS, whom, mysql_get_server_info(m));
+        *ret = TAKE_PTR(m);
+        return 0;
+}
+
+int sql_connect_socket(struct work *w, const char *socket, MYSQL **ret)
+{
+        return connect_to(w, "the local server", NULL, w->settings->user, NULL, 0, socket,
+                          (struct timeouts){ CONNECT_SECONDS, 0, NULL }, ret);
+}
+
+int sql_connect_here(struct work *w, MYSQL **ret)
+{
+        return sql_connect_socket(w, w->settings->own->socket, ret);
+}
+
+int sql_connect_here_within(struct work *w, unsigned seconds, MYSQL **ret)
+{
+        const struct settings *s = w->settings;
+
+        return connect_to(w, "the local server", NULL, s->user, NULL, 0, s->own->socket,
+                          (struct timeouts){ CONNECT_SECONDS, seconds, NULL }, ret);
+}
+
+static int connect_member(struct work *w, const struct member *m, unsigned seconds, sql_wait *wait,
+                          MYSQL **ret)
+{
+        char password[PASSWORD_SIZE];
+        int r;
+
+        r = password_read(w, password);
+        if (r < 0)
+                return r;
+        return connect_to(w, m->name, m->address, w->settings->replication_user, password, m->port,
+                          NULL, (struct timeouts){ seconds, ANSWER_SECONDS, wait }, ret);
+}
+
+int sql_connect_member(struct work *w, const struct member *m, MYSQL **ret)
+{
+        return connect_member(w, m, CONNECT_SECONDS, NULL, ret);
+}
+
+int sql_connect_member_with(struct work *w, const struct member *m, sql_wait *wait, MYSQL **ret)
+{
+        return connect_member(w, m, CONNECT_SECONDS, wait, ret);
+}
+
+int sql_connect_as(struct work *w, const struct member *m, const struct sql_login *login,
+                   MYSQL **ret)
+{
+        return connect_to(w, m->name, m->address, login->user, login->password, m->port, NULL,
+                          (struct timeouts){ CONNECT_SECONDS, 0, NULL }, ret);
+}
+
+int sql_probe_member(struct work *w, const struct member *m, MYSQL **ret)
+{
+        return connect_member(w, m, PROBE_CONNECT_SECONDS, NULL, ret);
+}
+
+bool sql_is_out_of_reach(const char *error)
+{
+        return strstr(error, "Can't connect to") || strstr(error, "Lost connection");
+}
+
+bool sql_wants_tls(const char *error)
+{
+        return strstr(error, "require_secure_transport");
+}
+
+int sql_query(struct work *w, MYSQL *m, const char *sql, MYSQL_RES **ret)
+{
+        if (mysql_real_query(m, sql, strlen(sql)) != 0)
+                return work_fail(w, "the server reports: %s", mysql_error(m));
+        *ret = mysql_store_result(m);
+        if (!*ret && mysql_errno(m) != 0)
+                return work_fail(w, "the server reports: %s", mysql_error(m));
+        return 0;
+}
+
+__attribute__((format(printf, 4, 0))) static int query_formatted(struct work *w, MYSQL *m,
+                                                                 MYSQL_RES **ret,
+                                                                 const char *format, va_list args)
+{
+        _cleanup_(freep) char *sql = NULL;
+
+        if (vasprintf(&sql, format, args) < 0)
+                memory_end(0);
+        return sql_query(w, m, sql, ret);
+}
+
+int sql_run(struct work *w, MYSQL *m, const char *format, ...)
+{
+        _cleanup_(sql_freep) MYSQL_RES *result = NULL;
+        va_list args;
+        int r;
+
+        va_start(args, format);
+        r = query_formatted(w, m, &result, format, args);
+        va_end(args);
+        return r;
+}
+
+int sql_get_whole(struct work *w, MYSQL *m, char **value, const char *format, ...)
+{
+        _cleanup_(sql_freep) MYSQL_RES *result = NULL;
+        const char *text;
+        MYSQL_ROW row;
+        va_list args;
+        int r;
+
+        va_start(args, format);
+        r = query_formatted(w, m, &result, format, args);
+        va_end(args);
+        row = result ? mysql_fetch_row(result) : NULL;
+        text = row && row[0] ? row[0] : "";
+        free(*value);
+        *value = must_copy(text, strlen(text));
+        return r;
+}
+
+int sql_open_for_us(struct work *w, MYSQL *m)
+{
+        const char *sql = sql_dialect(m)->open_for_us;
+
+        return sql ? sql_run(w, m, "%s", sql) : 0;
+}
+
+int sql_get(struct work *w, MYSQL *m, const char *sql, char *ret, size_t size)
+{
+        _cleanup_(sql_freep) MYSQL_RES *result = NULL;
+        MYSQL_ROW row;
+        int r;
+
+        r = sql_query(w, m, sql, &result);
+        if (r < 0)
+                return r;
+        row = result ? mysql_fetch_row(result) : NULL;
+        snprintf(ret, size, "%s", row && row[0] ? row[0] : "");
+        return 0;
+}
+
+int sql_is_read_only(struct work *w, MYSQL *m, bool *ret)
+{
+        char value[NAME_SIZE];
+        int r = sql_get(w, m, "SELECT @@global.read_only", value, sizeof(value));
+
+        if (r < 0)
+                return r;
+        r = rows_parse_read_only(value);
+        if (r < 0)
+                return work_fail(w, ROWS_UNKNOWN_READ_ONLY, value);
+        *ret = r > 0;
+        return 0;
+}
+
+void sql_quote(MYSQL *m, const char *text, char *ret, size_t size)
+{
+        char escaped[2 * TEXT_SIZE + 1];
+
+        (void)mysql_real_escape_string(m, escaped, text, strnlen(text, TEXT_SIZE));
+        snprintf(ret, size, "'%s'", escaped);
+}

@@ -1,0 +1,80 @@
+/* Connections of jobs, which may block. */
+#pragma once
+
+#include <mysql.h>
+#include <stddef.h>
+
+#include "actions/agent/work.h"
+#include "actions/mysql/base/dialect.h"
+#include "actions/mysql/jobs/base/password.h"
+
+struct sql_login {
+        const char *user;
+        char password[PASSWORD_SIZE];
+};
+
+/* For _cleanup_(). */
+static inline void sql_closep(MYSQL **m)
+{
+        if (*m)
+                mysql_close(*m);
+}
+
+static inline void sql_freep(MYSQL_RES **r)
+{
+        mysql_free_result(*r);
+}
+
+/* What the server of @m is; whoever is connected has one. */
+const struct dialect *sql_dialect(MYSQL *m);
+
+/* To the server here, as the user who owns it. Returns 0, or fails the job. */
+int sql_connect_here(struct work *w, MYSQL **ret);
+
+/* The same; a statement that is not answered within @seconds fails, and ends the connection. */
+int sql_connect_here_within(struct work *w, unsigned seconds, MYSQL **ret);
+
+/* The same to a server of ours that has another socket. */
+int sql_connect_socket(struct work *w, const char *socket, MYSQL **ret);
+
+/* To a member's, as the replication user. Fails with -EKEYREJECTED for a wrong user or password. */
+int sql_connect_member(struct work *w, const struct member *m, MYSQL **ret);
+
+/* The same; the library calls @wait whenever it waits for the member. That returns as poll() does. */
+typedef int sql_wait(my_socket fd, my_bool is_read, int msec);
+int sql_connect_member_with(struct work *w, const struct member *m, sql_wait *wait, MYSQL **ret);
+
+/* The same as another user, whose statements may take any time. */
+int sql_connect_as(struct work *w, const struct member *m, const struct sql_login *login,
+                   MYSQL **ret);
+
+/* The same for a probe, which gives up sooner. */
+int sql_probe_member(struct work *w, const struct member *m, MYSQL **ret);
+
+/* Whether that has failed with @error because the server takes no connection without TLS. */
+bool sql_wants_tls(const char *error);
+/* Whether it says that no server answered, as opposed to a refused login. */
+bool sql_is_out_of_reach(const char *error);
+
+/* Runs one statement and forgets its rows. Returns 0, or fails the job with the server's words. */
+int sql_run(struct work *w, MYSQL *m, const char *format, ...)
+        __attribute__((format(printf, 3, 4)));
+
+/* Lets us write to a server that is closed to all clients; it stays closed to them. */
+int sql_open_for_us(struct work *w, MYSQL *m);
+
+/* The first column of the first row, or "" if there is none, into @ret of @size bytes. */
+int sql_get(struct work *w, MYSQL *m, const char *sql, char *ret, size_t size);
+
+/* The same without a limit. It replaces *@value, which is NULL or allocated; on failure by "". */
+int sql_get_whole(struct work *w, MYSQL *m, char **value, const char *format, ...)
+        __attribute__((format(printf, 4, 5)));
+
+/* Fails the job if the answer is unknown. */
+int sql_is_read_only(struct work *w, MYSQL *m, bool *ret);
+
+/* All rows. */
+int sql_query(struct work *w, MYSQL *m, const char *sql, MYSQL_RES **ret);
+
+/* @text within quotes, as a part of a statement, into @ret of @size bytes. */
+void sql_quote(MYSQL *m, const char *text, char *ret, size_t size);
