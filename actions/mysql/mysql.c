@@ -13,9 +13,6 @@
 #include "actions/mysql/tasks/settle.h"
 #include "system/proc.h"
 
-static const char *const programs[] = { "mariadbd", "mysqld", NULL };
-const struct cluster_signs mysql_signs = { .programs = programs, .has_open = locks_has_open };
-
 /* --- The agent begins and ends */
 
 static int init(struct agent *a)

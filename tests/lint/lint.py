@@ -95,8 +95,12 @@ __stack_chk_fail _GLOBAL_OFFSET_TABLE_ __cpu_model
 PURE_ROOMS = ["base", "raft", "store", "gossip", "failover", "service", "node"]
 # The parsers in an agent's formats/ do no I/O either. They may also read errno and convert dates.
 PURE_IN_FORMATS = ["__errno_location", "strptime", "timegm"]
-# In these rooms, calls between files go one way.
-ACYCLIC_ROOMS = ["api", "failoverctl"]
+# In these rooms, calls between files go one way. Where folders are listed, each calls only those before it.
+ACYCLIC_ROOMS = {
+    "api": None,
+    "failoverctl": None,
+    "mysql": ["formats", "base", "jobs/base", "jobs/data", "jobs/rejoin", "jobs/setup", "jobs", "tasks", "."],
+}
 
 CLOCKS = re.compile(r"\b(clock_gettime|gettimeofday|time)\(")
 CLOCK_FILES = ["system/clock.c", "daemon/failoverctl/base/clock.c"]
@@ -197,10 +201,26 @@ def symbols_of(binary):
     return {row[2] for row in rows if len(row) == 3}, {row[1] for row in rows if len(row) == 2 and row[0] == "U"}
 
 
-def check_cycles(build, folder):
+def check_order(folder, order, callers):
+    ranks = {}
+    for source in callers:
+        subfolder = os.path.relpath(os.path.dirname(source), folder)
+        if subfolder not in order:
+            complain(source, 0, "its folder has no place in ACYCLIC_ROOMS")
+            return
+        ranks[source] = order.index(subfolder)
+    for source in callers:
+        for caller in callers[source]:
+            if ranks[caller] < ranks[source]:
+                complain(caller, 0, "calls %s, whose folder comes later in ACYCLIC_ROOMS" % source)
+
+
+def check_calls(build, folder, order):
     sources = sorted(set(glob.glob(folder + "/**/*.c", recursive=True)) - {folder + "/main.c"})
     symbols = {source: symbols_of(os.path.join(build, source[:-1] + "o")) for source in sources}
     callers = {a: [b for b in sources if symbols[a][0] & symbols[b][1]] for a in sources}
+    if order:
+        check_order(folder, order, callers)
     try:
         graphlib.TopologicalSorter(callers).prepare()
     except graphlib.CycleError as error:
@@ -227,8 +247,8 @@ def main():
     for path in sorted(paths):
         check_source(path)
     check_tables()
-    for room in ACYCLIC_ROOMS:
-        check_cycles(build, ROOMS[room][0])
+    for room, order in ACYCLIC_ROOMS.items():
+        check_calls(build, ROOMS[room][0], order)
     cores = check_purity("a pure room", [os.path.join(build, "lib%s.a" % room) for room in PURE_ROOMS], PURE)
     for folder in sorted(glob.glob("actions/*/formats")):
         objects = [os.path.join(build, source[:-1] + "o") for source in sorted(glob.glob(folder + "/*.c"))]

@@ -5,15 +5,13 @@
 #include <string.h>
 
 #include "actions/agent/jobs/swap.h"
-#include "actions/mysql/jobs/base/accounts.h"
-#include "actions/mysql/jobs/base/create.h"
-#include "actions/mysql/jobs/rejoin/clone.h"
 
 #define OWNED "if(@@global.read_only, '', concat(@@global.server_uuid, ' ', @@global.gtid_owned))"
 
 /* clang-format off */
 static const struct dialect dialects[] = {
         {
+                .family = FAMILY_MARIADB,
                 .name = "MariaDB",
                 .oldest = 100501,
                 .newest_tested = 110899,
@@ -98,11 +96,9 @@ static const struct dialect dialects[] = {
                 .log_program = "mariadb-binlog",
 
                 .rights = &rights_mariadb,
-                .create = create_mariadb,
-                .clone = clone_mariadb,
-                .let_in = accounts_let_into_mariadb,
         },
         {
+                .family = FAMILY_MYSQL,
                 .name = "MySQL",
                 .oldest = 80026,
                 .newest_tested = 90799,
@@ -194,10 +190,6 @@ static const struct dialect dialects[] = {
                 .log_program = "mysqlbinlog",
 
                 .rights = &rights_mysql,
-                .create = create_mysql,
-                .clone = clone_mysql,
-                .offer = clone_mysql_offer,
-                .let_in = accounts_let_into_mysql,
         },
 };
 /* clang-format on */

@@ -54,6 +54,7 @@ enum {
 };
 
 struct dialect {
+        enum { FAMILY_MARIADB, FAMILY_MYSQL } family; /* for what takes more than other words */
         const char *name;
         unsigned oldest, newest_tested; /* versions, as numbers */
         size_t password_max; /* bytes that a replica accepts */
@@ -134,15 +135,6 @@ struct dialect {
         const char *log_program; /* writes a binary log in words */
 
         const struct rights *rights; /* of our accounts */
-
-        /* What takes more than other words. All return 0, or fail the job. */
-        /* a new, empty database, in which the user who owns it is the administrator */
-        int (*create)(struct work *w);
-        int (*clone)(struct work *w, MYSQL *there, const char *dir); /* see clone.h */
-        /* lets others copy a new master; NULL: they always can */
-        int (*offer)(struct work *w, MYSQL *m);
-        /* both quoted */
-        int (*let_in)(struct work *w, MYSQL *m, const char *account, const char *password);
 };
 
 /* By what a server calls itself when somebody connects; NULL if it is none that this agent knows. */

@@ -14,7 +14,8 @@ static void file_closep(FILE **f)
                 (void)fclose(*f); /* read only */
 }
 
-bool locks_has_open(const char *data_dir, pid_t pid)
+/* Whether @pid has locked the data in @data_dir, as every server does before it reads them. */
+static bool has_open(const char *data_dir, pid_t pid)
 {
         _cleanup_(file_closep) FILE *f = NULL;
         char path[PATH_MAX], line[256];
@@ -32,3 +33,6 @@ bool locks_has_open(const char *data_dir, pid_t pid)
                         return true;
         return false;
 }
+
+static const char *const programs[] = { "mariadbd", "mysqld", NULL };
+const struct cluster_signs mysql_signs = { .programs = programs, .has_open = has_open };

@@ -1,8 +1,6 @@
-/* Who has the data open, by the locks that a server holds on its files. */
+/* How a server's process is recognized: by its name, and by the locks that it holds on the data. */
 #pragma once
 
-#include <stdbool.h>
-#include <sys/types.h>
+#include "actions/agent/cluster.h"
 
-/* Whether @pid has locked the data in @data_dir, as every server does before it reads them. */
-bool locks_has_open(const char *data_dir, pid_t pid);
+extern const struct cluster_signs mysql_signs;

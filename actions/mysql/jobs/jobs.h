@@ -3,9 +3,9 @@
 
 #include <stdbool.h>
 
-#include "actions/agent/cluster.h"
 #include "actions/agent/work.h"
 #include "actions/mysql/base/acks.h"
+#include "actions/mysql/base/locks.h"
 #include "actions/mysql/base/own-settings.h"
 #include "actions/mysql/base/session.h"
 #include "actions/mysql/tasks/delayed.h"
@@ -64,8 +64,6 @@ struct findings {
         char log_index[PATH_SIZE];
 };
 
-extern const struct cluster_signs mysql_signs; /* of its processes */
-
 work_job work_inspect; /* what is in the data directory */
 work_job work_start; /* starts the server closed, and following nobody */
 work_job work_explain; /* fails with the reason why the server ended */
@@ -92,5 +90,6 @@ work_job work_send; /* gives a copy to the member that has asked for one first *
 work_job work_create; /* makes a new, empty database */
 work_job work_grants; /* prints the statements that make our accounts */
 work_job work_preflight; /* tells what the server lacks, and changes nothing */
+work_job work_find_admin_port; /* and tries to log in there */
 work_job work_verify; /* compares the tables of the standbys with those of order.primary */
 work_job work_bootstrap; /* our own tables and accounts in the running server */

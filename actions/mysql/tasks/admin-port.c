@@ -1,48 +1,5 @@
-/* A job finds the port in the option files and tries it, since the server cannot be asked. */
-#include "actions/mysql/tasks/admin-port.h"
-
-#include "actions/agent/jobs/advice.h"
-#include "actions/mysql/jobs/base/preflight-rights.h"
-#include "actions/mysql/jobs/base/replica.h"
+/* A job finds the port and the password, which the loop must not read itself. */
 #include "actions/mysql/server.h"
-#include "election/base/cleanup.h"
-#include "election/base/endpoint.h"
-
-/* As the session will do it. */
-static int try_login(struct work *w, const struct member *where, struct admin_login *ret)
-{
-        const struct member *self = settings_self(w->settings);
-        const unsigned seconds = 5;
-        _cleanup_(sql_closep) MYSQL *m = mysql_init(NULL);
-        struct address numeric;
-        struct replica replica;
-        int r;
-
-        /* To look a name up would block the agent's loop. */
-        if (address_parse(where->address, &numeric) < 0)
-                return work_fail(w, "admin_address is %s: use a numeric address", where->address);
-        if (!m || !self || mysql_options(m, MYSQL_OPT_BIND, self->address) != 0 ||
-            mysql_options(m, MYSQL_OPT_CONNECT_TIMEOUT, &seconds) != 0)
-                return work_fail(w, "out of memory for a connection");
-        r = password_read(w, ret->password);
-        if (r < 0)
-                return r;
-        if (!mysql_real_connect(m, where->address, w->settings->replication_user, ret->password,
-                                NULL, where->port, NULL, 0) ||
-            !sql_dialect(m))
-                return work_fail(w, "cannot connect to the admin port %u: %s", where->port,
-                                 mysql_error(m));
-        ret->where = *where;
-        return replica_read(w, m, &replica);
-}
-
-static int find(struct work *w)
-{
-        struct options o;
-        int r = options_read(w, &o);
-
-        return r < 0 || o.admin.port == 0 ? r : try_login(w, &o.admin, &w->found->admin);
-}
 
 static void on_found(struct agent *a, struct task *t, const struct work_result *result)
 {
@@ -67,29 +24,9 @@ static bool is_due(const struct agent *a)
 }
 
 const struct task_kind admin_port_task = {
-        .job = find,
+        .job = work_find_admin_port,
         .interval = 10 * USEC_PER_SEC,
         .limit = 30 * USEC_PER_SEC,
         .is_due = is_due,
         .on_done = on_found,
 };
-
-void admin_port_preflight(struct work *w, const struct options *o, bool runs)
-{
-        struct admin_login login;
-        char command[TEXT_SIZE];
-
-        if (o->admin.port == 0)
-                advice_find(VERDICT_WARNING, NULL,
-                            "%s is not in the option files: "
-                            "the server cannot be checked while all its connections are in use",
-                            o->dialect->admin_line);
-        else if (runs && w->order.has_primary && try_login(w, &o->admin, &login) < 0)
-                advice_find_failure(w, VERDICT_WARNING,
-                                    preflight_grants(w, o->dialect, command, sizeof(command)));
-        else
-                advice_find(
-                        VERDICT_OK, NULL,
-                        "the server can be checked on the admin port %u when all its connections are in use",
-                        o->admin.port);
-}

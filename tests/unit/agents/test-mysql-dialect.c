@@ -86,7 +86,7 @@ static void dialects_have_all_words(void **state)
 
                 for (size_t k = 0; k < sizeof(words) / sizeof(words[0]); k++)
                         assert_non_null(words[k]);
-                assert_true(d->create && d->clone && d->let_in);
+                assert_string_equal(d->name, d->family == FAMILY_MYSQL ? "MySQL" : "MariaDB");
         }
 }
 

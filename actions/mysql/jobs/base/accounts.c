@@ -44,7 +44,7 @@ static int has_account(struct work *w, MYSQL *m, const char *account, const char
         return r;
 }
 
-int accounts_let_into_mariadb(struct work *w, MYSQL *m, const char *account, const char *password)
+static int let_into_mariadb(struct work *w, MYSQL *m, const char *account, const char *password)
 {
         bool is_there = false;
         int r;
@@ -77,7 +77,7 @@ static bool is_let_in(struct work *w)
 }
 
 /* One that was cut off on its way is locked. */
-int accounts_let_into_mysql(struct work *w, MYSQL *m, const char *account, const char *password)
+static int let_into_mysql(struct work *w, MYSQL *m, const char *account, const char *password)
 {
         char sql[512], is_there[8];
         int r;
@@ -149,15 +149,20 @@ int accounts_make(struct work *w, MYSQL *m)
                 return r;
         sql_quote(m, password, quoted, sizeof(quoted));
         /* Also for this machine, because whoever is copied from it has the same accounts; last, because it is the one tried. */
-        for (size_t i = 0; r == 0 && i <= s->n_members; i++) {
+        for (size_t i = 0; i <= s->n_members; i++) {
                 member = i < s->n_members ? &s->members[i] : self;
                 if (!member || (member == self && i < s->n_members))
                         continue;
                 snprintf(account, sizeof(account), "'%s'@'%s'", s->replication_user,
                          member->address);
-                r = may ? sql_dialect(m)->let_in(w, m, account, quoted) : check(w, m, account);
+                if (!may)
+                        TRY(check(w, m, account));
+                else if (sql_dialect(m)->family == FAMILY_MYSQL)
+                        TRY(let_into_mysql(w, m, account, quoted));
+                else
+                        TRY(let_into_mariadb(w, m, account, quoted));
         }
-        return r;
+        return 0;
 }
 
 /* --- The account of "failoverctl verify" */

@@ -14,7 +14,3 @@ int accounts_drop_reader(struct work *w, MYSQL *m);
 
 /* The same, unless a run is using it. */
 int accounts_sweep(struct work *w, MYSQL *m);
-
-/* For the table in dialect.c; one account. */
-int accounts_let_into_mariadb(struct work *w, MYSQL *m, const char *account, const char *password);
-int accounts_let_into_mysql(struct work *w, MYSQL *m, const char *account, const char *password);

@@ -3,7 +3,7 @@
 
 #include "actions/agent/work.h"
 
-/* For the table in dialect.c. */
+/* The user who owns it is its administrator. Return 0, or fail the job. */
 int create_mariadb(struct work *w);
 int create_mysql(struct work *w);
 

@@ -196,7 +196,8 @@ static const struct refused_option *find_refused(const struct options *o, const 
                     strcasecmp(value, "OFF") != 0)
                         return &options[i];
         }
-        return o->dialect->offer ? find_refused_by_mysql(output, o->version) : NULL;
+        return o->dialect->family == FAMILY_MYSQL ? find_refused_by_mysql(output, o->version)
+                                                  : NULL;
 }
 
 /* "mariadbd  Ver 10.11.19-MariaDB for debian-linux-gnu" is in the first line. */

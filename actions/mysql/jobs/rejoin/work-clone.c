@@ -59,7 +59,7 @@ static int sync_all(struct work *w, const char *dir)
         return fd < 0 || syncfs(fd) < 0 ? work_fail_errno(w, -errno, "cannot sync %s", dir) : 0;
 }
 
-int clone_mariadb(struct work *w, MYSQL *there, const char *dir)
+static int clone_mariadb(struct work *w, MYSQL *there, const char *dir)
 {
         char before[GTID_TEXT_SIZE];
         int r;
@@ -76,7 +76,8 @@ static int make(struct work *w, MYSQL *there, const struct place *p)
 
         r = make_directory(w, p);
         if (r == 0)
-                r = sql_dialect(there)->clone(w, there, p->made);
+                r = sql_dialect(there)->family == FAMILY_MYSQL ? clone_mysql(w, there, p->made)
+                                                               : clone_mariadb(w, there, p->made);
         if (r == 0)
                 r = identity_note(w, there, p->made);
         if (r == 0)

@@ -5,6 +5,7 @@
 
 #include "actions/mysql/base/tables.h"
 #include "actions/mysql/jobs/base/accounts.h"
+#include "actions/mysql/jobs/base/create.h"
 #include "actions/mysql/jobs/base/events.h"
 #include "actions/mysql/jobs/base/log-name.h"
 #include "actions/mysql/jobs/base/options.h"
@@ -13,6 +14,7 @@
 #include "actions/mysql/jobs/data/differences.h"
 #include "actions/mysql/jobs/data/hazards.h"
 #include "actions/mysql/jobs/jobs.h"
+#include "actions/mysql/jobs/rejoin/clone.h"
 #include "election/base/cleanup.h"
 #include "election/base/status/conditions.h"
 #include "system/files.h"
@@ -113,8 +115,8 @@ int work_settle(struct work *w)
                 r = look_for_global_lock(w, m);
         if (r == 0)
                 r = accounts_make(w, m);
-        if (r == 0 && sql_dialect(m)->offer)
-                r = sql_dialect(m)->offer(w, m);
+        if (r == 0 && sql_dialect(m)->family == FAMILY_MYSQL)
+                r = clone_mysql_offer(w, m);
         if (r == 0)
                 r = events_enable(w, m, w->order.details->runs_events);
         if (r == 0)
@@ -133,7 +135,9 @@ int work_create(struct work *w)
                 return work_fail(w, "%s is not empty: use its database with --adopt",
                                  w->settings->data_dir);
         r = options_find_dialect(w, &d);
-        return r < 0 ? r : d->create(w);
+        if (r < 0)
+                return r;
+        return d->family == FAMILY_MYSQL ? create_mysql(w) : create_mariadb(w);
 }
 
 static int make_tables(struct work *w, MYSQL *m)

@@ -17,7 +17,7 @@
 #include "actions/mysql/jobs/jobs.h"
 #include "actions/mysql/jobs/rejoin/transfer.h"
 #include "actions/mysql/jobs/setup/preflight-members.h"
-#include "actions/mysql/tasks/admin-port.h"
+#include "actions/mysql/jobs/setup/work-admin-port.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 
