@@ -5,12 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actions/mysql/base/binlog.h"
-#include "actions/mysql/base/locks.h"
+#include "actions/mysql/base/base.h"
 #include "actions/mysql/stages.h"
-#include "actions/mysql/tasks/copies.h"
-#include "actions/mysql/tasks/log.h"
-#include "actions/mysql/tasks/settle.h"
+#include "actions/mysql/tasks/tasks.h"
 #include "system/proc.h"
 
 /* --- The agent begins and ends */

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "actions/mysql/base/session.h"
-#include "actions/mysql/formats/group.h"
+#include "actions/mysql/formats/formats.h"
 #include "system/clock.h"
 #include "system/link.h"
 

@@ -2,23 +2,11 @@
 #pragma once
 
 #include "actions/agent/agent.h"
-#include "actions/mysql/base/own-settings.h"
-#include "actions/mysql/base/rows.h"
+#include "actions/mysql/base/base.h"
 #include "actions/mysql/base/session.h"
 #include "actions/mysql/jobs/jobs.h"
-#include "actions/mysql/tasks/admin-port.h"
-#include "actions/mysql/tasks/delayed.h"
-#include "actions/mysql/tasks/errant.h"
-#include "actions/mysql/tasks/filtered.h"
-#include "actions/mysql/tasks/jam.h"
-#include "actions/mysql/tasks/links.h"
-#include "actions/mysql/tasks/log-filter.h"
-#include "actions/mysql/tasks/login.h"
-#include "actions/mysql/tasks/probe.h"
-#include "actions/mysql/tasks/proofs.h"
-#include "actions/mysql/tasks/silence.h"
-#include "actions/mysql/tasks/veto.h"
-#include "actions/mysql/tasks/view.h"
+#include "actions/mysql/tasks/tasks.h"
+#include "system/loop.h"
 
 /* What a closed server was, from when it ran. */
 struct last_seen {
@@ -33,6 +21,7 @@ struct last_seen {
 /* What only this agent knows. */
 struct server {
         struct session *watching; /* of the health check */
+        struct loop_timer retry; /* its next try to connect to a server that starts */
         struct view view;
         struct pulse pulse;
         struct login login;

@@ -1,6 +1,6 @@
 /* Steps that start and close the server, and make it one of failoverd's. */
 #include "actions/mysql/stages.h"
-#include "actions/mysql/tasks/copies.h"
+#include "actions/mysql/tasks/tasks.h"
 
 #define START_LIMIT (60 * USEC_PER_SEC)
 /* for the shutdown before a copy is taken: commits may wait for that */

@@ -1,5 +1,5 @@
 /* A commit between two samples with the same connections was acknowledged over one of them. */
-#include "actions/mysql/base/acks.h"
+#include "actions/mysql/base/base.h"
 
 void acks_note(struct acks *a, const struct acks_sample *sample)
 {

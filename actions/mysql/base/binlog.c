@@ -1,5 +1,5 @@
 /* The last file of the binary log has a flag that is set while a server writes to it. */
-#include "actions/mysql/base/binlog.h"
+#include "actions/mysql/base/base.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -4,7 +4,7 @@
 #include <mysql.h>
 
 #include "actions/agent/work.h"
-#include "actions/mysql/base/rights.h"
+#include "actions/mysql/base/base.h"
 
 #define EXAMPLES "/usr/share/doc/failoverd/examples/" /* of option files */
 #define DIALECTS "failoverd supports MariaDB 10.5 or later and MySQL 8.0.26 or later"
@@ -51,6 +51,7 @@ enum {
         ADVISED_OPTIONS_MAX = 6,
         COPY_PROGRAMS_MAX = 3,
         START_ARGS_MAX = 9,
+        PASSWORD_SIZE = 128, /* with the final NUL */
 };
 
 struct dialect {

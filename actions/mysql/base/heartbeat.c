@@ -1,5 +1,5 @@
 /* Judges a receiver by its counters. */
-#include "actions/mysql/base/heartbeat.h"
+#include "actions/mysql/base/base.h"
 
 #define GRACE (4 * USEC_PER_SEC) /* by which a heartbeat may be late */
 

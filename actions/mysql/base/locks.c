@@ -1,5 +1,5 @@
 /* /proc/locks shows them to everybody: "1: POSIX  ADVISORY  WRITE 1234 fe:00:9969956 0 EOF". */
-#include "actions/mysql/base/locks.h"
+#include "actions/mysql/base/base.h"
 
 #include <limits.h>
 #include <stdint.h>

@@ -1,5 +1,5 @@
 /* Reading what only MariaDB's agent needs: where its programs and its socket are. */
-#include "actions/mysql/base/own-settings.h"
+#include "actions/mysql/base/base.h"
 
 #include <stdio.h>
 #include <unistd.h>

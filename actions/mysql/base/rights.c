@@ -1,9 +1,7 @@
 /* Who needs what, and for which statement. */
-#include "actions/mysql/base/rights.h"
+#include "actions/mysql/base/base.h"
 
 #include <stddef.h>
-
-#include "actions/mysql/base/tables.h"
 
 // clang-format off
 static const struct right mariadb_agent[] = {

@@ -1,5 +1,5 @@
 /* Columns by name, and sets of GTIDs. */
-#include "actions/mysql/base/rows.h"
+#include "actions/mysql/base/base.h"
 
 #include <ctype.h>
 #include <errno.h>

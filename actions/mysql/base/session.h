@@ -8,9 +8,8 @@
 #include <mysql.h>
 #include <stdbool.h>
 
+#include "actions/mysql/base/base.h"
 #include "actions/mysql/base/dialect.h"
-#include "actions/mysql/base/own-settings.h"
-#include "actions/mysql/jobs/base/password.h"
 #include "election/base/cleanup.h"
 #include "election/base/time.h"
 

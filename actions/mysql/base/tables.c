@@ -1,5 +1,5 @@
 /* How they are made. */
-#include "actions/mysql/base/tables.h"
+#include "actions/mysql/base/base.h"
 
 #include <stddef.h>
 

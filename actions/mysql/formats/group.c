@@ -1,5 +1,5 @@
 /* All that the observer ever sends to a server, and how it reads the answers. */
-#include "actions/mysql/formats/group.h"
+#include "actions/mysql/formats/formats.h"
 
 #include <stdio.h>
 #include <string.h>

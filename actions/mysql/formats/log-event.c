@@ -1,5 +1,5 @@
 /* Reading them. Both families begin an event with the same head, and have types of their own. */
-#include "actions/mysql/formats/log-event.h"
+#include "actions/mysql/formats/formats.h"
 
 #include <string.h>
 

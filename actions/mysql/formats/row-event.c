@@ -1,5 +1,5 @@
 /* Only the beginning of each event is read: the rows are left to mariadb-binlog. */
-#include "actions/mysql/formats/row-event.h"
+#include "actions/mysql/formats/formats.h"
 
 enum {
         STOP = 3,

@@ -4,11 +4,8 @@
 #include <stdbool.h>
 
 #include "actions/agent/work.h"
-#include "actions/mysql/base/acks.h"
-#include "actions/mysql/base/locks.h"
-#include "actions/mysql/base/own-settings.h"
+#include "actions/mysql/base/base.h"
 #include "actions/mysql/base/session.h"
-#include "actions/mysql/tasks/delayed.h"
 #include "election/base/gtid.h"
 
 #define SERVER_LOG "server.log" /* in the state directory */
@@ -25,9 +22,9 @@ struct details {
         usec_t delay; /* of the standby when it was last seen */
         bool is_settled; /* work_settle() has succeeded on this master */
         unsigned long watching_id; /* the connection of the health check, or 0 */
-        unsigned long max_connections; /* see jam.h */
+        unsigned long max_connections; /* see jam.c */
         bool is_jammed, is_overdue; /* see jam.c */
-        bool is_source_silent; /* see silence.h */
+        bool is_source_silent; /* see silence.c */
         uint32_t good_files; /* see struct findings */
         bool has_target;
         struct member target; /* of a switchover: who must have all before the server is closed */
@@ -35,6 +32,12 @@ struct details {
 
 /* The gravest comes first. */
 enum { HAZARD_DIFFERENCE = 1 << 0, HAZARD_TABLES = 1 << 1, HAZARD_ACCOUNTS = 1 << 2 };
+
+/* Of a delayed standby; see tasks/delayed.c. */
+struct delayed {
+        usec_t delay;
+        bool is_held; /* see struct view */
+};
 
 struct findings {
         bool is_not_the_data; /* what keeps a server from starting: a copy would not, either */
@@ -50,14 +53,14 @@ struct findings {
         bool is_flushed; /* it writes no more, and loses nothing if it is killed */
         struct gtid_set gtids; /* of a clean or flushed one: all transactions of its binary log */
         uint64_t n_transactions; /* see errant.c and veto.c */
-        unsigned long max_connections; /* see jam.h */
+        unsigned long max_connections; /* see jam.c */
         uint32_t good_files; /* the checksum of option files that were found to load, or 0 */
         struct acks_sample acks;
         struct delayed delayed;
         struct admin_login admin;
-        char log_filter[NAME_SIZE]; /* see log-filter.h */
+        char log_filter[NAME_SIZE]; /* see log-filter.c */
         char copy_warning[TEXT_SIZE]; /* why no clone could be sent or received; or empty */
-        bool knows_difference, differs; /* this standby from its master; see differences.h */
+        bool knows_difference, differs; /* this standby from its master; see differences.c */
         bool knows_hazards; /* the next two are valid, even if the job has failed */
         unsigned hazards; /* HAZARD_ flags */
         char hazard[TEXT_SIZE]; /* the gravest of them in words; or empty */

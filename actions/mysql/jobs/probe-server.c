@@ -5,10 +5,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "actions/mysql/jobs/base/option-files.h"
-#include "actions/mysql/jobs/base/options.h"
-#include "actions/mysql/jobs/base/preflight-rights.h"
-#include "actions/mysql/jobs/data/differences.h"
+#include "actions/mysql/jobs/base/base.h"
+#include "actions/mysql/jobs/data/data.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "election/base/cleanup.h"
 #include "election/base/crc32c.h"

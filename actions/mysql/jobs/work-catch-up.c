@@ -8,10 +8,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "actions/mysql/jobs/base/replica.h"
-#include "actions/mysql/jobs/base/survey.h"
-#include "actions/mysql/jobs/data/differences.h"
-#include "actions/mysql/jobs/data/hazards.h"
+#include "actions/mysql/jobs/base/base.h"
+#include "actions/mysql/jobs/data/data.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "election/base/cleanup.h"
 #include "election/base/status/conditions.h"

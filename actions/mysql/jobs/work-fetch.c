@@ -5,9 +5,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "actions/mysql/base/tables.h"
-#include "actions/mysql/jobs/base/replica.h"
-#include "actions/mysql/jobs/base/survey.h"
+#include "actions/mysql/base/base.h"
+#include "actions/mysql/jobs/base/base.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "election/base/cleanup.h"
 #include "system/clock.h"

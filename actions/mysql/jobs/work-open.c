@@ -1,15 +1,9 @@
 /* The job that begins the time in which the server accepts writes. */
 #include <stdio.h>
 
-#include "actions/mysql/base/tables.h"
-#include "actions/mysql/jobs/base/clients.h"
-#include "actions/mysql/jobs/base/identity.h"
-#include "actions/mysql/jobs/base/position.h"
-#include "actions/mysql/jobs/base/replica.h"
-#include "actions/mysql/jobs/base/semi-sync.h"
-#include "actions/mysql/jobs/base/server-id.h"
-#include "actions/mysql/jobs/base/sql.h"
-#include "actions/mysql/jobs/data/hazards.h"
+#include "actions/mysql/base/base.h"
+#include "actions/mysql/jobs/base/base.h"
+#include "actions/mysql/jobs/data/data.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "election/base/cleanup.h"
 

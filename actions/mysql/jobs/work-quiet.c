@@ -4,12 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "actions/mysql/jobs/base/clients.h"
-#include "actions/mysql/jobs/base/events.h"
-#include "actions/mysql/jobs/base/replica.h"
-#include "actions/mysql/jobs/base/semi-sync.h"
-#include "actions/mysql/jobs/base/survey.h"
-#include "actions/mysql/jobs/data/hazards.h"
+#include "actions/mysql/jobs/base/base.h"
+#include "actions/mysql/jobs/data/data.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "election/base/cleanup.h"
 #include "system/clock.h"

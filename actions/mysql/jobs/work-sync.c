@@ -3,9 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actions/mysql/jobs/base/replica.h"
-#include "actions/mysql/jobs/base/semi-sync.h"
-#include "actions/mysql/jobs/base/strangers.h"
+#include "actions/mysql/jobs/base/base.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "election/base/cleanup.h"
 

@@ -1,5 +1,5 @@
 /* The job that sends a copy, as the agent's loop sees it. */
-#include "actions/mysql/tasks/copies.h"
+#include "actions/mysql/tasks/tasks.h"
 
 #include "actions/mysql/server.h"
 

@@ -1,5 +1,5 @@
 /* The note is written by a job, because the agent's loop must not wait for a disk. */
-#include "actions/mysql/tasks/delayed.h"
+#include "actions/mysql/tasks/tasks.h"
 
 #include <inttypes.h>
 #include <stdio.h>

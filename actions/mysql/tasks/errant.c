@@ -1,10 +1,10 @@
 /* The sets are compared as the servers print them, which has no limit of size. */
-#include "actions/mysql/tasks/errant.h"
+#include "actions/mysql/tasks/tasks.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "actions/mysql/jobs/base/replica.h"
+#include "actions/mysql/jobs/base/base.h"
 #include "actions/mysql/server.h"
 #include "election/base/cleanup.h"
 

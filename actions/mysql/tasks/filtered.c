@@ -1,5 +1,5 @@
 /* The mark is written by a job, because the agent's loop must not wait for a disk. */
-#include "actions/mysql/tasks/filtered.h"
+#include "actions/mysql/tasks/tasks.h"
 
 #include "actions/mysql/server.h"
 #include "system/files.h"

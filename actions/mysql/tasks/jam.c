@@ -1,14 +1,12 @@
 /* Waiting commits keep their connections, even when their clients leave, and their locks. */
-#include "actions/mysql/tasks/jam.h"
+#include "actions/mysql/tasks/tasks.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "actions/mysql/base/tables.h"
-#include "actions/mysql/jobs/base/clients.h"
-#include "actions/mysql/jobs/base/semi-sync.h"
-#include "actions/mysql/jobs/base/survey.h"
+#include "actions/mysql/base/base.h"
+#include "actions/mysql/jobs/base/base.h"
 #include "actions/mysql/server.h"
 #include "election/base/cleanup.h"
 

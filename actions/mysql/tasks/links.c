@@ -1,9 +1,9 @@
 /* The job that takes a sample, and when it runs. */
-#include "actions/mysql/tasks/links.h"
+#include "actions/mysql/tasks/tasks.h"
 
 #include <stdlib.h>
 
-#include "actions/mysql/jobs/base/semi-sync.h"
+#include "actions/mysql/jobs/base/base.h"
 #include "actions/mysql/server.h"
 #include "election/base/cleanup.h"
 

@@ -1,5 +1,5 @@
 /* Such a filter can change only with a restart, so each server is asked once. */
-#include "actions/mysql/tasks/log-filter.h"
+#include "actions/mysql/tasks/tasks.h"
 
 #include <stdio.h>
 

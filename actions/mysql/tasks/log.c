@@ -1,5 +1,5 @@
 /* When the log is rotated. */
-#include "actions/mysql/tasks/log.h"
+#include "actions/mysql/tasks/tasks.h"
 
 #include "actions/agent/own-log.h"
 #include "actions/mysql/jobs/jobs.h"

@@ -1,5 +1,5 @@
 /* Only a refusal counts here: whether the server answers at all is judged by view.c. */
-#include "actions/mysql/tasks/login.h"
+#include "actions/mysql/tasks/tasks.h"
 
 #include <mysqld_error.h>
 #include <stdio.h>

@@ -2,12 +2,12 @@
  * The write leaves no row and stays out of the binary log: else every master that is cut off would
  * have transactions of its own, and need a copy. A question that waits for that log stands in.
  */
-#include "actions/mysql/tasks/probe.h"
+#include "actions/mysql/tasks/tasks.h"
 
 #include <mysqld_error.h>
 #include <stdio.h>
 
-#include "actions/mysql/base/tables.h"
+#include "actions/mysql/base/base.h"
 #include "actions/mysql/server.h"
 
 #define INTERVAL USEC_PER_SEC

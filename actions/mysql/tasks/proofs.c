@@ -1,5 +1,5 @@
 /* When the probes run, and the proofs that need no job. */
-#include "actions/mysql/tasks/proofs.h"
+#include "actions/mysql/tasks/tasks.h"
 
 #include "actions/mysql/server.h"
 

@@ -1,5 +1,5 @@
 /* When work_settle() and work_keep_settled() run. */
-#include "actions/mysql/tasks/settle.h"
+#include "actions/mysql/tasks/tasks.h"
 
 #include "actions/mysql/server.h"
 

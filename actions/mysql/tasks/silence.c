@@ -1,5 +1,5 @@
 /* The timeout counts from the receiver's next connection on. */
-#include "actions/mysql/tasks/silence.h"
+#include "actions/mysql/tasks/tasks.h"
 
 #include "actions/mysql/jobs/base/sql.h"
 #include "actions/mysql/server.h"

@@ -1,7 +1,7 @@
 /* The standbys are asked by a job, and only while something seems wrong. */
-#include "actions/mysql/tasks/veto.h"
+#include "actions/mysql/tasks/tasks.h"
 
-#include "actions/mysql/jobs/base/survey.h"
+#include "actions/mysql/jobs/base/base.h"
 #include "actions/mysql/server.h"
 
 static uint64_t larger(uint64_t a, uint64_t b)

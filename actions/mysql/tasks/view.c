@@ -1,14 +1,14 @@
 /*
  * Asking the server how it is: its process (watch.c), and a few questions on a kept connection, one after the other.
  */
-#include "actions/mysql/tasks/view.h"
+#include "actions/mysql/tasks/tasks.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "actions/mysql/base/tables.h"
+#include "actions/mysql/base/base.h"
 #include "actions/mysql/server.h"
 #include "election/base/crc32c.h"
 #include "election/base/memory.h"
@@ -334,7 +334,6 @@ static void begin(struct agent *a)
 
 void view_hurry(struct agent *a)
 {
-        const struct timeval tv = { .tv_usec = CONNECT_RETRY };
         struct session *s = a->server->watching;
 
         a->server->pulse.hurry = false;
@@ -347,15 +346,13 @@ void view_hurry(struct agent *a)
         }
         a->server->pulse.hurry = true;
         if (!session_is_connected(s))
-                (void)event_add(a->server->pulse.retry, &tv);
+                loop_timer_start(&a->server->retry, CONNECT_RETRY);
 }
 
-static void on_retry(evutil_socket_t fd, short what, void *userdata)
+static void on_retry(void *userdata)
 {
         struct agent *a = userdata;
 
-        (void)fd;
-        (void)what;
         if (a->server->pulse.hurry)
                 view_hurry(a);
 }
@@ -411,7 +408,7 @@ void view_forget(struct agent *a)
         session_reset(a->server->watching);
         a->server->view = (struct view){ 0 };
         free(a->server->pulse.written);
-        a->server->pulse = (struct pulse){ .retry = a->server->pulse.retry };
+        a->server->pulse = (struct pulse){ 0 };
 }
 
 int view_init(struct agent *a)
@@ -423,14 +420,13 @@ int view_init(struct agent *a)
         r = session_new(a->base, &a->settings, SESSION_SETUP, &events, a, &s->watching);
         if (r < 0)
                 return r;
-        s->pulse.retry = event_new(a->base, -1, 0, on_retry, a);
-        return s->pulse.retry ? 0 : -ENOMEM;
+        loop_timer_init(&s->retry, a->base, on_retry, a);
+        return 0;
 }
 
 void view_done(struct agent *a)
 {
         session_free(a->server->watching);
         free(a->server->pulse.written);
-        if (a->server->pulse.retry)
-                event_free(a->server->pulse.retry);
+        loop_timer_done(&a->server->retry);
 }

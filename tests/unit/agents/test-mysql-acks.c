@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "actions/mysql/base/acks.h"
+#include "actions/mysql/base/base.h"
 
 static void a_commit_counts_only_for_the_links_that_it_has_used(void **state)
 {

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "actions/mysql/base/binlog.h"
+#include "actions/mysql/base/base.h"
 #include "tests/lib/tempdir.h"
 
 enum {

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "actions/mysql/base/heartbeat.h"
+#include "actions/mysql/base/base.h"
 
 struct look {
         unsigned second, count, place;

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "actions/mysql/formats/log-event.h"
+#include "actions/mysql/formats/formats.h"
 
 enum {
         GTID = 33,

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "actions/mysql/jobs/rejoin/lost-list.h"
+#include "actions/mysql/jobs/rejoin/rejoin.h"
 
 #define EVENT "#240501  9:00:00 server id 1  end_log_pos 386 CRC32 0x1b2c3d4e \t"
 #define BEGIN(n) EVENT "GTID 0-1-" #n " trans\nSTART TRANSACTION\n/*!*/;\n"

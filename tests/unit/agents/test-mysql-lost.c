@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "actions/mysql/jobs/base/lost.h"
+#include "actions/mysql/jobs/base/base.h"
 #include "election/base/buffer.h"
 #include "system/files.h"
 #include "tests/lib/scratch.h"

@@ -9,8 +9,8 @@
 
 #include <cmocka.h>
 
-#include "actions/mysql/base/own-settings.h"
-#include "actions/mysql/jobs/base/options.h"
+#include "actions/mysql/base/base.h"
+#include "actions/mysql/jobs/base/base.h"
 #include "tests/lib/tempdir.h"
 
 #define MARIADB                                                                                    \

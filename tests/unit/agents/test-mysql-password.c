@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "actions/mysql/jobs/base/password.h"
+#include "actions/mysql/jobs/base/base.h"
 #include "tests/lib/tempdir.h"
 
 /* What password_read() makes of @text; NULL if it refuses, with its words in @w->error. */

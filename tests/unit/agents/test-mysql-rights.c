@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "actions/mysql/base/rights.h"
+#include "actions/mysql/base/base.h"
 
 static bool has(const struct right *rights, unsigned version, const char *name)
 {

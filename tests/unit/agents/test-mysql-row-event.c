@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "actions/mysql/formats/row-event.h"
+#include "actions/mysql/formats/formats.h"
 
 enum {
         QUERY = 2,

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "actions/mysql/base/rows.h"
+#include "actions/mysql/base/base.h"
 
 static void read_only_is_understood_as_a_number_and_as_a_name(void **state)
 {

@@ -1,11 +1,10 @@
 /* Each change is a transaction that all standbys get, so only what differs is changed. */
-#include "actions/mysql/jobs/base/accounts.h"
+#include "actions/mysql/jobs/base/base.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "actions/mysql/base/tables.h"
-#include "actions/mysql/jobs/base/password.h"
+#include "actions/mysql/base/base.h"
 #include "election/base/cleanup.h"
 
 static int grant_each(struct work *w, MYSQL *m, const char *account, const struct right *right)

@@ -1,5 +1,5 @@
 /* By their permissions, which count for the server as they do for us. */
-#include "actions/mysql/jobs/base/aside.h"
+#include "actions/mysql/jobs/base/base.h"
 
 #include <sys/stat.h>
 

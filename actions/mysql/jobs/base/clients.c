@@ -1,5 +1,5 @@
 /* Ending the connections of clients. */
-#include "actions/mysql/jobs/base/clients.h"
+#include "actions/mysql/jobs/base/base.h"
 
 #include <mysqld_error.h>
 #include <stdio.h>

@@ -1,11 +1,10 @@
 /* Each family has its own program for it. Nobody gets in afterwards but root and the owner, without a password. */
-#include "actions/mysql/jobs/base/create.h"
+#include "actions/mysql/jobs/base/base.h"
 
 #include <stdio.h>
 #include <unistd.h>
 
-#include "actions/mysql/base/own-settings.h"
-#include "actions/mysql/jobs/base/options.h"
+#include "actions/mysql/base/base.h"
 #include "system/files.h"
 
 /* For MySQL's server, a line each. */

@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "actions/mysql/base/tables.h"
-#include "actions/mysql/jobs/base/events.h"
+#include "actions/mysql/base/base.h"
+#include "actions/mysql/jobs/base/base.h"
 #include "election/base/cleanup.h"
 
 enum column {

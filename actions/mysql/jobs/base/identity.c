@@ -1,12 +1,11 @@
 /* The number that bootstrap has put into the database, and a copy of it in a file beside the data. */
-#include "actions/mysql/jobs/base/identity.h"
+#include "actions/mysql/jobs/base/base.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "actions/agent/jobs/swap.h"
-#include "actions/mysql/base/tables.h"
-#include "actions/mysql/jobs/base/replica.h"
+#include "actions/mysql/base/base.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 #include "system/io.h"

@@ -1,10 +1,9 @@
 /* The present log is in the data directory, or where a log_bin that is now overridden has put it. */
-#include "actions/mysql/jobs/base/log-name.h"
+#include "actions/mysql/jobs/base/base.h"
 
 #include <fnmatch.h>
 #include <string.h>
 
-#include "actions/mysql/jobs/base/options.h"
 #include "election/base/cleanup.h"
 #include "election/base/words.h"
 #include "system/files.h"

@@ -1,5 +1,5 @@
 /* The files are read event by event. Each begins with the transactions of all files before it. */
-#include "actions/mysql/jobs/base/lost.h"
+#include "actions/mysql/jobs/base/base.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "actions/mysql/formats/log-event.h"
+#include "actions/mysql/formats/formats.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
 #include "system/files.h"

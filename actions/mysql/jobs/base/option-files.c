@@ -1,12 +1,12 @@
 /* Follows !include and !includedir, and parses nothing else. */
-#include "actions/mysql/jobs/base/option-files.h"
+#include "actions/mysql/jobs/base/base.h"
 
 #include <glob.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "actions/mysql/base/own-settings.h"
+#include "actions/mysql/base/base.h"
 #include "election/base/cleanup.h"
 #include "election/base/crc32c.h"
 #include "system/files.h"

@@ -1,12 +1,12 @@
 /* "mariadbd --verbose --help" prints each option with its value, and starts nothing. */
-#include "actions/mysql/jobs/base/options.h"
+#include "actions/mysql/jobs/base/base.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "actions/mysql/base/base.h"
 #include "actions/mysql/base/dialect.h"
-#include "actions/mysql/base/own-settings.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 

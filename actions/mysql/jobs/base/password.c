@@ -1,5 +1,5 @@
 /* Reading a password from a file that a person has written. */
-#include "actions/mysql/jobs/base/password.h"
+#include "actions/mysql/jobs/base/base.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* A file in JSON, whose groups of settings have other names in each series. */
-#include "actions/mysql/jobs/base/persisted.h"
+#include "actions/mysql/jobs/base/base.h"
 
 #include <errno.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* Reading what the backup programs leave, and putting it into the server's binary log. */
-#include "actions/mysql/jobs/base/position.h"
+#include "actions/mysql/jobs/base/base.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actions/mysql/jobs/base/replica.h"
 #include "election/base/cleanup.h"
 #include "election/base/gtid.h"
 #include "system/files.h"

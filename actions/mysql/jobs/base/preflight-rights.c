@@ -1,11 +1,11 @@
 /* The server lists what the account has that asks: everywhere, and for our tables. */
-#include "actions/mysql/jobs/base/preflight-rights.h"
+#include "actions/mysql/jobs/base/base.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "actions/agent/jobs/advice.h"
-#include "actions/mysql/base/tables.h"
+#include "actions/mysql/base/base.h"
 
 #define HELD                                                                                                               \
         "SELECT count(*) FROM (SELECT grantee, privilege_type FROM information_schema.user_privileges UNION ALL"           \

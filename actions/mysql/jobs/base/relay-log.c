@@ -1,11 +1,11 @@
 /* The server lists the events, page by page: it knows where the files are, and can decrypt them. */
-#include "actions/mysql/jobs/base/relay-log.h"
+#include "actions/mysql/jobs/base/base.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "actions/mysql/base/rows.h"
+#include "actions/mysql/base/base.h"
 #include "election/base/cleanup.h"
 
 enum {

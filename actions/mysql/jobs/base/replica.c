@@ -1,5 +1,5 @@
 /* Reading how a server replicates, and changing it. */
-#include "actions/mysql/jobs/base/replica.h"
+#include "actions/mysql/jobs/base/base.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -10,12 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "actions/mysql/base/heartbeat.h"
-#include "actions/mysql/base/rows.h"
-#include "actions/mysql/base/tables.h"
-#include "actions/mysql/jobs/base/clients.h"
-#include "actions/mysql/jobs/base/options.h"
-#include "actions/mysql/jobs/base/password.h"
+#include "actions/mysql/base/base.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "system/clock.h"
 #include "system/files.h"

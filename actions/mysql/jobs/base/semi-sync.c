@@ -1,5 +1,5 @@
 /* The settings of both sides of semi-synchronous replication. */
-#include "actions/mysql/jobs/base/semi-sync.h"
+#include "actions/mysql/jobs/base/base.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -7,7 +7,6 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "actions/mysql/jobs/base/clients.h"
 #include "election/base/cleanup.h"
 #include "system/clock.h"
 #include "system/files.h"

@@ -1,5 +1,5 @@
 /* server_id is made from the address of this machine, which no other member has. */
-#include "actions/mysql/jobs/base/server-id.h"
+#include "actions/mysql/jobs/base/base.h"
 
 #include <stdlib.h>
 #include <string.h>

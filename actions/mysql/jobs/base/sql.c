@@ -8,9 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actions/mysql/base/own-settings.h"
-#include "actions/mysql/base/rows.h"
-#include "actions/mysql/jobs/base/password.h"
+#include "actions/mysql/base/base.h"
+#include "actions/mysql/jobs/base/base.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
 

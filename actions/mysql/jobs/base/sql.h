@@ -6,7 +6,6 @@
 
 #include "actions/agent/work.h"
 #include "actions/mysql/base/dialect.h"
-#include "actions/mysql/jobs/base/password.h"
 
 struct sql_login {
         const char *user;

@@ -3,15 +3,13 @@
  * than members read its log, the members have to account for that whole count. A connection stays
  * semi-synchronous or not for as long as it lives.
  */
-#include "actions/mysql/jobs/base/strangers.h"
+#include "actions/mysql/jobs/base/base.h"
 
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 #include <unistd.h>
 
-#include "actions/mysql/jobs/base/semi-sync.h"
-#include "actions/mysql/jobs/base/survey.h"
 #include "election/base/cleanup.h"
 #include "election/base/words.h"
 #include "system/clock.h"

@@ -1,5 +1,5 @@
 /* Each member is asked by a child of the job, so that a dead machine holds up no other answer. */
-#include "actions/mysql/jobs/base/survey.h"
+#include "actions/mysql/jobs/base/base.h"
 
 #include <poll.h>
 #include <string.h>
@@ -8,9 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "actions/mysql/base/rows.h"
-#include "actions/mysql/jobs/base/replica.h"
-#include "actions/mysql/jobs/base/semi-sync.h"
+#include "actions/mysql/base/base.h"
 #include "election/base/cleanup.h"
 #include "system/clock.h"
 

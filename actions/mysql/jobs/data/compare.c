@@ -3,7 +3,7 @@
  * may just have been written to. So it is read again while the master keeps writers out of it and
  * the standby catches up: then both have it at one position.
  */
-#include "actions/mysql/jobs/data/compare.h"
+#include "actions/mysql/jobs/data/data.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "actions/mysql/base/rows.h"
+#include "actions/mysql/base/base.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
 #include "system/clock.h"

@@ -1,11 +1,11 @@
 /* The table is made for the first difference, so most services never have it. */
-#include "actions/mysql/jobs/data/differences.h"
+#include "actions/mysql/jobs/data/data.h"
 
 #include <mysqld_error.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "actions/mysql/base/tables.h"
+#include "actions/mysql/base/base.h"
 #include "election/base/cleanup.h"
 
 static int unless_table_is_missing(struct work *w, MYSQL *m, int r)

@@ -1,13 +1,11 @@
 /* Tables are found by their files, which takes neither privileges nor a running server. */
-#include "actions/mysql/jobs/data/hazards.h"
+#include "actions/mysql/jobs/data/data.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "actions/mysql/base/binlog.h"
-#include "actions/mysql/jobs/base/identity.h"
-#include "actions/mysql/jobs/base/options.h"
-#include "actions/mysql/jobs/base/preflight-rights.h"
+#include "actions/mysql/base/base.h"
+#include "actions/mysql/jobs/base/base.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"

@@ -7,10 +7,8 @@
 #include <sys/random.h>
 
 #include "actions/agent/jobs/advice.h"
-#include "actions/mysql/jobs/base/accounts.h"
-#include "actions/mysql/jobs/base/replica.h"
-#include "actions/mysql/jobs/data/compare.h"
-#include "actions/mysql/jobs/data/differences.h"
+#include "actions/mysql/jobs/base/base.h"
+#include "actions/mysql/jobs/data/data.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "election/base/cleanup.h"
 

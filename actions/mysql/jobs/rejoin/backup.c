@@ -1,5 +1,5 @@
 /* Running them, and finding out from their logs why one has failed. */
-#include "actions/mysql/jobs/rejoin/backup.h"
+#include "actions/mysql/jobs/rejoin/rejoin.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,5 +1,5 @@
 /* A server takes its GTIDs from whatever log it finds, so an old one would claim rows that a clone lacks. */
-#include "actions/mysql/jobs/rejoin/belongings.h"
+#include "actions/mysql/jobs/rejoin/rejoin.h"
 
 #include <errno.h>
 #include <fnmatch.h>
@@ -9,9 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "actions/mysql/jobs/base/options.h"
-#include "actions/mysql/jobs/base/position.h"
-#include "actions/mysql/jobs/base/replica.h"
+#include "actions/mysql/jobs/base/base.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"

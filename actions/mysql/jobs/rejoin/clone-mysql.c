@@ -2,8 +2,8 @@
  * MySQL's servers copy each other, by a plugin. The one that fetches here is a small helper that exists for this alone:
  * the server of this member, if it runs, goes on until the copy is whole.
  */
-#include "actions/mysql/jobs/data/hazards.h"
-#include "actions/mysql/jobs/rejoin/clone.h"
+#include "actions/mysql/jobs/data/data.h"
+#include "actions/mysql/jobs/rejoin/rejoin.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -14,9 +14,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "actions/mysql/base/own-settings.h"
-#include "actions/mysql/jobs/base/create.h"
-#include "actions/mysql/jobs/base/password.h"
+#include "actions/mysql/base/base.h"
+#include "actions/mysql/jobs/base/base.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"

@@ -1,5 +1,5 @@
 /* The source makes the list, because the replication account cannot see all databases. */
-#include "actions/mysql/jobs/rejoin/databases.h"
+#include "actions/mysql/jobs/rejoin/rejoin.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* Only those programs can read all kinds of events, compressed ones too, so their output is read and not the log. */
-#include "actions/mysql/jobs/rejoin/lost-list.h"
+#include "actions/mysql/jobs/rejoin/rejoin.h"
 
 #include <stdlib.h>
 #include <string.h>

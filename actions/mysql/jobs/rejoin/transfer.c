@@ -1,5 +1,5 @@
 /* Sockets that block, for jobs. A side that has vanished is noticed within a minute. */
-#include "actions/mysql/jobs/rejoin/transfer.h"
+#include "actions/mysql/jobs/rejoin/rejoin.h"
 
 #include <errno.h>
 #include <netdb.h>

@@ -2,7 +2,7 @@
  * The primary is asked through a table of its own, whose rows its agent serves one after the other. That connects to the
  * address that the members know this one by, so that nobody else gets a copy, and nobody else can send one.
  */
-#include "actions/mysql/jobs/rejoin/work-clone-receive.h"
+#include "actions/mysql/jobs/rejoin/rejoin.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -13,13 +13,8 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "actions/mysql/base/own-settings.h"
-#include "actions/mysql/base/rows.h"
-#include "actions/mysql/base/tables.h"
+#include "actions/mysql/base/base.h"
 #include "actions/mysql/jobs/jobs.h"
-#include "actions/mysql/jobs/rejoin/backup.h"
-#include "actions/mysql/jobs/rejoin/databases.h"
-#include "actions/mysql/jobs/rejoin/transfer.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
 #include "election/base/units.h"

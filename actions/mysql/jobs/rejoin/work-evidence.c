@@ -10,13 +10,9 @@
 #include <unistd.h>
 
 #include "actions/agent/jobs/evidence.h"
-#include "actions/mysql/jobs/base/identity.h"
-#include "actions/mysql/jobs/base/lost.h"
-#include "actions/mysql/jobs/base/options.h"
-#include "actions/mysql/jobs/base/replica.h"
+#include "actions/mysql/jobs/base/base.h"
 #include "actions/mysql/jobs/jobs.h"
-#include "actions/mysql/jobs/rejoin/backup.h"
-#include "actions/mysql/jobs/rejoin/lost-list.h"
+#include "actions/mysql/jobs/rejoin/rejoin.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 #include "system/io.h"

@@ -9,17 +9,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "actions/mysql/base/own-settings.h"
-#include "actions/mysql/formats/row-event.h"
-#include "actions/mysql/jobs/base/clients.h"
-#include "actions/mysql/jobs/base/lost.h"
-#include "actions/mysql/jobs/base/position.h"
-#include "actions/mysql/jobs/base/preflight-rights.h"
-#include "actions/mysql/jobs/base/replica.h"
-#include "actions/mysql/jobs/base/survey.h"
-#include "actions/mysql/jobs/data/hazards.h"
+#include "actions/mysql/base/base.h"
+#include "actions/mysql/formats/formats.h"
+#include "actions/mysql/jobs/base/base.h"
+#include "actions/mysql/jobs/data/data.h"
 #include "actions/mysql/jobs/jobs.h"
-#include "actions/mysql/jobs/rejoin/backup.h"
+#include "actions/mysql/jobs/rejoin/rejoin.h"
 #include "election/base/cleanup.h"
 #include "system/io.h"
 

@@ -8,13 +8,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "actions/mysql/base/rows.h"
-#include "actions/mysql/base/tables.h"
+#include "actions/mysql/base/base.h"
 #include "actions/mysql/jobs/base/sql.h"
 #include "actions/mysql/jobs/jobs.h"
-#include "actions/mysql/jobs/rejoin/backup.h"
-#include "actions/mysql/jobs/rejoin/databases.h"
-#include "actions/mysql/jobs/rejoin/transfer.h"
+#include "actions/mysql/jobs/rejoin/rejoin.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
 #include "system/clock.h"

@@ -2,14 +2,14 @@
  * Each login is a new one, by address and password: replication that has gone on for months proves nothing of the day on
  * which another member is the master.
  */
-#include "actions/mysql/jobs/setup/preflight-members.h"
+#include "actions/mysql/jobs/setup/setup.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "actions/agent/jobs/advice.h"
-#include "actions/mysql/jobs/base/preflight-rights.h"
+#include "actions/mysql/jobs/base/base.h"
 #include "election/base/cleanup.h"
 
 #define SHOW_POLICY "SHOW GLOBAL VARIABLES LIKE '%s%%'"

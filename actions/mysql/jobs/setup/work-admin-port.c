@@ -1,9 +1,8 @@
 /* Finds the admin port in the option files and tries it, since the server cannot be asked. */
-#include "actions/mysql/jobs/setup/work-admin-port.h"
+#include "actions/mysql/jobs/setup/setup.h"
 
 #include "actions/agent/jobs/advice.h"
-#include "actions/mysql/jobs/base/preflight-rights.h"
-#include "actions/mysql/jobs/base/replica.h"
+#include "actions/mysql/jobs/base/base.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "election/base/cleanup.h"
 #include "election/base/endpoint.h"

@@ -3,18 +3,11 @@
 #include <string.h>
 #include <sys/random.h>
 
-#include "actions/mysql/base/tables.h"
-#include "actions/mysql/jobs/base/accounts.h"
-#include "actions/mysql/jobs/base/create.h"
-#include "actions/mysql/jobs/base/events.h"
-#include "actions/mysql/jobs/base/log-name.h"
-#include "actions/mysql/jobs/base/options.h"
-#include "actions/mysql/jobs/base/semi-sync.h"
-#include "actions/mysql/jobs/base/server-id.h"
-#include "actions/mysql/jobs/data/differences.h"
-#include "actions/mysql/jobs/data/hazards.h"
+#include "actions/mysql/base/base.h"
+#include "actions/mysql/jobs/base/base.h"
+#include "actions/mysql/jobs/data/data.h"
 #include "actions/mysql/jobs/jobs.h"
-#include "actions/mysql/jobs/rejoin/clone.h"
+#include "actions/mysql/jobs/rejoin/rejoin.h"
 #include "election/base/cleanup.h"
 #include "election/base/status/conditions.h"
 #include "system/files.h"

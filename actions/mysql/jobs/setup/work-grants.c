@@ -4,10 +4,8 @@
 #include <string.h>
 
 #include "actions/agent/jobs/advice.h"
-#include "actions/mysql/base/tables.h"
-#include "actions/mysql/jobs/base/options.h"
-#include "actions/mysql/jobs/base/password.h"
-#include "actions/mysql/jobs/base/sql.h"
+#include "actions/mysql/base/base.h"
+#include "actions/mysql/jobs/base/base.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "election/base/cleanup.h"
 

@@ -1,0 +1,99 @@
+/* Parsers for what the server writes and answers. They do no I/O. */
+#pragma once
+
+#include <stdbool.h>
+
+#include "actions/agent/settings.h"
+#include "election/base/buffer.h"
+#include "election/base/gtid.h"
+
+/*
+ * --- group.c: What a member of a Galera cluster or of Group Replication says about itself, and
+ * what that means for clients.
+ */
+
+enum group_fact {
+        GROUP_READ_ONLY,
+        GROUP_OFFLINE_MODE,
+        GROUP_WSREP_ON,
+        GROUP_WSREP_REJECTS,
+        GROUP_WSREP_COMPONENT,
+        GROUP_WSREP_READY,
+        GROUP_WSREP_STATE,
+        GROUP_NAME,
+        GROUP_MEMBER_STATE,
+        GROUP_MEMBER_ROLE,
+        GROUP_HAS_MAJORITY,
+        GROUP_FACTS,
+};
+
+/* In the server's words; empty where it has said nothing. */
+struct group_facts {
+        char values[GROUP_FACTS][NAME_SIZE];
+};
+
+enum group_standing {
+        GROUP_OUTSIDE, /* no part of a cluster that works */
+        GROUP_READER, /* its cluster would make it a primary */
+        GROUP_BYSTANDER, /* read-only, and stays so */
+        GROUP_DONOR, /* accepts writes, but may be behind or hold them up: better than nobody */
+        GROUP_WRITER,
+};
+
+/* The statement to send when @n_answered have given @facts; NULL if all is known. Its rows are a name and a value. */
+const char *group_question(const struct group_facts *facts, unsigned n_answered);
+
+/* Takes one such row. Either may be NULL. */
+void group_note(struct group_facts *facts, const char *name, const char *value);
+
+/* @ret_reason is what is wrong, or empty. */
+enum group_standing group_judge(const struct group_facts *facts, char ret_reason[static TEXT_SIZE]);
+
+/*
+ * --- log-event.c: What the events of a binary log say of transactions. MariaDB's are described
+ * under "Replication protocol" in its documentation, MySQL's in libs/mysql/binlog/event and
+ * sql/rpl_gtid_set.cc of its sources.
+ */
+
+enum log_event_kind {
+        LOG_EVENT_OTHER,
+        LOG_EVENT_TRANSACTION, /* the beginning of one */
+        LOG_EVENT_BEFORE, /* all transactions of the files before this one */
+        LOG_EVENT_ENCRYPTION, /* nobody but the server can read what follows */
+};
+
+struct log_event {
+        uint8_t type;
+        uint32_t server;
+        struct reader body;
+};
+
+enum log_event_kind log_event_kind(const struct log_event *e);
+
+/* MariaDB's or MySQL's; for those that say something of transactions. */
+enum gtid_kind log_event_family(const struct log_event *e);
+
+/* The name of the transaction that begins. Returns false if it cannot be read. */
+bool log_event_get_gtid(struct log_event *e, struct gtid_range *ret);
+
+/* Adds the transactions of the files before. Returns false if they cannot be read. */
+bool log_event_add_before(struct log_event *e, struct gtid_set *set);
+
+/* --- row-event.c: What an event of MariaDB's binary log means to somebody who wants to undo it. */
+
+enum row_event_kind {
+        ROW_EVENT_OTHER, /* a statement, compressed rows, or what cannot be read */
+        ROW_EVENT_NOTE, /* changes no data */
+        ROW_EVENT_BEGIN,
+        ROW_EVENT_TABLE, /* names one that the next events change */
+        ROW_EVENT_WHOLE_ROWS,
+        ROW_EVENT_PARTIAL_ROWS, /* columns are left out */
+        ROW_EVENT_COMMIT,
+};
+
+struct row_table {
+        char database[UINT8_MAX + 1], name[UINT8_MAX + 1];
+};
+
+/* @ret_table is filled for ROW_EVENT_TABLE. */
+enum row_event_kind row_event_read(struct log_event *e, struct row_table *ret_table);

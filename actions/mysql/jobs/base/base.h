@@ -1,0 +1,450 @@
+/* What the jobs share. All of it may block. */
+#pragma once
+
+#include <mysql.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "actions/agent/settings.h"
+#include "actions/agent/work.h"
+#include "actions/mysql/base/dialect.h"
+#include "actions/mysql/formats/formats.h"
+#include "actions/mysql/jobs/base/sql.h"
+#include "election/base/gtid.h"
+
+/* --- accounts.c: Accounts for the members, as which they replicate and copy from this server. */
+
+/* Makes those that are missing, or have another password. Returns 0, or fails the job. */
+int accounts_make(struct work *w, MYSQL *m);
+
+/* The temporary account of "failoverctl verify", and the lock that a run holds while it needs it. */
+#define ACCOUNTS_READER "failoverd_verify"
+
+/* Drops that account. Fails the job on a read-only server, which would diverge by it. */
+int accounts_drop_reader(struct work *w, MYSQL *m);
+
+/* The same, unless a run is using it. */
+int accounts_sweep(struct work *w, MYSQL *m);
+
+/*
+ * --- aside.c: Where a data directory has to stay, the copy in the making and what the last copy
+ * has replaced are in it. A server reads every directory in its own when it starts, and MySQL's
+ * does not start if it finds a tablespace twice: so these are closed to it meanwhile.
+ */
+
+/* Before a server starts. */
+void aside_close(const struct work *w);
+
+/* Before they are moved or removed. */
+void aside_open(const struct work *w);
+
+/* --- clients.c: Who is connected to the server here. */
+
+/* Ends all connections but those of replication and of this agent. */
+int clients_end(struct work *w, MYSQL *m);
+
+/* The same, but a statement that would leave a table damaged comes to its end first. */
+int clients_end_softly(struct work *w, MYSQL *m);
+
+/* Also those of the agent's account, which an administrator may use as well; all but @m. */
+int clients_end_all(struct work *w, MYSQL *m);
+
+/* The same, but for that of the health check. */
+int clients_end_for_promotion(struct work *w, MYSQL *m);
+
+/* Runs @statement of a promotion. If a lock holds it up, as that of a backup does, the clients are ended. */
+int clients_overrule(struct work *w, MYSQL *m, const char *statement);
+
+/* Ends those of the standbys, which come back within a second. */
+int clients_end_standbys(struct work *w, MYSQL *m);
+
+/* Ends those whose numbers are the answer to @question. */
+int clients_end_listed(struct work *w, MYSQL *m, const char *question);
+
+/* --- create.c: Making a new, empty database. */
+
+/* The user who owns it is its administrator. Return 0, or fail the job. */
+int create_mariadb(struct work *w);
+int create_mysql(struct work *w);
+
+/* One that is thrown away after use, in another directory than that of the settings. */
+int create_mysql_in(struct work *w, const char *data_dir);
+
+/* --- events.c: The server's own scheduled statements. */
+
+/*
+ * Notes in a table of ours which ones run here: standbys have all of them disabled, also those that an administrator has
+ * disabled himself.
+ */
+int events_note(struct work *w, MYSQL *m);
+
+/* Those that ran on the last master run here. @is_wanted: the option files here say that events run. */
+int events_enable(struct work *w, MYSQL *m, bool is_wanted);
+
+/* None runs on a standby. */
+int events_disable(struct work *w, MYSQL *m);
+
+/*
+ * --- identity.c: Whose data are in the data directory: of our service, of another one, or of
+ * nobody yet.
+ */
+
+/*
+ * A copy replaces only data of the same service, and a database that has no tables but the server's own. @there is the
+ * primary that is to be copied. Returns 0, or fails the job.
+ */
+int identity_check(struct work *w, MYSQL *there);
+
+/* Notes in @dir that its data belong to the service of @m, so that this is known when its server does not run. */
+int identity_note(struct work *w, MYSQL *m, const char *dir);
+
+/* Whether the entry @name of a data directory is certainly no database of a user. */
+bool identity_is_system(const char *name);
+
+/*
+ * --- log-name.c: Under another name MariaDB begins a new binary log, and has then forgotten its
+ * GTIDs.
+ */
+
+/* Fails the job if the next start would do so, and says which line keeps the present name. */
+int log_name_check(struct work *w);
+
+/*
+ * --- lost.c: Transactions that a binary log has and another server does not: which ones, and where
+ * they stand in its files.
+ */
+
+/* Where a binary log is: @index lists its files, those of @data_dir without a directory. */
+struct log_place {
+        const char *data_dir;
+        const char *index;
+};
+
+/* Lost transactions that stand one behind the other in the file @path. */
+struct lost_run {
+        char path[PATH_SIZE];
+        size_t begin, end; /* bytes */
+        bool is_torn; /* what follows in the file is no event, as after a full disk */
+};
+
+/* All transactions of the log, to its last whole event. Errors as below. */
+int lost_read_log(const struct log_place *log, struct gtid_set *ret);
+
+/*
+ * What of the log is not in @theirs goes to @ret, and how many transactions that are to @ret_n. Returns 0, -EACCES if the
+ * log is encrypted, or another negative errno.
+ */
+int lost_find(const struct log_place *log, const struct gtid_set *theirs, struct gtid_set *ret,
+              uint64_t *ret_n);
+
+/* Calls @take for each run of transactions that are in @lost. Returns 0, or a negative errno, also that of @take. */
+int lost_each(const struct log_place *log, const struct gtid_set *lost,
+              int (*take)(const struct lost_run *run, void *userdata), void *userdata);
+
+/* All transactions of the log before @run. Errors as above. */
+int lost_read_before(const struct lost_run *run, struct gtid_set *ret);
+
+/* Calls @take for each event of @run. Returns 0, or a negative errno, also that of @take. */
+int lost_each_event(const struct lost_run *run, int (*take)(struct log_event *e, void *userdata),
+                    void *userdata);
+
+/*
+ * --- option-files.c: Notices that the option files have changed, without starting the server's
+ * program.
+ */
+
+/* A checksum of the files and all that they include, continued from @crc. */
+uint32_t option_files_checksum(const struct settings *s, uint32_t crc);
+
+/* --- options.c: What a server would be started with: its option files, read by its own program. */
+
+enum { LAYOUT_OPTIONS = 3 };
+
+/* An option with which a server cannot be a member. */
+struct refused_option {
+        const char *name, *why;
+};
+
+struct options {
+        const struct dialect *dialect;
+        bool has_log; /* the binary log */
+        bool has_server_id; /* one of its own */
+        bool runs_events;
+        bool waits_for_standbys; /* with each commit */
+        const char *missing; /* a line that the option files need; or NULL */
+        char flaw[TEXT_SIZE]; /* an error that the program prints and goes on; or empty */
+        /* that are not so; NULL at the end */
+        const struct advised_option *advised[ADVISED_OPTIONS_MAX + 1];
+        char listen[TEXT_SIZE]; /* addresses, separated by commas; empty: all */
+        struct member admin; /* where a full server still lets somebody in; port 0: nowhere */
+        char log_base[PATH_SIZE]; /* the path of the binary log, without a number */
+        char log_index[PATH_SIZE], relay_index[PATH_SIZE]; /* list the files of a log; or empty */
+        char error_log[PATH_SIZE]; /* empty: standard error */
+        char parallel_mode[NAME_SIZE]; /* of MariaDB's applier */
+        const struct refused_option *refused; /* the first one that is set; or NULL */
+        /* as arguments: what a data directory is made with, for good */
+        char layout[LAYOUT_OPTIONS][PATH_SIZE];
+        unsigned version; /* of the program: 101119 */
+        char unclonable[TEXT_SIZE]; /* why a clone would lack data or keys; or empty */
+};
+
+/* Returns 0, or fails the job with what the program complained about. */
+int options_read(struct work *w, struct options *ret);
+
+/*
+ * Fails the job if a server needs something for good that its option files do not have: whoever starts it next is to get
+ * one that is closed, and that can be followed.
+ */
+int options_check(struct work *w);
+
+/* All options of the files as arguments, in their order; @ret is allocated or NULL. Returns 0, or fails the job. */
+int options_list(struct work *w, char **ret);
+
+/*
+ * @ret is an option of the files that keeps changes from the standbys, or NULL. Returns 0, or fails
+ * the job.
+ */
+int options_find_filter(struct work *w, const char **ret);
+
+/* Whether @path is below the data directory, so that a clone replaces it. */
+bool options_is_in_data(const struct work *w, const char *path);
+
+/* Fails the job if dialect.validate finds a mistake. It knows no plugin that a statement has installed. */
+int options_validate(struct work *w, const struct dialect *d);
+
+/* What the program here is, which a server that does not run cannot be asked. Returns 0, or fails the job. */
+int options_find_dialect(struct work *w, const struct dialect **ret);
+
+/* --- password.c: The password of the replication account. */
+
+/*
+ * The first line of passfile, or what stands behind "password" in an option file as the server's own programs read it;
+ * empty if there is no passfile. Returns 0, or fails the job.
+ */
+int password_read(struct work *w, char ret[static PASSWORD_SIZE]);
+
+/* The same, and fails the job if a replica of @d would not accept it. */
+int password_read_for(struct work *w, const struct dialect *d, char ret[static PASSWORD_SIZE]);
+
+/*
+ * --- persisted.c: Settings that MySQL keeps in its data directory. They count for more than option
+ * files and arguments, so that one of them could open a server that has to start closed.
+ */
+
+/* Removes what would open the next server, let it replicate by itself, or discard its relay log. Returns 0, or fails the job. */
+int persisted_close(struct work *w);
+
+/*
+ * --- position.c: Which transactions a copy has: its binary log begins anew, so they stand in a
+ * file beside the data until a server has been told.
+ */
+
+/*
+ * Writes the file into @dir, a copy that the backup programs have made of @there. @before
+ * is the state of its binary log from when they began. Returns 0, or fails the job.
+ */
+int position_note(struct work *w, MYSQL *there, const char *dir, const char *before);
+
+/*
+ * Puts it where the server reads it at its first start, before any client can write. @log_base is
+ * the path of its binary log, which has no files yet.
+ */
+int position_install(struct work *w, const char *log_base);
+
+/* Makes sure that the server here knows its position. To be done before it writes or receives anything. */
+int position_settle(struct work *w, MYSQL *m);
+
+/*
+ * Before data are taken back to @goal, and when they are there. In between they are at no position,
+ * and position_settle() refuses them, also behind a power failure. Return 0, or fail the job.
+ */
+int position_leave(struct work *w, const struct gtid_set *goal);
+int position_arrive(struct work *w, MYSQL *m);
+
+/* --- preflight-rights.c: Whether an account has the rights that rights.c says. */
+
+/* What the account of @m lacks, separated by commas, or nothing. Returns 0, or fails the job. */
+int preflight_find_missing(struct work *w, MYSQL *m, const struct right *rights,
+                           char ret[static TEXT_SIZE]);
+
+/* Tells about the agent's own account. @runs_events: on the master, as the option files say. */
+void preflight_rights(struct work *w, MYSQL *here, bool runs_events);
+
+/* The command that makes all accounts, and where. Returns @ret of @size bytes. */
+const char *preflight_grants(const struct work *w, const struct dialect *d, char *ret, size_t size);
+
+/* --- relay-log.c: Where MariaDB's applier has to go on in the relay log. */
+
+struct relay_place {
+        char file[TEXT_SIZE];
+        unsigned long long offset;
+};
+
+/*
+ * A server that replicates by GTIDs saves its applier's place only with each new file, so after a
+ * crash it would repeat transactions. Moves @place behind those that are in @applied. It stays if
+ * the log cannot be read that far: nothing is passed over unseen.
+ */
+void relay_log_skip_applied(MYSQL *m, const struct gtid_set *applied, struct relay_place *place);
+
+/* --- replica.c: What a server replicates, as its jobs see it. */
+
+/* In the data directory of a clone that has not replicated yet: the delay that it is to have, in seconds. */
+#define REPLICA_DELAY_NOTE "failoverd.delay"
+
+enum { REPLICA_RECEIVED_SIZE = 64 * GTID_RANGES_MAX };
+
+struct replica {
+        bool has_source;
+        bool receives; /* or tries to */
+        bool applies;
+        bool is_connected;
+        bool is_denied; /* the source has refused the receiver's password */
+        unsigned long delay_seconds; /* on purpose */
+        const char *filter; /* by which it does not apply all that comes; or NULL */
+        bool others_run; /* channels with a name, which are the administrator's */
+        char host[ADDRESS_SIZE];
+        unsigned port;
+        char user[NAME_SIZE];
+        /* the last of each domain; empty: not known since the server's start */
+        char received[REPLICA_RECEIVED_SIZE];
+        bool is_all_applied; /* while it applies: it has read all that is here */
+        struct relay_place relay; /* of the applier */
+        char source_file[TEXT_SIZE]; /* the receiver has all of its source's log up to */
+        unsigned long source_place;
+        char error[TEXT_SIZE]; /* why nothing is applied */
+};
+
+/* The channel without a name, which is ours. */
+int replica_read(struct work *w, MYSQL *m, struct replica *ret);
+
+/* Runs a statement like "STOP REPLICA" for that channel, and for no other. */
+int replica_run(struct work *w, MYSQL *m, const char *statement);
+
+/* Stops the channel, without waiting for the rest of a transaction whose source has failed. */
+int replica_stop(struct work *w, MYSQL *m);
+
+/* Lets the channel, which is stopped, replicate from @source, behind what is in the binary log. */
+int replica_start_from(struct work *w, MYSQL *m, const struct member *source);
+
+/* Stops the channel; from its next start on it applies without delay what it has received. */
+int replica_end_delay(struct work *w, MYSQL *m);
+
+/*
+ * Sees to it that what was received and not applied is still there when the applier starts again. To be done whenever
+ * neither receives nor applies any more.
+ */
+int replica_keep_received(struct work *w, MYSQL *m, const struct replica *here);
+
+/* All transactions of the binary log of @whom, for messages. */
+int replica_get_written(struct work *w, MYSQL *m, const char *whom, struct gtid_set *ret);
+
+/* The transactions that the server @here has and the primary @there lacks, however long their history. */
+int replica_get_surplus(struct work *w, MYSQL *here, MYSQL *there, struct gtid_set *ret,
+                        uint64_t *ret_n);
+
+/* Which service the data belong to; empty if failoverd has never been told. */
+int replica_get_system_id(struct work *w, MYSQL *m, char ret[static NAME_SIZE]);
+
+/*
+ * --- semi-sync.c: Commits that wait until a standby has them, by the order of the service or else
+ * by the option files.
+ */
+
+enum semi_sync_side { SEMI_SYNC_SOURCE, SEMI_SYNC_REPLICA };
+
+/*
+ * No commit here waits any more: neither those that a standby applies, which nobody replicates from, nor the first one of
+ * a new master.
+ */
+int semi_sync_end(struct work *w, MYSQL *m);
+
+/*
+ * On a master: commits wait as long as a standby is there to wait for. Clients that wait for one to come would take all
+ * connections, also the one with which it comes. @is_wanted: the option files say that commits wait.
+ */
+int semi_sync_follow(struct work *w, MYSQL *m, bool is_wanted);
+
+/* On a master, or one that is about to be: puts the order in force, if there is one. */
+int semi_sync_enforce(struct work *w, MYSQL *m);
+
+/* On a standby: from the next start of its receiver on it acknowledges or not, as the order says, if there is one. */
+int semi_sync_acknowledge(struct work *w, MYSQL *m);
+
+/* The number in Rpl_semi_sync_@side_@name of SHOW STATUS; ON is 1, and one that is not there 0. */
+int semi_sync_get_status(struct work *w, MYSQL *m, enum semi_sync_side side, const char *name,
+                         unsigned long *ret);
+
+/* Lets the commits through that wait now; later ones wait again. Only for MySQL's plugins. */
+int semi_sync_release(struct work *w, MYSQL *m);
+
+/* The commits that go through in the next seconds without an acknowledgement have no client any more. */
+void semi_sync_excuse(const struct work *w);
+bool semi_sync_is_excused(const struct work *w);
+
+/* Whether it was off in the last ten minutes, so that no poll misses that. @is_off: it is now. */
+bool semi_sync_was_off(const struct work *w, bool is_off);
+
+/* Whether commits wait, and no acknowledgement comes within a moment. */
+bool semi_sync_is_stuck(struct work *w, MYSQL *m);
+
+/* --- server-id.c: The number by which servers tell each other apart. */
+
+/* One that only this machine has. */
+unsigned server_id_make(const struct settings *s);
+
+/*
+ * Gives the server one that only this machine has, unless its administrator did: 1 is what all have. Sessions that are
+ * there keep the old one: @ret_changed, unless NULL, becomes true if there may be some.
+ */
+int server_id_settle(struct work *w, MYSQL *m, bool *ret_changed);
+
+/*
+ * --- strangers.c: Replicas that are no members, and whose acknowledgements the master takes like
+ * any others.
+ */
+
+/*
+ * On a master whose commits wait: names such a replica in w->sync_found.stranger, or leaves that as
+ * it is. Returns 0, or fails the job.
+ */
+int strangers_find(struct work *w, MYSQL *m);
+
+/* --- survey.c: What the servers of other members have, by their own word. */
+
+struct survey_answer {
+        const struct member *member;
+        bool is_standby;
+        /* False, too, where the replication account may not see how the server replicates. */
+        bool receives, applies;
+        bool acknowledges; /* only for survey_count_links() */
+        char system_id[NAME_SIZE];
+        struct gtid_set origin; /* see origin_sql */
+        struct gtid_set applied;
+        struct gtid_set received; /* with the applied ones */
+};
+
+/* Asks one server; the member is left NULL. Returns 0, or fails the job. */
+int survey_server(struct work *w, MYSQL *m, struct survey_answer *ret);
+
+/*
+ * Asks all members at once, but for this one and the one named @except. Returns how many have
+ * answered. One that is silent for @limit is given up.
+ */
+size_t survey_members(struct work *w, const char *except, usec_t limit,
+                      struct survey_answer ret[static MEMBERS_MAX]);
+
+struct survey_links {
+        unsigned n_connected; /* to their source */
+        unsigned n_acknowledging; /* of those */
+};
+
+/* What the other members say of their receivers. */
+struct survey_links survey_count_links(struct work *w);
+
+/* Whether @server has written the transactions of @range itself, in whatever domain and under whatever tag. */
+bool survey_is_origin(const struct survey_answer *server, const struct gtid_range *range);
+
+/* Whether a standby has all of its master's set. If one of them is partial, their sizes decide. */
+bool survey_has_reached(const struct gtid_set *standby, const struct gtid_set *master);

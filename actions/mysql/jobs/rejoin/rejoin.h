@@ -1,0 +1,133 @@
+/* The parts of a clone, and the report of lost transactions. */
+#pragma once
+
+#include <stddef.h>
+#include <stdint.h>
+
+#include "actions/agent/jobs/place.h"
+#include "actions/agent/report/loss.h"
+#include "actions/agent/work.h"
+#include "actions/mysql/jobs/base/sql.h"
+#include "election/base/gtid.h"
+
+/*
+ * --- backup.c: MariaDB's programs for copies. What they say goes to a log, because their output is
+ * the copy itself.
+ */
+
+struct backup {
+        const char *program;
+        pid_t pid;
+};
+
+/*
+ * Starts @program with @args (NULL at the end); it reads from @fd_input and writes to @fd_output, or neither if that is
+ * -1. Returns 0, or fails the job.
+ */
+int backup_begin(struct work *w, const char *program, const char *const *args, int fd_input,
+                 int fd_output, struct backup *ret);
+
+/* Waits for its end. Returns 0 if it has succeeded, or fails the job with what it complained about. */
+int backup_end(struct work *w, const struct backup *b);
+
+/*
+ * --- belongings.c: What belongs to a server and is not in a clone: its own settings and keys, and
+ * logs that lie elsewhere.
+ */
+
+/* Gives the clone the persisted settings, the keys and the delay of the old server. Returns 0, or fails the job. */
+int belongings_carry_over(struct work *w, const struct place *p);
+
+/* Removes the logs of the data that were replaced, and gives the clone its position. Can be repeated. */
+place_rest belongings_replace_logs;
+
+/*
+ * --- clone-mysql.c: Copying a running primary into a directory, which then is what a server can
+ * start on.
+ */
+
+/*
+ * @there is the primary; @dir is there and empty. Returns 0, or fails the job; what is in @dir
+ * then is of no use.
+ */
+int clone_mysql(struct work *w, MYSQL *there, const char *dir);
+
+/* Lets a MySQL server be copied. */
+int clone_mysql_offer(struct work *w, MYSQL *m);
+
+/* --- databases.c: Whether a copy has all databases of its source. Each is a directory. */
+
+/*
+ * The directories of MariaDB's databases in @data_dir, a line each, as many as fit. Those that were
+ * created or altered @since_wall are left out: a copy that began then need not have them.
+ */
+void databases_list(const char *data_dir, usec_t since_wall, char *ret, size_t size);
+
+/* Fails the job if the copy in @dir lacks a directory of @list. */
+int databases_check(struct work *w, const char *dir, const char *list);
+
+/*
+ * --- lost-list.c: The account of lost transactions, made from what mariadb-binlog or mysqlbinlog
+ * has printed of them.
+ */
+
+/* Tells those in the evidence at @path, EPOCH_NAME.sql, once. By their GTIDs they are @n_expected. */
+void lost_list_tell(struct work *w, const char *path, uint64_t n_expected);
+
+/* Adds those that are committed to @loss. Returns how many have begun. */
+uint64_t lost_list_read(FILE *evidence, struct loss *loss);
+
+/* The table of the row that begins with @line; NULL for another line. */
+const char *lost_list_table_of(const char *line);
+
+/*
+ * --- transfer.c: A copy on its way. The member that wants it listens, and the primary connects:
+ * both show that they know the secret of this one copy, which only the database has told them. What
+ * follows are parts with type and length, so that the end of a copy differs from the end of a
+ * connection.
+ */
+
+enum transfer_type {
+        /* how large the database is, and the transactions that it has already */
+        TRANSFER_BEGIN = 'b',
+        TRANSFER_DATA = 'd',
+        /* all of it was sent; with databases_list(), which earlier versions leave out */
+        TRANSFER_END = 'e',
+        TRANSFER_FAILED = 'f', /* it will not be; and why */
+};
+
+enum {
+        SECRET_SIZE = 65, /* with the final NUL: one half for each side */
+        TRANSFER_BYTES_MAX = 256 * 1024, /* of one part */
+};
+
+struct transfer_part {
+        enum transfer_type type;
+        size_t n;
+        char bytes[TRANSFER_BYTES_MAX + 1]; /* a received one has a NUL behind it */
+};
+
+/* Makes a new secret. Returns 0, or fails the job. */
+int transfer_make_secret(struct work *w, char ret[static SECRET_SIZE]);
+
+/* Returns a socket on @address and @port, or fails the job. */
+int transfer_listen(struct work *w, const char *address, unsigned port);
+
+/* Returns a connection of somebody who knew @secret; -EAGAIN if nobody came within a second. */
+int transfer_accept(int fd, const char *secret);
+
+/* Returns a connection to the one who listens there and knows @secret, or fails the job. */
+int transfer_connect(struct work *w, const char *address, unsigned port, const char *secret);
+
+/* Return 0 or a negative errno; -ECONNRESET if nothing more comes. */
+int transfer_send(int fd, enum transfer_type type, const void *bytes, size_t n);
+int transfer_receive(int fd, struct transfer_part *ret);
+
+/* --- work-clone-receive.c: The way of a copy from the primary into a directory here. */
+
+/*
+ * Asks the primary @there for a copy, and unpacks it in @dir, which is empty. The server here may run meanwhile. The
+ * transactions that the primary had before go to @ret_before. Returns 0, or fails the job.
+ */
+int clone_receive(struct work *w, MYSQL *there, const char *dir,
+                  char ret_before[static GTID_TEXT_SIZE]);
