@@ -38,10 +38,9 @@ static bool is_option_of_plugin(struct work *w, MYSQL *m)
 static int load_options(struct work *w, MYSQL *m)
 {
         struct options o;
-        int r = options_read(w, &o);
+        int r;
 
-        if (r < 0)
-                return r;
+        TRY(options_read(w, &o));
         if (o.flaw[0] != '\0')
                 return work_fail(w, "%s", o.flaw);
         if (o.missing)
@@ -81,23 +80,21 @@ static int check_settings(struct work *w, MYSQL *m)
 static int check_rights(struct work *w, MYSQL *m, const struct right *rights, const char *user)
 {
         char role[8], missing[TEXT_SIZE];
-        int r = sql_get(w, m, "SELECT nullif(current_role(), 'NONE')", role, sizeof(role));
 
-        if (r < 0 || role[0] != '\0')
-                return r;
-        r = preflight_find_missing(w, m, rights, missing);
-        if (r < 0 || missing[0] == '\0')
-                return r;
+        TRY(sql_get(w, m, "SELECT nullif(current_role(), 'NONE')", role, sizeof(role)));
+        if (role[0] != '\0')
+                return 0;
+        TRY(preflight_find_missing(w, m, rights, missing));
+        if (missing[0] == '\0')
+                return 0;
         return work_fail(w, "%s lacks privileges: %s", user, missing);
 }
 
 static int check_promotion(struct work *w, MYSQL *m)
 {
         char is_fit[8];
-        int r = sql_get(w, m, sql_dialect(m)->is_fit_sql, is_fit, sizeof(is_fit));
 
-        if (r < 0)
-                return r;
+        TRY(sql_get(w, m, sql_dialect(m)->is_fit_sql, is_fit, sizeof(is_fit)));
         if (strcmp(is_fit, "1") != 0)
                 return work_fail(
                         w, "the server runs without the binary log or GTID settings of a master");
@@ -144,11 +141,9 @@ int work_probe_server(struct work *w)
 int work_try_login(struct work *w)
 {
         _cleanup_(sql_closep) MYSQL *m = NULL;
-        int r = sql_probe_member(w, &w->order.primary, &m);
 
-        return r < 0 ? r
-                     : check_rights(w, m, sql_dialect(m)->rights->members,
-                                    w->settings->replication_user);
+        TRY(sql_probe_member(w, &w->order.primary, &m));
+        return check_rights(w, m, sql_dialect(m)->rights->members, w->settings->replication_user);
 }
 
 /* The server lists a client by its name, unless it has skip_name_resolve. */
@@ -189,14 +184,13 @@ static bool lists(MYSQL_RES *hosts, const struct member *member)
 static int list_receivers(struct work *w, MYSQL_RES **ret)
 {
         _cleanup_(sql_closep) MYSQL *m = NULL;
-        int r = sql_connect_here(w, &m);
 
-        return r < 0 ? r
-                     : sql_query(
-                               w, m,
-                               "SELECT regexp_replace(host, ':[0-9]+$', '') FROM information_schema.processlist"
-                               " WHERE command LIKE 'Binlog Dump%'",
-                               ret);
+        TRY(sql_connect_here(w, &m));
+        return sql_query(
+                w, m,
+                "SELECT regexp_replace(host, ':[0-9]+$', '') FROM information_schema.processlist"
+                " WHERE command LIKE 'Binlog Dump%'",
+                ret);
 }
 
 int work_find_streaming(struct work *w, bool *ret)

@@ -80,16 +80,16 @@ static int await_large_writes(struct work *w, MYSQL *here, bool *ret_waited)
 
         for (*ret_waited = false;; *ret_waited = true) {
                 struct instant again = instant_after(clock_now(), TRANSACTIONS_INTERVAL);
-                int r = sql_get_whole(
+
+                TRY(sql_get_whole(
                         w, here, &session,
                         "SELECT trx_mysql_thread_id FROM information_schema.innodb_trx"
                         " WHERE trx_mysql_thread_id > 0 AND trx_rows_modified > %d AND (trx_tables_in_use > 0 OR %d)"
                         " UNION ALL SELECT id FROM information_schema.processlist"
                         " WHERE state IN ('copy to tmp table', 'altering table', 'Enabling keys')",
-                        LARGE_ROWS, needs_shutdown);
-
-                if (r < 0 || session[0] == '\0')
-                        return r;
+                        LARGE_ROWS, needs_shutdown));
+                if (session[0] == '\0')
+                        return 0;
                 if (!*ret_waited)
                         work_log(
                                 "info",
@@ -122,10 +122,10 @@ static int refuse_errant(struct work *w, MYSQL *here, MYSQL *there)
         char gtids[TEXT_SIZE / 2];
         struct gtid_set surplus;
         uint64_t n = 0;
-        int r = replica_get_surplus(w, there, here, &surplus, &n);
 
-        if (r < 0 || n == 0)
-                return r;
+        TRY(replica_get_surplus(w, there, here, &surplus, &n));
+        if (n == 0)
+                return 0;
         gtid_print(&surplus, gtids, sizeof(gtids));
         return work_fail(
                 w, REFUSED "%s has %" PRIu64 " transaction%s that the master does not have: %s",
@@ -140,9 +140,7 @@ int work_catch_up(struct work *w)
         bool has_waited = true;
         int r;
 
-        r = sql_connect_here(w, &here);
-        if (r < 0)
-                return r;
+        TRY(sql_connect_here(w, &here));
         r = sql_connect_member(w, target, &there);
         /* A large write can begin during the wait for the target, and leaves a new backlog. */
         while (r == 0 && has_waited) {

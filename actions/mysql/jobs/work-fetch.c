@@ -104,17 +104,13 @@ static int await_donor(struct work *w, MYSQL *m, const struct survey_answer *don
 static int fetch(struct work *w, MYSQL *m, const struct survey_answer *here,
                  const struct survey_answer *donor)
 {
-        int r;
-
         work_log("info", "fetching %" PRIu64 " transactions from %s, which has received more",
                  count_gain(here, donor), donor->member->name);
         w->found->has_fetched = true;
-        r = await_donor(w, m, donor);
-        if (r == 0)
-                r = replica_stop(w, m);
-        if (r == 0)
-                r = replica_start_from(w, m, donor->member);
-        return r < 0 ? r : await_offer(w, m, donor);
+        TRY(await_donor(w, m, donor));
+        TRY(replica_stop(w, m));
+        TRY(replica_start_from(w, m, donor->member));
+        return await_offer(w, m, donor);
 }
 
 int work_fetch(struct work *w)
@@ -124,17 +120,13 @@ int work_fetch(struct work *w)
         char last_master[NAME_SIZE] = "";
         _cleanup_(sql_closep) MYSQL *m = NULL;
         size_t n;
-        int r;
 
-        r = sql_connect_here(w, &m);
-        if (r == 0)
-                r = survey_server(w, m, &here);
-        if (r == 0)
-                r = sql_get(w, m,
-                            "SELECT node FROM " TABLE_MASTERSHIPS " ORDER BY epoch DESC LIMIT 1",
-                            last_master, sizeof(last_master));
-        if (r < 0 || last_master[0] == '\0')
-                return r;
+        TRY(sql_connect_here(w, &m));
+        TRY(survey_server(w, m, &here));
+        TRY(sql_get(w, m, "SELECT node FROM " TABLE_MASTERSHIPS " ORDER BY epoch DESC LIMIT 1",
+                    last_master, sizeof(last_master)));
+        if (last_master[0] == '\0')
+                return 0;
         /* Clients wait meanwhile, so the one that has most likely failed is not asked. */
         n = survey_members(w, last_master, w->settings->health_timeout / 2, others);
         for (size_t i = 0; i < n; i++)

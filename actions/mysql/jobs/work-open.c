@@ -22,32 +22,21 @@ int work_open(struct work *w)
 {
         _cleanup_(sql_closep) MYSQL *m = NULL;
         bool is_changed = false;
-        int r;
 
-        r = sql_connect_here(w, &m);
-        if (r == 0)
-                r = position_settle(w, m);
-        if (r == 0)
-                r = hazards_accept_torn(w);
-        if (r == 0)
-                r = identity_note(w, m, w->settings->data_dir);
-        if (r == 0)
-                r = server_id_settle(w, m, &is_changed);
+        TRY(sql_connect_here(w, &m));
+        TRY(position_settle(w, m));
+        TRY(hazards_accept_torn(w));
+        TRY(identity_note(w, m, w->settings->data_dir));
+        TRY(server_id_settle(w, m, &is_changed));
         /* Transactions under two numbers would look as if two servers had written. */
-        if (r == 0 && is_changed)
-                r = clients_end(w, m);
-        if (r == 0)
-                r = replica_stop(w, m);
-        if (r == 0)
-                r = replica_run(w, m, "RESET REPLICA ALL");
-        if (r == 0)
-                r = sql_open_for_us(w, m);
+        if (is_changed)
+                TRY(clients_end(w, m));
+        TRY(replica_stop(w, m));
+        TRY(replica_run(w, m, "RESET REPLICA ALL"));
+        TRY(sql_open_for_us(w, m));
         /* The first transaction would wait for a standby, and that one for a master. */
-        if (r == 0)
-                r = semi_sync_end(w, m);
-        if (r == 0)
-                r = note_mastership(w, m);
-        if (r == 0)
-                r = semi_sync_enforce(w, m);
-        return r < 0 ? r : sql_run(w, m, "SET GLOBAL read_only = OFF");
+        TRY(semi_sync_end(w, m));
+        TRY(note_mastership(w, m));
+        TRY(semi_sync_enforce(w, m));
+        return sql_run(w, m, "SET GLOBAL read_only = OFF");
 }

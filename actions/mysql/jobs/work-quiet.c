@@ -44,27 +44,24 @@ static int set_read_only(struct work *w, MYSQL *m)
 static int stop_channels(struct work *w, MYSQL *m)
 {
         struct replica here;
-        int r = replica_read(w, m, &here);
 
-        return r < 0 || !here.others_run ? r : sql_run(w, m, "%s", sql_dialect(m)->stop_channels);
+        TRY(replica_read(w, m, &here));
+        return here.others_run ? sql_run(w, m, "%s", sql_dialect(m)->stop_channels) : 0;
 }
 
 static int close_to_writes(struct work *w, MYSQL *m)
 {
-        int r = set_read_only(w, m);
-
-        if (r == 0)
-                r = clients_end(w, m);
+        TRY(set_read_only(w, m));
+        TRY(clients_end(w, m));
         /* An administrator may use the agent's account. */
-        if (r == 0)
-                r = clients_end_listed(
-                        w, m,
-                        "SELECT id FROM information_schema.innodb_trx JOIN information_schema.processlist"
-                        " ON id = trx_mysql_thread_id WHERE trx_rows_modified > 0 AND user <> 'system user'");
+        TRY(clients_end_listed(
+                w, m,
+                "SELECT id FROM information_schema.innodb_trx JOIN information_schema.processlist"
+                " ON id = trx_mysql_thread_id WHERE trx_rows_modified > 0 AND user <> 'system user'"));
         /* Who is closed because he is no master writes nothing of his own. */
-        if (r == 0 && w->order.details->has_target && events_note(w, m) < 0)
+        if (w->order.details->has_target && events_note(w, m) < 0)
                 work_log("warning", "cannot record which events are enabled: %s", w->error);
-        return r < 0 ? r : sql_run(w, m, "%s", sql_dialect(m)->close);
+        return sql_run(w, m, "%s", sql_dialect(m)->close);
 }
 
 /*
@@ -74,24 +71,23 @@ static int close_to_writes(struct work *w, MYSQL *m)
 static int await_still(struct work *w, MYSQL *m, struct gtid_set *ret)
 {
         struct instant late = instant_after(clock_now(), STILL_LIMIT);
-        int r = replica_get_written(w, m, "the local server", ret);
 
-        while (r == 0 && work_wait(w) && !instant_reached(late, clock_now())) {
+        TRY(replica_get_written(w, m, "the local server", ret));
+        while (work_wait(w) && !instant_reached(late, clock_now())) {
                 uint64_t before = gtid_count(ret);
                 char ending[8];
 
-                r = sql_get(
+                TRY(sql_get(
                         w, m,
                         "SELECT count(*) FROM information_schema.processlist WHERE command = 'Killed'",
-                        ending, sizeof(ending));
-                if (r == 0)
-                        r = replica_get_written(w, m, "the local server", ret);
-                if (r == 0 && gtid_count(ret) != before)
-                        r = clients_end_all(w, m);
-                else if (r == 0 && strcmp(ending, "0") == 0)
+                        ending, sizeof(ending)));
+                TRY(replica_get_written(w, m, "the local server", ret));
+                if (gtid_count(ret) != before)
+                        TRY(clients_end_all(w, m));
+                else if (strcmp(ending, "0") == 0)
                         return 0;
         }
-        return r < 0 ? r : -ETIMEDOUT;
+        return -ETIMEDOUT;
 }
 
 /* --- The standbys have everything */
@@ -207,9 +203,7 @@ int work_quiet(struct work *w)
         bool is_still;
         int r;
 
-        r = sql_connect_here_within(w, ANSWER_SECONDS, &m);
-        if (r < 0)
-                return r;
+        TRY(sql_connect_here_within(w, ANSWER_SECONDS, &m));
         r = close_to_writes(w, m);
         w->found->stays_open = r < 0;
         if (r == 0)

@@ -15,28 +15,24 @@
 /* One that was started anew, or stopped by an administrator, still has what it had received. */
 static int start_applier(struct work *w, MYSQL *m, const struct replica *here)
 {
-        int r = replica_keep_received(w, m, here);
-
-        return r < 0 ? r : replica_run(w, m, "START REPLICA SQL_THREAD");
+        TRY(replica_keep_received(w, m, here));
+        return replica_run(w, m, "START REPLICA SQL_THREAD");
 }
 
 static int freeze(struct work *w, MYSQL *m)
 {
         struct replica here;
-        int r;
 
-        r = events_disable(w, m);
-        if (r == 0)
-                r = semi_sync_end(w, m);
-        if (r == 0)
-                r = replica_read(w, m, &here);
+        TRY(events_disable(w, m));
+        TRY(semi_sync_end(w, m));
+        TRY(replica_read(w, m, &here));
         /* With both threads stopped, a repair by hand would throw away what was received. */
-        if (r == 0 && !here.applies && here.error[0] != '\0' && sql_dialect(m)->keep_received)
+        if (!here.applies && here.error[0] != '\0' && sql_dialect(m)->keep_received)
                 return work_fail(w, "it cannot apply what it has received: %s", here.error);
-        if (r == 0 && here.receives)
-                r = replica_run(w, m, "STOP REPLICA IO_THREAD");
-        if (r != 0 || here.applies || !here.has_source || w->order.details->is_held)
-                return r;
+        if (here.receives)
+                TRY(replica_run(w, m, "STOP REPLICA IO_THREAD"));
+        if (here.applies || !here.has_source || w->order.details->is_held)
+                return 0;
         /* What it has acknowledged before a restart shows only when it is applied. */
         return w->sync->id != 0 ? start_applier(w, m, &here) : replica_keep_received(w, m, &here);
 }
@@ -44,18 +40,17 @@ static int freeze(struct work *w, MYSQL *m)
 int work_freeze(struct work *w)
 {
         _cleanup_(sql_closep) MYSQL *m = NULL;
-        int r = sql_connect_here(w, &m);
 
-        return r < 0 ? r : freeze(w, m);
+        TRY(sql_connect_here(w, &m));
+        return freeze(w, m);
 }
 
 int work_unfreeze(struct work *w)
 {
         _cleanup_(sql_closep) MYSQL *m = NULL;
-        int r;
 
-        r = sql_connect_here(w, &m);
-        return r < 0 ? r : replica_run(w, m, "START REPLICA");
+        TRY(sql_connect_here(w, &m));
+        return replica_run(w, m, "START REPLICA");
 }
 
 static int is_applied(struct work *w, MYSQL *m, const struct replica *here, bool *ret)
@@ -76,40 +71,38 @@ int work_apply(struct work *w)
         _cleanup_(sql_closep) MYSQL *m = NULL;
         struct replica here;
         bool is_started = false, is_done = false;
-        int r;
 
-        r = sql_connect_here(w, &m);
-        if (r == 0)
-                r = freeze(w, m);
-        while (r == 0 && !is_done) {
-                r = replica_read(w, m, &here);
-                if (r < 0 || !here.has_source)
-                        return r;
+        TRY(sql_connect_here(w, &m));
+        TRY(freeze(w, m));
+        while (!is_done) {
+                TRY(replica_read(w, m, &here));
+                if (!here.has_source)
+                        return 0;
                 if ((here.delay_seconds > 0 || w->order.details->is_held) &&
                     !w->order.details->is_for_promotion)
                         return 0;
                 if (here.delay_seconds > 0) {
-                        r = replica_end_delay(w, m);
+                        TRY(replica_end_delay(w, m));
                 } else if (here.applies) {
-                        r = is_applied(w, m, &here, &is_done);
+                        TRY(is_applied(w, m, &here, &is_done));
                 } else if (!is_started) {
-                        r = start_applier(w, m, &here);
+                        TRY(start_applier(w, m, &here));
                         is_started = true;
                 } else {
                         (void)replica_keep_received(w, m, &here); /* for when that is mended */
                         return work_fail(w, "it cannot apply what it has received: %s",
                                          here.error[0] ? here.error : "its SQL thread was stopped");
                 }
-                if (r == 0 && !is_done && !work_wait(w))
+                if (!is_done && !work_wait(w))
                         return work_fail(w, "it has not applied all that it has received yet");
                 /* Readers of a standby may hold the locks that the applier waits for. */
-                if (r == 0 && !is_done && instant_reached(late, clock_now())) {
-                        r = w->order.details->is_for_promotion ? clients_end_for_promotion(w, m)
-                                                               : clients_end(w, m);
+                if (!is_done && instant_reached(late, clock_now())) {
+                        TRY(w->order.details->is_for_promotion ? clients_end_for_promotion(w, m)
+                                                               : clients_end(w, m));
                         late = instant_after(late, PATIENCE);
                 }
         }
-        return r;
+        return 0;
 }
 
 /* --- Following a primary */
@@ -120,15 +113,10 @@ static int compare(struct work *w, MYSQL *here, MYSQL *there)
         char own_id[NAME_SIZE], their_id[NAME_SIZE], text[TEXT_SIZE / 2];
         struct gtid_set surplus;
         uint64_t n = 0;
-        int r;
 
-        r = replica_get_system_id(w, here, own_id);
-        if (r == 0)
-                r = replica_get_system_id(w, there, their_id);
-        if (r == 0)
-                r = replica_get_surplus(w, here, there, &surplus, &n);
-        if (r < 0)
-                return r;
+        TRY(replica_get_system_id(w, here, own_id));
+        TRY(replica_get_system_id(w, there, their_id));
+        TRY(replica_get_surplus(w, here, there, &surplus, &n));
         if (strcmp(own_id, their_id) != 0) {
                 w->diverged = true;
                 return work_fail(w, "this server has a different database than %s", primary);
@@ -147,13 +135,14 @@ static int await_identity(struct work *w, MYSQL *m)
         struct instant late = instant_after(clock_now(), ADOPTION_LIMIT);
         struct replica here;
         char id[NAME_SIZE];
-        int r = replica_get_system_id(w, m, id);
+        int r;
 
-        if (r < 0 || id[0] != '\0')
-                return r;
-        r = replica_read(w, m, &here);
-        if (r < 0 || !here.has_source)
-                return r;
+        TRY(replica_get_system_id(w, m, id));
+        if (id[0] != '\0')
+                return 0;
+        TRY(replica_read(w, m, &here));
+        if (!here.has_source)
+                return 0;
         r = replica_run(w, m, "START REPLICA");
         while (r == 0 && id[0] == '\0') {
                 if (instant_reached(late, clock_now()) || !work_wait(w))
@@ -180,12 +169,10 @@ static void apply_acknowledged(struct work *w, MYSQL *m)
 
 static int prepare(struct work *w, MYSQL *m)
 {
-        int r = events_disable(w, m);
-
-        if (r == 0)
-                r = semi_sync_acknowledge(w, m);
+        TRY(events_disable(w, m));
+        TRY(semi_sync_acknowledge(w, m));
         /* A server that others have started may let administrators write. */
-        return r < 0 ? r : sql_run(w, m, "%s", sql_dialect(m)->close);
+        return sql_run(w, m, "%s", sql_dialect(m)->close);
 }
 
 static bool follows(const struct work *w, const struct replica *here)
@@ -214,36 +201,23 @@ int work_follow(struct work *w)
         _cleanup_(sql_closep) MYSQL *here = NULL;
         _cleanup_(sql_closep) MYSQL *there = NULL;
         struct replica replica = { 0 };
-        int r;
 
-        r = sql_connect_here(w, &here);
-        if (r == 0)
-                r = position_settle(w, here);
-        if (r == 0)
-                r = events_disable(w, here); /* however long the rest may take */
-        if (r == 0)
-                r = semi_sync_end(w, here);
-        if (r == 0)
-                r = sql_connect_member(w, &w->order.primary, &there);
-        if (r == 0)
-                r = await_identity(w, here);
-        if (r == 0)
-                r = compare(w, here, there);
-        if (r == 0)
-                r = hazards_refuse_torn(w);
-        if (r == 0)
-                r = identity_note(w, here, w->settings->data_dir);
-        if (r == 0)
-                r = await_login(w, here, &replica);
-        if (r < 0 || follows(w, &replica))
-                return r;
+        TRY(sql_connect_here(w, &here));
+        TRY(position_settle(w, here));
+        TRY(events_disable(w, here)); /* however long the rest may take */
+        TRY(semi_sync_end(w, here));
+        TRY(sql_connect_member(w, &w->order.primary, &there));
+        TRY(await_identity(w, here));
+        TRY(compare(w, here, there));
+        TRY(hazards_refuse_torn(w));
+        TRY(identity_note(w, here, w->settings->data_dir));
+        TRY(await_login(w, here, &replica));
+        if (follows(w, &replica))
+                return 0;
         apply_acknowledged(w, here);
-        r = server_id_settle(w, here, NULL);
-        if (r == 0)
-                r = replica_stop(w, here);
-        if (r == 0)
-                r = compare(w, here, there); /* it has applied until now */
-        if (r == 0)
-                r = prepare(w, here);
-        return r < 0 ? r : replica_start_from(w, here, &w->order.primary);
+        TRY(server_id_settle(w, here, NULL));
+        TRY(replica_stop(w, here));
+        TRY(compare(w, here, there)); /* it has applied until now */
+        TRY(prepare(w, here));
+        return replica_start_from(w, here, &w->order.primary);
 }

@@ -34,10 +34,7 @@ enum { LOG_TAIL_SIZE = 1024 * 1024 }; /* that is read of a log that others rotat
 
 static bool has_database(const struct work *w)
 {
-        char path[PATH_SIZE];
-
-        work_path(w, "mysql", path);
-        return file_exists(path);
+        return file_exists(work_file(w, "mysql"));
 }
 
 /* MariaDB leaves them in a file of their own. */
@@ -53,7 +50,6 @@ int work_inspect(struct work *w)
 {
         struct findings *f = w->found;
         struct options o;
-        int r;
 
         if (!has_database(w) && place_is_unfinished(w))
                 return work_fail(w, "the replacement of %s with a clone is unfinished",
@@ -61,9 +57,7 @@ int work_inspect(struct work *w)
         f->absent = !has_database(w);
         if (f->absent)
                 return 0;
-        r = options_read(w, &o);
-        if (r < 0)
-                return r;
+        TRY(options_read(w, &o));
         snprintf(f->log_index, sizeof(f->log_index), "%s", o.log_index);
         f->has_server_id = o.has_server_id;
         f->runs_events = o.runs_events;
@@ -207,9 +201,7 @@ static int start_directly(struct work *w)
         pid_t pid;
         int r;
 
-        r = options_find_dialect(w, &d);
-        if (r < 0)
-                return r;
+        TRY(options_find_dialect(w, &d));
         fd = open_log(w, log);
         if (fd < 0 || fstat(fd, &st) < 0)
                 return work_fail_errno(w, -errno, "cannot open %s", log);
@@ -242,9 +234,7 @@ int work_start(struct work *w)
         char *const *args = w->settings->start_command.args;
         int r;
 
-        r = place_finish(w, belongings_replace_logs);
-        if (r < 0)
-                return r;
+        TRY(place_finish(w, belongings_replace_logs));
         if (!has_database(w))
                 return work_fail(w, "there is no database in %s", w->settings->data_dir);
         r = log_name_check(w);
@@ -264,9 +254,8 @@ int work_start(struct work *w)
 
 int work_explain(struct work *w)
 {
-        char log[PATH_SIZE], reason[TEXT_SIZE];
+        char reason[TEXT_SIZE];
 
-        work_state_path(w, SERVER_LOG, log);
-        find_reason(w, log, 0, reason);
+        find_reason(w, work_state_file(w, SERVER_LOG), 0, reason);
         return work_fail(w, "the server exited during startup: %.200s", reason);
 }

@@ -13,15 +13,14 @@
 static int check_durability(struct work *w, MYSQL *m)
 {
         char is_durable[8];
-        int r = sql_get(w, m,
-                        "SELECT @@sync_binlog = 1 AND @@innodb_flush_log_at_trx_commit IN (1, 3)",
-                        is_durable, sizeof(is_durable));
 
-        if (r == 0 && strcmp(is_durable, "1") != 0)
+        TRY(sql_get(w, m, "SELECT @@sync_binlog = 1 AND @@innodb_flush_log_at_trx_commit IN (1, 3)",
+                    is_durable, sizeof(is_durable)));
+        if (strcmp(is_durable, "1") != 0)
                 snprintf(w->sync_found.escape, TEXT_SIZE,
                          "commits can be lost in a power failure: "
                          "set sync_binlog and innodb_flush_log_at_trx_commit to 1");
-        return r;
+        return 0;
 }
 
 /* --- The master */
@@ -41,13 +40,9 @@ static int find_lapse(struct work *w, MYSQL *m, bool has_waited, bool *was_off)
         struct sync_found *found = &w->sync_found;
         unsigned long n_times = 0, n_commits = 0;
         bool counts;
-        int r;
 
-        r = semi_sync_get_status(w, m, SEMI_SYNC_SOURCE, "no_times", &n_times);
-        if (r == 0)
-                r = semi_sync_get_status(w, m, SEMI_SYNC_SOURCE, "no_tx", &n_commits);
-        if (r < 0)
-                return r;
+        TRY(semi_sync_get_status(w, m, SEMI_SYNC_SOURCE, "no_times", &n_times));
+        TRY(semi_sync_get_status(w, m, SEMI_SYNC_SOURCE, "no_tx", &n_commits));
         counts = has_waited && !semi_sync_is_excused(w);
         if (has_grown(&found->memo.n_times_off, n_times) && counts)
                 *was_off = true;
@@ -63,10 +58,10 @@ static int find_escape(struct work *w, MYSQL *m, bool was_off)
 {
         bool is_recent = semi_sync_was_off(w, was_off);
         char *escape = w->sync_found.escape;
-        int r = check_durability(w, m);
 
-        if (r < 0 || escape[0] != '\0')
-                return r;
+        TRY(check_durability(w, m));
+        if (escape[0] != '\0')
+                return 0;
         if (is_recent)
                 snprintf(escape, TEXT_SIZE,
                          "semi-synchronous replication was off in the last ten minutes");
@@ -82,24 +77,18 @@ static int synchronize_master(struct work *w, MYSQL *m, bool has_waited)
         struct gtid_set written;
         unsigned long is_on;
         bool was_off;
-        int r;
 
-        r = semi_sync_get_status(w, m, SEMI_SYNC_SOURCE, "status", &is_on);
-        if (r == 0)
-                r = semi_sync_enforce(w, m);
-        if (r == 0)
-                r = replica_get_written(w, m, "the local server", &written);
-        if (r != 0)
-                return r;
+        TRY(semi_sync_get_status(w, m, SEMI_SYNC_SOURCE, "status", &is_on));
+        TRY(semi_sync_enforce(w, m));
+        TRY(replica_get_written(w, m, "the local server", &written));
         w->sync_found.lsn = gtid_count(&written);
         if (w->sync->number == 0)
                 return 0;
         w->sync_found.number = d->counts_standbys ? w->sync->number : 1;
         was_off = has_waited && !is_on;
-        r = find_lapse(w, m, has_waited, &was_off);
-        if (r == 0)
-                r = strangers_find(w, m);
-        return r < 0 ? r : find_escape(w, m, was_off);
+        TRY(find_lapse(w, m, has_waited, &was_off));
+        TRY(strangers_find(w, m));
+        return find_escape(w, m, was_off);
 }
 
 /* --- A standby */
@@ -153,21 +142,17 @@ static int synchronize_standby(struct work *w, MYSQL *m)
 {
         unsigned long acknowledges;
         struct replica here;
-        int r;
 
-        r = semi_sync_acknowledge(w, m);
-        if (r == 0)
-                r = check_durability(w, m);
-        if (r == 0)
-                r = replica_read(w, m, &here);
-        if (r == 0)
-                r = semi_sync_get_status(w, m, SEMI_SYNC_REPLICA, "status", &acknowledges);
+        TRY(semi_sync_acknowledge(w, m));
+        TRY(check_durability(w, m));
+        TRY(replica_read(w, m, &here));
+        TRY(semi_sync_get_status(w, m, SEMI_SYNC_REPLICA, "status", &acknowledges));
         /* With both threads stopped, the relay log would be thrown away. */
-        if (r != 0 || !here.is_connected || !here.applies)
-                return r;
+        if (!here.is_connected || !here.applies)
+                return 0;
         if ((acknowledges != 0) != sync_names(w->sync, w->settings->node)) {
-                r = replica_run(w, m, "STOP REPLICA IO_THREAD");
-                return r < 0 ? r : replica_run(w, m, "START REPLICA IO_THREAD");
+                TRY(replica_run(w, m, "STOP REPLICA IO_THREAD"));
+                return replica_run(w, m, "START REPLICA IO_THREAD");
         }
         return acknowledges ? repeat_acknowledgement(w, m, &here) : 0;
 }
@@ -177,16 +162,12 @@ int work_synchronize(struct work *w)
         bool has_waited = w->sync_found.number > 0;
         _cleanup_(sql_closep) MYSQL *m = NULL;
         bool is_standby;
-        int r;
 
         w->sync_found = (struct sync_found){ .id = w->sync_found.id,
                                              .knows_strangers = true,
                                              .memo = w->sync_found.memo };
-        r = sql_connect_here(w, &m);
-        if (r == 0)
-                r = sql_is_read_only(w, m, &is_standby);
-        if (r != 0)
-                return r;
+        TRY(sql_connect_here(w, &m));
+        TRY(sql_is_read_only(w, m, &is_standby));
         if (w->sync->id == 0)
                 return semi_sync_end(w, m); /* the option files count again */
         return is_standby ? synchronize_standby(w, m) : synchronize_master(w, m, has_waited);

@@ -58,11 +58,9 @@ static int make_room(struct work *w, MYSQL *m)
 static int restore(struct work *w)
 {
         _cleanup_(sql_closep) MYSQL *m = NULL;
-        int r = sql_connect_here(w, &m);
 
-        return r < 0 ? r
-                     : sql_run(w, m, "SET GLOBAL max_connections = %lu",
-                               w->order.details->max_connections);
+        TRY(sql_connect_here(w, &m));
+        return sql_run(w, m, "SET GLOBAL max_connections = %lu", w->order.details->max_connections);
 }
 
 /* --- Copies */
@@ -87,10 +85,11 @@ static int count_held_clones(struct work *w, MYSQL *m, unsigned long *ret)
                                    " WHERE variable_name = 'Bytes_sent'";
         struct instant then = instant_after(clock_now(), INTERVAL);
         unsigned long before = 0, after = 0;
-        int r = get_number(w, m, "SELECT count(*) FROM " PROCESSES " WHERE command = 'clone'", ret);
+        int r;
 
-        if (r < 0 || *ret == 0)
-                return r;
+        TRY(get_number(w, m, "SELECT count(*) FROM " PROCESSES " WHERE command = 'clone'", ret));
+        if (*ret == 0)
+                return 0;
         r = get_number(w, m, sent, &before);
         while (r == 0 && !instant_reached(then, clock_now()) && work_wait(w))
                 ;
@@ -156,17 +155,15 @@ static int make_way(struct work *w, MYSQL *m)
         _cleanup_(sql_closep) MYSQL *gate = NULL;
         unsigned long n;
         char sql[SQL_SIZE];
-        int r = sql_dialect(m)->copy_programs[0] ? count_held_backups(w, m, &n)
-                                                 : count_held_clones(w, m, &n);
 
-        if (r < 0 || n == 0 || !semi_sync_is_stuck(w, m))
-                return r;
+        TRY(sql_dialect(m)->copy_programs[0] ? count_held_backups(w, m, &n)
+                                             : count_held_clones(w, m, &n));
+        if (n == 0 || !semi_sync_is_stuck(w, m))
+                return 0;
         work_log(
                 "warning",
                 "commits that are waiting for a standby block its clone: disconnecting all clients");
-        r = sql_connect_here(w, &gate);
-        if (r < 0)
-                return r;
+        TRY(sql_connect_here(w, &gate));
         /* Also an administrator who writes under the agent's account. */
         snprintf(
                 sql, sizeof(sql),
@@ -176,28 +173,23 @@ static int make_way(struct work *w, MYSQL *m)
                 "[.]'))"
                 " ORDER BY state LIKE '%%semi-sync ACK%%'",
                 w->settings->replication_user, mysql_thread_id(gate), w->settings->user);
-        r = hold_writes_back(w, m, gate);
-        if (r == 0) {
-                semi_sync_excuse(w);
-                r = clients_end_listed(w, m, sql);
-        }
-        if (r == 0)
-                r = end_waits(w, m);
-        return r < 0 ? r : sql_run(w, m, "KILL CONNECTION %lu", mysql_thread_id(gate));
+        TRY(hold_writes_back(w, m, gate));
+        semi_sync_excuse(w);
+        TRY(clients_end_listed(w, m, sql));
+        TRY(end_waits(w, m));
+        return sql_run(w, m, "KILL CONNECTION %lu", mysql_thread_id(gate));
 }
 
 static int relieve(struct work *w)
 {
         _cleanup_(sql_closep) MYSQL *m = NULL;
-        int r;
 
         if (!w->order.details->is_jammed)
                 return restore(w);
         w->found->max_connections = w->order.details->max_connections;
-        r = sql_connect_here(w, &m);
-        if (r == 0)
-                r = make_room(w, m);
-        return r < 0 ? r : make_way(w, m);
+        TRY(sql_connect_here(w, &m));
+        TRY(make_room(w, m));
+        return make_way(w, m);
 }
 
 /* --- The agent's side */

@@ -11,14 +11,13 @@
 static int identify(struct work *w, MYSQL *m, uint64_t *ret)
 {
         char text[NAME_SIZE];
-        int r = sql_get(w, m,
-                        "SELECT max(id) * 1000 + count(*) FROM information_schema.processlist"
-                        " WHERE command LIKE 'Binlog Dump%'",
-                        text, sizeof(text));
 
-        if (r == 0)
-                *ret = strtoull(text, NULL, 10);
-        return r;
+        TRY(sql_get(w, m,
+                    "SELECT max(id) * 1000 + count(*) FROM information_schema.processlist"
+                    " WHERE command LIKE 'Binlog Dump%'",
+                    text, sizeof(text)));
+        *ret = strtoull(text, NULL, 10);
+        return 0;
 }
 
 static int sample(struct work *w)

@@ -10,10 +10,8 @@ enum { LONG_TIMEOUT_SECONDS = 60 };
 static int set_timeout(struct work *w)
 {
         _cleanup_(sql_closep) MYSQL *m = NULL;
-        int r = sql_connect_here(w, &m);
 
-        if (r < 0)
-                return r;
+        TRY(sql_connect_here(w, &m));
         return sql_run(w, m, "SET GLOBAL %s = %d", sql_dialect(m)->network_timeout,
                        w->order.details->is_source_silent ? LONG_TIMEOUT_SECONDS
                                                           : HEARTBEAT_TIMEOUT_SECONDS);

@@ -415,11 +415,8 @@ int view_init(struct agent *a)
 {
         const struct session_events events = { .on_ready = on_ready, .on_lost = on_lost };
         struct server *s = a->server;
-        int r;
 
-        r = session_new(a->base, &a->settings, SESSION_SETUP, &events, a, &s->watching);
-        if (r < 0)
-                return r;
+        TRY(session_new(a->base, &a->settings, SESSION_SETUP, &events, a, &s->watching));
         loop_timer_init(&s->retry, a->base, on_retry, a);
         return 0;
 }

@@ -10,19 +10,18 @@
 static int grant_each(struct work *w, MYSQL *m, const char *account, const struct right *right)
 {
         const unsigned version = dialect_version_number(mysql_get_server_info(m));
-        int r = 0;
 
-        for (; r == 0 && (right = right_for(right, version)); right++)
-                r = sql_run(w, m, "GRANT %s ON %s TO %s", right->names, right->on, account);
-        return r;
+        for (; (right = right_for(right, version)); right++)
+                TRY(sql_run(w, m, "GRANT %s ON %s TO %s", right->names, right->on, account));
+        return 0;
 }
 
 static int grant(struct work *w, MYSQL *m, const char *account)
 {
         const struct rights *rights = sql_dialect(m)->rights;
-        int r = grant_each(w, m, account, rights->members);
 
-        return r < 0 ? r : grant_each(w, m, account, rights->monitor);
+        TRY(grant_each(w, m, account, rights->members));
+        return grant_each(w, m, account, rights->monitor);
 }
 
 /* --- MariaDB */
@@ -46,14 +45,13 @@ static int has_account(struct work *w, MYSQL *m, const char *account, const char
 static int let_into_mariadb(struct work *w, MYSQL *m, const char *account, const char *password)
 {
         bool is_there = false;
-        int r;
 
-        r = has_account(w, m, account, password, &is_there);
-        if (r < 0 || is_there)
-                return r;
-        r = sql_run(w, m, "CREATE OR REPLACE USER %s IDENTIFIED BY %s %s", account, password,
-                    rights_mariadb.password_options);
-        return r < 0 ? r : grant(w, m, account);
+        TRY(has_account(w, m, account, password, &is_there));
+        if (is_there)
+                return 0;
+        TRY(sql_run(w, m, "CREATE OR REPLACE USER %s IDENTIFIED BY %s %s", account, password,
+                    rights_mariadb.password_options));
+        return grant(w, m, account);
 }
 
 /* --- MySQL */
@@ -79,23 +77,20 @@ static bool is_let_in(struct work *w)
 static int let_into_mysql(struct work *w, MYSQL *m, const char *account, const char *password)
 {
         char sql[512], is_there[8];
-        int r;
 
         snprintf(
                 sql, sizeof(sql),
                 "SELECT count(*) FROM mysql.user WHERE concat('''', user, '''@''', host, '''') = \"%s\""
                 " AND account_locked = 'N'",
                 account);
-        r = sql_get(w, m, sql, is_there, sizeof(is_there));
-        if (r < 0 || (strcmp(is_there, "1") == 0 && is_let_in(w)))
-                return r;
-        r = sql_run(w, m, "CREATE USER IF NOT EXISTS %s IDENTIFIED BY %s %s ACCOUNT LOCK", account,
-                    password, rights_mysql.password_options);
-        if (r == 0)
-                r = grant(w, m, account);
-        return r < 0 ? r
-                     : sql_run(w, m, "ALTER USER %s IDENTIFIED BY %s %s ACCOUNT UNLOCK", account,
-                               password, rights_mysql.password_options);
+        TRY(sql_get(w, m, sql, is_there, sizeof(is_there)));
+        if (strcmp(is_there, "1") == 0 && is_let_in(w))
+                return 0;
+        TRY(sql_run(w, m, "CREATE USER IF NOT EXISTS %s IDENTIFIED BY %s %s ACCOUNT LOCK", account,
+                    password, rights_mysql.password_options));
+        TRY(grant(w, m, account));
+        return sql_run(w, m, "ALTER USER %s IDENTIFIED BY %s %s ACCOUNT UNLOCK", account, password,
+                       rights_mysql.password_options);
 }
 
 /* --- All */
@@ -118,15 +113,14 @@ static int may_make(struct work *w, MYSQL *m, bool *ret)
 static int check(struct work *w, MYSQL *m, const char *account)
 {
         char sql[512], is_there[8];
-        int r;
 
         snprintf(
                 sql, sizeof(sql),
                 "SELECT count(*) FROM mysql.user WHERE concat('''', user, '''@''', host, '''') = \"%s\"",
                 account);
-        r = sql_get(w, m, sql, is_there, sizeof(is_there));
-        if (r < 0 || strcmp(is_there, "0") != 0)
-                return r;
+        TRY(sql_get(w, m, sql, is_there, sizeof(is_there)));
+        if (strcmp(is_there, "0") != 0)
+                return 0;
         return work_fail(
                 w, "there is no account %s, and %s may not create it; see: failoverctl grants %s",
                 account, w->settings->user, w->settings->service);
@@ -139,13 +133,9 @@ int accounts_make(struct work *w, MYSQL *m)
         const struct member *self = settings_self(w->settings), *member;
         const struct settings *s = w->settings;
         bool may = false;
-        int r;
 
-        r = password_read_for(w, sql_dialect(m), password);
-        if (r == 0)
-                r = may_make(w, m, &may);
-        if (r < 0)
-                return r;
+        TRY(password_read_for(w, sql_dialect(m), password));
+        TRY(may_make(w, m, &may));
         sql_quote(m, password, quoted, sizeof(quoted));
         /* Also for this machine, because whoever is copied from it has the same accounts; last, because it is the one tried. */
         for (size_t i = 0; i <= s->n_members; i++) {
@@ -172,13 +162,10 @@ int accounts_drop_reader(struct work *w, MYSQL *m)
 {
         _cleanup_(freep) char *accounts = NULL;
         bool is_read_only = true;
-        int r = sql_get_whole(w, m, &accounts,
-                              "SELECT group_concat(quote(user), '@', quote(host)) " READERS);
 
-        if (r == 0)
-                r = sql_is_read_only(w, m, &is_read_only);
-        if (r != 0)
-                return r;
+        TRY(sql_get_whole(w, m, &accounts,
+                          "SELECT group_concat(quote(user), '@', quote(host)) " READERS));
+        TRY(sql_is_read_only(w, m, &is_read_only));
         if (is_read_only)
                 return work_fail(w, "the server on %s is read-only", w->settings->node);
         return accounts[0] == '\0' ? 0 : sql_run(w, m, "DROP USER IF EXISTS %s", accounts);
@@ -188,9 +175,8 @@ int accounts_drop_reader(struct work *w, MYSQL *m)
 int accounts_sweep(struct work *w, MYSQL *m)
 {
         char is_left[8];
-        int r = sql_get(w, m,
-                        "SELECT if(count(*) > 0, get_lock('" ACCOUNTS_READER "', 0), 0) " READERS,
-                        is_left, sizeof(is_left));
 
-        return r < 0 || strcmp(is_left, "1") != 0 ? r : accounts_drop_reader(w, m);
+        TRY(sql_get(w, m, "SELECT if(count(*) > 0, get_lock('" ACCOUNTS_READER "', 0), 0) " READERS,
+                    is_left, sizeof(is_left)));
+        return strcmp(is_left, "1") != 0 ? 0 : accounts_drop_reader(w, m);
 }

@@ -31,13 +31,13 @@ enum { ARGS_MAX = 12 };
 
 static int initialize(struct work *w, const char *data_dir, const char *const *options)
 {
-        char dir[PATH_SIZE + 20], path[PATH_SIZE], init[PATH_SIZE + 20], accounts[1024];
+        const char *path = work_state_file(w, "accounts.sql");
+        char dir[PATH_SIZE + 20], init[PATH_SIZE + 20], accounts[1024];
         const struct settings *s = w->settings;
         const char *args[ARGS_MAX] = { 0 };
         size_t n = 0;
         int r;
 
-        work_state_path(w, "accounts.sql", path);
         snprintf(accounts, sizeof(accounts), ACCOUNTS, s->user, s->user);
         r = file_write(path, accounts, 0600);
         if (r < 0)
@@ -63,9 +63,9 @@ int create_mysql_in(struct work *w, const char *data_dir)
         const char *const options[] = { "--no-defaults", "--loose-innodb-redo-log-capacity=16M",
                                         o.layout[0],     o.layout[1],
                                         o.layout[2],     NULL };
-        int r = options_read(w, &o);
 
-        return r < 0 ? r : initialize(w, data_dir, options);
+        TRY(options_read(w, &o));
+        return initialize(w, data_dir, options);
 }
 
 int create_mysql(struct work *w)

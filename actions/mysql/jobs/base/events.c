@@ -55,18 +55,15 @@ static int alter(struct work *w, MYSQL *m, const char *now, const char *which, c
         _cleanup_(sql_freep) MYSQL_RES *result = NULL;
         char sql[2048];
         MYSQL_ROW row;
-        int r;
 
         snprintf(sql, sizeof(sql), STATEMENTS, then, now, which);
-        r = sql_query(w, m, sql, &result);
-        while (r == 0 && result && (row = mysql_fetch_row(result))) {
-                r = set_session(w, m, row);
-                if (r == 0)
-                        r = sql_run(w, m, "%s", row[COLUMN_STATEMENT]);
-                if (r == 0)
-                        r = sql_run(w, m, SESSION_SETUP);
+        TRY(sql_query(w, m, sql, &result));
+        while (result && (row = mysql_fetch_row(result))) {
+                TRY(set_session(w, m, row));
+                TRY(sql_run(w, m, "%s", row[COLUMN_STATEMENT]));
+                TRY(sql_run(w, m, SESSION_SETUP));
         }
-        return r;
+        return 0;
 }
 
 /* What should stand in our table. */
@@ -79,48 +76,39 @@ static int alter(struct work *w, MYSQL *m, const char *now, const char *which, c
 /* Rows that are right already are no transaction, so that this may be done often. */
 int events_note(struct work *w, MYSQL *m)
 {
-        int r;
-
-        r = sql_run(w, m,
+        TRY(sql_run(w, m,
                     "DELETE FROM " TABLE_EVENTS
-                    " WHERE (db, name) NOT IN (SELECT db, name FROM " RUNNING ")");
-        return r < 0 ? r
-                     : sql_run(w, m,
-                               "INSERT INTO " TABLE_EVENTS
-                               " (db, name) SELECT db, name FROM " RUNNING
-                               " WHERE (db, name) NOT IN (SELECT db, name FROM " TABLE_EVENTS ")");
+                    " WHERE (db, name) NOT IN (SELECT db, name FROM " RUNNING ")"));
+        return sql_run(w, m,
+                       "INSERT INTO " TABLE_EVENTS " (db, name) SELECT db, name FROM " RUNNING
+                       " WHERE (db, name) NOT IN (SELECT db, name FROM " TABLE_EVENTS ")");
 }
 
 /* What one machine's option files say must not decide whether they run. */
 static int start_scheduler(struct work *w, MYSQL *m, bool is_wanted)
 {
         char is_due[8];
-        int r;
 
-        r = sql_get(w, m,
+        TRY(sql_get(w, m,
                     "SELECT count(*) FROM " TABLE_EVENTS
                     " WHERE db = '' AND @@global.event_scheduler = 'OFF'",
-                    is_due, sizeof(is_due));
-        return r < 0 || (strcmp(is_due, "0") == 0 && !is_wanted)
-                       ? r
+                    is_due, sizeof(is_due)));
+        return (strcmp(is_due, "0") == 0 && !is_wanted)
+                       ? 0
                        : sql_run(w, m, "SET GLOBAL event_scheduler = ON");
 }
 
 int events_enable(struct work *w, MYSQL *m, bool is_wanted)
 {
-        int r = alter(w, m, "%SIDE_DISABLED", NOTED, "ENABLE"); /* SLAVESIDE_, or REPLICA_SIDE_ */
-
-        return r < 0 ? r : start_scheduler(w, m, is_wanted);
+        TRY(alter(w, m, "%SIDE_DISABLED", NOTED, "ENABLE")); /* SLAVESIDE_, or REPLICA_SIDE_ */
+        return start_scheduler(w, m, is_wanted);
 }
 
 int events_disable(struct work *w, MYSQL *m)
 {
-        int r;
-
         if (sql_dialect(m)->open_for_us) /* where it lets not even us write, it runs no events */
                 return 0;
-        r = sql_run(w, m, "SET SESSION sql_log_bin = OFF"); /* the primary has it otherwise */
-        if (r == 0)
-                r = alter(w, m, "ENABLED", "true", "DISABLE ON SLAVE");
-        return r < 0 ? r : sql_run(w, m, "SET SESSION sql_log_bin = ON");
+        TRY(sql_run(w, m, "SET SESSION sql_log_bin = OFF")); /* the primary has it otherwise */
+        TRY(alter(w, m, "ENABLED", "true", "DISABLE ON SLAVE"));
+        return sql_run(w, m, "SET SESSION sql_log_bin = ON");
 }

@@ -18,9 +18,7 @@ int identity_note(struct work *w, MYSQL *m, const char *dir)
         _cleanup_(freep) char *noted = NULL;
         int r;
 
-        r = replica_get_system_id(w, m, id);
-        if (r < 0)
-                return r;
+        TRY(replica_get_system_id(w, m, id));
         snprintf(path, sizeof(path), "%s/" NOTE, dir);
         if (file_read(path, &noted) == 0 && strcmp(noted, id) == 0)
                 return 0;
@@ -33,14 +31,12 @@ static void find(struct work *w, char ret[static NAME_SIZE])
 {
         _cleanup_(sql_closep) MYSQL *here = NULL;
         _cleanup_(freep) char *noted = NULL;
-        char path[PATH_SIZE];
 
         ret[0] = '\0';
         if (sql_connect_here(w, &here) == 0 && replica_get_system_id(w, here, ret) == 0)
                 return;
         w->error[0] = '\0';
-        work_path(w, NOTE, path);
-        if (file_read(path, &noted) == 0)
+        if (file_read(work_file(w, NOTE), &noted) == 0)
                 snprintf(ret, NAME_SIZE, "%s", noted);
 }
 
@@ -92,11 +88,8 @@ static void find_database(const struct work *w, char ret[static NAME_SIZE])
 int identity_check(struct work *w, MYSQL *there)
 {
         char own[NAME_SIZE], theirs[NAME_SIZE], database[NAME_SIZE];
-        int r;
 
-        r = replica_get_system_id(w, there, theirs);
-        if (r < 0)
-                return r;
+        TRY(replica_get_system_id(w, there, theirs));
         if (theirs[0] == '\0')
                 return work_fail(w, "%s was never bootstrapped", w->order.primary.name);
         find(w, own);

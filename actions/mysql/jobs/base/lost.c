@@ -105,11 +105,8 @@ static int read_index(const struct log_place *log, char **ret_text, char ***ret,
         _cleanup_(freep) char **names = must_alloc(FILES_MAX, sizeof(*names));
         char *rest, *line;
         size_t n = 0;
-        int r;
 
-        r = file_read(log->index, &text);
-        if (r < 0)
-                return r;
+        TRY(file_read(log->index, &text));
         rest = text;
         while ((line = strsep(&rest, "\n")) && n < FILES_MAX)
                 if (*line != '\0')
@@ -175,26 +172,22 @@ int lost_read_log(const struct log_place *log, struct gtid_set *ret)
         _cleanup_(freep) char **names = NULL;
         _cleanup_(file_close) struct file f = { 0 };
         size_t n;
-        int r;
 
-        r = read_index(log, &text, &names, &n);
-        if (r == 0 && n == 0)
-                r = -ENOENT;
-        if (r == 0)
-                r = open_named(log, names[n - 1], &f);
-        return r < 0 ? r : read_state(&f, ret);
+        TRY(read_index(log, &text, &names, &n));
+        if (n == 0)
+                return -ENOENT;
+        TRY(open_named(log, names[n - 1], &f));
+        return read_state(&f, ret);
 }
 
 int lost_find(const struct log_place *log, const struct gtid_set *theirs, struct gtid_set *ret,
               uint64_t *ret_n)
 {
         struct gtid_set own;
-        int r;
 
-        r = lost_read_log(log, &own);
-        if (r == 0)
-                *ret_n = gtid_subtract(&own, theirs, ret);
-        return r;
+        TRY(lost_read_log(log, &own));
+        *ret_n = gtid_subtract(&own, theirs, ret);
+        return 0;
 }
 
 /* Whether some of @lost may be in the files before @f. */
@@ -248,34 +241,32 @@ int lost_each(const struct log_place *log, const struct gtid_set *lost,
         _cleanup_(freep) char *text = NULL;
         _cleanup_(freep) char **names = NULL;
         size_t n = 0, first;
-        int r;
 
-        r = read_index(log, &text, &names, &n);
-        for (first = n; r == 0 && first > 0; first--) {
+        TRY(read_index(log, &text, &names, &n));
+        for (first = n; first > 0; first--) {
                 _cleanup_(file_close) struct file f = { 0 };
 
-                r = open_named(log, names[first - 1], &f);
-                if (r == 0 && !goes_back(&f, lost))
+                TRY(open_named(log, names[first - 1], &f));
+                if (!goes_back(&f, lost))
                         break;
         }
-        for (size_t i = first > 0 ? first - 1 : 0; r == 0 && i < n; i++) {
+        for (size_t i = first > 0 ? first - 1 : 0; i < n; i++) {
                 _cleanup_(file_close) struct file f = { 0 };
 
-                r = open_named(log, names[i], &f);
-                if (r == 0)
-                        r = take_runs(&f, lost, take, userdata);
+                TRY(open_named(log, names[i], &f));
+                TRY(take_runs(&f, lost, take, userdata));
         }
-        return r;
+        return 0;
 }
 
 int lost_read_before(const struct lost_run *run, struct gtid_set *ret)
 {
         _cleanup_(file_close) struct file f = { 0 };
-        int r = file_open(run->path, &f);
 
-        if (r == 0 && run->begin > f.n)
-                r = -EBADMSG;
-        return r < 0 ? r : read_state(&(struct file){ .bytes = f.bytes, .n = run->begin }, ret);
+        TRY(file_open(run->path, &f));
+        if (run->begin > f.n)
+                return -EBADMSG;
+        return read_state(&(struct file){ .bytes = f.bytes, .n = run->begin }, ret);
 }
 
 int lost_each_event(const struct lost_run *run, int (*take)(struct log_event *e, void *userdata),
@@ -283,9 +274,9 @@ int lost_each_event(const struct lost_run *run, int (*take)(struct log_event *e,
 {
         _cleanup_(file_close) struct file f = { 0 };
         struct log_event e;
-        int r = file_open(run->path, &f);
 
-        for (size_t at = run->begin; r == 0 && at < run->end;)
-                r = next_event(&f, &at, &e) ? take(&e, userdata) : -EBADMSG;
-        return r;
+        TRY(file_open(run->path, &f));
+        for (size_t at = run->begin; at < run->end;)
+                TRY(next_event(&f, &at, &e) ? take(&e, userdata) : -EBADMSG);
+        return 0;
 }

@@ -286,9 +286,9 @@ int options_find_dialect(struct work *w, const struct dialect **ret)
 {
         const char *const args[] = { "--version", NULL };
         _cleanup_(freep) char *output = NULL;
-        int r = run(w, args, &output);
 
-        return r < 0 ? r : find_dialect(w, output, ret);
+        TRY(run(w, args, &output));
+        return find_dialect(w, output, ret);
 }
 
 /* With the server's option files, and @first and @second behind them; @second may be NULL. */
@@ -400,10 +400,8 @@ int options_list(struct work *w, char **ret)
 int options_find_filter(struct work *w, const char **ret)
 {
         _cleanup_(freep) char *output = NULL;
-        int r = options_list(w, &output);
 
-        if (r < 0)
-                return r;
+        TRY(options_list(w, &output));
         *ret = output ? find_filter(output) : NULL;
         return 0;
 }
@@ -411,11 +409,10 @@ int options_find_filter(struct work *w, const char **ret)
 int options_check(struct work *w)
 {
         struct options o;
-        int r;
 
-        r = options_read(w, &o);
-        if (r < 0 || !o.missing)
-                return r;
+        TRY(options_read(w, &o));
+        if (!o.missing)
+                return 0;
         return work_fail(w, "%s is missing in the server's option files; copy " EXAMPLES "%s to %s",
                          o.missing, o.dialect->example, o.dialect->example_place);
 }

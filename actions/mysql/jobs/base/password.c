@@ -88,10 +88,9 @@ int password_read(struct work *w, char ret[static PASSWORD_SIZE])
 
 int password_read_for(struct work *w, const struct dialect *d, char ret[static PASSWORD_SIZE])
 {
-        int r = password_read(w, ret);
-
-        if (r < 0 || strlen(ret) <= d->password_max)
-                return r;
+        TRY(password_read(w, ret));
+        if (strlen(ret) <= d->password_max)
+                return 0;
         return work_fail(
                 w,
                 "the password in %s has %zu bytes, but %s replicates with at most %zu: choose a shorter one",

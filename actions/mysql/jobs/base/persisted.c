@@ -54,12 +54,11 @@ static unsigned remove_from(json_t *group)
 
 int persisted_close(struct work *w)
 {
+        const char *path = work_file(w, FILE_NAME);
         _cleanup_(freep) char *text = NULL;
-        char path[PATH_SIZE];
         json_t *root;
         int r;
 
-        work_path(w, FILE_NAME, path);
         r = file_read(path, &text);
         if (r == -ENOENT)
                 return 0;

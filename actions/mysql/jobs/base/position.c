@@ -57,15 +57,15 @@ static int correct_info(struct work *w, MYSQL *there, struct info *info)
 {
         char why[GTID_ERROR_SIZE], file[2 * TEXT_SIZE + 3], sql[3 * TEXT_SIZE];
         struct gtid_set noted, written;
-        int r = replica_get_written(w, there, w->order.primary.name, &written);
 
-        if (r < 0 || (gtid_parse(info->gtids, &noted, why) >= 0 && gtid_contains(&written, &noted)))
-                return r;
+        TRY(replica_get_written(w, there, w->order.primary.name, &written));
+        if (gtid_parse(info->gtids, &noted, why) >= 0 && gtid_contains(&written, &noted))
+                return 0;
         sql_quote(there, info->file, file, sizeof(file));
         snprintf(sql, sizeof(sql), "SELECT binlog_gtid_pos(%s, %llu)", file, info->offset);
-        r = sql_get(w, there, sql, info->gtids, sizeof(info->gtids));
-        if (r < 0 || info->gtids[0] != '\0')
-                return r;
+        TRY(sql_get(w, there, sql, info->gtids, sizeof(info->gtids)));
+        if (info->gtids[0] != '\0')
+                return 0;
         return work_fail(w, "%s no longer has the binary log at which the clone ends",
                          w->order.primary.name);
 }
@@ -81,9 +81,7 @@ int position_note(struct work *w, MYSQL *there, const char *dir, const char *bef
         if (r < 0)
                 return work_fail_errno(w, r,
                                        "the clone does not record which transactions it contains");
-        r = correct_info(w, there, &info);
-        if (r < 0)
-                return r;
+        TRY(correct_info(w, there, &info));
         /* Of each server the last one counts, and of each domain what comes last. */
         snprintf(both, sizeof(both), "%s%s%s", before, before[0] && reached[0] ? "," : "", reached);
         snprintf(path, sizeof(path), "%s/" CLONED, dir);
@@ -113,18 +111,16 @@ int position_install(struct work *w, const char *log_base)
 /* A server that was started with another name for its log has not found that file. */
 static int confirm_installed(struct work *w, MYSQL *m)
 {
+        const char *path = work_file(w, CLONED);
         _cleanup_(freep) char *state = NULL;
         struct gtid_set noted, written;
-        char path[PATH_SIZE], why[GTID_ERROR_SIZE];
+        char why[GTID_ERROR_SIZE];
         int r;
 
-        work_path(w, CLONED, path);
         r = file_read(path, &state);
         if (r < 0)
                 return r == -ENOENT ? 0 : work_fail_errno(w, r, "cannot read %s", path);
-        r = replica_get_written(w, m, "the local server", &written);
-        if (r < 0)
-                return r;
+        TRY(replica_get_written(w, m, "the local server", &written));
         if (gtid_parse(state, &noted, why) < 0 || gtid_subtract(&noted, &written, NULL) > 0) {
                 w->diverged = true;
                 return work_fail(
@@ -152,11 +148,8 @@ int position_settle(struct work *w, MYSQL *m)
                 return confirm_installed(w, m);
         if (r < 0)
                 return work_fail_errno(w, r, "cannot read %s", path);
-        r = sql_run(w, m, "RESET MASTER");
-        if (r == 0)
-                r = sql_run(w, m, "SET GLOBAL gtid_binlog_state = '%s'", state);
-        if (r < 0)
-                return r;
+        TRY(sql_run(w, m, "RESET MASTER"));
+        TRY(sql_run(w, m, "SET GLOBAL gtid_binlog_state = '%s'", state));
         r = file_remove(path);
         return r < 0 ? work_fail_errno(w, r, "cannot remove %s", path) : 0;
 }
@@ -171,8 +164,9 @@ static int compare_numbers(const void *a, const void *b)
 /* Of each domain, the server takes the one that comes last for the newest. */
 int position_leave(struct work *w, const struct gtid_set *goal)
 {
+        const char *path = work_file(w, GOAL);
         struct gtid_range ranges[GTID_SET_BYTES_MAX]; /* each takes more than a byte there */
-        char path[PATH_SIZE], text[GTID_TEXT_SIZE] = "";
+        char text[GTID_TEXT_SIZE] = "";
         size_t n = 0, length = 0;
         int r;
 
@@ -184,20 +178,16 @@ int position_leave(struct work *w, const struct gtid_set *goal)
                                            "%s%" PRIu32 "-%" PRIu32 "-%" PRIu64, i > 0 ? "," : "",
                                            gtid_domain(&ranges[i]), gtid_server(&ranges[i]),
                                            ranges[i].last);
-        work_path(w, GOAL, path);
         r = length < sizeof(text) ? file_write(path, text, 0600) : -EFBIG;
         return r < 0 ? work_fail_errno(w, r, "cannot write %s", path) : 0;
 }
 
 int position_arrive(struct work *w, MYSQL *m)
 {
-        char goal[PATH_SIZE], note[PATH_SIZE];
-        int r = sql_run(w, m, "FLUSH LOCAL ENGINE LOGS");
+        const char *note = work_file(w, NOTE);
+        int r;
 
-        if (r < 0)
-                return r;
-        work_path(w, GOAL, goal);
-        work_path(w, NOTE, note);
-        r = rename(goal, note) < 0 ? -errno : file_sync_parent(note);
+        TRY(sql_run(w, m, "FLUSH LOCAL ENGINE LOGS"));
+        r = rename(work_file(w, GOAL), note) < 0 ? -errno : file_sync_parent(note);
         return r < 0 ? work_fail_errno(w, r, "cannot write %s", note) : position_settle(w, m);
 }

@@ -19,13 +19,12 @@ static int check(struct work *w, MYSQL *m, const char *name, char ret[static TEX
 {
         char sql[1024], held[8];
         size_t n = strlen(ret);
-        int r;
 
         snprintf(sql, sizeof(sql), HELD, name);
-        r = sql_get(w, m, sql, held, sizeof(held));
-        if (r == 0 && strcmp(held, "0") == 0)
+        TRY(sql_get(w, m, sql, held, sizeof(held)));
+        if (strcmp(held, "0") == 0)
                 snprintf(ret + n, TEXT_SIZE - n, "%s%s", n > 0 ? ", " : "", name);
-        return r;
+        return 0;
 }
 
 int preflight_find_missing(struct work *w, MYSQL *m, const struct right *rights,

@@ -108,23 +108,23 @@ int replica_stop(struct work *w, MYSQL *m)
 {
         bool is_for_promotion = w->order.details && w->order.details->is_for_promotion;
         struct replica here;
-        int r = replica_read(w, m, &here);
+
+        TRY(replica_read(w, m, &here));
 
         /* Before a promotion, all that is whole has been applied. */
-        if (r == 0 && sql_dialect(m)->unfinished_sql && here.applies &&
+        if (sql_dialect(m)->unfinished_sql && here.applies &&
             (here.is_all_applied || is_for_promotion) && !here.is_connected && !here.others_run)
-                r = stop_unfinished(w, m);
+                TRY(stop_unfinished(w, m));
         /* Again, if a lock was in the way of that. */
-        return r < 0 ? r : replica_run(w, m, "STOP REPLICA");
+        return replica_run(w, m, "STOP REPLICA");
 }
 
 /* MariaDB does not sync the file; without it, nothing tells of the relay log behind a power failure. */
 static int sync_source_file(struct work *w)
 {
-        char path[PATH_SIZE];
+        const char *path = work_file(w, "master.info");
         _cleanup_(closep) int fd = -1;
 
-        work_path(w, "master.info", path);
         fd = open(path, O_RDONLY | O_CLOEXEC);
         return fd >= 0 && fsync(fd) < 0 ? work_fail_errno(w, -errno, "cannot sync %s", path) : 0;
 }
@@ -133,13 +133,10 @@ static int change_source(struct work *w, MYSQL *m, const struct member *p, const
 {
         const struct dialect *d = sql_dialect(m);
         char password[PASSWORD_SIZE], quoted[2 * TEXT_SIZE + 3];
-        int r;
 
-        r = password_read(w, password);
-        if (r < 0)
-                return r;
+        TRY(password_read(w, password));
         sql_quote(m, password, quoted, sizeof(quoted));
-        r = sql_run(
+        TRY(sql_run(
                 w, m,
                 "%s TO %s_host = '%s', %s_port = %u, %s_user = '%s', %s_password = %s, %s_connect_retry = 1,"
                 " %s_heartbeat_period = %d, %s%s%s",
@@ -147,8 +144,8 @@ static int change_source(struct work *w, MYSQL *m, const struct member *p, const
                 w->settings->replication_user, d->source, quoted, d->source, d->source,
                 HEARTBEAT_PERIOD_SECONDS, options,
                 password[0] == '\0' && d->without_password ? d->without_password : "",
-                d->our_channel);
-        return r < 0 ? r : sync_source_file(w);
+                d->our_channel));
+        return sync_source_file(w);
 }
 
 /*
@@ -158,23 +155,22 @@ static int change_source(struct work *w, MYSQL *m, const struct member *p, const
 static int apply_serially(struct work *w, MYSQL *m)
 {
         char threads[16];
-        int r = sql_get(w, m, "SELECT @@global.slave_parallel_threads", threads, sizeof(threads));
 
-        return r < 0 || strcmp(threads, "0") == 0
-                       ? r
-                       : sql_run(w, m, "SET GLOBAL slave_parallel_mode = 'none'");
+        TRY(sql_get(w, m, "SELECT @@global.slave_parallel_threads", threads, sizeof(threads)));
+        return strcmp(threads, "0") == 0 ? 0
+                                         : sql_run(w, m, "SET GLOBAL slave_parallel_mode = 'none'");
 }
 
 static int apply_as_configured(struct work *w, MYSQL *m)
 {
         char mode[NAME_SIZE];
         struct options o;
-        int r = sql_get(w, m, "SELECT @@global.slave_parallel_mode", mode, sizeof(mode));
 
-        if (r < 0 || strcmp(mode, "none") != 0)
-                return r;
-        r = options_read(w, &o);
-        return r < 0 ? r : sql_run(w, m, "SET GLOBAL slave_parallel_mode = '%s'", o.parallel_mode);
+        TRY(sql_get(w, m, "SELECT @@global.slave_parallel_mode", mode, sizeof(mode)));
+        if (strcmp(mode, "none") != 0)
+                return 0;
+        TRY(options_read(w, &o));
+        return sql_run(w, m, "SET GLOBAL slave_parallel_mode = '%s'", o.parallel_mode);
 }
 
 /* A delay is named again, because a clone or RESET REPLICA has lost it. */
@@ -184,39 +180,32 @@ static int start_from(struct work *w, MYSQL *m, const struct member *source,
         const struct dialect *d = sql_dialect(m);
         bool is_beside_others = d->take_position && here->others_run;
         char options[TEXT_SIZE], delay[NAME_SIZE] = "";
-        int r = 0;
 
         if (here->delay_seconds > 0)
                 snprintf(delay, sizeof(delay), ", %s_delay = %lu", d->source, here->delay_seconds);
         snprintf(options, sizeof(options), "%s%s",
                  is_beside_others ? d->options_beside_others : d->source_options, delay);
         if (d->take_position && !is_beside_others)
-                r = sql_run(w, m, "%s", d->take_position);
-        if (r == 0 && d->keep_received)
-                r = apply_as_configured(w, m);
-        if (r == 0)
-                r = sql_run(w, m, "SET GLOBAL %s = %d", d->network_timeout,
-                            HEARTBEAT_TIMEOUT_SECONDS);
-        if (r < 0 ||
-            (change_source(w, m, source, options) == 0 && replica_run(w, m, "START REPLICA") == 0))
-                return r;
+                TRY(sql_run(w, m, "%s", d->take_position));
+        if (d->keep_received)
+                TRY(apply_as_configured(w, m));
+        TRY(sql_run(w, m, "SET GLOBAL %s = %d", d->network_timeout, HEARTBEAT_TIMEOUT_SECONDS));
+        if (change_source(w, m, source, options) == 0 && replica_run(w, m, "START REPLICA") == 0)
+                return 0;
         /* A power failure can tear the files in which a replica keeps its source and relay log. The source has it all. */
-        r = replica_run(w, m, "RESET REPLICA ALL");
-        if (r == 0)
-                r = change_source(w, m, source, options);
-        return r < 0 ? r : replica_run(w, m, "START REPLICA");
+        TRY(replica_run(w, m, "RESET REPLICA ALL"));
+        TRY(change_source(w, m, source, options));
+        return replica_run(w, m, "START REPLICA");
 }
 
 int replica_start_from(struct work *w, MYSQL *m, const struct member *source)
 {
+        const char *note = work_file(w, REPLICA_DELAY_NOTE);
         _cleanup_(freep) char *seconds = NULL;
-        char note[PATH_SIZE];
         struct replica here;
-        int r = replica_read(w, m, &here);
+        int r;
 
-        if (r != 0)
-                return r;
-        work_path(w, REPLICA_DELAY_NOTE, note);
+        TRY(replica_read(w, m, &here));
         r = file_read(note, &seconds);
         if (r == -ENOENT)
                 return start_from(w, m, source, &here);
@@ -239,12 +228,9 @@ static int change_in_place(struct work *w, MYSQL *m, const struct replica *here,
                 return 0;
         if (sql_dialect(m)->keep_received) {
                 struct gtid_set applied;
-                int r = replica_get_written(w, m, "the local server", &applied);
 
-                if (r == 0)
-                        r = apply_serially(w, m);
-                if (r < 0)
-                        return r;
+                TRY(replica_get_written(w, m, "the local server", &applied));
+                TRY(apply_serially(w, m));
                 relay_log_skip_applied(m, &applied, &place);
         }
         sql_quote(m, place.file, file, sizeof(file));
@@ -271,11 +257,8 @@ int replica_get_written(struct work *w, MYSQL *m, const char *whom, struct gtid_
 {
         _cleanup_(freep) char *text = NULL;
         char why[GTID_ERROR_SIZE];
-        int r;
 
-        r = sql_get_whole(w, m, &text, "%s", sql_dialect(m)->written_sql);
-        if (r < 0)
-                return r;
+        TRY(sql_get_whole(w, m, &text, "%s", sql_dialect(m)->written_sql));
         return gtid_parse(text, ret, why) < 0
                        ? work_fail(w, "cannot read the GTIDs of %s: %s", whom, why)
                        : 0;
@@ -300,31 +283,28 @@ int replica_get_surplus(struct work *w, MYSQL *here, MYSQL *there, struct gtid_s
         _cleanup_(freep) char *own = NULL;
         _cleanup_(freep) char *theirs = NULL;
         struct gtid_set committing = { 0 };
-        int r = sql_get_whole(w, here, &own, "%s", sql_dialect(here)->written_sql);
 
-        if (r == 0)
-                r = get_committing(w, there, &committing);
-        if (r == 0)
-                r = sql_get_whole(w, there, &theirs, "%s", sql_dialect(there)->written_sql);
-        if (r == 0 && rows_subtract_gtids(own, theirs, ret, ret_n) < 0)
+        TRY(sql_get_whole(w, here, &own, "%s", sql_dialect(here)->written_sql));
+        TRY(get_committing(w, there, &committing));
+        TRY(sql_get_whole(w, there, &theirs, "%s", sql_dialect(there)->written_sql));
+        if (rows_subtract_gtids(own, theirs, ret, ret_n) < 0)
                 return work_fail(w, "cannot compare the GTIDs of the two servers");
-        if (r == 0 && committing.n > 0 && !ret->partial)
+        if (committing.n > 0 && !ret->partial)
                 *ret_n = gtid_subtract(ret, &committing, ret);
-        return r;
+        return 0;
 }
 
 int replica_get_system_id(struct work *w, MYSQL *m, char ret[static NAME_SIZE])
 {
         char there[8];
-        int r;
 
         ret[0] = '\0';
-        r = sql_get(w, m,
+        TRY(sql_get(w, m,
                     "SELECT count(*) FROM information_schema.tables WHERE table_schema = '" SCHEMA
                     "'"
                     " AND table_name = 'service'",
-                    there, sizeof(there));
-        if (r < 0 || strcmp(there, "0") == 0)
-                return r;
+                    there, sizeof(there)));
+        if (strcmp(there, "0") == 0)
+                return 0;
         return sql_get(w, m, "SELECT system_id FROM " TABLE_SERVICE, ret, NAME_SIZE);
 }

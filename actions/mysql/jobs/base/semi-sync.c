@@ -76,10 +76,10 @@ static int get_enabled(struct work *w, MYSQL *m, enum semi_sync_side side,
 static int set_enabled(struct work *w, MYSQL *m, enum semi_sync_side side, bool on)
 {
         char now[NAME_SIZE];
-        int r = get_enabled(w, m, side, now);
 
-        if (r < 0 || (strcmp(now, "ON") == 0) == on)
-                return r;
+        TRY(get_enabled(w, m, side, now));
+        if ((strcmp(now, "ON") == 0) == on)
+                return 0;
         return sql_run(w, m, "SET GLOBAL rpl_semi_sync_%s_enabled = %d", word_for(w, m, side), on);
 }
 
@@ -91,14 +91,12 @@ int semi_sync_end(struct work *w, MYSQL *m)
 int semi_sync_follow(struct work *w, MYSQL *m, bool is_wanted)
 {
         unsigned long n_standbys;
-        int r;
 
         if (!sync_is_unmanaged(w->sync))
                 return 0;
-        r = semi_sync_get_status(w, m, SEMI_SYNC_SOURCE, "clients", &n_standbys);
-        return r < 0 || (n_standbys > 0 && !is_wanted)
-                       ? r
-                       : set_enabled(w, m, SEMI_SYNC_SOURCE, n_standbys > 0);
+        TRY(semi_sync_get_status(w, m, SEMI_SYNC_SOURCE, "clients", &n_standbys));
+        return (n_standbys > 0 && !is_wanted) ? 0
+                                              : set_enabled(w, m, SEMI_SYNC_SOURCE, n_standbys > 0);
 }
 
 /* One statement, so that nothing can leave it off. */
@@ -168,10 +166,11 @@ static int install(struct work *w, MYSQL *m, enum semi_sync_side side)
 {
         char enabled[NAME_SIZE], is_closed[8];
         const char *word;
-        int r = get_enabled(w, m, side, enabled);
+        int r;
 
-        if (r < 0 || enabled[0] != '\0' || !sql_dialect(m)->has_semi_sync_plugins)
-                return r;
+        TRY(get_enabled(w, m, side, enabled));
+        if (enabled[0] != '\0' || !sql_dialect(m)->has_semi_sync_plugins)
+                return 0;
         r = sql_get(w, m, "SELECT @@global.super_read_only", is_closed, sizeof(is_closed));
         if (r == 0)
                 r = sql_open_for_us(w, m);
@@ -192,14 +191,14 @@ static int set_waiting(struct work *w, MYSQL *m)
 {
         const char *source = word_for(w, m, SEMI_SYNC_SOURCE);
         const char *replica = strcmp(source, "master") == 0 ? "slave" : "replica";
-        int r = sql_run(w, m,
-                        "SET GLOBAL rpl_semi_sync_%s_timeout = " FOR_EVER ","
-                        " GLOBAL rpl_semi_sync_%s_wait_point = AFTER_SYNC,"
-                        " GLOBAL rpl_semi_sync_%s_wait_no_%s = ON",
-                        source, source, source, replica);
 
-        if (r < 0 || !sql_dialect(m)->counts_standbys)
-                return r;
+        TRY(sql_run(w, m,
+                    "SET GLOBAL rpl_semi_sync_%s_timeout = " FOR_EVER ","
+                    " GLOBAL rpl_semi_sync_%s_wait_point = AFTER_SYNC,"
+                    " GLOBAL rpl_semi_sync_%s_wait_no_%s = ON",
+                    source, source, source, replica));
+        if (!sql_dialect(m)->counts_standbys)
+                return 0;
         return sql_run(w, m, "SET GLOBAL rpl_semi_sync_%s_wait_for_%s_count = %u", source, replica,
                        w->sync->number);
 }
@@ -220,25 +219,21 @@ int semi_sync_enforce(struct work *w, MYSQL *m)
                 r = semi_sync_get_status(w, m, SEMI_SYNC_SOURCE, "status", &is_on);
         if (r != 0 || is_on)
                 return r;
-        r = semi_sync_end(w, m); /* one that has timed out is enabled, and waits for nobody */
-        return r < 0 ? r : set_enabled(w, m, SEMI_SYNC_SOURCE, true);
+        TRY(semi_sync_end(w, m)); /* one that has timed out is enabled, and waits for nobody */
+        return set_enabled(w, m, SEMI_SYNC_SOURCE, true);
 }
 
 int semi_sync_acknowledge(struct work *w, MYSQL *m)
 {
         const struct dialect *d = sql_dialect(m);
-        int r;
 
         if (w->sync->id == 0)
                 return 0;
         if (!sync_names(w->sync, w->settings->node))
                 return set_enabled(w, m, SEMI_SYNC_REPLICA, false);
-        r = install(w, m, SEMI_SYNC_REPLICA);
-        if (r == 0)
-                r = install(
-                        w, m,
-                        SEMI_SYNC_SOURCE); /* a promotion is too late to find out that it cannot */
-        if (r == 0)
-                r = sql_run(w, m, "%s", d->keep_acknowledged);
-        return r < 0 ? r : set_enabled(w, m, SEMI_SYNC_REPLICA, true);
+        TRY(install(w, m, SEMI_SYNC_REPLICA));
+        /* A promotion is too late to find out that it cannot. */
+        TRY(install(w, m, SEMI_SYNC_SOURCE));
+        TRY(sql_run(w, m, "%s", d->keep_acknowledged));
+        return set_enabled(w, m, SEMI_SYNC_REPLICA, true);
 }

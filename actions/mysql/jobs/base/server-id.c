@@ -22,11 +22,10 @@ unsigned server_id_make(const struct settings *s)
 int server_id_settle(struct work *w, MYSQL *m, bool *ret_changed)
 {
         char id[16];
-        int r;
 
-        r = sql_get(w, m, "SELECT @@global.server_id", id, sizeof(id));
-        if (r < 0 || strtoul(id, NULL, 10) > 1)
-                return r;
+        TRY(sql_get(w, m, "SELECT @@global.server_id", id, sizeof(id)));
+        if (strtoul(id, NULL, 10) > 1)
+                return 0;
         if (ret_changed)
                 *ret_changed = true;
         return sql_run(w, m, "SET GLOBAL server_id = %u", server_id_make(w->settings));

@@ -109,11 +109,8 @@ static int connect_member(struct work *w, const struct member *m, unsigned secon
                           MYSQL **ret)
 {
         char password[PASSWORD_SIZE];
-        int r;
 
-        r = password_read(w, password);
-        if (r < 0)
-                return r;
+        TRY(password_read(w, password));
         return connect_to(w, m->name, m->address, w->settings->replication_user, password, m->port,
                           NULL, (struct timeouts){ seconds, ANSWER_SECONDS, wait }, ret);
 }
@@ -212,11 +209,8 @@ int sql_get(struct work *w, MYSQL *m, const char *sql, char *ret, size_t size)
 {
         _cleanup_(sql_freep) MYSQL_RES *result = NULL;
         MYSQL_ROW row;
-        int r;
 
-        r = sql_query(w, m, sql, &result);
-        if (r < 0)
-                return r;
+        TRY(sql_query(w, m, sql, &result));
         row = result ? mysql_fetch_row(result) : NULL;
         snprintf(ret, size, "%s", row && row[0] ? row[0] : "");
         return 0;
@@ -225,10 +219,9 @@ int sql_get(struct work *w, MYSQL *m, const char *sql, char *ret, size_t size)
 int sql_is_read_only(struct work *w, MYSQL *m, bool *ret)
 {
         char value[NAME_SIZE];
-        int r = sql_get(w, m, "SELECT @@global.read_only", value, sizeof(value));
+        int r;
 
-        if (r < 0)
-                return r;
+        TRY(sql_get(w, m, "SELECT @@global.read_only", value, sizeof(value)));
         r = rows_parse_read_only(value);
         if (r < 0)
                 return work_fail(w, ROWS_UNKNOWN_READ_ONLY, value);

@@ -123,11 +123,10 @@ int strangers_find(struct work *w, MYSQL *m)
         struct sync_found *found = &w->sync_found;
         struct readers now = { 0 }, after;
         bool is_closed;
-        int r = is_account_closed(w, m, &is_closed);
 
-        if (r == 0)
-                r = list_readers(w, m, is_closed, &after);
-        while (r == 0) {
+        TRY(is_account_closed(w, m, &is_closed));
+        TRY(list_readers(w, m, is_closed, &after));
+        for (;;) {
                 enum verdict verdict;
 
                 now = after;
@@ -138,17 +137,15 @@ int strangers_find(struct work *w, MYSQL *m)
                         return 0;
                 }
                 (void)usleep(PAUSE_USEC); /* the list and the count are not read at one moment */
-                r = list_readers(w, m, is_closed, &after);
+                TRY(list_readers(w, m, is_closed, &after));
                 if (instant_reached(late, clock_now()) ||
                     (verdict == STRANGER && after.all_ids == now.all_ids &&
                      after.n_acknowledging == now.n_acknowledging))
                         break;
         }
-        if (r == 0)
-                words_print(found->stranger, sizeof(found->stranger),
-                            "%s is not a member and acknowledges commits: turn "
-                            "rpl_semi_sync_%s_enabled off there, and reconnect it",
-                            now.others,
-                            sql_dialect(m)->has_semi_sync_plugins ? "replica" : "slave");
-        return r;
+        words_print(found->stranger, sizeof(found->stranger),
+                    "%s is not a member and acknowledges commits: turn "
+                    "rpl_semi_sync_%s_enabled off there, and reconnect it",
+                    now.others, sql_dialect(m)->has_semi_sync_plugins ? "replica" : "slave");
+        return 0;
 }

@@ -19,22 +19,16 @@ int survey_server(struct work *w, MYSQL *m, struct survey_answer *ret)
         _cleanup_(freep) char *written = NULL;
         char origin[NAME_SIZE], why[GTID_ERROR_SIZE];
         struct replica replica;
-        int r;
 
         *ret = (struct survey_answer){ 0 };
         if (replica_read(w, m, &replica) < 0)
                 w->error[0] = '\0'; /* the rest takes no right */
-        r = sql_get_whole(w, m, &written, "%s", sql_dialect(m)->written_sql);
-        if (r == 0 && gtid_parse(written, &ret->applied, why) < 0)
-                r = work_fail(w, "cannot read the GTIDs of a member: %s", why);
-        if (r == 0)
-                r = replica_get_system_id(w, m, ret->system_id);
-        if (r == 0)
-                r = sql_get(w, m, sql_dialect(m)->origin_sql, origin, sizeof(origin));
-        if (r == 0)
-                r = sql_is_read_only(w, m, &ret->is_standby);
-        if (r < 0)
-                return r;
+        TRY(sql_get_whole(w, m, &written, "%s", sql_dialect(m)->written_sql));
+        if (gtid_parse(written, &ret->applied, why) < 0)
+                return work_fail(w, "cannot read the GTIDs of a member: %s", why);
+        TRY(replica_get_system_id(w, m, ret->system_id));
+        TRY(sql_get(w, m, sql_dialect(m)->origin_sql, origin, sizeof(origin)));
+        TRY(sql_is_read_only(w, m, &ret->is_standby));
         ret->receives = replica.is_connected;
         ret->applies = replica.applies && replica.delay_seconds == 0;
         ret->received = ret->applied;

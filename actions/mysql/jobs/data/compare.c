@@ -86,16 +86,11 @@ static int compare_columns(struct scan *s, enum difference *ret)
         _cleanup_(freep) char *theirs = NULL;
         _cleanup_(freep) char *again = NULL;
         const struct pair *p = s->pair;
-        int r = get_columns(s, p->master, &s->columns);
 
-        if (r == 0)
-                r = compare_await(p, LAG_SECONDS);
-        if (r == 0)
-                r = get_columns(s, p->standby, &theirs);
-        if (r == 0)
-                r = get_columns(s, p->master, &again);
-        if (r != 0)
-                return r;
+        TRY(get_columns(s, p->master, &s->columns));
+        TRY(compare_await(p, LAG_SECONDS));
+        TRY(get_columns(s, p->standby, &theirs));
+        TRY(get_columns(s, p->master, &again));
         if (strcmp(s->columns, again) != 0)
                 return work_fail(p->work, "it is being altered");
         if (strcmp(s->columns, theirs) == 0)
@@ -178,17 +173,13 @@ static int compare_once(const struct scan *s, bool is_locked, bool *ret_same)
         _cleanup_(freep) char *ours = NULL;
         _cleanup_(freep) char *theirs = NULL;
         const struct pair *p = s->pair;
-        int r = get_checksum(s, p->master,
-                             is_locked && s->table->has_row_locks ? " LOCK IN SHARE MODE" : "",
-                             &ours);
 
-        if (r == 0)
-                r = compare_await(p, is_locked ? LOCKED_LAG_SECONDS : LAG_SECONDS);
-        if (r == 0)
-                r = get_checksum(s, p->standby, "", &theirs);
-        if (r == 0)
-                *ret_same = strcmp(ours, theirs) == 0;
-        return r;
+        TRY(get_checksum(s, p->master,
+                         is_locked && s->table->has_row_locks ? " LOCK IN SHARE MODE" : "", &ours));
+        TRY(compare_await(p, is_locked ? LOCKED_LAG_SECONDS : LAG_SECONDS));
+        TRY(get_checksum(s, p->standby, "", &theirs));
+        *ret_same = strcmp(ours, theirs) == 0;
+        return 0;
 }
 
 static int compare_locked(const struct scan *s, bool *ret_same)
@@ -218,14 +209,12 @@ static int compare_idle(const struct scan *s, bool *ret_same)
 {
         _cleanup_(freep) char *before = NULL;
         _cleanup_(freep) char *after = NULL;
-        int r = get_goal(s->pair, &before);
 
-        if (r == 0)
-                r = compare_once(s, false, ret_same);
-        if (r == 0)
-                r = get_goal(s->pair, &after);
-        if (r != 0 || *ret_same || strcmp(before, after) == 0)
-                return r;
+        TRY(get_goal(s->pair, &before));
+        TRY(compare_once(s, false, ret_same));
+        TRY(get_goal(s->pair, &after));
+        if (*ret_same || strcmp(before, after) == 0)
+                return 0;
         return work_fail(
                 s->pair->work,
                 "its checksums differ, but the master is busy and reading the rows would lock them for too long");
@@ -275,21 +264,17 @@ int compare_table(const struct pair *p, const struct table *t, enum difference *
         _cleanup_(scan_done) struct scan s = { .pair = p, .table = t };
         enum difference difference = DIFFERENCE_NONE;
         bool is_same = true;
-        int r = compare_columns(&s, &difference);
 
-        if (r != 0)
-                return r;
+        TRY(compare_columns(&s, &difference));
         if (difference != DIFFERENCE_NONE || s.columns[0] == '\0') { /* or it has been dropped */
                 *ret = difference;
                 return 0;
         }
-        r = find_key(&s);
-        while (r == 0 && is_same && (!s.beyond || strcmp(s.beyond, "FALSE") != 0)) {
-                r = find_chunk(&s);
-                if (r == 0)
-                        r = compare_chunk(&s, &is_same);
+        TRY(find_key(&s));
+        while (is_same && (!s.beyond || strcmp(s.beyond, "FALSE") != 0)) {
+                TRY(find_chunk(&s));
+                TRY(compare_chunk(&s, &is_same));
         }
-        if (r == 0)
-                *ret = is_same ? DIFFERENCE_NONE : DIFFERENCE_ROWS;
-        return r;
+        *ret = is_same ? DIFFERENCE_NONE : DIFFERENCE_ROWS;
+        return 0;
 }

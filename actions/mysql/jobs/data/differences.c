@@ -36,13 +36,12 @@ int differences_note(struct work *w, const struct member *standby, bool differs)
                             standby->name, master, standby->name);
                 return unless_table_is_missing(w, m, r);
         }
-        r = sql_run(
+        TRY(sql_run(
                 w, m,
                 "CREATE TABLE IF NOT EXISTS " TABLE_DIFFERENCES
-                " (standby VARBINARY(64) PRIMARY KEY, master VARBINARY(64) NOT NULL) ENGINE=InnoDB");
-        return r < 0 ? r
-                     : sql_run(w, m, "REPLACE INTO " TABLE_DIFFERENCES " VALUES ('%s', '%s')",
-                               standby->name, master);
+                " (standby VARBINARY(64) PRIMARY KEY, master VARBINARY(64) NOT NULL) ENGINE=InnoDB"));
+        return sql_run(w, m, "REPLACE INTO " TABLE_DIFFERENCES " VALUES ('%s', '%s')",
+                       standby->name, master);
 }
 
 static bool is_member(const struct settings *s, const char *name)

@@ -160,17 +160,14 @@ int hazards_check_donor(struct work *w, MYSQL *there)
 {
         static const struct right sees_tables[] = { { .names = "REFERENCES" }, { .names = NULL } };
         char tables[HAZARDS_LIST_SIZE], missing[TEXT_SIZE];
-        int r = preflight_find_missing(w, there, sees_tables, missing);
 
-        if (r == 0)
-                r = list_answer(
-                        w, there,
-                        "SELECT concat(table_schema, '.', table_name, ' (', engine, ')')"
-                        " FROM information_schema.tables WHERE engine IN ('MyISAM', 'CSV', 'ARCHIVE')"
-                        " AND table_schema <> 'mysql'",
-                        tables);
-        if (r != 0)
-                return r;
+        TRY(preflight_find_missing(w, there, sees_tables, missing));
+        TRY(list_answer(
+                w, there,
+                "SELECT concat(table_schema, '.', table_name, ' (', engine, ')')"
+                " FROM information_schema.tables WHERE engine IN ('MyISAM', 'CSV', 'ARCHIVE')"
+                " AND table_schema <> 'mysql'",
+                tables));
         if (tables[0] != '\0' ||
             (missing[0] != '\0' && hazards_find_tables(w->settings->data_dir, tables)))
                 return work_fail(w, "a clone would leave these tables empty: %s; " CONVERT, tables);
@@ -186,7 +183,8 @@ int hazards_check_donor(struct work *w, MYSQL *there)
 
 int hazards_note_crash(struct work *w)
 {
-        char tables[HAZARDS_LIST_SIZE], path[PATH_SIZE];
+        const char *path = work_file(w, TORN_MARK);
+        char tables[HAZARDS_LIST_SIZE];
         struct options o;
         int r;
 
@@ -196,17 +194,15 @@ int hazards_note_crash(struct work *w)
         w->found->is_not_the_data = r < 0;
         if (r < 0 || !binlog_is_open(w->settings->data_dir, o.log_index))
                 return r;
-        work_path(w, TORN_MARK, path);
         r = file_write(path, tables, 0600);
         return r < 0 ? work_fail_errno(w, r, "cannot write %s", path) : 0;
 }
 
 int hazards_refuse_torn(struct work *w)
 {
+        const char *path = work_file(w, TORN_MARK);
         _cleanup_(freep) char *tables = NULL;
-        char path[PATH_SIZE];
 
-        work_path(w, TORN_MARK, path);
         if (!file_exists(path))
                 return 0;
         w->diverged = true;
@@ -216,7 +212,7 @@ int hazards_refuse_torn(struct work *w)
 
 int hazards_accept_torn(struct work *w)
 {
-        char path[PATH_SIZE];
+        const char *path = work_file(w, TORN_MARK);
         int r;
 
         if (hazards_refuse_torn(w) == 0)
@@ -224,7 +220,6 @@ int hazards_accept_torn(struct work *w)
         work_log("warning", "%s; run: failoverctl verify %s", w->error, w->settings->service);
         w->diverged = false;
         w->error[0] = '\0';
-        work_path(w, TORN_MARK, path);
         r = file_remove(path);
         return r < 0 ? work_fail_errno(w, r, "cannot remove %s", path) : 0;
 }

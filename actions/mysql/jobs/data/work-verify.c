@@ -76,26 +76,20 @@ static int find_reader(struct verify *v)
         _cleanup_(sql_closep) MYSQL *here = NULL;
         struct work *w = v->work;
         char answer[8];
-        int r = sql_get(
+
+        TRY(sql_get(
                 w, v->master,
                 "SELECT count(*) FROM information_schema.user_privileges WHERE privilege_type IN ('SELECT', 'LOCK TABLES')"
                 " AND grantee = concat('''', replace(current_user(), '@', '''@'''), '''')",
-                answer, sizeof(answer));
-
-        if (r < 0)
-                return r;
+                answer, sizeof(answer)));
         if (strcmp(answer, "2") == 0) {
                 v->reader.user = w->settings->replication_user;
                 return password_read(w, v->reader.password);
         }
         if (strcmp(w->order.primary.name, w->settings->node) != 0)
                 return work_fail(w, "run this on the master, %s", w->order.primary.name);
-        r = sql_connect_here(w, &here);
-        if (r == 0)
-                r = sql_get(w, here, "SELECT get_lock('" ACCOUNTS_READER "', 2)", answer,
-                            sizeof(answer));
-        if (r < 0)
-                return r;
+        TRY(sql_connect_here(w, &here));
+        TRY(sql_get(w, here, "SELECT get_lock('" ACCOUNTS_READER "', 2)", answer, sizeof(answer)));
         if (strcmp(answer, "1") != 0)
                 return work_fail(w, "another verify is running");
         v->here = TAKE_PTR(here);
@@ -152,19 +146,18 @@ static int verify_tables(const struct pair *p, struct tally *t)
         _cleanup_(sql_freep) MYSQL_RES *ours = NULL;
         _cleanup_(sql_freep) MYSQL_RES *theirs = NULL;
         _cleanup_(freep) char *found = NULL;
-        int r = sql_query(p->work, p->master, TABLES, &ours);
 
-        if (r == 0)
-                r = sql_query(p->work, p->standby, TABLES, &theirs);
-        for (MYSQL_ROW row; r == 0 && (row = mysql_fetch_row(ours));)
-                r = verify_table(p, row, t);
-        for (MYSQL_ROW row; r == 0 && (row = mysql_fetch_row(theirs));) {
-                r = sql_get_whole(p->work, p->master, &found,
-                                  "SELECT 1 FROM information_schema.tables WHERE %s", row[1]);
-                if (r == 0 && found[0] == '\0')
-                        r = verify_table(p, row, t);
+        TRY(sql_query(p->work, p->master, TABLES, &ours));
+        TRY(sql_query(p->work, p->standby, TABLES, &theirs));
+        for (MYSQL_ROW row; (row = mysql_fetch_row(ours));)
+                TRY(verify_table(p, row, t));
+        for (MYSQL_ROW row; (row = mysql_fetch_row(theirs));) {
+                TRY(sql_get_whole(p->work, p->master, &found,
+                                  "SELECT 1 FROM information_schema.tables WHERE %s", row[1]));
+                if (found[0] == '\0')
+                        TRY(verify_table(p, row, t));
         }
-        return r;
+        return 0;
 }
 
 static void note_result(struct work *w, const struct tally *t)
@@ -203,12 +196,9 @@ static int verify_standby(const struct verify *v, const struct member *standby, 
 static int connect_standby(struct work *w, const struct member *standby, MYSQL **ret)
 {
         struct replica replica;
-        int r = sql_connect_member(w, standby, ret);
 
-        if (r == 0)
-                r = replica_read(w, *ret, &replica);
-        if (r != 0)
-                return r;
+        TRY(sql_connect_member(w, standby, ret));
+        TRY(replica_read(w, *ret, &replica));
         if (!replica.is_connected || !replica.applies)
                 return work_fail(w, "it is not replicating");
         return replica.delay_seconds > 0 ? work_fail(w, "it is delayed") : 0;
@@ -247,9 +237,7 @@ int work_verify(struct work *w)
         if (w->settings->n_members < 2)
                 return work_fail(w, "the service has no standby");
         w->order.deadline = INSTANT_FOREVER;
-        r = sql_connect_member(w, &w->order.primary, &master);
-        if (r < 0)
-                return r;
+        TRY(sql_connect_member(w, &w->order.primary, &master));
         v.master = master;
         r = verify_members(&v);
         if (v.here && v.reader.user && accounts_drop_reader(w, v.here) < 0)

@@ -74,12 +74,10 @@ static int remove_log(struct work *w, const char *index)
 int belongings_replace_logs(struct work *w, const struct place *p)
 {
         struct options o;
-        int r = options_read(w, &o);
 
         (void)p;
-        if (r == 0)
-                r = remove_log(w, o.log_index);
-        if (r == 0)
-                r = remove_log(w, o.relay_index);
-        return r < 0 ? r : position_install(w, o.log_base);
+        TRY(options_read(w, &o));
+        TRY(remove_log(w, o.log_index));
+        TRY(remove_log(w, o.relay_index));
+        return position_install(w, o.log_base);
 }

@@ -36,12 +36,11 @@ struct helper {
 int clone_mysql_offer(struct work *w, MYSQL *m)
 {
         char is_there[8];
-        int r;
 
-        r = sql_get(w, m,
+        TRY(sql_get(w, m,
                     "SELECT count(*) FROM information_schema.plugins WHERE plugin_name = 'clone'",
-                    is_there, sizeof(is_there));
-        return r < 0 || strcmp(is_there, "0") != 0 ? r : sql_run(w, m, INSTALL);
+                    is_there, sizeof(is_there)));
+        return strcmp(is_there, "0") != 0 ? 0 : sql_run(w, m, INSTALL);
 }
 
 /* --- The helper */
@@ -134,14 +133,9 @@ static int copy(struct work *w, const struct helper *h, MYSQL *m, const char *di
         char password[PASSWORD_SIZE], quoted[2 * TEXT_SIZE + 3], quoted_dir[2 * TEXT_SIZE + 3],
                 sql[4 * TEXT_SIZE + 512];
         struct pollfd wait = { .fd = mysql_get_socket(m), .events = POLLIN };
-        int r;
 
-        r = password_read(w, password);
-        if (r == 0)
-                r = sql_run(w, m, "SET GLOBAL clone_valid_donor_list = '%s:%u'", p->address,
-                            p->port);
-        if (r < 0)
-                return r;
+        TRY(password_read(w, password));
+        TRY(sql_run(w, m, "SET GLOBAL clone_valid_donor_list = '%s:%u'", p->address, p->port));
         sql_quote(m, password, quoted, sizeof(quoted));
         sql_quote(m, dir, quoted_dir, sizeof(quoted_dir));
         snprintf(sql, sizeof(sql),
@@ -163,9 +157,7 @@ int clone_mysql(struct work *w, MYSQL *there, const char *dir)
         struct helper h = { 0 };
         int r;
 
-        r = hazards_check_donor(w, there);
-        if (r < 0)
-                return r;
+        TRY(hazards_check_donor(w, there));
         r = begin(w, &h, &m);
         if (r == 0 && rmdir(dir) < 0) /* it makes it itself */
                 r = work_fail_errno(w, -errno, "cannot remove %s", dir);

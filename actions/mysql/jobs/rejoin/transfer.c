@@ -192,23 +192,19 @@ int transfer_connect(struct work *w, const char *address, unsigned port, const c
 int transfer_send(int fd, enum transfer_type type, const void *bytes, size_t n)
 {
         _cleanup_(buffer_done) struct buffer head = { 0 };
-        int r;
 
         buffer_put_u8(&head, (uint8_t)type);
         buffer_put_u32(&head, (uint32_t)n);
-        r = send_all(fd, (const char *)head.bytes, head.n);
-        return r < 0 ? r : send_all(fd, bytes, n);
+        TRY(send_all(fd, (const char *)head.bytes, head.n));
+        return send_all(fd, bytes, n);
 }
 
 int transfer_receive(int fd, struct transfer_part *ret)
 {
         unsigned char bytes[HEAD_SIZE] = { 0 };
         struct reader head = reader_of(bytes, sizeof(bytes));
-        int r;
 
-        r = receive_all(fd, bytes, sizeof(bytes));
-        if (r < 0)
-                return r;
+        TRY(receive_all(fd, bytes, sizeof(bytes)));
         ret->type = (enum transfer_type)reader_get_u8(&head);
         ret->n = reader_get_u32(&head);
         if (ret->n > TRANSFER_BYTES_MAX)

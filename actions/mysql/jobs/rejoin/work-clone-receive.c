@@ -41,16 +41,13 @@ static int look(struct work *w, MYSQL *there, const char *secret, bool *ret_firs
         _cleanup_(sql_freep) MYSQL_RES *result = NULL;
         char sql[512];
         MYSQL_ROW row;
-        int r;
 
         snprintf(sql, sizeof(sql),
                  "SELECT error, (SELECT count(*) FROM " TABLE_COPIES
                  " o WHERE o.error = '' AND o.since < c.since) AS before_it"
                  " FROM " TABLE_COPIES " c WHERE secret = '%s'",
                  secret);
-        r = sql_query(w, there, sql, &result);
-        if (r < 0)
-                return r;
+        TRY(sql_query(w, there, sql, &result));
         row = result ? mysql_fetch_row(result) : NULL;
         if (!row)
                 return work_fail(w,
@@ -67,12 +64,10 @@ static int await(struct work *w, MYSQL *there, int fd_door, const char *secret)
 {
         struct instant since = clock_now();
         bool is_first = false;
-        int fd, r;
+        int fd;
 
         while ((fd = transfer_accept(fd_door, secret)) < 0) {
-                r = look(w, there, secret, &is_first);
-                if (r < 0)
-                        return r;
+                TRY(look(w, there, secret, &is_first));
                 if (!is_first)
                         since = clock_now(); /* others get theirs first */
                 if (instant_reached(instant_after(since, PATIENCE), clock_now()) || !work_wait(w))
@@ -188,19 +183,17 @@ static int unpack(struct work *w, struct copy *c, const char *dir)
         struct backup unpacker = { 0 };
         int r;
 
-        r = begin_unpacking(w, c, dir, &unpacker);
-        if (r < 0)
-                return r;
+        TRY(begin_unpacking(w, c, dir, &unpacker));
         r = pass_on(w, c);
         (void)close(c->fd_out); /* that is the end for the program */
         if (r < 0) {
                 (void)kill(unpacker.pid, SIGKILL); /* it would complain about the end */
                 return r;
         }
-        r = backup_end(w, &unpacker);
-        if (r == 0 && c->part.type != TRANSFER_END)
-                r = work_fail(w, "the base backup is incomplete");
-        return r < 0 ? r : databases_check(w, dir, c->part.bytes);
+        TRY(backup_end(w, &unpacker));
+        if (c->part.type != TRANSFER_END)
+                return work_fail(w, "the base backup is incomplete");
+        return databases_check(w, dir, c->part.bytes);
 }
 
 /* "SIZE GTIDS" */
@@ -208,11 +201,8 @@ static int take_beginning(struct work *w, struct copy *c, const char *dir,
                           char ret_before[static GTID_TEXT_SIZE])
 {
         char *gtids;
-        int r;
 
-        r = receive(w, c);
-        if (r < 0)
-                return r;
+        TRY(receive(w, c));
         c->size = strtoull(c->part.bytes, &gtids, 10);
         if (c->part.type != TRANSFER_BEGIN || *gtids != ' ')
                 return work_fail(

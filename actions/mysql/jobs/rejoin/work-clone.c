@@ -34,13 +34,12 @@ static int prepare(struct work *w, const char *dir)
         char file[PATH_SIZE + 120], target[PATH_SIZE + 80];
         const char *const args[] = { file, "--prepare", target, NULL };
         struct backup b;
-        int r;
 
         work_log("info", "preparing the base backup");
         snprintf(file, sizeof(file), "--defaults-file=%s/backup-my.cnf", dir);
         snprintf(target, sizeof(target), "--target-dir=%s", dir);
-        r = backup_begin(w, "mariadb-backup", args, -1, -1, &b);
-        return r < 0 ? r : backup_end(w, &b);
+        TRY(backup_begin(w, "mariadb-backup", args, -1, -1, &b));
+        return backup_end(w, &b);
 }
 
 /* What was unpacked is on the disk before anything else gives way to it. */
@@ -54,12 +53,10 @@ static int sync_all(struct work *w, const char *dir)
 static int clone_mariadb(struct work *w, MYSQL *there, const char *dir)
 {
         char before[GTID_TEXT_SIZE];
-        int r;
 
-        r = clone_receive(w, there, dir, before);
-        if (r == 0)
-                r = prepare(w, dir);
-        return r < 0 ? r : position_note(w, there, dir, before);
+        TRY(clone_receive(w, there, dir, before));
+        TRY(prepare(w, dir));
+        return position_note(w, there, dir, before);
 }
 
 static int make(struct work *w, MYSQL *there, const struct place *p)
@@ -96,12 +93,9 @@ static int check_programs(struct work *w, MYSQL *there)
         unsigned theirs = dialect_version_number(mysql_get_server_info(there));
         char password[PASSWORD_SIZE];
         struct options o;
-        int r = options_read(w, &o);
 
-        if (r == 0)
-                r = password_read_for(w, o.dialect, password);
-        if (r < 0)
-                return r;
+        TRY(options_read(w, &o));
+        TRY(password_read_for(w, o.dialect, password));
         if (o.version / 100 != theirs / 100)
                 return work_fail(w, "%s has %s %u.%u, this machine has %s %u.%u",
                                  w->order.primary.name, sql_dialect(there)->name, theirs / 10000,
@@ -117,12 +111,10 @@ static int check_programs(struct work *w, MYSQL *there)
 /* One that was cut off on its last way. */
 static int end_earlier(struct work *w, const struct place *p)
 {
-        int r;
-
         if (!place_is_unfinished(w))
                 return 0;
-        r = refuse_server(w, p);
-        return r < 0 ? r : place_finish(w, belongings_replace_logs);
+        TRY(refuse_server(w, p));
+        return place_finish(w, belongings_replace_logs);
 }
 
 /* The copy may not have what the server that it replaces acknowledges meanwhile. */
@@ -164,20 +156,14 @@ int work_copy(struct work *w)
 
 int work_take(struct work *w)
 {
-        char mark[PATH_SIZE];
+        const char *mark = work_state_file(w, FILTERED_MARK);
         struct place p;
         int r;
 
-        r = place_find(w, &p);
-        if (r == 0)
-                r = refuse_server(w, &p);
-        if (r == 0)
-                r = belongings_carry_over(w, &p);
-        if (r == 0)
-                r = place_take(w, &p, belongings_replace_logs);
-        if (r < 0)
-                return r;
-        work_state_path(w, FILTERED_MARK, mark);
+        TRY(place_find(w, &p));
+        TRY(refuse_server(w, &p));
+        TRY(belongings_carry_over(w, &p));
+        TRY(place_take(w, &p, belongings_replace_logs));
         r = file_remove(mark);
         return r < 0 ? work_fail_errno(w, r, "cannot remove %s", mark) : 0;
 }

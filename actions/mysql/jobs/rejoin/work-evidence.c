@@ -184,20 +184,16 @@ static int write_evidence(struct evidence *e, const char *path)
 static int save(struct evidence *e)
 {
         struct work *w = e->work;
-        char dir[PATH_SIZE], path[PATH_SIZE + NAME_TEXT_SIZE + 32], name[NAME_TEXT_SIZE],
-                tables[TABLES_SIZE];
+        const char *dir = work_state_file(w, EVIDENCE_DIR);
+        char path[PATH_SIZE + NAME_TEXT_SIZE + 32], name[NAME_TEXT_SIZE], tables[TABLES_SIZE];
         uint64_t n_rows;
-        int r;
 
-        work_state_path(w, EVIDENCE_DIR, dir);
         name_it(&e->lost, name);
         if (is_saved(dir, name))
                 return 0;
         (void)mkdir(dir, 0700); /* writing tells if it is not there */
         snprintf(path, sizeof(path), "%s/%020" PRIu64 "_%s", dir, w->order.epoch, name);
-        r = write_evidence(e, path);
-        if (r < 0)
-                return r;
+        TRY(write_evidence(e, path));
         lost_list_tell(w, path, e->n);
         if (!w->settings->keep_diverged)
                 return file_remove(path);
@@ -253,7 +249,6 @@ static void tell_uncounted(struct work *w, MYSQL *there, const char *why)
 static int ask_server(struct evidence *e, MYSQL *there)
 {
         _cleanup_(sql_closep) MYSQL *here = NULL;
-        int r;
 
         if (sql_connect_here(e->work, &here) < 0) {
                 work_log("warning", "cannot identify the diverged transactions: %s",
@@ -262,8 +257,8 @@ static int ask_server(struct evidence *e, MYSQL *there)
                         tell_uncounted(e->work, there, "the GTIDs could not be compared");
                 return 0;
         }
-        r = replica_get_surplus(e->work, here, there, &e->lost, &e->n);
-        return r < 0 || e->n == 0 ? r : save(e);
+        TRY(replica_get_surplus(e->work, here, there, &e->lost, &e->n));
+        return e->n == 0 ? 0 : save(e);
 }
 
 static int find_and_save(struct work *w, const struct options *o, MYSQL *there)
@@ -274,9 +269,7 @@ static int find_and_save(struct work *w, const struct options *o, MYSQL *there)
         struct gtid_set theirs = { 0 };
         int r;
 
-        r = replica_get_written(w, there, w->order.primary.name, &theirs);
-        if (r < 0)
-                return r;
+        TRY(replica_get_written(w, there, w->order.primary.name, &theirs));
         r = lost_find(&e.log, &theirs, &e.lost, &e.n);
         if (r == -EACCES) {
                 work_log("warning",
@@ -300,14 +293,11 @@ int work_evidence(struct work *w)
         int r;
 
         /* What fails here fails a copy too, and the next attempt counts again. */
-        r = options_read(w, &o);
-        if (r < 0 || !o.has_log || !lists_logs(o.log_index))
-                return r;
-        r = sql_connect_member(w, &w->order.primary, &there);
-        if (r == 0)
-                r = identity_check(w, there);
-        if (r < 0)
-                return r;
+        TRY(options_read(w, &o));
+        if (!o.has_log || !lists_logs(o.log_index))
+                return 0;
+        TRY(sql_connect_member(w, &w->order.primary, &there));
+        TRY(identity_check(w, there));
         r = find_and_save(w, &o, there);
         if (r == 0 || w->settings->keep_diverged)
                 return r;

@@ -40,7 +40,6 @@ struct flashback {
 static int check_table(struct flashback *f, const struct row_table *table)
 {
         char database[QUOTED_SIZE], name[QUOTED_SIZE], sql[6 * QUOTED_SIZE], fault[NAME_SIZE];
-        int r;
 
         if (memcmp(table, &f->checked, sizeof(*table)) == 0)
                 return 0;
@@ -56,9 +55,9 @@ static int check_table(struct flashback *f, const struct row_table *table)
                  " WHERE unique_constraint_schema = %s AND referenced_table_name = %s"
                  " AND concat(update_rule, delete_rule) RLIKE 'CASCADE|SET'",
                  database, name, database, name);
-        r = sql_get(f->work, f->here, sql, fault, sizeof(fault));
-        if (r < 0 || fault[0] == '\0')
-                return r;
+        TRY(sql_get(f->work, f->here, sql, fault, sizeof(fault)));
+        if (fault[0] == '\0')
+                return 0;
         return work_fail(f->work, "%s.%s %s", table->database, table->name, fault);
 }
 
@@ -127,13 +126,12 @@ static int check_rights(struct work *w, MYSQL *m)
 {
         const struct dialect *d = sql_dialect(m);
         char missing[TEXT_SIZE];
-        int r;
 
         if (!d->rights->flashback)
                 return work_fail(w, "%s does not support flashback", d->name);
-        r = preflight_find_missing(w, m, d->rights->flashback, missing);
-        if (r < 0 || missing[0] == '\0')
-                return r;
+        TRY(preflight_find_missing(w, m, d->rights->flashback, missing));
+        if (missing[0] == '\0')
+                return 0;
         return work_fail(w, "%s lacks %s; see: failoverctl grants %s", w->settings->user, missing,
                          w->settings->service);
 }
@@ -143,15 +141,10 @@ static int compare(struct flashback *f)
         struct work *w = f->work;
         _cleanup_(sql_closep) MYSQL *m = NULL;
         struct survey_answer here, there;
-        int r;
 
-        r = survey_server(w, f->here, &here);
-        if (r == 0)
-                r = sql_connect_member(w, &w->order.primary, &m);
-        if (r == 0)
-                r = survey_server(w, m, &there);
-        if (r != 0)
-                return r;
+        TRY(survey_server(w, f->here, &here));
+        TRY(sql_connect_member(w, &w->order.primary, &m));
+        TRY(survey_server(w, m, &there));
         if (strcmp(here.system_id, there.system_id) != 0)
                 return work_fail(w, "the two servers have different system ids");
         f->own = here.applied;
@@ -166,12 +159,11 @@ static int write_run(struct flashback *f, const struct lost_run *run, int fd)
         char begin[40], end[40];
         const char *const args[] = { "--no-defaults", "--flashback", begin, end, run->path, NULL };
         struct backup b;
-        int r;
 
         snprintf(begin, sizeof(begin), "--start-position=%zu", run->begin);
         snprintf(end, sizeof(end), "--stop-position=%zu", run->end);
-        r = backup_begin(f->work, sql_dialect(f->here)->log_program, args, -1, fd, &b);
-        return r < 0 ? r : backup_end(f->work, &b);
+        TRY(backup_begin(f->work, sql_dialect(f->here)->log_program, args, -1, fd, &b));
+        return backup_end(f->work, &b);
 }
 
 static int run_script(struct flashback *f, int fd)
@@ -190,22 +182,20 @@ static int run_script(struct flashback *f, int fd)
                 NULL,
         };
         struct backup b;
-        int r;
 
         if (lseek(fd, 0, SEEK_SET) < 0)
                 return work_fail_errno(w, -errno, "cannot read the transactions to undo");
-        r = backup_begin(w, sql_dialect(f->here)->rights->client, args, fd, -1, &b);
-        return r < 0 ? r : backup_end(w, &b);
+        TRY(backup_begin(w, sql_dialect(f->here)->rights->client, args, fd, -1, &b));
+        return backup_end(w, &b);
 }
 
 static int undo(struct flashback *f)
 {
         struct work *w = f->work;
+        const char *path = work_state_file(w, "flashback.sql");
         _cleanup_(closep) int fd = -1;
-        char path[PATH_SIZE];
         int r = 0;
 
-        work_state_path(w, "flashback.sql", path);
         fd = open(path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
         if (fd < 0 || unlink(path) < 0)
                 return work_fail_errno(w, -errno, "cannot write %s", path);
@@ -221,46 +211,32 @@ static int finish(struct flashback *f)
 {
         struct work *w = f->work;
         struct gtid_set own;
-        int r;
 
-        r = clients_end_standbys(w, f->here);
-        if (r == 0)
-                r = sql_run(w, f->here, "FLUSH TABLES WITH READ LOCK"); /* until the job ends */
-        if (r == 0)
-                r = replica_get_written(w, f->here, "the local server", &own);
-        if (r == 0 && !gtid_contains(&f->own, &own))
-                r = work_fail(w, "a client wrote to this server during the flashback");
-        return r < 0 ? r : position_arrive(w, f->here);
+        TRY(clients_end_standbys(w, f->here));
+        TRY(sql_run(w, f->here, "FLUSH TABLES WITH READ LOCK")); /* until the job ends */
+        TRY(replica_get_written(w, f->here, "the local server", &own));
+        if (!gtid_contains(&f->own, &own))
+                return work_fail(w, "a client wrote to this server during the flashback");
+        return position_arrive(w, f->here);
 }
 
 int work_flashback(struct work *w)
 {
         _cleanup_(sql_closep) MYSQL *m = NULL;
         struct flashback f = { .work = w };
-        int r = sql_connect_here(w, &m);
 
+        TRY(sql_connect_here(w, &m));
         f.here = m;
-        if (r == 0)
-                r = check_rights(w, m);
-        if (r == 0)
-                r = position_settle(w, m);
-        if (r == 0)
-                r = hazards_refuse_torn(w);
-        if (r == 0)
-                r = replica_run(w, m, "STOP REPLICA");
-        if (r == 0)
-                r = compare(&f);
-        if (r == 0)
-                r = read_log(&f);
-        if (r == 0)
-                r = clients_end(w, m);
-        if (r == 0)
-                r = undo(&f);
-        if (r == 0)
-                r = finish(&f);
-        if (r == 0)
-                work_log("info",
-                         "a flashback has undone %" PRIu64 " transactions that %s never received",
-                         f.n_begun, w->order.primary.name);
-        return r;
+        TRY(check_rights(w, m));
+        TRY(position_settle(w, m));
+        TRY(hazards_refuse_torn(w));
+        TRY(replica_run(w, m, "STOP REPLICA"));
+        TRY(compare(&f));
+        TRY(read_log(&f));
+        TRY(clients_end(w, m));
+        TRY(undo(&f));
+        TRY(finish(&f));
+        work_log("info", "a flashback has undone %" PRIu64 " transactions that %s never received",
+                 f.n_begun, w->order.primary.name);
+        return 0;
 }

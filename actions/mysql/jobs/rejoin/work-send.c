@@ -30,14 +30,11 @@ static int find_request(struct work *w, MYSQL *m, struct request *ret)
         _cleanup_(sql_freep) MYSQL_RES *result = NULL;
         const struct settings *s = w->settings;
         MYSQL_ROW row;
-        int r;
 
-        r = sql_query(w, m,
+        TRY(sql_query(w, m,
                       "SELECT member, port, secret FROM " TABLE_COPIES
                       " WHERE error = '' ORDER BY since LIMIT 1",
-                      &result);
-        if (r < 0)
-                return r;
+                      &result));
         row = result ? mysql_fetch_row(result) : NULL;
         if (!row)
                 return 0;
@@ -92,9 +89,7 @@ static int send_beginning(struct work *w, MYSQL *m, int fd)
         char text[GTID_TEXT_SIZE + 32], gtids[GTID_TEXT_SIZE];
         int r;
 
-        r = sql_get(w, m, "SELECT @@global.gtid_binlog_state", gtids, sizeof(gtids));
-        if (r < 0)
-                return r;
+        TRY(sql_get(w, m, "SELECT @@global.gtid_binlog_state", gtids, sizeof(gtids)));
         snprintf(text, sizeof(text), "%" PRIu64 " %s", size_of(w->settings->data_dir, false),
                  gtids);
         r = transfer_send(fd, TRANSFER_BEGIN, text, strlen(text));

@@ -15,7 +15,6 @@ static int try_login(struct work *w, const struct member *where, struct admin_lo
         _cleanup_(sql_closep) MYSQL *m = mysql_init(NULL);
         struct address numeric;
         struct replica replica;
-        int r;
 
         /* To look a name up would block the agent's loop. */
         if (address_parse(where->address, &numeric) < 0)
@@ -23,9 +22,7 @@ static int try_login(struct work *w, const struct member *where, struct admin_lo
         if (!m || !self || mysql_options(m, MYSQL_OPT_BIND, self->address) != 0 ||
             mysql_options(m, MYSQL_OPT_CONNECT_TIMEOUT, &seconds) != 0)
                 return work_fail(w, "out of memory for a connection");
-        r = password_read(w, ret->password);
-        if (r < 0)
-                return r;
+        TRY(password_read(w, ret->password));
         if (!mysql_real_connect(m, where->address, w->settings->replication_user, ret->password,
                                 NULL, where->port, NULL, 0) ||
             !sql_dialect(m))
@@ -38,9 +35,9 @@ static int try_login(struct work *w, const struct member *where, struct admin_lo
 int work_find_admin_port(struct work *w)
 {
         struct options o;
-        int r = options_read(w, &o);
 
-        return r < 0 || o.admin.port == 0 ? r : try_login(w, &o.admin, &w->found->admin);
+        TRY(options_read(w, &o));
+        return o.admin.port == 0 ? 0 : try_login(w, &o.admin, &w->found->admin);
 }
 
 void admin_port_preflight(struct work *w, const struct options *o, bool runs)

@@ -18,18 +18,16 @@
 static int look_for_global_lock(struct work *w, MYSQL *m)
 {
         char waiting[16] = "0";
-        int r;
 
-        r = sql_run(w, m, "SET SESSION lock_wait_timeout = 2");
-        if (r == 0)
-                r = sql_get(
-                        w, m,
-                        "SELECT count(*) FROM information_schema.processlist WHERE state IN"
-                        " ('Waiting for global read lock', 'Waiting for backup lock', 'Waiting for commit lock')"
-                        " AND user <> substring_index(current_user(), '@', 1)",
-                        waiting, sizeof(waiting));
-        if (r < 0 || strcmp(waiting, "0") == 0)
-                return r;
+        TRY(sql_run(w, m, "SET SESSION lock_wait_timeout = 2"));
+        TRY(sql_get(
+                w, m,
+                "SELECT count(*) FROM information_schema.processlist WHERE state IN"
+                " ('Waiting for global read lock', 'Waiting for backup lock', 'Waiting for commit lock')"
+                " AND user <> substring_index(current_user(), '@', 1)",
+                waiting, sizeof(waiting)));
+        if (strcmp(waiting, "0") == 0)
+                return 0;
         return work_fail(
                 w,
                 "%s clients are waiting to write: a session has locked all tables, perhaps for a backup",
@@ -53,9 +51,7 @@ static int look_for_hazards(struct work *w, MYSQL *m)
         char text[TEXT_SIZE];
         int r;
 
-        r = differences_describe(w, m, text);
-        if (r < 0)
-                return r;
+        TRY(differences_describe(w, m, text));
         add_hazard(w->found, HAZARD_DIFFERENCE, text);
         hazards_describe_tables(w, sql_dialect(m), text);
         add_hazard(w->found, HAZARD_TABLES, text);
@@ -122,14 +118,11 @@ int work_settle(struct work *w)
 int work_create(struct work *w)
 {
         const struct dialect *d;
-        int r;
 
         if (dir_is_free(w->settings->data_dir) != 1)
                 return work_fail(w, "%s is not empty: use its database with --adopt",
                                  w->settings->data_dir);
-        r = options_find_dialect(w, &d);
-        if (r < 0)
-                return r;
+        TRY(options_find_dialect(w, &d));
         return d->family == FAMILY_MYSQL ? create_mysql(w) : create_mariadb(w);
 }
 
@@ -151,11 +144,10 @@ static int make_tables(struct work *w, MYSQL *m)
 static int check_running(struct work *w, MYSQL *m)
 {
         char is_good[8];
-        int r;
 
-        r = sql_get(w, m, sql_dialect(m)->is_fit_sql, is_good, sizeof(is_good));
-        if (r < 0 || strcmp(is_good, "1") == 0)
-                return r;
+        TRY(sql_get(w, m, sql_dialect(m)->is_fit_sql, is_good, sizeof(is_good)));
+        if (strcmp(is_good, "1") == 0)
+                return 0;
         w->found->needs_restart = true;
         if (w->order.details->may_restart)
                 return 0;
@@ -167,27 +159,18 @@ static int check_running(struct work *w, MYSQL *m)
 int work_bootstrap(struct work *w)
 {
         _cleanup_(sql_closep) MYSQL *m = NULL;
-        int r;
 
-        r = options_check(w);
-        if (r == 0)
-                r = log_name_check(w);
-        if (r == 0)
-                r = sql_connect_here(w, &m);
-        if (r == 0)
-                r = check_running(w, m);
-        if (r < 0 || w->found->needs_restart)
-                return r;
-        r = server_id_settle(w, m, NULL);
-        if (r == 0)
-                r = sql_run(w, m, "%s", sql_dialect(m)->close);
-        if (r == 0)
-                r = sql_open_for_us(w, m);
-        if (r == 0)
-                r = make_tables(w, m);
-        if (r == 0)
-                r = events_note(w, m);
-        if (r == 0)
-                r = accounts_make(w, m);
-        return r < 0 ? r : sql_run(w, m, "%s", sql_dialect(m)->close);
+        TRY(options_check(w));
+        TRY(log_name_check(w));
+        TRY(sql_connect_here(w, &m));
+        TRY(check_running(w, m));
+        if (w->found->needs_restart)
+                return 0;
+        TRY(server_id_settle(w, m, NULL));
+        TRY(sql_run(w, m, "%s", sql_dialect(m)->close));
+        TRY(sql_open_for_us(w, m));
+        TRY(make_tables(w, m));
+        TRY(events_note(w, m));
+        TRY(accounts_make(w, m));
+        return sql_run(w, m, "%s", sql_dialect(m)->close);
 }

@@ -57,12 +57,10 @@ static int quote_password(struct work *w, const struct dialect *d, char ret[stat
 {
         char password[PASSWORD_SIZE];
         _cleanup_(sql_closep) MYSQL *m = mysql_init(NULL); /* goes nowhere */
-        int r;
 
-        r = m ? password_read_for(w, d, password) : work_fail(w, "out of memory");
-        if (r == 0)
-                sql_quote(m, password, ret, QUOTED_SIZE);
-        return r;
+        TRY(m ? password_read_for(w, d, password) : work_fail(w, "out of memory"));
+        sql_quote(m, password, ret, QUOTED_SIZE);
+        return 0;
 }
 
 int work_grants(struct work *w)
@@ -71,13 +69,9 @@ int work_grants(struct work *w)
         const struct settings *s = w->settings;
         const struct rights *rights;
         struct options o;
-        int r;
 
-        r = options_read(w, &o);
-        if (r == 0)
-                r = quote_password(w, o.dialect, quoted);
-        if (r < 0)
-                return r;
+        TRY(options_read(w, &o));
+        TRY(quote_password(w, o.dialect, quoted));
         rights = o.dialect->rights;
         state("SET SESSION " SQL_MODE ";"); /* how quotes and backslashes are read */
         for (size_t i = 0; rights->preparation && rights->preparation[i]; i++)
