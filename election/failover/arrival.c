@@ -3,7 +3,7 @@
  * the promotion, so the order stays open until the cloud confirms them. If the cloud refuses, the
  * service is handed back, and the next master ends the order.
  */
-#include "election/failover/moves.h"
+#include "election/failover/failover-internal.h"
 
 #define HAND_BACK_LIMIT (15 * USEC_PER_SEC) /* after the budget, for the old master to rejoin */
 
@@ -18,7 +18,7 @@ bool arrival_is_awaited(const struct failover *f, const struct failover_view *v)
 
         return own_report(f, v)->elastic.state != FAILOVER_ELASTIC_NONE &&
                order->type == FAILOVER_ORDER_SWITCHOVER && order->epoch < v->epoch &&
-               order->epoch != f->handed_epoch && order->id != f->order_answered &&
+               order->epoch != f->handover.last_epoch && order->id != f->orders.answered &&
                (order->target == NODE_NOBODY || order->target == f->config.self);
 }
 
@@ -48,8 +48,9 @@ node_id arrival_failed_on(const struct failover *f, const struct failover_view *
 
 bool arrival_needs_old_master(const struct failover *f, const struct failover_view *v)
 {
-        return v->order.type == FAILOVER_ORDER_SWITCHOVER && v->order.epoch == f->handed_epoch &&
-               v->lease == FAILOVER_LEASE_THEIRS && v->reports[v->holder].elastic.is_stuck;
+        return v->order.type == FAILOVER_ORDER_SWITCHOVER &&
+               v->order.epoch == f->handover.last_epoch && v->lease == FAILOVER_LEASE_THEIRS &&
+               v->reports[v->holder].elastic.is_stuck;
 }
 
 static bool could_arrive_elsewhere(const struct failover *f, const struct failover_view *v)

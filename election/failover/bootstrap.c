@@ -3,7 +3,6 @@
  * prepared while nobody has the lease, and then takes the lease without a comparison of positions.
  */
 #include "election/failover/failover-internal.h"
-#include "election/failover/moves.h"
 
 #define BUSY "this node is busy with a change of master"
 #define STORE_RETRY (500 * USEC_PER_MSEC)

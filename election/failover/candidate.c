@@ -92,7 +92,7 @@ static bool returns_from_outage(const struct failover *f, const struct failover_
 {
         const struct failover_report *last = &v->reports[v->holder];
 
-        if (f->unheard_epoch != v->epoch || v->sync.copies > 0 || v->follows || v->reserved_for != NODE_NOBODY)
+        if (f->candidacy.unheard_epoch != v->epoch || v->sync.copies > 0 || v->follows || v->reserved_for != NODE_NOBODY)
                 return false;
         if (!rank_is_fresh(&f->config, v, v->holder))
                 return !v->expired;
@@ -108,13 +108,13 @@ static bool starts_beside_us(const struct failover *f, const struct failover_vie
 {
         const struct failover_report *r = &v->reports[node];
 
-        return f->started_round == v->freed && rank_is_fresh(&f->config, v, node) && is_coming_up(r) &&
+        return f->candidacy.started_round == v->freed && rank_is_fresh(&f->config, v, node) && is_coming_up(r) &&
                (r->database != FAILOVER_DATABASE_RUNNING || position_order(&r->position, &own_report(f, v)->position) > 0);
 }
 
 static bool others_may_still_start(struct failover *f, const struct failover_view *v)
 {
-        struct instant limit = instant_after(f->waited_since, FAILOVER_COLD_WAIT);
+        struct instant limit = instant_after(f->candidacy.since, FAILOVER_COLD_WAIT);
 
         if (has_all(f, v) || instant_reached(limit, v->now))
                 return false;
@@ -146,7 +146,7 @@ static bool was_no_failure(const struct failover *f, const struct failover_view 
 {
         const struct failover_report *last = &v->reports[v->holder];
 
-        return f->served_epoch != v->epoch || f->started_round == v->freed ||
+        return f->candidacy.served_epoch != v->epoch || f->candidacy.started_round == v->freed ||
                (last->known && last->drained && last->facts.clean);
 }
 
@@ -156,7 +156,7 @@ static bool was_no_failure(const struct failover *f, const struct failover_view 
  */
 static bool last_master_may_return(struct failover *f, const struct failover_view *v)
 {
-        struct instant limit = instant_after(f->waited_since, FAILOVER_RETURN_WAIT);
+        struct instant limit = instant_after(f->candidacy.since, FAILOVER_RETURN_WAIT);
 
         if (v->holder == NODE_NOBODY || v->holder == f->config.self || v->reserved_for == f->config.self ||
             v->reports[v->holder].database == FAILOVER_DATABASE_ABSENT ||
@@ -195,9 +195,9 @@ bool candidate_is_chosen(struct failover *f, const struct failover_view *v)
         unsigned rank;
 
         assert(f->state == FAILOVER_CANDIDATE && candidate_may_run(f, v));
-        if (f->waited_round != v->freed) {
-                f->waited_round = v->freed;
-                f->waited_since = v->now;
+        if (f->candidacy.round != v->freed) {
+                f->candidacy.round = v->freed;
+                f->candidacy.since = v->now;
         }
         rank = own_rank(f, v, &eligible);
         if (!eligible)
@@ -205,13 +205,13 @@ bool candidate_is_chosen(struct failover *f, const struct failover_view *v)
         if (is_ordered(f, v))
                 return true;
         /* Turns count from when the order is known: a better one may have come, or has been waited for. */
-        if (must_wait(f, v) || rank != f->turn_rank)
-                f->turn_since = v->now;
-        f->turn_rank = rank;
+        if (must_wait(f, v) || rank != f->candidacy.turn_rank)
+                f->candidacy.turn_since = v->now;
+        f->candidacy.turn_rank = rank;
         if (f->waits[0] != '\0')
                 return false;
 
-        start = instant_later(f->waited_since, f->turn_since);
+        start = instant_later(f->candidacy.since, f->candidacy.turn_since);
         if (v->reserved_for != NODE_NOBODY)
                 start = instant_after(start, reservation(f));
         /* Whoever is behind a better one leaves it a turn, and takes over when that is not used. */

@@ -22,23 +22,23 @@ void care_run(struct failover *f, const struct failover_view *v, enum failover_s
         assert(step != FAILOVER_STEP_PROMOTE && step != FAILOVER_STEP_RESTART && step != FAILOVER_STEP_ADDRESS_ADD); /* L11 */
         /* Whatever else is done to a database, it may receive again. */
         if (step != FAILOVER_STEP_FREEZE && step != FAILOVER_STEP_POSITION)
-                f->frozen_epoch = 0;
-        f->care_kind = step;
-        f->care_epoch = v->epoch;
-        f->care_peer = peer;
-        f->care_began = v->now;
-        f->care_step = failover_run(f, step, instant_after(v->now, limit), peer);
+                f->stream.frozen_epoch = 0;
+        f->repair.kind = step;
+        f->repair.epoch = v->epoch;
+        f->repair.peer = peer;
+        f->repair.began = v->now;
+        f->repair.step = failover_run(f, step, instant_after(v->now, limit), peer);
 }
 
 void care_drop(struct failover *f)
 {
-        if (f->care_step != 0)
-                failover_add(f, FAILOVER_CANCEL)->id = f->care_step;
-        f->care_step = 0;
-        f->care_kind = FAILOVER_STEP_NONE;
-        f->care_again = INSTANT_NEVER;
-        f->care_failures = 0;
-        f->care_longest = 0;
+        if (f->repair.step != 0)
+                failover_add(f, FAILOVER_CANCEL)->id = f->repair.step;
+        f->repair.step = 0;
+        f->repair.kind = FAILOVER_STEP_NONE;
+        f->repair.next_at = INSTANT_NEVER;
+        f->repair.n_failures = 0;
+        f->repair.longest = 0;
         restart_fail(f, "superseded by other work");
 }
 
@@ -54,37 +54,37 @@ static usec_t pause_after(unsigned n)
  */
 static void delay_rejoin(struct failover *f, const struct failover_view *v)
 {
-        if (instant_reached(instant_after(f->rejoin_at, CARE_CALM), v->now))
-                f->closings = 0;
-        f->rejoin_at = instant_after(v->now, pause_after(f->closings));
-        f->closings++;
+        if (instant_reached(instant_after(f->repair.rejoin_at, CARE_CALM), v->now))
+                f->repair.n_closings = 0;
+        f->repair.rejoin_at = instant_after(v->now, pause_after(f->repair.n_closings));
+        f->repair.n_closings++;
 }
 
 void care_step_ended(struct failover *f, const struct failover_view *v, bool ok, const char *text)
 {
-        enum failover_step kind = f->care_kind;
+        enum failover_step kind = f->repair.kind;
 
-        assert(f->care_step != 0);
-        f->care_step = 0;
-        f->care_kind = FAILOVER_STEP_NONE;
-        f->care_paused = kind;
+        assert(f->repair.step != 0);
+        f->repair.step = 0;
+        f->repair.kind = FAILOVER_STEP_NONE;
+        f->repair.last_kind = kind;
         if (ok && (kind == FAILOVER_STEP_REJOIN || kind == FAILOVER_STEP_CLONE))
-                f->joined_epoch = f->care_epoch;
+                f->stream.joined_epoch = f->repair.epoch;
         if (restart_step_ended(f, v, ok, text))
                 return;
         if (!ok) {
                 if (kind == FAILOVER_STEP_START && v->holder == f->config.self)
-                        f->yielded = FAILOVER_CAUSE_UNHEALTHY; /* so that nobody waits for it */
-                f->care_failures++;
-                if (instant_until(v->now, f->care_began) > f->care_longest)
-                        f->care_longest = instant_until(v->now, f->care_began);
-                f->care_again = instant_after(v->now, pause_after(f->care_failures));
+                        f->change.yielded = FAILOVER_CAUSE_UNHEALTHY; /* so that nobody waits for it */
+                f->repair.n_failures++;
+                if (instant_until(v->now, f->repair.began) > f->repair.longest)
+                        f->repair.longest = instant_until(v->now, f->repair.began);
+                f->repair.next_at = instant_after(v->now, pause_after(f->repair.n_failures));
                 return;
         }
-        f->care_failures = 0;
-        f->care_longest = 0;
+        f->repair.n_failures = 0;
+        f->repair.longest = 0;
         /* The status that shows what a rejoin achieved arrives behind the end of the step. */
-        f->care_again = kind == FAILOVER_STEP_REJOIN ? instant_after(v->now, CARE_PAUSE)
+        f->repair.next_at = kind == FAILOVER_STEP_REJOIN ? instant_after(v->now, CARE_PAUSE)
                                                      : INSTANT_NEVER;
         if (kind == FAILOVER_STEP_REJOIN)
                 f->errant.needs_rejoin = false;
@@ -93,7 +93,7 @@ void care_step_ended(struct failover *f, const struct failover_view *v, bool ok,
         if (kind == FAILOVER_STEP_BOOTSTRAP)
                 f->first.is_ready = f->first.how != FAILOVER_BOOTSTRAP_RECOVER;
         if (kind == FAILOVER_STEP_FREEZE) {
-                f->frozen_epoch = f->care_epoch;
+                f->stream.frozen_epoch = f->repair.epoch;
                 failover_add(f, FAILOVER_REPORT);
         }
 }
@@ -104,19 +104,19 @@ void care_step_ended(struct failover *f, const struct failover_view *v, bool ok,
  */
 static bool close_intruder(struct failover *f, const struct failover_view *v)
 {
-        bool closing = f->care_kind == FAILOVER_STEP_DEMOTE;
+        bool closing = f->repair.kind == FAILOVER_STEP_DEMOTE;
 
         if (!intruder_is_own(v, own_report(f, v)))
                 return false;
-        if (closing || (f->care_paused == FAILOVER_STEP_DEMOTE &&
-                        !instant_reached(f->care_again, v->now))) {
-                f->wake = closing ? f->wake : instant_earlier(f->wake, f->care_again);
+        if (closing || (f->repair.last_kind == FAILOVER_STEP_DEMOTE &&
+                        !instant_reached(f->repair.next_at, v->now))) {
+                f->wake = closing ? f->wake : instant_earlier(f->wake, f->repair.next_at);
                 return true;
         }
         care_drop(f);
         failover_note(f, "the database runs as a primary without the lease: shutting it down");
         /* It ends its clients first, and then writes down what a rejoin has to know; without that, all is copied. */
-        f->demote_mode = FAILOVER_MODE_FAST;
+        f->plan.demote_mode = FAILOVER_MODE_FAST;
         care_run(f, v, FAILOVER_STEP_DEMOTE, FAILOVER_STEP_LIMIT, NODE_NOBODY);
         f->effects[f->n_effects - 1].mode = FAILOVER_MODE_FAST;
         return true;
@@ -142,17 +142,17 @@ static void prepare_candidate(struct failover *f, const struct failover_view *v)
         if (is_stopped(own) && v->drain == FAILOVER_DRAIN_STOP)
                 return;
         if (is_stopped(own)) {
-                struct instant late = instant_after(f->waited_since, FAILOVER_COLD_PAUSE);
+                struct instant late = instant_after(f->candidacy.since, FAILOVER_COLD_PAUSE);
 
                 if (rank_finds_other(f, v, &other) && !instant_reached(late, v->now)) {
                         f->wake = instant_earlier(f->wake, late);
                         return;
                 }
-                f->started_round = v->freed;
+                f->candidacy.started_round = v->freed;
                 care_run(f, v, FAILOVER_STEP_START, FAILOVER_RECOVERY_LIMIT, NODE_NOBODY);
                 return;
         }
-        if (own->database == FAILOVER_DATABASE_RUNNING && f->frozen_epoch != v->epoch)
+        if (own->database == FAILOVER_DATABASE_RUNNING && f->stream.frozen_epoch != v->epoch)
                 care_run(f, v, FAILOVER_STEP_FREEZE, FAILOVER_FREEZE_LIMIT, NODE_NOBODY);
 }
 
@@ -177,11 +177,11 @@ static bool tell_position(struct failover *f, const struct failover_view *v)
 {
         if (!master_awaits_position(v) || own_report(f, v)->database != FAILOVER_DATABASE_RUNNING)
                 return false;
-        if (!instant_reached(f->position_at, v->now)) {
-                f->wake = instant_earlier(f->wake, f->position_at);
+        if (!instant_reached(f->repair.position_at, v->now)) {
+                f->wake = instant_earlier(f->wake, f->repair.position_at);
                 return true;
         }
-        f->position_at = instant_after(v->now, CARE_POLL);
+        f->repair.position_at = instant_after(v->now, CARE_POLL);
         care_run(f, v, FAILOVER_STEP_POSITION, FAILOVER_FREEZE_LIMIT, NODE_NOBODY);
         return true;
 }
@@ -211,7 +211,7 @@ static bool may_freeze_early(struct failover *f, const struct failover_view *v)
             own->database != FAILOVER_DATABASE_RUNNING || own->role != FAILOVER_ROLE_STANDBY)
                 return false;
         /* The first rejoin may be rewinding, which a mere hint must not interrupt. */
-        if (f->care_kind == FAILOVER_STEP_REJOIN && f->streamed_epoch != v->epoch)
+        if (f->repair.kind == FAILOVER_STEP_REJOIN && f->stream.streamed_epoch != v->epoch)
                 return false;
         if (!instant_reached(v->closed_by, v->now)) {
                 f->wake = instant_earlier(f->wake, v->closed_by);
@@ -223,7 +223,7 @@ static bool may_freeze_early(struct failover *f, const struct failover_view *v)
 
 static void freeze_early(struct failover *f, const struct failover_view *v)
 {
-        if (f->frozen_epoch == v->epoch)
+        if (f->stream.frozen_epoch == v->epoch)
                 return;
         failover_note(f, "the master %s seems to be lost: preparing to take over",
                       failover_member(&f->config, v->holder));
@@ -241,7 +241,7 @@ static void close_for_upgrade(struct failover *f, const struct failover_view *v)
 /* Short at first, in case the attempt hangs. It grows so that the clone of a large database can finish. */
 static usec_t rejoin_limit(const struct failover *f, const struct failover_view *v)
 {
-        usec_t limit = 2 * f->care_longest;
+        usec_t limit = 2 * f->repair.longest;
 
         if (failover_is_stale(f, v) || limit > FAILOVER_CLONE_LIMIT)
                 return FAILOVER_CLONE_LIMIT;
@@ -254,10 +254,10 @@ static void follow_master(struct failover *f, const struct failover_view *v)
         const struct failover_report *own = own_report(f, v);
         bool running = own->database == FAILOVER_DATABASE_RUNNING;
 
-        assert(v->lease == FAILOVER_LEASE_THEIRS && f->care_step == 0);
-        if (v->holder == f->config.self || (!care_master_serves(f, v) && f->frozen_epoch != v->epoch))
+        assert(v->lease == FAILOVER_LEASE_THEIRS && f->repair.step == 0);
+        if (v->holder == f->config.self || (!care_master_serves(f, v) && f->stream.frozen_epoch != v->epoch))
                 return;
-        if (running && own->streaming && own->upstream == v->holder && !f->is_ahead && !f->errant.needs_rejoin &&
+        if (running && own->streaming && own->upstream == v->holder && !f->stream.is_ahead && !f->errant.needs_rejoin &&
             !failover_is_stale(f, v)) {
                 if (own->facts.outdated && f->config.upgrade_restart && care_master_serves(f, v))
                         close_for_upgrade(f, v);
@@ -266,8 +266,8 @@ static void follow_master(struct failover *f, const struct failover_view *v)
         /* One that starts may miss WAL that only the master has. */
         if (!running && !is_stopped(own) && own->database != FAILOVER_DATABASE_STARTING)
                 return;
-        if (is_stopped(own) && !instant_reached(f->rejoin_at, v->now)) {
-                f->wake = instant_earlier(f->wake, f->rejoin_at);
+        if (is_stopped(own) && !instant_reached(f->repair.rejoin_at, v->now)) {
+                f->wake = instant_earlier(f->wake, f->repair.rejoin_at);
                 return;
         }
         care_run(f, v, FAILOVER_STEP_REJOIN, rejoin_limit(f, v), v->holder);
@@ -280,12 +280,12 @@ static void follow_master(struct failover *f, const struct failover_view *v)
 static void drop_outdated(struct failover *f, const struct failover_view *v, bool ends)
 {
         /* In a pause, nothing would take the place of the operator's restart. */
-        if (f->care_step == 0 || (v->paused && f->restart != RESTART_NONE))
+        if (f->repair.step == 0 || (v->paused && f->restart.stage != RESTART_NONE))
                 return;
-        if ((f->care_kind == FAILOVER_STEP_REJOIN && (ends || f->care_peer != v->holder)) ||
-            (f->care_kind == FAILOVER_STEP_FREEZE && !ends) ||
-            (f->care_kind == FAILOVER_STEP_CHECKPOINT && ends) ||
-            (f->care_kind == FAILOVER_STEP_START && !ends && care_master_serves(f, v) &&
+        if ((f->repair.kind == FAILOVER_STEP_REJOIN && (ends || f->repair.peer != v->holder)) ||
+            (f->repair.kind == FAILOVER_STEP_FREEZE && !ends) ||
+            (f->repair.kind == FAILOVER_STEP_CHECKPOINT && ends) ||
+            (f->repair.kind == FAILOVER_STEP_START && !ends && care_master_serves(f, v) &&
              own_report(f, v)->database == FAILOVER_DATABASE_STARTING))
                 care_drop(f);
 }
@@ -293,10 +293,10 @@ static void drop_outdated(struct failover *f, const struct failover_view *v, boo
 /* The pause after a rejoin must not delay a failover or a switchover. */
 static bool must_pause(struct failover *f, const struct failover_view *v, bool ends)
 {
-        if (instant_reached(f->care_again, v->now) ||
-            (ends && f->care_paused == FAILOVER_STEP_REJOIN))
+        if (instant_reached(f->repair.next_at, v->now) ||
+            (ends && f->repair.last_kind == FAILOVER_STEP_REJOIN))
                 return false;
-        f->wake = instant_earlier(f->wake, f->care_again);
+        f->wake = instant_earlier(f->wake, f->repair.next_at);
         return true;
 }
 
@@ -312,38 +312,38 @@ static void look_whether_ahead(struct failover *f, const struct failover_view *v
 
         if (!v->has_recorded || v->follows || own->role != FAILOVER_ROLE_STANDBY ||
             position_counts_transactions(&own->position) || !position_is_on_line(&own->position, &v->recorded)) {
-                f->marked_at = INSTANT_NEVER;
-                f->is_ahead = false;
+                f->stream.sampled_at = INSTANT_NEVER;
+                f->stream.is_ahead = false;
                 return;
         }
         /* What was found stays true when the master is gone. One that nobody can look at only seems to stand still. */
         if (v->lease != FAILOVER_LEASE_THEIRS || !care_master_serves(f, v) || !v->reports[v->holder].healthy) {
-                f->marked_at = INSTANT_NEVER;
+                f->stream.sampled_at = INSTANT_NEVER;
                 return;
         }
-        if (f->marked_at.usec != INSTANT_NEVER.usec) {
-                struct instant then = instant_after(f->marked_at, f->config.ttl + record_age);
-                bool has_less = position_compare(&v->recorded, &f->marked, NULL) == POSITION_BEHIND;
+        if (f->stream.sampled_at.usec != INSTANT_NEVER.usec) {
+                struct instant then = instant_after(f->stream.sampled_at, f->config.ttl + record_age);
+                bool has_less = position_compare(&v->recorded, &f->stream.sample, NULL) == POSITION_BEHIND;
 
                 if (!instant_reached(then, v->now)) {
                         f->wake = instant_earlier(f->wake, then);
                         return;
                 }
                 /* Cut off from the leader, we know nothing newer of the master, while we receive from it. */
-                if (!instant_reached(instant_after(f->marked_at, record_age), v->recorded_at))
+                if (!instant_reached(instant_after(f->stream.sampled_at, record_age), v->recorded_at))
                         return;
-                if (has_less && !f->is_ahead)
+                if (has_less && !f->stream.is_ahead)
                         failover_note(f, "this node's database has WAL that %s lacks",
                                          failover_member(&f->config, v->holder));
-                f->is_ahead = has_less;
+                f->stream.is_ahead = has_less;
         }
-        f->marked = own->position;
-        f->marked_at = v->now;
+        f->stream.sample = own->position;
+        f->stream.sampled_at = v->now;
 }
 
 bool failover_is_ahead(const struct failover *f)
 {
-        return f->is_ahead;
+        return f->stream.is_ahead;
 }
 
 /* Notes which master the database last streamed from, and since when it has not followed this one. */
@@ -352,11 +352,11 @@ static void look_whether_following(struct failover *f, const struct failover_vie
         const struct failover_report *own = own_report(f, v);
 
         if (own->streaming && own->upstream == v->holder)
-                f->streamed_epoch = v->epoch;
+                f->stream.streamed_epoch = v->epoch;
         if (v->lease != FAILOVER_LEASE_THEIRS || (own->streaming && own->healthy && own->upstream == v->holder))
-                f->apart_since = INSTANT_NEVER;
-        else if (f->apart_since.usec == INSTANT_NEVER.usec)
-                f->apart_since = v->now;
+                f->stream.apart_since = INSTANT_NEVER;
+        else if (f->stream.apart_since.usec == INSTANT_NEVER.usec)
+                f->stream.apart_since = v->now;
 }
 
 static void look_whether_served(struct failover *f, const struct failover_view *v)
@@ -364,12 +364,12 @@ static void look_whether_served(struct failover *f, const struct failover_view *
         bool is_theirs = v->lease == FAILOVER_LEASE_THEIRS;
 
         if (is_theirs && care_master_serves(f, v)) {
-                f->served_epoch = v->epoch;
-                f->unheard_epoch = 0;
-        } else if (rank_is_fresh(&f->config, v, v->holder) ? !f->has_listened : is_theirs) {
-                f->unheard_epoch = v->epoch;
+                f->candidacy.served_epoch = v->epoch;
+                f->candidacy.unheard_epoch = 0;
+        } else if (rank_is_fresh(&f->config, v, v->holder) ? !f->candidacy.has_listened : is_theirs) {
+                f->candidacy.unheard_epoch = v->epoch;
         }
-        f->has_listened = true;
+        f->candidacy.has_listened = true;
 }
 
 bool failover_is_rejoining(const struct failover *f, const struct failover_view *v)
@@ -377,20 +377,20 @@ bool failover_is_rejoining(const struct failover *f, const struct failover_view 
         const struct failover_report *own = &v->reports[f->config.self];
 
         return f->config.has_database && f->state == FAILOVER_STANDBY && v->lease == FAILOVER_LEASE_THEIRS &&
-               f->apart_since.usec != INSTANT_NEVER.usec && f->care_failures == 0 && !v->paused &&
+               f->stream.apart_since.usec != INSTANT_NEVER.usec && f->repair.n_failures == 0 && !v->paused &&
                own->database != FAILOVER_DATABASE_ABSENT && own->role != FAILOVER_ROLE_PRIMARY &&
                rank_is_fresh(&f->config, v, v->holder) &&
-               !instant_reached(instant_after(f->apart_since, REJOIN_QUIET), v->now);
+               !instant_reached(instant_after(f->stream.apart_since, REJOIN_QUIET), v->now);
 }
 
 bool failover_rejoin_fails(const struct failover *f, const struct failover_view *v)
 {
-        bool is_apart = f->apart_since.usec != INSTANT_NEVER.usec;
+        bool is_apart = f->stream.apart_since.usec != INSTANT_NEVER.usec;
 
         return f->state == FAILOVER_STANDBY && v->lease == FAILOVER_LEASE_THEIRS && !v->paused &&
-               f->care_paused == FAILOVER_STEP_REJOIN && f->care_failures >= REJOIN_FAILURES &&
-               (is_apart ? instant_reached(instant_after(f->apart_since, REJOIN_QUIET), v->now)
-                         : f->is_ahead || f->errant.needs_rejoin);
+               f->repair.last_kind == FAILOVER_STEP_REJOIN && f->repair.n_failures >= REJOIN_FAILURES &&
+               (is_apart ? instant_reached(instant_after(f->stream.apart_since, REJOIN_QUIET), v->now)
+                         : f->stream.is_ahead || f->errant.needs_rejoin);
 }
 
 void care_look(struct failover *f, const struct failover_view *v)
@@ -407,15 +407,15 @@ void care_look(struct failover *f, const struct failover_view *v)
         look_whether_served(f, v);
         if (close_intruder(f, v))
                 return;
-        if (f->restart == RESTART_LEAVING && restart_leave(f, v))
+        if (f->restart.stage == RESTART_LEAVING && restart_leave(f, v))
                 return;
-        if (f->clone_wanted && f->care_step == 0 && v->lease == FAILOVER_LEASE_THEIRS)
+        if (f->repair.clone_wanted && f->repair.step == 0 && v->lease == FAILOVER_LEASE_THEIRS)
                 care_clone(f, v);
         if (own->streaming)
-                f->frozen_epoch = 0;
+                f->stream.frozen_epoch = 0;
         ends = v->lease == FAILOVER_LEASE_FREE || may_freeze_early(f, v);
         drop_outdated(f, v, ends);
-        if (f->care_step != 0 || must_pause(f, v, ends || master_awaits_position(v)))
+        if (f->repair.step != 0 || must_pause(f, v, ends || master_awaits_position(v)))
                 return;
         if (own->database == FAILOVER_DATABASE_UNKNOWN || own->database == FAILOVER_DATABASE_ABSENT)
                 return;
@@ -433,8 +433,8 @@ void care_look(struct failover *f, const struct failover_view *v)
 
 void care_clone(struct failover *f, const struct failover_view *v)
 {
-        f->clone_wanted = f->care_kind == FAILOVER_STEP_DEMOTE;
-        if (f->clone_wanted)
+        f->repair.clone_wanted = f->repair.kind == FAILOVER_STEP_DEMOTE;
+        if (f->repair.clone_wanted)
                 return; /* what is being closed here must be closed first */
         care_drop(f);
         care_run(f, v, FAILOVER_STEP_CLONE, FAILOVER_CLONE_LIMIT, v->holder);

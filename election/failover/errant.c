@@ -50,9 +50,9 @@ static uint64_t add_strays(struct failover_errant *e, const struct gtid_set *mas
         struct gtid_set strays = { 0 };
         uint64_t n = 0;
 
-        if (e->marked.kind != GTID_MARIADB)
+        if (e->sample.kind != GTID_MARIADB)
                 return 0;
-        for (struct gtid_cursor c = gtid_begin(&e->marked); gtid_next(&c);) {
+        for (struct gtid_cursor c = gtid_begin(&e->sample); gtid_next(&c);) {
                 struct gtid_range last = c.range;
                 bool has_come = e->before.kind == GTID_MARIADB && !e->before.partial &&
                                 !gtid_knows(&e->before, &last);
@@ -76,7 +76,7 @@ static void compare(struct failover *f, const struct failover_view *v)
         bool was_suspected = e->is_suspected, was_certain = e->n > 0;
         const struct gtid_set *master = &v->reports[v->holder].position.gtids;
         struct gtid_set surplus;
-        uint64_t n = gtid_subtract(&e->marked, master, &surplus),
+        uint64_t n = gtid_subtract(&e->sample, master, &surplus),
                  n_strays = add_strays(e, master, &surplus);
 
         n += n_strays;
@@ -99,17 +99,18 @@ void errant_look(struct failover *f, const struct failover_view *v)
                 *e = (struct failover_errant){ 0 };
         /* What was found stays true when the master is gone. */
         if (!can_compare(f, v)) {
-                e->marked_at = INSTANT_NEVER;
+                e->sampled_at = INSTANT_NEVER;
                 return;
         }
-        if (e->marked_at.usec != INSTANT_NEVER.usec) {
-                if (!instant_reached(instant_after(e->marked_at, age), v->reports[v->holder].heard))
+        if (e->sampled_at.usec != INSTANT_NEVER.usec) {
+                if (!instant_reached(instant_after(e->sampled_at, age),
+                                     v->reports[v->holder].heard))
                         return;
                 compare(f, v);
         }
-        e->before = e->marked;
-        e->marked = own_report(f, v)->position.gtids;
-        e->marked_at = v->now;
+        e->before = e->sample;
+        e->sample = own_report(f, v)->position.gtids;
+        e->sampled_at = v->now;
 }
 
 uint64_t failover_errant(const struct failover *f, const char **ret_text)

@@ -4,7 +4,7 @@
  */
 #include <string.h>
 
-#include "election/failover/moves.h"
+#include "election/failover/failover-internal.h"
 
 /*
  * A node can look well as a standby and fail as the master. The service would then go back and
@@ -67,7 +67,7 @@ bool look_at_failback(struct failover *f, const struct failover_view *v)
         if (b->penalty > 0 && has_lasted(f, v))
                 b->penalty = 0;
         if (!f->config.failback || !f->config.automatic || v->paused ||
-            f->state != FAILOVER_MASTER || f->restart != RESTART_NONE) {
+            f->state != FAILOVER_MASTER || f->restart.stage != RESTART_NONE) {
                 memset(b->ready_since, 0, sizeof(b->ready_since));
                 return false;
         }
@@ -82,7 +82,5 @@ bool look_at_failback(struct failover *f, const struct failover_view *v)
         b->ready_since[target] = INSTANT_NEVER;
         b->tried_at = v->now;
         b->penalty = b->penalty > 0 ? backoff_next(b->penalty, PENALTY_MAX) : PENALTY_MIN;
-        f->target = target;
-        f->is_ordered = false;
-        return happen(f, v, MASTER_OUTRANKED, failover_member(&f->config, target));
+        return handover_begin(f, v, HANDOVER_FAILBACK, target, failover_member(&f->config, target));
 }

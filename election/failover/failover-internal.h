@@ -1,13 +1,9 @@
-/* What the files of this room share: the state of one service on this node. */
+/* What the files of this folder share: time limits, and a section for each file. */
 #pragma once
 
 #include "election/base/backoff.h"
-#include "election/failover/failover.h"
-
-enum {
-        FAILOVER_PLAN_MAX = 6, /* steps of one role change */
-        FAILOVER_EFFECTS_MAX = 32, /* effects of one call; asserted */
-};
+#include "election/base/status/outcome.h"
+#include "election/failover/state.h"
 
 #define FAILOVER_STEP_LIMIT (60 * USEC_PER_SEC) /* of a clean stop */
 /* of one that saves nothing; then the executor kills */
@@ -82,221 +78,7 @@ enum master_event {
         MASTER_EVENTS,
 };
 
-/* How far a restart is that the operator wants of the database here. */
-enum restart_stage {
-        RESTART_NONE,
-        /* a checkpoint is made, and the configuration looked at, while all goes on */
-        RESTART_PREPARING,
-        RESTART_LEAVING, /* a standby waits until commits no longer wait for it */
-        RESTART_CLOSING,
-        RESTART_STARTING, /* of a standby; a master has a plan */
-};
-
-struct failover_hooks {
-        /* on the way to being master, or back to it */
-        bool owes_before_promote, owes_after_promote;
-        struct instant deadline; /* of those that were begun last */
-        char bar[FAILOVER_REASON_SIZE]; /* why this node is no candidate; empty: it is one */
-        struct instant barred_until;
-        usec_t bar_length;
-};
-
-struct failover_plan {
-        enum failover_step steps[FAILOVER_PLAN_MAX];
-        unsigned n;
-        unsigned current;
-};
-
-/* What the database here has and its master lacks; see errant.c. */
-struct failover_errant {
-        struct gtid_set before; /* what it had at the mark before */
-        struct gtid_set marked; /* what it had at marked_at */
-        struct instant marked_at;
-        bool is_suspected; /* the last comparison has found some, */
-        uint64_t n; /* and so many were found twice, or more */
-        bool needs_rejoin; /* none has succeeded since they were found */
-        struct gtid_set strays; /* of MariaDB, what came here from elsewhere than the master */
-        char text[FAILOVER_REASON_SIZE];
-};
-
-/* What a master has seen of a standby; see standbys.c. */
-struct failover_standby {
-        struct instant until; /* it is counted on */
-        bool keeps_up;
-        uint64_t lsn; /* where it last went on to, */
-        uint64_t goal; /* and where the master was then */
-};
-
-/* See failback.c. */
-struct failover_failback {
-        struct instant ready_since[MEMBERS_MAX + 1]; /* by node; NEVER: it is not */
-        struct instant tried_at; /* the last one */
-        usec_t penalty; /* added to the delay, until a failback has lasted */
-};
-
-/* The operator makes the database here the service's; see bootstrap.c. */
-struct failover_first {
-        enum failover_bootstrap how;
-        uint64_t epoch; /* of the last mastership at that time; another one voids the order */
-        bool is_wanted; /* the step waits until this node has released the lease */
-        bool is_ready; /* the step has succeeded */
-        struct instant stored_at; /* FAILOVER_FOLLOWS was last asked for */
-};
-
-/* See sync.c. */
-struct failover_sync {
-        uint64_t campaign_lsn; /* with which this node asked for the lease */
-        /* the mastership that this process has begun, until a standby follows */
-        uint64_t new_epoch;
-        uint64_t resumed_epoch; /* continues the one in the record, after a suspension */
-        uint64_t doubted; /* the version of the record at which the last standby was lost; or 0 */
-        unsigned conditions; /* see failover_sync_conditions() */
-        uint64_t bypassed_epoch; /* its database last said that it counts on no standby; or 0 */
-        uint64_t written_over; /* the version that the last write replaces */
-        struct instant written_at;
-        bool is_watching;
-        struct failover_standby standbys[MEMBERS_MAX + 1]; /* by node */
-};
-
-/* Whether the database here still has all that it had before its start; see quorum.c. */
-struct failover_confirmation {
-        struct instant running_since; /* NEVER: it does not run */
-        uint64_t epoch, goal; /* the first lsn that this master has reported since */
-        bool is_given;
-};
-
-/* See suspension.c. */
-struct failover_suspension {
-        uint64_t epoch; /* that is suspended */
-        struct instant began; /* when clients were cut off; a stalled process notices that later */
-        bool is_noticed_late; /* so late that the gate may have closed by itself */
-        struct instant campaign_at; /* the next request for a free lease */
-        struct instant settles_at; /* TCP backs off for about as long as the outage has lasted */
-};
-
-/* See fencing.c. */
-struct failover_fencing {
-        enum fencing_end own_end; /* of this process's last mastership */
-        struct fencing_record released; /* the last RELEASE of the node that the record named */
-        uint64_t written_over; /* the version that the last write replaces */
-        struct instant write_at; /* it is repeated then */
-        struct fencing_promotion {
-                bool is_held_back;
-                uint64_t version_before; /* of the record: only later writes count */
-                struct instant patient_until; /* with an old master that still reports */
-                node_id victim; /* of the last attempt, */
-                uint64_t step; /* which is running; or 0 */
-                struct instant attempt_at; /* it began; after a failure: the next one begins */
-                unsigned n_failures;
-                node_id settled; /* it is off, or the promotion goes on without that */
-        } promotion;
-};
-
-struct failover {
-        struct failover_config config;
-        enum failover_state state;
-        struct instant since;
-        struct instant deadline; /* MASTER_TIMED_OUT comes then; FOREVER if never */
-        struct instant wake; /* when a view should be looked at again */
-        struct failover_plan plan;
-        struct failover_hooks hooks;
-        enum failover_mode demote_mode;
-        bool plan_done;
-        uint64_t plan_step; /* id of the running step of the plan, or 0 */
-        uint64_t next_id;
-        node_id target; /* of the hand-over; nobody: it closes for whoever comes next */
-        uint64_t drain_tried; /* the drain for which a hand-over was begun */
-        uint64_t drain_seen; /* the last one that found no target */
-        struct instant reconnect_by; /* until then it waits for one to reconnect to etcd */
-        struct instant recovers_since; /* the master's own database; NEVER: it does not */
-        /* then it is handed over, because nobody reaches it; NEVER: all is well */
-        struct instant unaddressed_until;
-        usec_t address_patience; /* the next wait of that kind */
-        /* they could not be set, and are asked for again then; NEVER: they were */
-        struct instant addresses_again;
-        /* then it is handed over, because its health is lost; NEVER: all is well */
-        struct instant unhealthy_until;
-        usec_t health_patience; /* the next wait of that kind, */
-        struct instant health_calm_at; /* which is the first one again from here on */
-        usec_t red_patience; /* how long it is master before red checks move the service */
-        /* as the master; NEVER: not since the last one that was green */
-        struct instant tried_at[MEMBERS_MAX + 1];
-        bool is_told_ill; /* the journal has it, */
-        struct instant ill_told_at; /* for the last time since then */
-        /* a hand-over for new programs is not tried before; NEVER: no need */
-        struct instant upgrade_at;
-        bool was_paused; /* at the last look */
-        struct instant resumed_at; /* the service was paused until then */
-        bool is_ordered; /* the hand-over under way: somebody waits for its end */
-        enum restart_stage restart;
-        struct instant restart_leaves_by; /* the end of RESTART_LEAVING, at the latest */
-        struct instant restart_closing; /* since when the database is missed for it */
-        unsigned planned; /* see failover_planned() */
-        uint64_t planned_epoch;
-        struct instant planned_since;
-        char stays[FAILOVER_REASON_SIZE]; /* why the last drain left it here */
-        bool awaits_target; /* a switchover serves clients until its target has reached `goal` */
-        struct failover_position goal;
-        struct failover_position closed; /* where the clean stop of a switchover ended */
-        struct instant closed_at; /* when that was known */
-        uint64_t order_answered; /* id of the order that was answered last */
-        uint64_t order_seen; /* id of the last one that found no fit target */
-        struct instant order_seen_at;
-        bool release_reserved;
-        uint64_t handed_epoch; /* the last mastership that this node handed over */
-        struct instant began; /* of the role change that is under way */
-        char why[FAILOVER_REASON_SIZE]; /* it is in its state */
-        char cause[FAILOVER_REASON_SIZE]; /* of the role change that is under way */
-        enum failover_cause cause_code;
-        enum failover_cause yielded;
-        struct failover_sync sync;
-        struct failover_confirmation confirmation;
-        struct failover_failback failback;
-        struct failover_suspension suspension;
-        struct failover_fencing fencing;
-
-        /* The database while the service is not ours; see care.c. */
-        uint64_t care_step; /* id of the running step, or 0 */
-        enum failover_step care_kind;
-        bool clone_wanted; /* behind the step that closes what is here */
-        struct instant care_again; /* not before, */
-        enum failover_step care_paused; /* because of this one */
-        unsigned care_failures;
-        usec_t care_longest; /* of the steps that have failed in a row */
-        struct instant care_began;
-        struct instant position_at; /* the next question how far it is comes then at the earliest */
-        /* one that was closed is started for its master then at the earliest */
-        struct instant rejoin_at;
-        unsigned closings; /* how often it was closed in a row */
-        /* it should follow the master and does not; NEVER: all is well */
-        struct instant apart_since;
-        struct failover_position marked; /* where the database was at marked_at */
-        struct instant marked_at;
-        bool is_ahead; /* of its master: that has lost what is here */
-        uint64_t joined_epoch; /* of the master that the last successful rejoin or clone was for */
-        struct failover_errant errant;
-        node_id care_peer;
-        uint64_t care_epoch; /* of the mastership that it was started in, or behind */
-        uint64_t frozen_epoch; /* the end of this mastership finds us frozen; 0: none */
-        uint64_t started_round; /* the free lease for which the database had to be started */
-        struct failover_first first;
-        bool leads; /* its last mastership is that of a standby cluster, and opens nothing */
-        bool is_resuming; /* the promotion only continues the mastership of an earlier process */
-        struct instant waited_since; /* the free lease was seen */
-        uint64_t waited_round;
-        struct instant turn_since; /* our rank among the candidates is */
-        unsigned turn_rank; /* this one */
-        uint64_t served_epoch; /* the last mastership that we have seen at work */
-        uint64_t unheard_epoch; /* its master may have served since we last heard it; otherwise 0 */
-        uint64_t streamed_epoch; /* of the last master that the database here has streamed from */
-        bool has_listened; /* this process has looked at the master before */
-        /* for whom, and why, although we could take the lease; or empty */
-        char waits[FAILOVER_REASON_SIZE];
-
-        struct failover_effect effects[FAILOVER_EFFECTS_MAX];
-        size_t n_effects;
-};
-
+/* failover.c */
 /* Adds an effect; the caller fills in the rest. */
 struct failover_effect *failover_add(struct failover *f, enum failover_effect_type type);
 __attribute__((format(printf, 2, 3))) void failover_note(struct failover *f, const char *format,
@@ -309,6 +91,91 @@ const char *failover_member(const struct failover_config *c, node_id node);
 /* Starts a step and returns its id. */
 uint64_t failover_run(struct failover *f, enum failover_step step, struct instant deadline,
                       node_id peer);
+
+/* master.c */
+struct master_rule {
+        enum failover_state state;
+        enum master_event event;
+        void (*action)(struct failover *f, const struct failover_view *v);
+        enum failover_state next;
+        const char *text;
+};
+
+/* The rules one after the other from @i = 0; NULL behind the last. */
+const struct master_rule *master_rule_at(size_t i);
+
+/* The rule for @event in @state, or NULL: then nothing happens. */
+const struct master_rule *master_rule_for(enum failover_state state, enum master_event event);
+
+bool happen(struct failover *f, const struct failover_view *v, enum master_event event,
+            const char *detail);
+bool is_acting(const struct failover *f);
+bool is_stopping(const struct failover *f, const struct failover_view *v);
+void set_deadline(struct failover *f, const struct failover_view *v, usec_t limit);
+__attribute__((format(printf, 2, 3))) void set_stays(struct failover *f, const char *format, ...);
+__attribute__((format(printf, 4, 5))) void end_order(struct failover *f,
+                                                     const struct failover_view *v,
+                                                     enum outcome outcome, const char *format, ...);
+
+/* suspension.c */
+/* Whether a master whose lease has ended is suspended, rather than demoted. */
+bool suspension_begins(const struct failover *f, const struct failover_view *v);
+bool look_at_suspension(struct failover *f, const struct failover_view *v);
+void suspension_begin(struct failover *f, const struct failover_view *v);
+void suspension_resume(struct failover *f, const struct failover_view *v);
+/* The state changes from suspended to another one. */
+void suspension_ended(struct failover *f, const struct failover_view *v,
+                      const struct failover_effect *moved);
+
+/* handover.c. For all look_at_…() functions, see the list in triggers.c. */
+enum handover_reason {
+        HANDOVER_DRAIN,
+        HANDOVER_STOP,
+        HANDOVER_ORDER,
+        HANDOVER_ADDRESSES,
+        HANDOVER_HEALTH,
+        HANDOVER_CHECKS,
+        HANDOVER_UPGRADE,
+        HANDOVER_FAILBACK,
+};
+/* The only way from FAILOVER_MASTER to FAILOVER_SWITCHING. Returns what happen() does. */
+bool handover_begin(struct failover *f, const struct failover_view *v, enum handover_reason reason,
+                    node_id target, const char *detail);
+/* Whether a hand-over is under way, but has not turned clients away yet. */
+bool handover_still_serves(const struct failover *f);
+bool look_at_order(struct failover *f, const struct failover_view *v);
+bool look_at_drain(struct failover *f, const struct failover_view *v);
+bool look_at_upgrade(struct failover *f, const struct failover_view *v);
+bool look_at_addresses(struct failover *f, const struct failover_view *v);
+bool look_at_health(struct failover *f, const struct failover_view *v);
+bool look_at_checks(struct failover *f, const struct failover_view *v);
+bool look_at_target(struct failover *f, const struct failover_view *v);
+bool look_at_late_handover(struct failover *f, const struct failover_view *v);
+void ask_for_addresses_again(struct failover *f, const struct failover_view *v);
+
+/* fencing.c */
+/* Starts the plan of a promotion, as soon as the last master is harmless. */
+void fencing_promote(struct failover *f, const struct failover_view *v);
+/* The release is verified. To be called before the state changes. */
+void fencing_released(struct failover *f);
+/* @error is NULL if the machine is off. */
+void fencing_step_ended(struct failover *f, const struct failover_view *v, const char *error);
+bool look_at_fencing(struct failover *f, const struct failover_view *v);
+
+/* failback.c */
+bool look_at_failback(struct failover *f, const struct failover_view *v);
+
+/* following.c */
+bool look_at_following(struct failover *f, const struct failover_view *v);
+
+/* observed.c */
+/* Whether the node of @r may take the service; if not, @ret_why_not says why. */
+bool observed_is_primary(const struct failover_report *r,
+                         char ret_why_not[static FAILOVER_REASON_SIZE]);
+
+/* Whether this node is master and has to give the service up; if so, @ret_why says why. */
+bool observed_is_lost(const struct failover *f, const struct failover_view *v,
+                      char ret_why[static FAILOVER_REASON_SIZE]);
 
 /* plan.c: the steps of a role change, one after the other. */
 void plan_start(struct failover *f, const struct failover_view *v, const enum failover_step *steps,
@@ -441,10 +308,6 @@ node_id arrival_failed_on(const struct failover *f, const struct failover_view *
 bool arrival_needs_old_master(const struct failover *f, const struct failover_view *v);
 void arrival_look(struct failover *f, const struct failover_view *v);
 
-/* handover.c */
-/* Whether a hand-over is under way, but has not turned clients away yet. */
-bool handover_still_serves(const struct failover *f);
-
 /* target.c: to whom a master can hand over. */
 bool target_is_fit(const struct failover *f, const struct failover_view *v, node_id target,
                    char ret_why_not[static FAILOVER_REASON_SIZE]);
@@ -474,6 +337,13 @@ bool rank_is_fresh(const struct failover_config *c, const struct failover_view *
 bool rank_is_unhealthy(const struct failover_config *c, const struct failover_view *v,
                        node_id node);
 bool rank_is_eligible(const struct failover_config *c, const struct failover_view *v, node_id node);
+
+/* Whether this node may act as the master now. */
+static inline bool holds_lease(const struct failover_view *v)
+{
+        return v->lease == FAILOVER_LEASE_OURS && !instant_reached(v->demote_at, v->now) &&
+               !v->deposed;
+}
 
 /* An order counts for the mastership that it names, and the time until the next one. */
 static inline bool order_is_current(const struct failover_view *v, enum failover_order_type type)

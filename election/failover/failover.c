@@ -7,7 +7,7 @@
 
 #include "election/base/memory.h"
 #include "election/base/words.h"
-#include "election/failover/moves.h"
+#include "election/failover/failover-internal.h"
 
 struct failover_effect *failover_add(struct failover *f, enum failover_effect_type type)
 {
@@ -63,10 +63,10 @@ struct failover *failover_new(const struct failover_config *config, struct insta
         f->since = now;
         f->deadline = INSTANT_FOREVER;
         f->wake = now;
-        f->address_patience = FAILOVER_ADDRESS_PATIENCE;
+        f->addresses.patience = FAILOVER_ADDRESS_PATIENCE;
         f->next_id = config->steps_before;
-        f->order_answered = UINT64_MAX; /* none */
-        f->waited_round = UINT64_MAX; /* a lease that was never granted is free in round 0 */
+        f->orders.answered = UINT64_MAX; /* none */
+        f->candidacy.round = UINT64_MAX; /* a lease that was never granted is free in round 0 */
         return f;
 }
 
@@ -100,19 +100,19 @@ struct instant failover_since(const struct failover *f)
 
 bool failover_hands_over(const struct failover *f)
 {
-        return (f->state == FAILOVER_SWITCHING && f->target != NODE_NOBODY) ||
-               (f->state == FAILOVER_RELEASING && f->release_reserved);
+        return (f->state == FAILOVER_SWITCHING && f->handover.target != NODE_NOBODY) ||
+               (f->state == FAILOVER_RELEASING && f->handover.is_reserved);
 }
 
 const char *failover_stays(const struct failover *f)
 {
-        return f->stays;
+        return f->drain.stays;
 }
 
 /* A mastership ends once: who froze for its end did so for the lease that is free behind it. */
 uint64_t failover_frozen_round(const struct failover *f, const struct failover_view *view)
 {
-        bool frozen = f->frozen_epoch != 0 && f->frozen_epoch == view->epoch;
+        bool frozen = f->stream.frozen_epoch != 0 && f->stream.frozen_epoch == view->epoch;
 
         return frozen && view->lease == FAILOVER_LEASE_FREE ? view->freed : 0;
 }
@@ -124,13 +124,13 @@ bool failover_wants_lease(const struct failover *f)
 
 enum failover_cause failover_yielded(const struct failover *f)
 {
-        return f->yielded;
+        return f->change.yielded;
 }
 
 bool failover_is_closed(const struct failover *f)
 {
         if (f->state == FAILOVER_SWITCHING)
-                return f->plan_done;
+                return f->plan.is_done;
         return f->state == FAILOVER_STANDBY || f->state == FAILOVER_CANDIDATE ||
                f->state == FAILOVER_CAMPAIGNING || f->state == FAILOVER_RELEASING;
 }

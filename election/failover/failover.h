@@ -398,7 +398,7 @@ struct failover_config {
         node_id members[MEMBERS_MAX]; /* who can be master of this service */
         unsigned n_members;
         const char *names[MEMBERS_MAX + 1]; /* by node; borrowed for as long as the service lives */
-        bool observes; /* a database that elects for itself, and is not ours: see observed.h */
+        bool observes; /* a database that elects for itself, and is not ours: see observed.c */
         bool has_database;
         bool is_replaceable; /* its agent can adopt a database for a service that has had one */
         bool has_address;

@@ -7,7 +7,7 @@
 #include <assert.h>
 
 #include "election/base/words.h"
-#include "election/failover/moves.h"
+#include "election/failover/failover-internal.h"
 
 #define WRITE_RETRY (200 * USEC_PER_MSEC)
 #define ATTEMPT_PAUSE (2 * USEC_PER_SEC)
@@ -123,7 +123,8 @@ void fencing_promote(struct failover *f, const struct failover_view *v)
 /* The process before this one cannot have recorded a release, and etcd would take no write now. */
 static bool has_never_stopped(const struct failover *f, const struct failover_view *v)
 {
-        return f->is_resuming && v->may_acquire_at[f->config.self].usec == INSTANT_FOREVER.usec &&
+        return f->change.is_resuming &&
+               v->may_acquire_at[f->config.self].usec == INSTANT_FOREVER.usec &&
                (f->config.has_database ? own_report(f, v)->writable : v->has_addresses);
 }
 
@@ -210,7 +211,7 @@ static struct failover_effect *add_result(struct failover *f, bool ok)
 static void fail_earlier_order(struct failover *f, const struct failover_view *v)
 {
         if (v->order.type != FAILOVER_ORDER_NONE && v->order.epoch < v->epoch &&
-            v->order.id != f->order_answered)
+            v->order.id != f->orders.answered)
                 end_order(f, v, OUTCOME_FAILED, "%s %s",
                           failover_member(&f->config, f->config.self), f->waits);
 }
@@ -271,7 +272,7 @@ static bool go_on(struct failover *f, const struct failover_view *v)
 {
         const struct fencing_promotion *p = &f->fencing.promotion;
 
-        assert(f->plan_step == 0); /* F1 */
+        assert(f->plan.step == 0); /* F1 */
         if (p->n_failures > 0 && v->drain != FAILOVER_DRAIN_NONE)
                 return happen(f, v, MASTER_STEPS_FAILED, "this node is being drained");
         take_operators_word(f, v);

@@ -10,7 +10,7 @@
  * No comparison tells them apart. So the leader is cloned, and the store lists the others as stale until they are, too.
  */
 #include "election/base/words.h"
-#include "election/failover/moves.h"
+#include "election/failover/failover-internal.h"
 
 static bool is_running(const struct failover_config *c, const struct failover_view *v, node_id node)
 {
@@ -62,7 +62,7 @@ bool failover_is_stale(const struct failover *f, const struct failover_view *v)
         /* Only the operator can give such a node the lease. */
         bool is_chosen = v->lease == FAILOVER_LEASE_OURS && v->epoch > v->stale_epoch;
 
-        return node_set_has(v->stale, f->config.self) && f->joined_epoch <= v->stale_epoch &&
+        return node_set_has(v->stale, f->config.self) && f->stream.joined_epoch <= v->stale_epoch &&
                !is_chosen;
 }
 
@@ -70,7 +70,7 @@ bool look_at_following(struct failover *f, const struct failover_view *v)
 {
         const struct failover_report *own = own_report(f, v);
 
-        if (f->state != FAILOVER_MASTER || !f->leads)
+        if (f->state != FAILOVER_MASTER || !f->change.leads)
                 return false;
         if (!v->follows)
                 return sync_claim(f, v) != CLAIM_PENDING && happen(f, v, MASTER_PROMOTED, "");

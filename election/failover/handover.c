@@ -1,17 +1,48 @@
 /* The reasons for which a master hands over, and the target's progress while it does. */
 #include <assert.h>
 
-#include "election/failover/moves.h"
+#include "election/failover/failover-internal.h"
+
+/* All hand-overs run the same plan. The list in triggers.c says which reason goes first. */
+/* clang-format off */
+static const struct handover_kind {
+        enum master_event event;
+        enum failover_cause fault; /* the others hear it, and the next master records it */
+        bool is_ordered; /* an operator waits for the outcome */
+} handovers[] = {
+        [HANDOVER_DRAIN]     = { .event = MASTER_DRAINED },
+        [HANDOVER_STOP]      = { .event = MASTER_STOPPED },
+        [HANDOVER_ORDER]     = { .event = MASTER_ORDERED,     .is_ordered = true },
+        [HANDOVER_ADDRESSES] = { .event = MASTER_UNADDRESSED, .fault = FAILOVER_CAUSE_ADDRESS },
+        [HANDOVER_HEALTH]    = { .event = MASTER_UNHEALTHY,   .fault = FAILOVER_CAUSE_UNHEALTHY },
+        [HANDOVER_CHECKS]    = { .event = MASTER_UNHEALTHY,   .fault = FAILOVER_CAUSE_CHECK },
+        [HANDOVER_UPGRADE]   = { .event = MASTER_OUTDATED },
+        [HANDOVER_FAILBACK]  = { .event = MASTER_OUTRANKED },
+};
+/* clang-format on */
+
+bool handover_begin(struct failover *f, const struct failover_view *v, enum handover_reason reason, node_id target,
+                    const char *detail)
+{
+        const struct handover_kind *kind = &handovers[reason];
+
+        assert(f->state == FAILOVER_MASTER);
+        f->handover.target = target;
+        f->handover.is_ordered = kind->is_ordered;
+        if (kind->fault != FAILOVER_CAUSE_NONE)
+                f->change.yielded = kind->fault;
+        return happen(f, v, kind->event, detail);
+}
 
 /* The old master is about to follow, or streams already and is known to be healthy only after some looks. */
 static bool order_may_wait(struct failover *f, const struct failover_view *v)
 {
         struct instant limit;
 
-        if (f->order_seen != v->order.id || f->order_seen_at.usec == 0)
-                f->order_seen_at = v->now;
-        f->order_seen = v->order.id;
-        limit = instant_after(f->order_seen_at, FAILOVER_ORDER_PATIENCE);
+        if (f->orders.seen != v->order.id || f->orders.seen_at.usec == 0)
+                f->orders.seen_at = v->now;
+        f->orders.seen = v->order.id;
+        limit = instant_after(f->orders.seen_at, FAILOVER_ORDER_PATIENCE);
         if (instant_reached(limit, v->now) || !target_is_rejoining(f, v, v->order.target))
                 return false;
         f->wake = instant_earlier(f->wake, limit);
@@ -24,7 +55,7 @@ bool look_at_order(struct failover *f, const struct failover_view *v)
         char why_not[FAILOVER_REASON_SIZE];
 
         if (f->state != FAILOVER_MASTER || v->order.type == FAILOVER_ORDER_NONE ||
-            v->order.epoch != v->epoch || f->order_answered == v->order.id)
+            v->order.epoch != v->epoch || f->orders.answered == v->order.id)
                 return false;
         if (!(target == NODE_NOBODY ? target_find(f, v, &target, why_not)
                                     : target_is_fit(f, v, target, why_not))) {
@@ -32,9 +63,7 @@ bool look_at_order(struct failover *f, const struct failover_view *v)
                         end_order(f, v, OUTCOME_REFUSED, "%s", why_not);
                 return false;
         }
-        f->target = target;
-        f->is_ordered = true;
-        return happen(f, v, MASTER_ORDERED, "");
+        return handover_begin(f, v, HANDOVER_ORDER, target, "");
 }
 
 /* A standby that is never promoted by itself does not become master because this machine is stopped. */
@@ -46,7 +75,7 @@ static bool may_hand_over(const struct failover *f, const struct failover_view *
 /* A target that has just reconnected to etcd must wait. Clients are served meanwhile, if there is time. */
 static bool waits_for_target(struct failover *f, const struct failover_view *v)
 {
-        struct instant ready = v->may_acquire_at[f->target];
+        struct instant ready = v->may_acquire_at[f->handover.target];
 
         if (instant_reached(ready, v->now) || instant_until(ready, v->now) > instant_until(v->drain_until, v->now) / 2)
                 return false;
@@ -59,15 +88,15 @@ static bool waits_for_reconnection(struct failover *f, const struct failover_vie
 {
         usec_t spare = instant_until(v->drain_until, v->now) / 4;
 
-        if (f->drain_seen != v->drain_id)
-                f->reconnect_by = instant_after(v->now, spare < FAILOVER_RECONNECT_WAIT ? spare : FAILOVER_RECONNECT_WAIT);
-        f->drain_seen = v->drain_id;
-        for (unsigned i = 0; i < f->config.n_members && !instant_reached(f->reconnect_by, v->now); i++) {
+        if (f->drain.seen != v->drain_id)
+                f->drain.reconnect_by = instant_after(v->now, spare < FAILOVER_RECONNECT_WAIT ? spare : FAILOVER_RECONNECT_WAIT);
+        f->drain.seen = v->drain_id;
+        for (unsigned i = 0; i < f->config.n_members && !instant_reached(f->drain.reconnect_by, v->now); i++) {
                 node_id id = f->config.members[i];
 
                 if (id != f->config.self && v->may_acquire_at[id].usec == INSTANT_FOREVER.usec &&
                     rank_is_fresh(&f->config, v, id)) {
-                        f->wake = instant_earlier(f->wake, f->reconnect_by);
+                        f->wake = instant_earlier(f->wake, f->drain.reconnect_by);
                         return true;
                 }
         }
@@ -78,29 +107,29 @@ static bool waits_for_reconnection(struct failover *f, const struct failover_vie
 bool look_at_drain(struct failover *f, const struct failover_view *v)
 {
         char why_not[FAILOVER_REASON_SIZE] = "the service is in manual mode";
-        bool is_new = f->drain_tried != v->drain_id;
+        bool is_new = f->drain.tried != v->drain_id;
 
         if (f->state != FAILOVER_MASTER || v->drain == FAILOVER_DRAIN_NONE)
                 return false;
         if (is_new)
-                f->stays[0] = '\0';
+                f->drain.stays[0] = '\0';
         if (v->paused) {
                 set_stays(f, "the service is paused");
                 return false;
         }
-        f->is_ordered = false;
-        if (is_new && may_hand_over(f, v) && target_find(f, v, &f->target, why_not)) {
+        f->handover.is_ordered = false;
+        if (is_new && may_hand_over(f, v) && target_find(f, v, &f->handover.target, why_not)) {
                 if (waits_for_target(f, v))
                         return false;
-                f->drain_tried = v->drain_id;
-                return happen(f, v, MASTER_DRAINED, "");
+                f->drain.tried = v->drain_id;
+                return handover_begin(f, v, HANDOVER_DRAIN, f->handover.target, "");
         }
         if (is_new && may_hand_over(f, v) && waits_for_reconnection(f, v))
                 return false;
-        if (!f->stays[0])
+        if (!f->drain.stays[0])
                 set_stays(f, "%s", why_not);
-        f->target = NODE_NOBODY;
-        return v->drain == FAILOVER_DRAIN_STOP && happen(f, v, MASTER_STOPPED, f->stays);
+        f->handover.target = NODE_NOBODY;
+        return v->drain == FAILOVER_DRAIN_STOP && handover_begin(f, v, HANDOVER_STOP, NODE_NOBODY, f->drain.stays);
 }
 
 /*
@@ -113,36 +142,34 @@ bool look_at_upgrade(struct failover *f, const struct failover_view *v)
         node_id target;
 
         if (f->state != FAILOVER_MASTER || !own_report(f, v)->facts.outdated) {
-                f->upgrade_at = INSTANT_NEVER;
+                f->primary.upgrade_at = INSTANT_NEVER;
                 return false;
         }
         if (v->paused || !f->config.upgrade_restart || !f->config.automatic)
                 return false;
-        if (f->upgrade_at.usec == 0)
-                f->upgrade_at = instant_after(v->now, FAILOVER_UPGRADE_PAUSE);
-        if (!instant_reached(f->upgrade_at, v->now)) {
-                f->wake = instant_earlier(f->wake, f->upgrade_at);
+        if (f->primary.upgrade_at.usec == 0)
+                f->primary.upgrade_at = instant_after(v->now, FAILOVER_UPGRADE_PAUSE);
+        if (!instant_reached(f->primary.upgrade_at, v->now)) {
+                f->wake = instant_earlier(f->wake, f->primary.upgrade_at);
                 return false;
         }
         if (!target_find(f, v, &target, why_not) || v->reports[target].facts.outdated)
                 return false;
-        f->target = target;
-        f->is_ordered = false;
-        return happen(f, v, MASTER_OUTDATED, "");
+        return handover_begin(f, v, HANDOVER_UPGRADE, target, "");
 }
 
 /* A step may have failed before the hands took it up: then the addresses do not come when their obstacle goes. */
 void ask_for_addresses_again(struct failover *f, const struct failover_view *v)
 {
         if (v->has_addresses)
-                f->addresses_again = INSTANT_NEVER;
-        if (f->addresses_again.usec == INSTANT_NEVER.usec || f->state != FAILOVER_MASTER || v->has_address_problem ||
-            f->plan_step != 0 || f->restart != RESTART_NONE)
+                f->addresses.retry_at = INSTANT_NEVER;
+        if (f->addresses.retry_at.usec == INSTANT_NEVER.usec || f->state != FAILOVER_MASTER || v->has_address_problem ||
+            f->plan.step != 0 || f->restart.stage != RESTART_NONE)
                 return;
-        if (instant_reached(f->addresses_again, v->now))
+        if (instant_reached(f->addresses.retry_at, v->now))
                 plan_addresses(f, v);
         else
-                f->wake = instant_earlier(f->wake, f->addresses_again);
+                f->wake = instant_earlier(f->wake, f->addresses.retry_at);
 }
 
 /* Whether any other member of the service was heard after @since. */
@@ -161,31 +188,29 @@ bool look_at_addresses(struct failover *f, const struct failover_view *v)
         node_id target;
 
         if (!v->unaddressed && !own_report(f, v)->elastic.is_stuck) {
-                f->unaddressed_until = INSTANT_NEVER;
-                f->address_patience = FAILOVER_ADDRESS_PATIENCE;
+                f->addresses.hand_over_at = INSTANT_NEVER;
+                f->addresses.patience = FAILOVER_ADDRESS_PATIENCE;
                 return false;
         }
         /* A switchover that has failed is taken back in any mode. */
         if (f->state != FAILOVER_MASTER || ((v->paused || !f->config.automatic) && !arrival_is_awaited(f, v)))
                 return false;
         /* The wait begins when the others are heard: if the whole network is down, there is nobody to hand over to. */
-        if (f->unaddressed_until.usec == 0 || !hears_others(f, v, instant_before(f->unaddressed_until, f->address_patience)))
-                f->unaddressed_until = instant_after(v->now, f->address_patience);
+        if (f->addresses.hand_over_at.usec == 0 || !hears_others(f, v, instant_before(f->addresses.hand_over_at, f->addresses.patience)))
+                f->addresses.hand_over_at = instant_after(v->now, f->addresses.patience);
         /* The cloud's agent has been patient already. */
-        if (arrival_has_failed(f, v) && f->address_patience == FAILOVER_ADDRESS_PATIENCE)
-                f->unaddressed_until = v->now;
-        if (!instant_reached(f->unaddressed_until, v->now)) {
-                f->wake = instant_earlier(f->wake, f->unaddressed_until);
+        if (arrival_has_failed(f, v) && f->addresses.patience == FAILOVER_ADDRESS_PATIENCE)
+                f->addresses.hand_over_at = v->now;
+        if (!instant_reached(f->addresses.hand_over_at, v->now)) {
+                f->wake = instant_earlier(f->wake, f->addresses.hand_over_at);
                 return false;
         }
         if (v->unaddressed ? !target_find(f, v, &target, why_not) : !target_find_for_elastic(f, v, &target))
                 return false;
-        f->unaddressed_until = INSTANT_NEVER;
-        f->address_patience = backoff_next(f->address_patience, FAILOVER_ADDRESS_PATIENCE_MAX);
-        f->target = target;
-        f->is_ordered = false;
-        f->yielded = FAILOVER_CAUSE_ADDRESS;
-        return happen(f, v, MASTER_UNADDRESSED, v->unaddressed ? own_report(f, v)->reason : own_report(f, v)->elastic.reason);
+        f->addresses.hand_over_at = INSTANT_NEVER;
+        f->addresses.patience = backoff_next(f->addresses.patience, FAILOVER_ADDRESS_PATIENCE_MAX);
+        return handover_begin(f, v, HANDOVER_ADDRESSES, target,
+                              v->unaddressed ? own_report(f, v)->reason : own_report(f, v)->elastic.reason);
 }
 
 bool look_at_health(struct failover *f, const struct failover_view *v)
@@ -197,42 +222,39 @@ bool look_at_health(struct failover *f, const struct failover_view *v)
         if (!health_is_lost(f, v) || !target_find(f, v, &target, why_not))
                 return false;
         health_moves(f, v);
-        f->target = target;
-        f->is_ordered = false;
-        f->yielded = FAILOVER_CAUSE_UNHEALTHY;
-        return happen(f, v, MASTER_UNHEALTHY, own_report(f, v)->reason);
+        return handover_begin(f, v, HANDOVER_HEALTH, target, own_report(f, v)->reason);
 }
 
 bool look_at_checks(struct failover *f, const struct failover_view *v)
 {
-        if (!health_yields(f, v, &f->target))
+        node_id target;
+
+        if (!health_yields(f, v, &target))
                 return false;
-        f->is_ordered = false;
-        f->yielded = FAILOVER_CAUSE_CHECK;
-        return happen(f, v, MASTER_UNHEALTHY, own_report(f, v)->checks.problem);
+        return handover_begin(f, v, HANDOVER_CHECKS, target, own_report(f, v)->checks.problem);
 }
 
 /* In what way the target of a hand-over cannot be the next master any more; NULL if it can. */
 static const char *target_trouble(const struct failover *f, const struct failover_view *v)
 {
-        const struct failover_report *r = &v->reports[f->target];
-        struct instant grace = instant_after(f->closed_at, FAILOVER_TARGET_GRACE + v->slack);
+        const struct failover_report *r = &v->reports[f->handover.target];
+        struct instant grace = instant_after(f->handover.closed_at, FAILOVER_TARGET_GRACE + v->slack);
 
-        assert(f->state == FAILOVER_SWITCHING && f->target != NODE_NOBODY);
-        if (!rank_is_fresh(&f->config, v, f->target))
+        assert(f->state == FAILOVER_SWITCHING && f->handover.target != NODE_NOBODY);
+        if (!rank_is_fresh(&f->config, v, f->handover.target))
                 return "it stopped reporting";
-        if (v->may_acquire_at[f->target].usec == INSTANT_FOREVER.usec)
+        if (v->may_acquire_at[f->handover.target].usec == INSTANT_FOREVER.usec)
                 return "it cannot write to etcd";
-        if (!f->config.has_database || !instant_reached(f->began, r->heard))
+        if (!f->config.has_database || !instant_reached(f->change.began, r->heard))
                 return NULL;
         if (r->database != FAILOVER_DATABASE_RUNNING)
                 return "its database is not running";
         /* We have closed: what it does not receive now, it never will. */
-        if (f->plan_done && !r->streaming && position_missing(&r->position, &f->closed) > 0 &&
+        if (f->plan.is_done && !r->streaming && position_missing(&r->position, &f->handover.closed) > 0 &&
             instant_reached(grace, r->heard))
                 return "it is not streaming";
         /* How far a server was that did not end cleanly, nobody will tell, and a stop has no time to wait. */
-        if (f->plan_done && is_stopping(f, v) && !position_says_how_far(&f->closed))
+        if (f->plan.is_done && is_stopping(f, v) && !position_says_how_far(&f->handover.closed))
                 return "this node's final position is not known";
         return NULL;
 }
@@ -243,13 +265,13 @@ static const char *target_trouble(const struct failover *f, const struct failove
  */
 static bool target_has_everything(const struct failover *f, const struct failover_view *v)
 {
-        const struct failover_report *r = &v->reports[f->target];
+        const struct failover_report *r = &v->reports[f->handover.target];
 
-        assert(f->plan_done); /* only a closed database has a last position */
-        if (!f->config.has_database || order_forces(v, f->target))
+        assert(f->plan.is_done); /* only a closed database has a last position */
+        if (!f->config.has_database || order_forces(v, f->handover.target))
                 return true;
-        return position_says_how_far(&f->closed) && position_missing(&r->position, &f->closed) == 0 &&
-               instant_reached(f->closed_at, r->heard);
+        return position_says_how_far(&f->handover.closed) && position_missing(&r->position, &f->handover.closed) == 0 &&
+               instant_reached(f->handover.closed_at, r->heard);
 }
 
 bool handover_still_serves(const struct failover *f)
@@ -263,36 +285,36 @@ bool look_at_target(struct failover *f, const struct failover_view *v)
 {
         const char *trouble;
 
-        if (f->state != FAILOVER_SWITCHING || f->target == NODE_NOBODY)
+        if (f->state != FAILOVER_SWITCHING || f->handover.target == NODE_NOBODY)
                 return false;
         trouble = target_trouble(f, v);
         if (trouble && handover_still_serves(f))
                 return happen(f, v, MASTER_TARGET_LOST, trouble);
         if (trouble && is_stopping(f, v)) {
-                set_stays(f, "%s was to take over: %s", failover_member(&f->config, f->target), trouble);
-                f->target = NODE_NOBODY;
+                set_stays(f, "%s was to take over: %s", failover_member(&f->config, f->handover.target), trouble);
+                f->handover.target = NODE_NOBODY;
                 return true;
         }
         if (trouble)
                 return happen(f, v, MASTER_TIMED_OUT, trouble);
-        if (f->awaits_target && position_missing(&v->reports[f->target].position, &f->goal) == 0) {
-                f->awaits_target = false;
+        if (f->handover.awaits_target && position_missing(&v->reports[f->handover.target].position, &f->handover.goal) == 0) {
+                f->handover.awaits_target = false;
                 set_deadline(f, v, FAILOVER_SWITCH_LIMIT);
                 plan_next(f, v);
         }
-        return f->plan_done && target_has_everything(f, v) && happen(f, v, MASTER_TARGET_READY, "");
+        return f->plan.is_done && target_has_everything(f, v) && happen(f, v, MASTER_TARGET_READY, "");
 }
 
 /* The database closes when its standbys have everything, so it may be the target that holds it up. */
 static bool target_is_behind(const struct failover *f, const struct failover_view *v)
 {
-        return f->plan_done || position_missing(&v->reports[f->target].position, &own_report(f, v)->position) > 0;
+        return f->plan.is_done || position_missing(&v->reports[f->handover.target].position, &own_report(f, v)->position) > 0;
 }
 
 /* A stop goes on when the time for one thing is over; an order is given up as long as that costs nothing. */
 bool look_at_late_handover(struct failover *f, const struct failover_view *v)
 {
-        if (f->awaits_target)
+        if (f->handover.awaits_target)
                 return happen(f, v, MASTER_TARGET_LOST, "it does not receive the master's changes in time");
         if (!is_stopping(f, v))
                 return happen(f, v, handover_still_serves(f) ? MASTER_CHECKPOINT_LATE
@@ -303,6 +325,6 @@ bool look_at_late_handover(struct failover *f, const struct failover_view *v)
                 plan_next(f, v);
                 return true;
         }
-        f->target = NODE_NOBODY;
-        return f->plan_done || happen(f, v, MASTER_STEPS_FAILED, "timed out");
+        f->handover.target = NODE_NOBODY;
+        return f->plan.is_done || happen(f, v, MASTER_STEPS_FAILED, "timed out");
 }

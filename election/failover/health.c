@@ -35,19 +35,20 @@ bool health_is_only_red(const struct failover *f, const struct failover_view *v)
 void health_tell(struct failover *f, const struct failover_view *v)
 {
         const struct failover_report *own = own_report(f, v);
-        struct instant next = f->ill_told_at.usec ? instant_after(f->ill_told_at, TOLD_INTERVAL)
-                                                  : v->now;
+        struct instant next = f->health.logged_at.usec
+                                      ? instant_after(f->health.logged_at, TOLD_INTERVAL)
+                                      : v->now;
 
         if (f->state != FAILOVER_MASTER || !own->unhealthy) {
-                if (f->is_told_ill && f->state == FAILOVER_MASTER)
+                if (f->health.is_logged && f->state == FAILOVER_MASTER)
                         failover_note(f, "the service is healthy again");
-                f->is_told_ill = false;
-        } else if (!f->is_told_ill && instant_reached(next, v->now)) {
+                f->health.is_logged = false;
+        } else if (!f->health.is_logged && instant_reached(next, v->now)) {
                 failover_note(f, "the service is unhealthy: %s",
                               own->reason[0] ? own->reason : "its agent gave no reason");
-                f->is_told_ill = true;
-                f->ill_told_at = v->now;
-        } else if (!f->is_told_ill) {
+                f->health.is_logged = true;
+                f->health.logged_at = v->now;
+        } else if (!f->health.is_logged) {
                 f->wake = instant_earlier(f->wake, next);
         }
 }
@@ -55,23 +56,23 @@ void health_tell(struct failover *f, const struct failover_view *v)
 bool health_is_lost(struct failover *f, const struct failover_view *v)
 {
         if (f->state != FAILOVER_MASTER || !own_report(f, v)->unhealthy || v->paused) {
-                f->unhealthy_until = INSTANT_NEVER;
+                f->health.hand_over_at = INSTANT_NEVER;
                 return false;
         }
-        if (instant_reached(f->health_calm_at, v->now))
-                f->health_patience = f->config.has_database ? DATABASE_PATIENCE : PATIENCE;
-        if (f->unhealthy_until.usec == INSTANT_NEVER.usec)
-                f->unhealthy_until = instant_after(v->now, f->health_patience);
-        if (instant_reached(f->unhealthy_until, v->now))
+        if (instant_reached(f->health.calm_at, v->now))
+                f->health.patience = f->config.has_database ? DATABASE_PATIENCE : PATIENCE;
+        if (f->health.hand_over_at.usec == INSTANT_NEVER.usec)
+                f->health.hand_over_at = instant_after(v->now, f->health.patience);
+        if (instant_reached(f->health.hand_over_at, v->now))
                 return f->config.automatic && f->config.health_failover;
-        f->wake = instant_earlier(f->wake, f->unhealthy_until);
+        f->wake = instant_earlier(f->wake, f->health.hand_over_at);
         return false;
 }
 
 void health_moves(struct failover *f, const struct failover_view *v)
 {
-        f->health_patience = backoff_next(f->health_patience, FAILOVER_PATIENCE_MAX);
-        f->health_calm_at = instant_after(v->now, CALM);
+        f->health.patience = backoff_next(f->health.patience, FAILOVER_PATIENCE_MAX);
+        f->health.calm_at = instant_after(v->now, CALM);
 }
 
 /* The one that was tried longest ago; of those that were not, the best. */
@@ -85,7 +86,8 @@ static node_id find_green(const struct failover *f, const struct failover_view *
         for (unsigned i = 0; i < n; i++) {
                 node_id node = verdicts[i].node;
 
-                if (found != NODE_NOBODY && f->tried_at[node].usec >= f->tried_at[found].usec)
+                if (found != NODE_NOBODY &&
+                    f->health.tried_at[node].usec >= f->health.tried_at[found].usec)
                         continue;
                 if (v->reports[node].checks.color <= FAILOVER_GREEN &&
                     target_is_fit(f, v, node, why_not))
@@ -104,10 +106,10 @@ static void watch_master(struct failover *f, const struct failover_view *v)
         if (r->state == FAILOVER_MASTER && r->checks.color <= FAILOVER_GREEN &&
             (r->elastic.state == FAILOVER_ELASTIC_NONE ||
              r->elastic.state == FAILOVER_ELASTIC_HELD)) {
-                f->red_patience = 0;
-                memset(f->tried_at, 0, sizeof(f->tried_at));
+                f->health.red_patience = 0;
+                memset(f->health.tried_at, 0, sizeof(f->health.tried_at));
         }
-        f->tried_at[v->holder] = v->now;
+        f->health.tried_at[v->holder] = v->now;
 }
 
 /*
@@ -117,7 +119,7 @@ static void watch_master(struct failover *f, const struct failover_view *v)
 bool health_yields(struct failover *f, const struct failover_view *v, node_id *ret_target)
 {
         const struct failover_report *own = own_report(f, v);
-        struct instant next = instant_after(f->since, f->red_patience);
+        struct instant next = instant_after(f->since, f->health.red_patience);
         node_id target;
 
         watch_master(f, v);
@@ -130,13 +132,15 @@ bool health_yields(struct failover *f, const struct failover_view *v, node_id *r
         target = find_green(f, v);
         if (target == NODE_NOBODY)
                 return false;
-        if (f->tried_at[target].usec != INSTANT_NEVER.usec && !instant_reached(next, v->now)) {
+        if (f->health.tried_at[target].usec != INSTANT_NEVER.usec &&
+            !instant_reached(next, v->now)) {
                 f->wake = instant_earlier(f->wake, next);
                 return false;
         }
-        f->red_patience = f->red_patience ? backoff_next(f->red_patience, FAILOVER_PATIENCE_MAX)
-                                          : RED_PATIENCE;
-        f->tried_at[target] = v->now; /* also if it never gets the lease */
+        f->health.red_patience = f->health.red_patience ? backoff_next(f->health.red_patience,
+                                                                       FAILOVER_PATIENCE_MAX)
+                                                        : RED_PATIENCE;
+        f->health.tried_at[target] = v->now; /* also if it never gets the lease */
         *ret_target = target;
         return true;
 }

@@ -27,14 +27,14 @@ struct instant hooks_begin(struct failover *f, const struct failover_view *v,
 /* A process that takes up the lease of the one before it may find the service running. */
 void hooks_promotion(struct failover *f, const struct failover_view *v)
 {
-        f->hooks.owes_before_promote = f->cause[0] != '\0' ||
+        f->hooks.owes_before_promote = f->change.cause[0] != '\0' ||
                                        (!f->config.has_database && !v->has_addresses);
         f->hooks.owes_after_promote = true;
 }
 
 bool hooks_are_due(const struct failover *f, enum failover_step step)
 {
-        return f->config.hook_limits[step] > 0 && !f->leads &&
+        return f->config.hook_limits[step] > 0 && !f->change.leads &&
                (step != FAILOVER_STEP_BEFORE_PROMOTE || f->hooks.owes_before_promote);
 }
 
@@ -78,7 +78,7 @@ void hooks_look(struct failover *f, const struct failover_view *v)
 
         if (f->state == FAILOVER_MASTER)
                 settle(f, v);
-        if (f->plan_step != 0 && failover_step_is_hook(f->plan.steps[f->plan.current]))
+        if (f->plan.step != 0 && failover_step_is_hook(f->plan.steps[f->plan.current]))
                 f->deadline = instant_later(f->deadline, instant_after(h->deadline, ANSWER_GRACE));
         if (h->bar[0] == '\0')
                 return;

@@ -2,14 +2,12 @@
  * The role of this node for one service as a table of rules: what may happen in which state, what
  * is done about it, and what comes then. Who reads the table needs no C.
  */
-#include "election/failover/master.h"
-
 #include <assert.h>
 #include <stdarg.h>
 #include <string.h>
 
 #include "election/base/words.h"
-#include "election/failover/moves.h"
+#include "election/failover/failover-internal.h"
 
 void set_deadline(struct failover *f, const struct failover_view *v, usec_t limit)
 {
@@ -18,9 +16,9 @@ void set_deadline(struct failover *f, const struct failover_view *v, usec_t limi
 
 static void candidate(struct failover *f, const struct failover_view *v)
 {
-        if (f->waited_round != v->freed) {
-                f->waited_round = v->freed;
-                f->waited_since = v->now;
+        if (f->candidacy.round != v->freed) {
+                f->candidacy.round = v->freed;
+                f->candidacy.since = v->now;
         }
 }
 
@@ -30,9 +28,9 @@ __attribute__((format(printf, 3, 4))) static void set_cause(struct failover *f, 
 {
         va_list ap;
 
-        f->cause_code = code;
+        f->change.cause_code = code;
         va_start(ap, format);
-        words_vprint(f->cause, sizeof(f->cause), format, ap);
+        words_vprint(f->change.cause, sizeof(f->change.cause), format, ap);
         va_end(ap);
 }
 
@@ -57,7 +55,7 @@ static void campaign(struct failover *f, const struct failover_view *v)
 {
         const char *last = failover_member(&f->config, v->holder);
 
-        assert(failover_is_closed(f) && f->plan_step == 0); /* nothing serves before the grant */
+        assert(failover_is_closed(f) && f->plan.step == 0); /* nothing serves before the grant */
         assert(!f->config.has_database || bootstrap_is_ready(f, v) || rank_is_eligible(&f->config, v, f->config.self));
         if (v->lease == FAILOVER_LEASE_UNUSED || v->holder == NODE_NOBODY)
                 set_cause(f, FAILOVER_CAUSE_FIRST, "the first master");
@@ -72,7 +70,7 @@ static void campaign(struct failover *f, const struct failover_view *v)
                           v->reports[v->holder].yielded == FAILOVER_CAUSE_UNHEALTHY ? " after its database failed" : "");
         assert(v->lease == FAILOVER_LEASE_FREE || v->lease == FAILOVER_LEASE_UNUSED);
         assert(!v->deposed);
-        f->began = v->freed_at.usec ? v->freed_at : v->now;
+        f->change.began = v->freed_at.usec ? v->freed_at : v->now;
         sync_campaign(f, v);
         failover_add(f, FAILOVER_CAMPAIGN);
         set_deadline(f, v, f->config.ttl / 2);
@@ -92,16 +90,16 @@ static void promote(struct failover *f, const struct failover_view *v)
 
         assert(holds_lease(v)); /* L11 */
         /* Without a campaign, the process before this one had the lease: was it through with it? */
-        f->is_resuming = !f->cause[0];
-        if (f->is_resuming && is_known_not_to_be_primary(own))
+        f->change.is_resuming = !f->change.cause[0];
+        if (f->change.is_resuming && is_known_not_to_be_primary(own))
                 set_cause(f, FAILOVER_CAUSE_UNKNOWN, CHANGE_AFTER_RESTART);
         care_drop(f);
-        f->apart_since = INSTANT_NEVER;
+        f->stream.apart_since = INSTANT_NEVER;
         f->first = (struct failover_first){ 0 };
-        f->frozen_epoch = 0;
-        f->leads = v->follows;
-        if (f->began.usec == 0)
-                f->began = v->now;
+        f->stream.frozen_epoch = 0;
+        f->change.leads = v->follows;
+        if (f->change.began.usec == 0)
+                f->change.began = v->now;
         fencing_promote(f, v);
 }
 
@@ -121,7 +119,7 @@ void end_order(struct failover *f, const struct failover_view *v, enum outcome o
         va_start(ap, format);
         words_vprint(why, sizeof(why), format, ap);
         va_end(ap);
-        f->order_answered = v->order.id;
+        f->orders.answered = v->order.id;
         e->ok = outcome == OUTCOME_DONE;
         failover_text(e, "%s%s%s", outcome_name(outcome), why[0] ? ": " : "", why);
 }
@@ -131,7 +129,7 @@ static void end_earlier_order(struct failover *f, const struct failover_view *v)
 {
         const char *self = failover_member(&f->config, f->config.self);
         const struct failover_order *order = &v->order;
-        bool is_undone = order->epoch == f->handed_epoch && order->type == FAILOVER_ORDER_SWITCHOVER;
+        bool is_undone = order->epoch == f->handover.last_epoch && order->type == FAILOVER_ORDER_SWITCHOVER;
         node_id refused = arrival_failed_on(f, v);
 
         if (order->type == FAILOVER_ORDER_NONE || order->epoch >= v->epoch || arrival_is_awaited(f, v))
@@ -150,20 +148,20 @@ static void end_earlier_order(struct failover *f, const struct failover_view *v)
 
 static void rule(struct failover *f, const struct failover_view *v)
 {
-        assert(f->plan_done && !f->fencing.promotion.is_held_back);
+        assert(f->plan.is_done && !f->fencing.promotion.is_held_back);
         /* A master that was only taken up again is no change of master. */
-        if (f->cause[0]) {
+        if (f->change.cause[0]) {
                 struct failover_effect *e = failover_add(f, FAILOVER_HISTORY);
 
-                e->took = v->now.usec - f->began.usec;
+                e->took = v->now.usec - f->change.began.usec;
                 e->ok = true;
-                e->cause = f->cause_code;
-                failover_text(e, "%s", f->cause);
+                e->cause = f->change.cause_code;
+                failover_text(e, "%s", f->change.cause);
         }
-        f->cause[0] = '\0';
-        f->is_resuming = false;
+        f->change.cause[0] = '\0';
+        f->change.is_resuming = false;
         end_earlier_order(f, v);
-        f->began = INSTANT_NEVER;
+        f->change.began = INSTANT_NEVER;
 }
 
 void set_stays(struct failover *f, const char *format, ...)
@@ -171,14 +169,14 @@ void set_stays(struct failover *f, const char *format, ...)
         va_list ap;
 
         va_start(ap, format);
-        words_vprint(f->stays, sizeof(f->stays), format, ap);
+        words_vprint(f->drain.stays, sizeof(f->drain.stays), format, ap);
         va_end(ap);
 }
 
 /* Whoever wanted the hand-over is told that it came to nothing. */
 static void end_in_vain(struct failover *f, const struct failover_view *v, enum outcome outcome)
 {
-        if (f->is_ordered)
+        if (f->handover.is_ordered)
                 end_order(f, v, outcome, "%s", f->why);
         else
                 set_stays(f, "%s: %s", outcome_name(outcome), f->why);
@@ -187,17 +185,17 @@ static void end_in_vain(struct failover *f, const struct failover_view *v, enum 
 /* This master closes whatever becomes of the target. */
 bool is_stopping(const struct failover *f, const struct failover_view *v)
 {
-        return !f->is_ordered && v->drain == FAILOVER_DRAIN_STOP;
+        return !f->handover.is_ordered && v->drain == FAILOVER_DRAIN_STOP;
 }
 
 /* The checkpoint comes first, while clients are still served: a stop leaves half of its time for the rest. */
 static void hand_over(struct failover *f, const struct failover_view *v)
 {
-        assert(holds_lease(v) && f->target != f->config.self);
-        f->began = v->now;
-        f->closed = (struct failover_position){ 0 };
-        f->awaits_target = false;
-        planned_begin(f, v, f->is_ordered ? CONDITION_SWITCHOVER : 0);
+        assert(holds_lease(v) && f->handover.target != f->config.self);
+        f->change.began = v->now;
+        f->handover.closed = (struct failover_position){ 0 };
+        f->handover.awaits_target = false;
+        planned_begin(f, v, f->handover.is_ordered ? CONDITION_SWITCHOVER : 0);
         plan_handover(f, v);
         set_deadline(f, v, FAILOVER_STEP_LIMIT);
         if (is_stopping(f, v))
@@ -208,13 +206,13 @@ static void hand_over(struct failover *f, const struct failover_view *v)
 
 static void give_to_target(struct failover *f, const struct failover_view *v)
 {
-        assert(f->target != NODE_NOBODY && f->target != f->config.self);
+        assert(f->handover.target != NODE_NOBODY && f->handover.target != f->config.self);
         assert(failover_is_closed(f)); /* L7 */
         fencing_released(f);
         plan_drop(f);
-        f->release_reserved = true;
-        f->handed_epoch = v->epoch;
-        failover_add(f, FAILOVER_RELEASE)->peer = f->target;
+        f->handover.is_reserved = true;
+        f->handover.last_epoch = v->epoch;
+        failover_add(f, FAILOVER_RELEASE)->peer = f->handover.target;
         set_deadline(f, v, FAILOVER_RELEASE_RETRY);
 }
 
@@ -222,7 +220,7 @@ static void restart(struct failover *f, const struct failover_view *v)
 {
         assert(holds_lease(v) && f->config.has_database);
         set_cause(f, FAILOVER_CAUSE_RESTART, "the database was restarted in place");
-        f->began = v->now;
+        f->change.began = v->now;
         plan_restart(f, v);
         set_deadline(f, v, FAILOVER_RECOVERY_LIMIT);
 }
@@ -237,7 +235,7 @@ static void renew(struct failover *f, const struct failover_view *v)
 {
         assert(holds_lease(v) && restart_is_ready(f));
         set_cause(f, FAILOVER_CAUSE_RESTART, "the operator restarted the database");
-        f->began = v->now;
+        f->change.began = v->now;
         restart_close(f, v);
         set_deadline(f, v, FAILOVER_RECOVERY_LIMIT);
 }
@@ -246,7 +244,7 @@ static void undo_handover(struct failover *f, const struct failover_view *v)
 {
         end_in_vain(f, v, OUTCOME_UNDONE);
         set_cause(f, FAILOVER_CAUSE_UNDONE, "a switchover was undone");
-        f->began = v->now;
+        f->change.began = v->now;
         plan_undo(f, v);
         set_deadline(f, v, FAILOVER_RECOVERY_LIMIT);
 }
@@ -270,7 +268,7 @@ static void demote(struct failover *f, const struct failover_view *v)
         /* No shutdown comes to its end there. */
         if (own_report(f, v)->disk == FAILOVER_DISK_HANGS)
                 mode = FAILOVER_MODE_KILL;
-        f->release_reserved = false;
+        f->handover.is_reserved = false;
         if (f->state == FAILOVER_SWITCHING)
                 end_in_vain(f, v, OUTCOME_FAILED);
         plan_demotion(f, v, mode);
@@ -279,7 +277,7 @@ static void demote(struct failover *f, const struct failover_view *v)
 
 static void close_by_force(struct failover *f, const struct failover_view *v)
 {
-        f->release_reserved = false;
+        f->handover.is_reserved = false;
         plan_demotion(f, v, FAILOVER_MODE_KILL);
         set_deadline(f, v, FAILOVER_STEP_LIMIT);
 }
@@ -291,7 +289,7 @@ static void release(struct failover *f, const struct failover_view *v)
                               "the lease is left to expire: it is from another boot, which may still be running");
         fencing_released(f);
         plan_drop(f);
-        failover_add(f, FAILOVER_RELEASE)->peer = f->release_reserved ? f->target : NODE_NOBODY;
+        failover_add(f, FAILOVER_RELEASE)->peer = f->handover.is_reserved ? f->handover.target : NODE_NOBODY;
         set_deadline(f, v, FAILOVER_RELEASE_RETRY);
 }
 
@@ -299,9 +297,9 @@ static void rest(struct failover *f, const struct failover_view *v)
 {
         assert(failover_is_closed(f)); /* L7 */
         plan_drop(f);
-        f->release_reserved = false;
-        f->began = INSTANT_NEVER;
-        f->care_again = v->now;
+        f->handover.is_reserved = false;
+        f->change.began = INSTANT_NEVER;
+        f->repair.next_at = v->now;
 }
 
 static void retry_later(struct failover *f, const struct failover_view *v)
@@ -445,9 +443,9 @@ static void move(struct failover *f, const struct failover_view *v, const struct
         f->state = rule->next;
         f->since = v->now;
         if (f->state == FAILOVER_MASTER || f->state == FAILOVER_PROMOTING)
-                f->yielded = FAILOVER_CAUSE_NONE;
+                f->change.yielded = FAILOVER_CAUSE_NONE;
         if (rule->event == MASTER_DATABASE_LOST || rule->event == MASTER_RECOVERY_LONG)
-                f->yielded = FAILOVER_CAUSE_UNHEALTHY;
+                f->change.yielded = FAILOVER_CAUSE_UNHEALTHY;
         failover_add(f, FAILOVER_REPORT);
 }
 

@@ -2,8 +2,6 @@
  * The database has decided already, so nothing is waited for. An address is better nowhere than at a server outside of
  * its cluster, whose clients would read old data or write where nobody else does.
  */
-#include "election/failover/observed.h"
-
 #include <stdio.h>
 
 #include "election/failover/failover-internal.h"

@@ -19,7 +19,7 @@ static bool is_needed(const struct failover *f, enum failover_step step)
 
 static usec_t limit_of(const struct failover *f, enum failover_step step)
 {
-        if (step == FAILOVER_STEP_DEMOTE && f->demote_mode != FAILOVER_MODE_FAST)
+        if (step == FAILOVER_STEP_DEMOTE && f->plan.demote_mode != FAILOVER_MODE_FAST)
                 return FAILOVER_HARD_STOP_LIMIT;
         if (step == FAILOVER_STEP_ADDRESS_ADD || step == FAILOVER_STEP_ADDRESS_REMOVE)
                 return FAILOVER_ADDRESS_LIMIT;
@@ -35,7 +35,7 @@ static struct instant deadline_of(const struct failover *f, const struct failove
 
         if (step != FAILOVER_STEP_DEMOTE || v->drain != FAILOVER_DRAIN_STOP || instant_reached(v->drain_until, v->now))
                 return limit;
-        return f->demote_mode == FAILOVER_MODE_FAST ? v->drain_until : instant_earlier(limit, v->drain_until);
+        return f->plan.demote_mode == FAILOVER_MODE_FAST ? v->drain_until : instant_earlier(limit, v->drain_until);
 }
 
 void plan_run_step(struct failover *f, const struct failover_view *v)
@@ -44,34 +44,34 @@ void plan_run_step(struct failover *f, const struct failover_view *v)
         struct instant deadline = failover_step_is_hook(step) ? hooks_begin(f, v, step) : deadline_of(f, v, step);
 
         assert(f->plan.current < f->plan.n);
-        assert(!opens(step) || !f->leads); /* a standby cluster takes no writes */
-        f->plan_step = failover_run(f, step, deadline, f->target);
-        f->effects[f->n_effects - 1].mode = f->demote_mode;
+        assert(!opens(step) || !f->change.leads); /* a standby cluster takes no writes */
+        f->plan.step = failover_run(f, step, deadline, f->handover.target);
+        f->effects[f->n_effects - 1].mode = f->plan.demote_mode;
 }
 
 void plan_start(struct failover *f, const struct failover_view *v, const enum failover_step *steps,
                 unsigned n)
 {
         plan_drop(f);
-        f->plan = (struct failover_plan){ 0 };
+        f->plan = (struct failover_plan){ .demote_mode = f->plan.demote_mode };
         for (unsigned i = 0; i < n; i++) {
                 if (!is_needed(f, steps[i]))
                         continue;
                 assert(f->plan.n < FAILOVER_PLAN_MAX);
-                f->plan.steps[f->plan.n++] = f->leads && opens(steps[i]) ? FAILOVER_STEP_LEAD : steps[i];
+                f->plan.steps[f->plan.n++] = f->change.leads && opens(steps[i]) ? FAILOVER_STEP_LEAD : steps[i];
         }
-        f->plan_done = f->plan.n == 0;
-        if (!f->plan_done)
+        f->plan.is_done = f->plan.n == 0;
+        if (!f->plan.is_done)
                 plan_run_step(f, v);
 }
 
 void plan_next(struct failover *f, const struct failover_view *v)
 {
-        assert(f->plan.current < f->plan.n && !f->plan_done);
-        f->plan_step = 0;
+        assert(f->plan.current < f->plan.n && !f->plan.is_done);
+        f->plan.step = 0;
         f->plan.current++;
-        f->plan_done = f->plan.current >= f->plan.n;
-        if (!f->plan_done)
+        f->plan.is_done = f->plan.current >= f->plan.n;
+        if (!f->plan.is_done)
                 plan_run_step(f, v);
         else
                 failover_add(f, FAILOVER_REPORT);
@@ -79,10 +79,10 @@ void plan_next(struct failover *f, const struct failover_view *v)
 
 void plan_drop(struct failover *f)
 {
-        if (f->plan_step != 0)
-                failover_add(f, FAILOVER_CANCEL)->id = f->plan_step;
-        f->plan_step = 0;
-        f->plan_done = false;
+        if (f->plan.step != 0)
+                failover_add(f, FAILOVER_CANCEL)->id = f->plan.step;
+        f->plan.step = 0;
+        f->plan.is_done = false;
         f->plan.n = 0;
 }
 
@@ -118,8 +118,8 @@ static void close_and_open(struct failover *f, const struct failover_view *v, en
         static const enum failover_step steps[] = { FAILOVER_STEP_DEMOTE, FAILOVER_STEP_BEFORE_PROMOTE,
                                                     FAILOVER_STEP_RESTART, FAILOVER_STEP_ADDRESS_ADD };
 
-        f->demote_mode = mode;
-        f->target = NODE_NOBODY;
+        f->plan.demote_mode = mode;
+        f->handover.target = NODE_NOBODY;
         plan_start(f, v, steps, 4);
 }
 
@@ -152,7 +152,7 @@ void plan_handover(struct failover *f, const struct failover_view *v)
         unsigned first = health_is_good(f, v) ? 0 : 1;
 
         assert(f->state == FAILOVER_MASTER);
-        f->demote_mode = FAILOVER_MODE_FAST;
+        f->plan.demote_mode = FAILOVER_MODE_FAST;
         plan_start(f, v, steps + first, 5 - first);
 }
 
@@ -161,7 +161,7 @@ void plan_demotion(struct failover *f, const struct failover_view *v, enum failo
         static const enum failover_step steps[] = { FAILOVER_STEP_ADDRESS_REMOVE,
                                                     FAILOVER_STEP_DEMOTE };
 
-        f->demote_mode = mode;
-        f->target = NODE_NOBODY; /* of a hand-over that came to nothing */
+        f->plan.demote_mode = mode;
+        f->handover.target = NODE_NOBODY; /* of a hand-over that came to nothing */
         plan_start(f, v, steps, 2);
 }

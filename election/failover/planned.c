@@ -9,32 +9,32 @@
 
 void planned_begin(struct failover *f, const struct failover_view *v, unsigned condition)
 {
-        f->planned = condition;
-        f->planned_epoch = v->epoch;
-        f->planned_since = v->now;
+        f->planned.condition = condition;
+        f->planned.epoch = v->epoch;
+        f->planned.since = v->now;
 }
 
 static bool is_standby_again(const struct failover *f, const struct failover_view *v)
 {
         const struct failover_report *own = own_report(f, v);
 
-        return f->restart == RESTART_NONE && v->lease == FAILOVER_LEASE_THEIRS && own->healthy &&
-               own->streaming && own->upstream == v->holder &&
+        return f->restart.stage == RESTART_NONE && v->lease == FAILOVER_LEASE_THEIRS &&
+               own->healthy && own->streaming && own->upstream == v->holder &&
                (!sync_exists(&v->sync) || sync_relies_on(&v->sync, f->config.self));
 }
 
 static bool goes_on(const struct failover *f, const struct failover_view *v)
 {
-        bool is_next_master_lost = v->lease == FAILOVER_LEASE_FREE && v->epoch != f->planned_epoch;
+        bool is_next_master_lost = v->lease == FAILOVER_LEASE_FREE && v->epoch != f->planned.epoch;
 
         if (f->state == FAILOVER_SWITCHING || f->state == FAILOVER_RELEASING)
-                return f->planned == CONDITION_SWITCHOVER;
+                return f->planned.condition == CONDITION_SWITCHOVER;
         if (f->state == FAILOVER_RESTARTING)
-                return f->restart != RESTART_NONE;
+                return f->restart.stage != RESTART_NONE;
         if (f->state == FAILOVER_MASTER) /* its standbys have yet to reconnect */
-                return f->planned == CONDITION_RESTART;
+                return f->planned.condition == CONDITION_RESTART;
         return (f->state == FAILOVER_STANDBY || f->state == FAILOVER_CANDIDATE) &&
-               f->care_failures == 0 && !is_next_master_lost && !is_standby_again(f, v);
+               f->repair.n_failures == 0 && !is_next_master_lost && !is_standby_again(f, v);
 }
 
 /* Until the checkpoint is done, clients are served. */
@@ -45,17 +45,18 @@ static bool prepares(const struct failover *f, const struct failover_view *v)
 
 void planned_look(struct failover *f, const struct failover_view *v)
 {
-        if (f->planned == 0)
+        if (f->planned.condition == 0)
                 return;
         if (!goes_on(f, v))
-                f->planned = 0;
+                f->planned.condition = 0;
         else if (f->config.has_database && prepares(f, v))
-                f->planned_since = v->now;
+                f->planned.since = v->now;
 }
 
 unsigned failover_planned(const struct failover *f, const struct failover_view *v)
 {
-        struct instant since = prepares(f, v) ? f->since : f->planned_since;
+        struct instant since = prepares(f, v) ? f->since : f->planned.since;
 
-        return instant_reached(instant_after(since, PLANNED_LIMIT), v->now) ? 0 : f->planned;
+        return instant_reached(instant_after(since, PLANNED_LIMIT), v->now) ? 0
+                                                                            : f->planned.condition;
 }

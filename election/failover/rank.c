@@ -7,7 +7,6 @@
 
 #include "election/base/words.h"
 #include "election/failover/failover-internal.h"
-#include "election/failover/observed.h"
 
 /* A report older than this many intervals says nothing about now. */
 enum { REPORTS_MISSED_MAX = 4 };

@@ -46,11 +46,11 @@ const char *failover_restart_objection(const struct failover *f, const struct fa
 {
         if (v->lease == FAILOVER_LEASE_UNUSED)
                 return "the service has never had a master: bootstrap it first";
-        if (f->restart != RESTART_NONE)
+        if (f->restart.stage != RESTART_NONE)
                 return "the database here is already being restarted";
         if (f->state != FAILOVER_MASTER && f->state != FAILOVER_STANDBY)
                 return "this node is busy with a change of master";
-        if (f->care_step != 0)
+        if (f->repair.step != 0)
                 return "the database here is being repaired or cloned; see failoverctl status";
         if (may_be_needed(f, v))
                 return NEEDED;
@@ -59,32 +59,32 @@ const char *failover_restart_objection(const struct failover *f, const struct fa
 
 bool failover_is_leaving(const struct failover *f)
 {
-        return f->state == FAILOVER_STANDBY && f->restart >= RESTART_LEAVING;
+        return f->state == FAILOVER_STANDBY && f->restart.stage >= RESTART_LEAVING;
 }
 
 static struct failover_effect *end(struct failover *f, const char *text)
 {
         struct failover_effect *e = failover_add(f, FAILOVER_RESTARTED);
 
-        failover_text(e, "%s%s", f->restart < RESTART_CLOSING ? "nothing was shut down: " : "",
-                      text);
+        failover_text(e, "%s%s",
+                      f->restart.stage < RESTART_CLOSING ? "nothing was shut down: " : "", text);
         if (failover_is_leaving(f)) /* commits may wait for it again */
                 failover_add(f, FAILOVER_REPORT);
-        f->restart = RESTART_NONE;
+        f->restart.stage = RESTART_NONE;
         return e;
 }
 
 void restart_fail(struct failover *f, const char *text)
 {
-        if (f->restart == RESTART_NONE)
+        if (f->restart.stage == RESTART_NONE)
                 return;
         (void)end(f, text);
-        f->planned = 0;
+        f->planned.condition = 0;
 }
 
 static void succeed(struct failover *f, const struct failover_view *v, const char *who)
 {
-        usec_t took = instant_until(v->now, f->restart_closing);
+        usec_t took = instant_until(v->now, f->restart.down_since);
         struct failover_effect *e = end(f, "");
 
         e->ok = true;
@@ -96,7 +96,7 @@ static void succeed(struct failover *f, const struct failover_view *v, const cha
 void restart_moved(struct failover *f, const struct failover_view *v,
                    const struct failover_effect *moved)
 {
-        if (f->restart == RESTART_CLOSING && moved->from == FAILOVER_RESTARTING &&
+        if (f->restart.stage == RESTART_CLOSING && moved->from == FAILOVER_RESTARTING &&
             moved->to == FAILOVER_MASTER)
                 succeed(f, v, "the database was unavailable to clients");
         else
@@ -106,7 +106,7 @@ void restart_moved(struct failover *f, const struct failover_view *v,
 /* Of a standby that is closed. Without a master it is only started. */
 static void start(struct failover *f, const struct failover_view *v)
 {
-        f->restart = RESTART_STARTING;
+        f->restart.stage = RESTART_STARTING;
         if (v->lease == FAILOVER_LEASE_THEIRS)
                 care_run(f, v, FAILOVER_STEP_REJOIN, FAILOVER_REJOIN_LIMIT, v->holder);
         else
@@ -115,8 +115,8 @@ static void start(struct failover *f, const struct failover_view *v)
 
 static void close_standby(struct failover *f, const struct failover_view *v)
 {
-        f->restart = RESTART_CLOSING;
-        f->restart_closing = v->now;
+        f->restart.stage = RESTART_CLOSING;
+        f->restart.down_since = v->now;
         planned_begin(f, v, CONDITION_RESTART);
         care_run(f, v, FAILOVER_STEP_DEMOTE, FAILOVER_STEP_LIMIT, NODE_NOBODY);
         f->effects[f->n_effects - 1].mode = FAILOVER_MODE_FAST;
@@ -128,8 +128,8 @@ bool restart_leave(struct failover *f, const struct failover_view *v)
                 restart_fail(f, NEEDED);
                 return false;
         }
-        if (failover_is_still_awaited(f, v) && !instant_reached(f->restart_leaves_by, v->now))
-                f->wake = instant_earlier(f->wake, f->restart_leaves_by);
+        if (failover_is_still_awaited(f, v) && !instant_reached(f->restart.leaves_by, v->now))
+                f->wake = instant_earlier(f->wake, f->restart.leaves_by);
         else
                 close_standby(f, v);
         return true;
@@ -142,7 +142,7 @@ void restart_begin(struct failover *f, const struct failover_view *v)
 
         if (!f->config.has_database || failover_restart_objection(f, v))
                 return; /* said to whoever ordered it */
-        f->restart = RESTART_PREPARING;
+        f->restart.stage = RESTART_PREPARING;
         if (f->state == FAILOVER_MASTER)
                 plan_start(f, v, steps, serves ? 1 : 0);
         else if (serves)
@@ -157,30 +157,31 @@ void restart_begin(struct failover *f, const struct failover_view *v)
 
 void restart_close(struct failover *f, const struct failover_view *v)
 {
-        f->restart = RESTART_CLOSING;
-        f->restart_closing = v->now;
+        f->restart.stage = RESTART_CLOSING;
+        f->restart.down_since = v->now;
         planned_begin(f, v, CONDITION_RESTART);
         plan_renewal(f, v);
 }
 
 bool restart_is_ready(const struct failover *f)
 {
-        return f->restart == RESTART_PREPARING && f->state == FAILOVER_MASTER && f->plan_done;
+        return f->restart.stage == RESTART_PREPARING && f->state == FAILOVER_MASTER &&
+               f->plan.is_done;
 }
 
 bool restart_step_ended(struct failover *f, const struct failover_view *v, bool ok,
                         const char *text)
 {
-        if (f->restart == RESTART_NONE)
+        if (f->restart.stage == RESTART_NONE)
                 return false;
         if (!ok) {
                 restart_fail(f, text);
                 return false;
         }
-        switch (f->restart) {
+        switch (f->restart.stage) {
         case RESTART_PREPARING:
-                f->restart = RESTART_LEAVING;
-                f->restart_leaves_by = instant_after(v->now, FAILOVER_RELIEVED_WITHIN);
+                f->restart.stage = RESTART_LEAVING;
+                f->restart.leaves_by = instant_after(v->now, FAILOVER_RELIEVED_WITHIN);
                 if (!restart_leave(f, v))
                         return false;
                 planned_begin(f, v, CONDITION_RESTART);

@@ -4,13 +4,13 @@
  */
 #include <assert.h>
 
-#include "election/failover/moves.h"
+#include "election/failover/failover-internal.h"
 
 #define GATE_MARGIN (100 * USEC_PER_MSEC)
 
 bool failover_may_suspend(const struct failover *f)
 {
-        return f->config.suspend_timeout > 0 && !f->leads &&
+        return f->config.suspend_timeout > 0 && !f->change.leads &&
                (f->state == FAILOVER_MASTER || f->state == FAILOVER_SUSPENDED);
 }
 
@@ -53,7 +53,7 @@ void suspension_resume(struct failover *f, const struct failover_view *v)
 {
         assert(v->lease == FAILOVER_LEASE_OURS && continues(f, v));
         /* What went wrong with the network may have counted against this node. */
-        f->unaddressed_until = f->unhealthy_until = INSTANT_NEVER;
+        f->addresses.hand_over_at = f->health.hand_over_at = INSTANT_NEVER;
         f->suspension.settles_at = instant_after(v->now,
                                                  instant_until(v->now, f->suspension.began));
         if (v->epoch == f->suspension.epoch)

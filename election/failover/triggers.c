@@ -2,9 +2,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "election/failover/master.h"
-#include "election/failover/moves.h"
-#include "election/failover/observed.h"
+#include "election/failover/failover-internal.h"
 
 static bool look_at_grant(struct failover *f, const struct failover_view *v)
 {
@@ -99,9 +97,9 @@ static bool is_to_be_opened(const struct failover_report *own)
 /* Who pauses, restarts the database and resumes is faster than the report of the new server. */
 static bool has_just_resumed(struct failover *f, const struct failover_view *v)
 {
-        struct instant settled = instant_after(f->resumed_at, FAILOVER_RESUME_PAUSE);
+        struct instant settled = instant_after(f->primary.resumed_at, FAILOVER_RESUME_PAUSE);
 
-        if (f->resumed_at.usec == INSTANT_NEVER.usec || instant_reached(settled, v->now))
+        if (f->primary.resumed_at.usec == INSTANT_NEVER.usec || instant_reached(settled, v->now))
                 return false;
         f->wake = instant_earlier(f->wake, settled);
         return true;
@@ -131,14 +129,14 @@ static bool look_at_disk(struct failover *f, const struct failover_view *v)
  */
 static bool resumes_hung_server(const struct failover *f, const struct failover_view *v)
 {
-        return f->state == FAILOVER_PROMOTING && f->is_resuming &&
+        return f->state == FAILOVER_PROMOTING && f->change.is_resuming &&
                own_report(f, v)->database == FAILOVER_DATABASE_HUNG;
 }
 
 /* A standby can become ready during that minute. */
 static bool restarts_hung_server(const struct failover *f, const struct failover_view *v)
 {
-        return f->state == FAILOVER_RESTARTING && f->plan_step != 0 && f->plan.steps[0] == FAILOVER_STEP_RESTART &&
+        return f->state == FAILOVER_RESTARTING && f->plan.step != 0 && f->plan.steps[0] == FAILOVER_STEP_RESTART &&
                own_report(f, v)->database == FAILOVER_DATABASE_HUNG;
 }
 
@@ -159,18 +157,18 @@ static bool look_at_database(struct failover *f, const struct failover_view *v)
         const char *trouble;
         node_id other;
 
-        if (f->was_paused && !v->paused)
-                f->resumed_at = v->now;
-        f->was_paused = v->paused;
+        if (f->primary.was_paused && !v->paused)
+                f->primary.resumed_at = v->now;
+        f->primary.was_paused = v->paused;
         trouble = database_trouble(own_report(f, v));
-        if (f->state == FAILOVER_SWITCHING && f->awaits_target && trouble)
+        if (f->state == FAILOVER_SWITCHING && f->handover.awaits_target && trouble)
                 return happen(f, v, MASTER_DATABASE_RESTARTABLE, trouble);
         if ((f->state != FAILOVER_MASTER && !resumes_hung_server(f, v) && !restarts_hung_server(f, v)) ||
             !f->config.has_database)
                 return false;
         if (own_report(f, v)->disk != FAILOVER_DISK_WELL)
                 return look_at_disk(f, v);
-        if (!f->leads && is_to_be_opened(own_report(f, v)))
+        if (!f->change.leads && is_to_be_opened(own_report(f, v)))
                 return happen(f, v, MASTER_DATABASE_READ_ONLY, "");
         if (v->paused)
                 return false;
@@ -209,17 +207,17 @@ static bool look_at_recovery(struct failover *f, const struct failover_view *v)
 
         if ((f->state != FAILOVER_MASTER && f->state != FAILOVER_RESTARTING) ||
             own_report(f, v)->database != FAILOVER_DATABASE_STARTING) {
-                f->recovers_since = INSTANT_NEVER;
+                f->primary.recovers_since = INSTANT_NEVER;
                 return false;
         }
-        if (f->recovers_since.usec == 0)
-                f->recovers_since = v->now;
+        if (f->primary.recovers_since.usec == 0)
+                f->primary.recovers_since = v->now;
         if (v->paused || !f->config.automatic || !rank_finds_other(f, v, &other))
                 return false;
         has_all = has_all_of_ours(f, v, other);
         if (!has_all && f->config.crash_restart)
                 return false;
-        limit = instant_after(f->recovers_since, has_all ? FAILOVER_RECOVERY_PATIENCE : FAILOVER_RECOVERY_PATIENCE_MAX);
+        limit = instant_after(f->primary.recovers_since, has_all ? FAILOVER_RECOVERY_PATIENCE : FAILOVER_RECOVERY_PATIENCE_MAX);
         if (instant_reached(limit, v->now))
                 return happen(f, v, MASTER_RECOVERY_LONG, own_report(f, v)->reason);
         f->wake = instant_earlier(f->wake, limit);
@@ -250,7 +248,7 @@ static bool look_at_forced_order(struct failover *f, const struct failover_view 
         unsigned n;
 
         if (f->state != FAILOVER_CANDIDATE || !order_is_current(v, FAILOVER_ORDER_FAILOVER) ||
-            v->order.target != f->config.self || f->order_answered == v->order.id)
+            v->order.target != f->config.self || f->orders.answered == v->order.id)
                 return false;
         n = failover_rank(&f->config, v, verdicts);
         own = verdict_of(verdicts, n, f->config.self);
@@ -266,7 +264,7 @@ static bool look_at_forced_order(struct failover *f, const struct failover_view 
 
 static bool look_at_steps(struct failover *f, const struct failover_view *v)
 {
-        return f->plan_done && (f->state != FAILOVER_SWITCHING || f->target == NODE_NOBODY) &&
+        return f->plan.is_done && (f->state != FAILOVER_SWITCHING || f->handover.target == NODE_NOBODY) &&
                happen(f, v, MASTER_STEPS_DONE, v->unaddressed ? "except for the virtual IPs" : "");
 }
 
@@ -279,35 +277,75 @@ static bool look_at_clock(struct failover *f, const struct failover_view *v)
         return happen(f, v, must_keep_restarting(f, v) ? MASTER_DATABASE_RESTARTABLE : MASTER_TIMED_OUT, "");
 }
 
+/*
+ * What can change the state, the most urgent first. A trigger returns true if it has changed what the others see, and
+ * then the list begins again. So each one can rely on those above it having found nothing, and each one runs in the
+ * final state, where it resets the timers that no longer apply.
+ */
+static bool (*const triggers[])(struct failover *, const struct failover_view *) = {
+        /* The right to act. Below this, a node that acts as the master holds the lease (L11). */
+        look_at_lease,
+
+        /* A change that is under way goes on before another one begins. */
+        look_at_fencing,
+        look_at_steps,
+        look_at_following,
+        look_at_target,
+
+        /* A node that is leaving hands over, rather than restart a failed database. */
+        look_at_drain,
+
+        /* A failed database cannot hand over in good order, whoever asks for that. */
+        look_at_database,
+        look_at_observed,
+        look_at_recovery,
+
+        /* The operator's choice of a target goes before ours. */
+        look_at_order,
+        look_at_forced_order,
+
+        /* Faults of a running master. If there are several, the history names the first. */
+        look_at_addresses,
+        look_at_health,
+        look_at_checks,
+
+        /* What can wait. A restart loads the new programs too, which saves the hand-over for them. */
+        look_at_restart,
+        look_at_upgrade,
+        look_at_failback,
+
+        /* A result that arrives together with its deadline counts as in time. */
+        look_at_clock,
+
+        /* A node asks for the lease only when nothing else is left, such as verifying its own release. */
+        look_at_choice,
+};
+
 /* Looks at the world until nothing in it moves the state any more. */
 static void look(struct failover *f, const struct failover_view *v)
 {
-        static bool (*const looks[])(struct failover *, const struct failover_view *) = {
-                look_at_lease,    look_at_fencing, look_at_steps, look_at_following,
-                look_at_target,   look_at_drain, look_at_database,     look_at_observed,
-                look_at_recovery, look_at_order, look_at_forced_order, look_at_addresses, look_at_health,
-                look_at_checks,   look_at_restart, look_at_upgrade,    look_at_failback, look_at_clock,
-                look_at_choice,
-        };
         /* A bound, not a rule: no chain of moves within one view is longer than the states. */
         unsigned left = FAILOVER_STATES;
         size_t i = 0;
 
         f->wake = INSTANT_FOREVER;
-        while (i < sizeof(looks) / sizeof(looks[0])) {
-                bool moved = looks[i](f, v);
+        while (i < sizeof(triggers) / sizeof(triggers[0])) {
+                bool moved = triggers[i](f, v);
 
                 assert(!moved || left-- > 0);
                 i = moved ? 0 : i + 1;
         }
+
+        /* The state is final: none of these changes it. */
         ask_for_addresses_again(f, v);
         arrival_look(f, v);
         hooks_look(f, v);
         errant_look(f, v);
         sync_look(f, v);
-        quorum_look(f, v);
+        quorum_look(f, v); /* reports what sync_look() has found */
         if (f->state == FAILOVER_STANDBY || f->state == FAILOVER_CANDIDATE)
-                care_look(f, v);
+                care_look(f, v); /* repairs what errant_look() has found */
+        planned_look(f, v);
 }
 
 /* A hand-over counts its time from the first thing that clients notice. */
@@ -322,13 +360,13 @@ static void handover_step_ended(struct failover *f, const struct failover_event 
         else if (had_own_time)
                 set_deadline(f, v, FAILOVER_SWITCH_LIMIT);
         /* A standby can look connected and receive nothing. */
-        if (step == FAILOVER_STEP_CHECKPOINT && f->is_ordered && !order_forces(v, f->target)) {
-                f->awaits_target = true;
-                f->goal = own_report(f, v)->position;
+        if (step == FAILOVER_STEP_CHECKPOINT && f->handover.is_ordered && !order_forces(v, f->handover.target)) {
+                f->handover.awaits_target = true;
+                f->handover.goal = own_report(f, v)->position;
         }
         if (step == FAILOVER_STEP_DEMOTE) {
-                f->closed = event->position;
-                f->closed_at = v->now;
+                f->handover.closed = event->position;
+                f->handover.closed_at = v->now;
         }
 }
 
@@ -345,7 +383,7 @@ static bool may_fail(const struct failover_view *v, enum failover_step step)
 /* No hook keeps the service on a node that cannot serve it, or against an operator who insists. */
 static bool may_veto(const struct failover *f, const struct failover_view *v)
 {
-        return health_is_good(f, v) && !is_stopping(f, v) && !order_forces(v, f->target);
+        return health_is_good(f, v) && !is_stopping(f, v) && !order_forces(v, f->handover.target);
 }
 
 static void step_ended(struct failover *f, const struct failover_event *event,
@@ -355,7 +393,7 @@ static void step_ended(struct failover *f, const struct failover_event *event,
         bool ok = event->type == FAILOVER_EVENT_STEP_DONE;
         enum failover_step step;
 
-        if (event->id != 0 && event->id == f->care_step) {
+        if (event->id != 0 && event->id == f->repair.step) {
                 care_step_ended(f, v, ok, event->text ? event->text : "");
                 return;
         }
@@ -363,23 +401,23 @@ static void step_ended(struct failover *f, const struct failover_event *event,
                 fencing_step_ended(f, v, ok ? NULL : event->text ? event->text : "");
                 return;
         }
-        if (event->id == 0 || event->id != f->plan_step)
+        if (event->id == 0 || event->id != f->plan.step)
                 return; /* of a plan that was dropped */
         step = f->plan.steps[f->plan.current];
         if (step == FAILOVER_STEP_ADDRESS_ADD)
-                f->addresses_again = ok ? INSTANT_NEVER : instant_after(v->now, FAILOVER_ADDRESS_PATIENCE);
-        if (!ok && f->restart == RESTART_PREPARING) {
-                f->plan_step = 0;
+                f->addresses.retry_at = ok ? INSTANT_NEVER : instant_after(v->now, FAILOVER_ADDRESS_PATIENCE);
+        if (!ok && f->restart.stage == RESTART_PREPARING) {
+                f->plan.step = 0;
                 restart_fail(f, event->text ? event->text : "");
                 return;
         }
         if (!ok && step == FAILOVER_STEP_BEFORE_DEMOTE && may_veto(f, v)) {
-                f->plan_step = 0;
+                f->plan.step = 0;
                 (void)happen(f, v, MASTER_VETOED, event->text ? event->text : "");
                 return;
         }
         if (!ok && step == FAILOVER_STEP_CHECKPOINT && refusal && may_veto(f, v)) {
-                f->plan_step = 0;
+                f->plan.step = 0;
                 (void)happen(f, v, MASTER_TARGET_LOST, refusal);
                 return;
         }
@@ -390,7 +428,7 @@ static void step_ended(struct failover *f, const struct failover_event *event,
         if (!ok && step == FAILOVER_STEP_BEFORE_PROMOTE)
                 hooks_bar(f, v, event->text ? event->text : "");
         if (!ok && !may_fail(v, step)) {
-                f->plan_step = 0;
+                f->plan.step = 0;
                 if (must_keep_restarting(f, v))
                         set_deadline(f, v, FAILOVER_FENCE_RETRY);
                 else
@@ -401,8 +439,8 @@ static void step_ended(struct failover *f, const struct failover_event *event,
                 return; /* that is looked at next */
         if (f->state == FAILOVER_SWITCHING)
                 handover_step_ended(f, event, v, step);
-        if (f->state == FAILOVER_SWITCHING && f->awaits_target)
-                f->plan_step = 0;
+        if (f->state == FAILOVER_SWITCHING && f->handover.awaits_target)
+                f->plan.step = 0;
         else
                 plan_next(f, v);
 }
@@ -433,10 +471,6 @@ void failover_step(struct failover *f, const struct failover_event *event,
                 break;
         }
         look(f, view);
-        assert(!is_acting(f) || holds_lease(view)); /* L11 */
-        assert(f->state != FAILOVER_SUSPENDED || f->plan_step == 0);
-        assert(!failover_stands_by(f->state) || f->plan_step == 0);
-        assert(f->fencing.promotion.step == 0 || f->state == FAILOVER_PROMOTING);
-        planned_look(f, view);
+        failover_assert_invariants(f, view);
         *ret = (struct failover_effects){ .list = f->effects, .n = f->n_effects };
 }

@@ -138,7 +138,7 @@ static void the_old_master_rejoins_in_a_pause_only_to_take_the_service_back(void
         elastic(&w, 2)->is_stuck = true;
         look(&w);
         assert_null(find_step(&w, FAILOVER_STEP_REJOIN)); /* it is any other standby */
-        w.f->handed_epoch = 4;
+        w.f->handover.last_epoch = 4;
         elastic(&w, 2)->is_stuck = false;
         look(&w);
         assert_null(find_step(&w, FAILOVER_STEP_REJOIN));

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "election/failover/master.h"
+#include "election/failover/failover-internal.h"
 #include "tests/lib/failover-rig.h"
 
 #define MISSING_RULES "tests/unit/failover/failover-pairs-without-a-rule.txt"

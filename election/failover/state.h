@@ -1,0 +1,301 @@
+/*
+ * What this node remembers about one service, grouped by the question that it answers. state.c has
+ * the invariants of the groups, in the same order.
+ */
+#pragma once
+
+#include "election/failover/failover.h"
+
+enum {
+        FAILOVER_PLAN_MAX = 6, /* steps of one role change */
+        FAILOVER_EFFECTS_MAX = 32, /* effects of one call; asserted */
+};
+
+/* --- In a change of role */
+
+/* Why did the role last change, and into what? See master.c. */
+struct failover_change {
+        struct instant began;
+        char cause[FAILOVER_REASON_SIZE]; /* for the history; empty once that has it */
+        enum failover_cause cause_code;
+        enum failover_cause yielded; /* see failover_yielded() */
+        bool is_resuming; /* the promotion only continues the mastership of an earlier process */
+        bool leads; /* its last mastership is that of a standby cluster, and opens nothing */
+};
+
+/* Which steps does the change take, and how far is it? See plan.c. */
+struct failover_plan {
+        enum failover_step steps[FAILOVER_PLAN_MAX];
+        unsigned n;
+        unsigned current;
+        uint64_t step; /* id of the running one, or 0 */
+        bool is_done;
+        enum failover_mode demote_mode; /* chosen before the plan starts */
+};
+
+/* Which hooks are due, and has one failed? See hooks.c. */
+struct failover_hooks {
+        /* on the way to being master, or back to it */
+        bool owes_before_promote, owes_after_promote;
+        struct instant deadline; /* of those that were begun last */
+        char bar[FAILOVER_REASON_SIZE]; /* why this node is no candidate; empty: it is one */
+        struct instant barred_until;
+        usec_t bar_length;
+};
+
+/* Is the last master harmless? See fencing.c. */
+struct failover_fencing {
+        enum fencing_end own_end; /* of this process's last mastership */
+        struct fencing_record released; /* the last RELEASE of the node that the record named */
+        uint64_t written_over; /* the version that the last write replaces */
+        struct instant write_at; /* it is repeated then */
+        struct fencing_promotion {
+                bool is_held_back;
+                uint64_t version_before; /* of the record: only later writes count */
+                struct instant patient_until; /* with an old master that still reports */
+                node_id victim; /* of the last attempt, */
+                uint64_t step; /* which is running; or 0 */
+                struct instant attempt_at; /* it began; after a failure: the next one begins */
+                unsigned n_failures;
+                node_id settled; /* it is off, or the promotion goes on without that */
+        } promotion;
+};
+
+/* Who gets the service, and does it have all data? See handover.c. */
+struct failover_handover {
+        node_id target; /* nobody: it closes for whoever comes next */
+        bool is_ordered; /* an operator waits for its end */
+        bool awaits_target; /* clients are served until the target has reached @goal */
+        struct failover_position goal;
+        struct failover_position closed; /* where the clean stop ended */
+        struct instant closed_at; /* when that was known */
+        bool is_reserved; /* the lease is being released for the target */
+        uint64_t last_epoch; /* the last mastership that this node handed over */
+};
+
+/* --- As the master */
+
+/* Is the database recovering, outdated, or just out of a pause? See triggers.c and handover.c. */
+struct failover_primary {
+        struct instant recovers_since; /* NEVER: it does not */
+        /* a hand-over for new programs is not tried before; NEVER: no need */
+        struct instant upgrade_at;
+        bool was_paused; /* in the last view */
+        struct instant resumed_at; /* the service was paused until then */
+};
+
+/* Do clients reach this node? See handover.c. */
+struct failover_addresses {
+        struct instant hand_over_at; /* because they do not; NEVER: all is well */
+        usec_t patience; /* the next wait of that kind */
+        struct instant retry_at; /* the addresses could not be set; NEVER: they were */
+};
+
+/* Has the service been unhealthy here for too long? See health.c. */
+struct failover_health {
+        struct instant hand_over_at; /* NEVER: all is well */
+        usec_t patience; /* the next wait of that kind, */
+        struct instant calm_at; /* which is the first one again from here on */
+        usec_t red_patience; /* how long it is master before red checks move the service */
+        /* by node, as the master; NEVER: not since the last one that was green */
+        struct instant tried_at[MEMBERS_MAX + 1];
+        bool is_logged; /* the journal says that it is unhealthy */
+        struct instant logged_at;
+};
+
+/* Is a node with a higher priority ready? See failback.c. */
+struct failover_failback {
+        struct instant ready_since[MEMBERS_MAX + 1]; /* by node; NEVER: it is not */
+        struct instant tried_at; /* the last one */
+        usec_t penalty; /* added to the delay, until a failback has lasted */
+};
+
+/* What a master has seen of a standby; see standbys.c. */
+struct failover_standby {
+        struct instant until; /* it is counted on */
+        bool keeps_up;
+        uint64_t lsn; /* where it last went on to, */
+        uint64_t goal; /* and where the master was then */
+};
+
+/* For which standbys do commits wait? See sync.c. */
+struct failover_sync {
+        uint64_t campaign_lsn; /* with which this node asked for the lease */
+        /* the mastership that this process has begun, until a standby follows */
+        uint64_t new_epoch;
+        uint64_t resumed_epoch; /* continues the one in the record, after a suspension */
+        uint64_t doubted; /* the version of the record at which the last standby was lost; or 0 */
+        unsigned conditions; /* see failover_sync_conditions() */
+        uint64_t bypassed_epoch; /* its database last said that it counts on no standby; or 0 */
+        uint64_t written_over; /* the version that the last write replaces */
+        struct instant written_at;
+        bool is_watching;
+        struct failover_standby standbys[MEMBERS_MAX + 1]; /* by node */
+};
+
+/* Which mastership waits for its lease? See suspension.c. */
+struct failover_suspension {
+        uint64_t epoch; /* that is suspended */
+        struct instant began; /* when clients were cut off; a stalled process notices that later */
+        bool is_noticed_late; /* so late that the gate may have closed by itself */
+        struct instant campaign_at; /* the next request for a free lease */
+        struct instant settles_at; /* TCP backs off for about as long as the outage has lasted */
+};
+
+/* --- As a standby */
+
+/* What is being done to the database, and when may the next step begin? See care.c. */
+struct failover_repair {
+        uint64_t step; /* id of the running one, or 0 */
+        enum failover_step kind;
+        node_id peer;
+        uint64_t epoch; /* of the mastership that it was started in, or behind */
+        struct instant began;
+        bool clone_wanted; /* behind the step that closes what is here */
+        struct instant next_at; /* no step begins before, */
+        enum failover_step last_kind; /* because of this one */
+        unsigned n_failures; /* in a row, */
+        usec_t longest; /* and the longest of them */
+        struct instant position_at; /* it is not asked for its position before */
+        struct instant rejoin_at; /* one that was closed is not started for its master before */
+        unsigned n_closings; /* in a row */
+};
+
+/* Does the database follow the master? See care.c. */
+struct failover_stream {
+        struct instant apart_since; /* it should and does not; NEVER: all is well */
+        uint64_t joined_epoch; /* of the master that the last successful rejoin or clone was for */
+        uint64_t streamed_epoch; /* of the last master that it has streamed from */
+        uint64_t frozen_epoch; /* the end of this mastership finds it frozen; 0: none */
+        struct failover_position sample; /* where it was at @sampled_at */
+        struct instant sampled_at;
+        bool is_ahead; /* of its master: that has lost what is here */
+};
+
+/* Which transactions does it have that its master lacks? See errant.c. */
+struct failover_errant {
+        struct gtid_set before; /* what it had at the sample before */
+        struct gtid_set sample; /* what it had at sampled_at */
+        struct instant sampled_at;
+        bool is_suspected; /* the last comparison has found some, */
+        uint64_t n; /* and so many were found twice, or more */
+        bool needs_rejoin; /* none has succeeded since they were found */
+        struct gtid_set strays; /* of MariaDB, what came here from elsewhere than the master */
+        char text[FAILOVER_REASON_SIZE];
+};
+
+/* Does it still have all that it had before its start? See quorum.c. */
+struct failover_confirmation {
+        struct instant running_since; /* NEVER: it does not run */
+        uint64_t epoch, goal; /* the first lsn that this master has reported since */
+        bool is_given;
+};
+
+/* When is it this node's turn to ask for a free lease? See candidate.c. */
+struct failover_candidacy {
+        uint64_t round; /* the log index that freed the lease, */
+        struct instant since; /* and when that was seen */
+        uint64_t started_round; /* the one for which the database had to be started */
+        unsigned turn_rank; /* among the candidates, */
+        struct instant turn_since; /* unchanged since then */
+        uint64_t served_epoch; /* the last mastership that we have seen at work */
+        uint64_t unheard_epoch; /* its master may have served since we last heard it; otherwise 0 */
+        bool has_listened; /* this process has looked at the master before */
+};
+
+/* --- For the operator */
+
+/* Which switchover or failover has been dealt with? See end_order(). */
+struct failover_orders {
+        uint64_t answered; /* id of the last one */
+        uint64_t seen; /* id of the last one that found no fit target */
+        struct instant seen_at;
+};
+
+/* What has been tried for a drain of this node? See handover.c. */
+struct failover_draining {
+        uint64_t tried; /* id of the drain for which a hand-over was begun */
+        uint64_t seen; /* id of the last one that found no target */
+        struct instant reconnect_by; /* until then it waits for one to reconnect to etcd */
+        char stays[FAILOVER_REASON_SIZE]; /* why the last one left the service here */
+};
+
+enum restart_stage {
+        RESTART_NONE,
+        /* a checkpoint is made, and the configuration looked at, while all goes on */
+        RESTART_PREPARING,
+        RESTART_LEAVING, /* a standby waits until commits no longer wait for it */
+        RESTART_CLOSING,
+        RESTART_STARTING, /* of a standby; a master has a plan */
+};
+
+/* How far is a restart of the database? See restart.c. */
+struct failover_restart {
+        enum restart_stage stage;
+        struct instant leaves_by; /* the end of RESTART_LEAVING, at the latest */
+        struct instant down_since;
+};
+
+/* Is the database here to become the service's? See bootstrap.c. */
+struct failover_first {
+        enum failover_bootstrap how;
+        uint64_t epoch; /* of the last mastership at that time; another one voids the order */
+        bool is_wanted; /* the step waits until this node has released the lease */
+        bool is_ready; /* the step has succeeded */
+        struct instant stored_at; /* FAILOVER_FOLLOWS was last asked for */
+};
+
+/* Which work should raise no alarm? See planned.c. */
+struct failover_planned {
+        unsigned condition; /* see failover_planned() */
+        uint64_t epoch;
+        struct instant since;
+};
+
+struct failover {
+        struct failover_config config;
+
+        enum failover_state state; /* only move() in master.c changes it */
+        struct instant since;
+        char why[FAILOVER_REASON_SIZE]; /* it is in its state */
+        char waits[FAILOVER_REASON_SIZE]; /* see failover_waits() */
+        struct instant deadline; /* MASTER_TIMED_OUT comes then; FOREVER if never */
+        struct instant wake; /* when a view should be looked at again */
+
+        /* In a change of role */
+        struct failover_change change;
+        struct failover_plan plan;
+        struct failover_hooks hooks;
+        struct failover_fencing fencing;
+        struct failover_handover handover;
+
+        /* As the master */
+        struct failover_primary primary;
+        struct failover_addresses addresses;
+        struct failover_health health;
+        struct failover_failback failback;
+        struct failover_sync sync;
+        struct failover_suspension suspension;
+
+        /* As a standby */
+        struct failover_repair repair;
+        struct failover_stream stream;
+        struct failover_errant errant;
+        struct failover_confirmation confirmation;
+        struct failover_candidacy candidacy;
+
+        /* For the operator */
+        struct failover_orders orders;
+        struct failover_draining drain;
+        struct failover_restart restart;
+        struct failover_first first;
+        struct failover_planned planned;
+
+        /* For the caller */
+        uint64_t next_id; /* of steps */
+        struct failover_effect effects[FAILOVER_EFFECTS_MAX];
+        size_t n_effects;
+};
+
+/* Asserts what holds at the end of failover_step() with the view @v. */
+void failover_assert_invariants(const struct failover *f, const struct failover_view *v);
