@@ -24,7 +24,7 @@ void engine_fence_configure(const struct conf *conf, const struct conf_service *
         static const enum fencing_when whens[] = { [CONF_FENCING_UNVERIFIED] = FENCING_UNVERIFIED,
                                                    [CONF_FENCING_ALWAYS] = FENCING_ALWAYS,
                                                    [CONF_FENCING_OFF] = FENCING_OFF };
-        struct fencing_policy *p = &ret->failover.fencing;
+        struct fencing_policy *p = &ret->failover.options.fencing;
 
         p->when = whens[s->fencing];
         p->waits = s->on_fence_failure == CONF_FENCE_WAIT;

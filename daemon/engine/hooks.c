@@ -22,7 +22,7 @@ static const enum failover_step steps[] = {
 void engine_hooks_configure(const struct conf_service *s, struct failover_config *ret)
 {
         for (size_t i = 0; i < s->n_hooks; i++)
-                ret->hook_limits[steps[s->hooks[i]->on]] += s->hooks[i]->timeout + ENDING;
+                ret->options.hook_limits[steps[s->hooks[i]->on]] += s->hooks[i]->timeout + ENDING;
 }
 
 void engine_hooks_forget_failures(struct engine *e)

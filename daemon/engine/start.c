@@ -93,6 +93,28 @@ static usec_t report_interval(const struct conf_service *s)
         return interval < longest ? interval : longest;
 }
 
+static struct failover_options options_of(const struct conf_service *s)
+{
+        return (struct failover_options){
+                .vips_digest = conf_service_vips_digest(s),
+                .automatic = s->mode == CONF_AUTOMATIC,
+                .crash_restart = s->on_crash == CONF_CRASH_RESTART,
+                .health_interval = s->database ? s->database->health_interval : 0,
+                .health_failover = s->on_unhealthy == CONF_AUTOMATIC,
+                .upgrade_restart = s->on_upgrade == CONF_AUTOMATIC,
+                .max_loss = s->max_loss,
+                .max_lost_transactions = s->max_lost_transactions,
+                .sync = sync_policy_of(s),
+                .priority = s->priority,
+                .failback = s->failback || s->reads_from[0] != '\0',
+                .failback_delay = s->failback_delay,
+                .last_resort = s->last_resort,
+                .exclusions = (s->may_be_promoted ? 0 : CONDITION_NEVER_PROMOTED) |
+                              (s->may_be_synchronous ? 0 : CONDITION_NEVER_SYNCHRONOUS),
+                .suspend_timeout = s->suspend_timeout,
+        };
+}
+
 static void configure_service(const struct conf *conf, const struct conf_service *s,
                               struct node_service_config *ret)
 {
@@ -118,26 +140,11 @@ static void configure_service(const struct conf *conf, const struct conf_service
                 .is_replaceable = conf_service_postgres(s) != NULL,
                 .observes = s->observer != NULL,
                 .has_address = true, /* the executor knows which, and one may come while we run */
-                .vips_digest = conf_service_vips_digest(s),
-                .automatic = s->mode == CONF_AUTOMATIC,
-                .crash_restart = s->on_crash == CONF_CRASH_RESTART,
-                .health_interval = s->database ? s->database->health_interval : 0,
-                .health_failover = s->on_unhealthy == CONF_AUTOMATIC,
-                .upgrade_restart = s->on_upgrade == CONF_AUTOMATIC,
-                .max_loss = s->max_loss,
-                .max_lost_transactions = s->max_lost_transactions,
-                .sync = sync_policy_of(s),
-                .priority = s->priority,
-                .failback = s->failback || s->reads_from[0] != '\0',
-                .failback_delay = s->failback_delay,
-                .last_resort = s->last_resort,
-                .exclusions = (s->may_be_promoted ? 0 : CONDITION_NEVER_PROMOTED) |
-                              (s->may_be_synchronous ? 0 : CONDITION_NEVER_SYNCHRONOUS),
                 .ttl = s->ttl,
                 .report_interval = report_interval(s),
                 .demote_soft = s->demote_soft,
                 .demote_hard = s->demote_hard,
-                .suspend_timeout = s->suspend_timeout,
+                .options = options_of(s),
         };
         memcpy(f->members, s->members, sizeof(f->members));
         for (size_t i = 0; i < conf->n_services; i++)
@@ -149,7 +156,7 @@ static void configure_service(const struct conf *conf, const struct conf_service
                 if (s->elastic_ips[i]->budget > f->elastic_budget)
                         f->elastic_budget = s->elastic_ips[i]->budget;
         if (self)
-                memcpy(f->site, self->site, sizeof(f->site));
+                memcpy(f->options.site, self->site, sizeof(f->options.site));
 }
 
 static int durable_of(struct engine *e, struct raft_entry **ret_entries, struct raft_durable *ret)

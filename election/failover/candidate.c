@@ -26,7 +26,7 @@ bool candidate_may_run(const struct failover *f, const struct failover_view *v)
 {
         if (v->lease != FAILOVER_LEASE_FREE || v->drain != FAILOVER_DRAIN_NONE || v->deposed)
                 return false;
-        return is_ordered(f, v) || (f->config.automatic && !v->paused);
+        return is_ordered(f, v) || (f->config.options.automatic && !v->paused);
 }
 
 /* Whether every member that could be eligible has said where it stands for this free lease. */

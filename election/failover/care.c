@@ -207,7 +207,7 @@ static bool may_freeze_early(struct failover *f, const struct failover_view *v)
 {
         const struct failover_report *own = own_report(f, v);
 
-        if (v->lease != FAILOVER_LEASE_THEIRS || !f->config.automatic ||
+        if (v->lease != FAILOVER_LEASE_THEIRS || !f->config.options.automatic ||
             own->database != FAILOVER_DATABASE_RUNNING || own->role != FAILOVER_ROLE_STANDBY)
                 return false;
         /* The first rejoin may be rewinding, which a mere hint must not interrupt. */
@@ -259,7 +259,7 @@ static void follow_master(struct failover *f, const struct failover_view *v)
                 return;
         if (running && own->streaming && own->upstream == v->holder && !f->stream.is_ahead && !f->errant.needs_rejoin &&
             !failover_is_stale(f, v)) {
-                if (own->facts.outdated && f->config.upgrade_restart && care_master_serves(f, v))
+                if (own->facts.outdated && f->config.options.upgrade_restart && care_master_serves(f, v))
                         close_for_upgrade(f, v);
                 return;
         }
@@ -308,7 +308,7 @@ static bool must_pause(struct failover *f, const struct failover_view *v, bool e
 static void look_whether_ahead(struct failover *f, const struct failover_view *v)
 {
         const struct failover_report *own = own_report(f, v);
-        usec_t record_age = RECORD_AGE + RECORD_LOOKS * f->config.health_interval;
+        usec_t record_age = RECORD_AGE + RECORD_LOOKS * f->config.options.health_interval;
 
         if (!v->has_recorded || v->follows || own->role != FAILOVER_ROLE_STANDBY ||
             position_counts_transactions(&own->position) || !position_is_on_line(&own->position, &v->recorded)) {

@@ -93,7 +93,7 @@ static void compare(struct failover *f, const struct failover_view *v)
 void errant_look(struct failover *f, const struct failover_view *v)
 {
         struct failover_errant *e = &f->errant;
-        usec_t age = REPORT_AGE + REPORT_LOOKS * f->config.health_interval;
+        usec_t age = REPORT_AGE + REPORT_LOOKS * f->config.options.health_interval;
 
         if (is_over(own_report(f, v)))
                 *e = (struct failover_errant){ 0 };

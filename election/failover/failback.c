@@ -25,8 +25,8 @@ static bool is_ready(const struct failover *f, const struct failover_view *v, no
         const struct failover_report *r = &v->reports[node];
         char why_not[FAILOVER_REASON_SIZE];
 
-        return r->priority > f->config.priority && r->state == FAILOVER_STANDBY && is_well(r) &&
-               target_is_fit(f, v, node, why_not);
+        return r->priority > f->config.options.priority && r->state == FAILOVER_STANDBY &&
+               is_well(r) && target_is_fit(f, v, node, why_not);
 }
 
 static bool has_lasted(const struct failover *f, const struct failover_view *v)
@@ -66,7 +66,7 @@ bool look_at_failback(struct failover *f, const struct failover_view *v)
 
         if (b->penalty > 0 && has_lasted(f, v))
                 b->penalty = 0;
-        if (!f->config.failback || !f->config.automatic || v->paused ||
+        if (!f->config.options.failback || !f->config.options.automatic || v->paused ||
             f->state != FAILOVER_MASTER || f->restart.stage != RESTART_NONE) {
                 memset(b->ready_since, 0, sizeof(b->ready_since));
                 return false;
@@ -74,7 +74,7 @@ bool look_at_failback(struct failover *f, const struct failover_view *v)
         target = watch_standbys(f, v);
         if (target == NODE_NOBODY)
                 return false;
-        due = instant_after(b->ready_since[target], f->config.failback_delay + b->penalty);
+        due = instant_after(b->ready_since[target], f->config.options.failback_delay + b->penalty);
         if (!instant_reached(due, v->now)) {
                 f->wake = instant_earlier(f->wake, due);
                 return false;

@@ -392,16 +392,8 @@ struct failover_effects {
         size_t n;
 };
 
-struct failover_config {
-        node_id self;
-        uint64_t steps_before; /* ids of steps count from here: no two processes share one */
-        node_id members[MEMBERS_MAX]; /* who can be master of this service */
-        unsigned n_members;
-        const char *names[MEMBERS_MAX + 1]; /* by node; borrowed for as long as the service lives */
-        bool observes; /* a database that elects for itself, and is not ours: see observed.c */
-        bool has_database;
-        bool is_replaceable; /* its agent can adopt a database for a service that has had one */
-        bool has_address;
+/* What a reload changes. */
+struct failover_options {
         uint64_t vips_digest; /* for the report */
         bool automatic; /* otherwise only an operator makes a master */
         bool crash_restart; /* a crashed database is started again here, rather than moved */
@@ -420,14 +412,27 @@ struct failover_config {
         bool last_resort; /* red checks do not keep a node from taking a free lease */
         /* between two looks at the database, by which its position is known */
         usec_t health_interval;
+        usec_t suspend_timeout;
+        /* how long the hooks of a step may take together; 0: it has none */
+        usec_t hook_limits[FAILOVER_STEPS];
+};
+
+struct failover_config {
+        node_id self;
+        uint64_t steps_before; /* ids of steps count from here: no two processes share one */
+        node_id members[MEMBERS_MAX]; /* who can be master of this service */
+        unsigned n_members;
+        const char *names[MEMBERS_MAX + 1]; /* by node; borrowed for as long as the service lives */
+        bool observes; /* a database that elects for itself, and is not ours: see observed.c */
+        bool has_database;
+        bool is_replaceable; /* its agent can adopt a database for a service that has had one */
+        bool has_address;
         usec_t ttl;
         usec_t report_interval;
         usec_t demote_soft;
         usec_t demote_hard;
         usec_t elastic_budget; /* the longest one; 0: there are no elastic addresses */
-        usec_t suspend_timeout;
-        /* how long the hooks of a step may take together; 0: it has none */
-        usec_t hook_limits[FAILOVER_STEPS];
+        struct failover_options options;
 };
 
 /* What is known of a node whose database accepts writes without the lease. All zero at first. */

@@ -14,7 +14,8 @@
 
 static bool is_used(const struct failover *f)
 {
-        return f->config.fencing.when != FENCING_OFF && f->config.fencing.devices != 0;
+        return f->config.options.fencing.when != FENCING_OFF &&
+               f->config.options.fencing.devices != 0;
 }
 
 static void write_record(struct failover *f, const struct failover_view *v,
@@ -89,7 +90,7 @@ static enum fencing_end end_of_last_master(const struct failover *f, const struc
 /* F2. */
 static bool must_power_off(const struct failover *f, const struct failover_view *v)
 {
-        const struct fencing_policy *p = &f->config.fencing;
+        const struct fencing_policy *p = &f->config.options.fencing;
         enum fencing_end end = end_of_last_master(f, v);
         node_id last = v->fencing.node;
 
@@ -151,7 +152,7 @@ static bool awaits_release(struct failover *f, const struct failover_view *v)
 {
         node_id last = v->fencing.node;
 
-        if (f->config.fencing.when == FENCING_ALWAYS ||
+        if (f->config.options.fencing.when == FENCING_ALWAYS ||
             instant_reached(f->fencing.promotion.patient_until, v->now) ||
             !rank_is_fresh(&f->config, v, last) || v->reports[last].state == FAILOVER_FENCED)
                 return false;
@@ -191,7 +192,7 @@ static void attempt(struct failover *f, const struct failover_view *v)
         p->victim = v->fencing.node;
         p->attempt_at = v->now;
         p->step = failover_run(f, FAILOVER_STEP_POWER_OFF,
-                               instant_after(v->now, f->config.fencing.timeout), p->victim);
+                               instant_after(v->now, f->config.options.fencing.timeout), p->victim);
         if (p->n_failures == 0)
                 words_print(f->waits, sizeof(f->waits), "powers off %s",
                             failover_member(&f->config, p->victim));
@@ -229,7 +230,7 @@ void fencing_step_ended(struct failover *f, const struct failover_view *v, const
         if (!error) {
                 failover_text(e, "powered off %s", name);
                 p->settled = p->victim;
-        } else if (!f->config.fencing.waits) { /* F6 */
+        } else if (!f->config.options.fencing.waits) { /* F6 */
                 failover_text(e, "could not power off %s, and continues: %s", name, error);
                 p->settled = p->victim;
         } else {

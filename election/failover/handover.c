@@ -69,7 +69,7 @@ bool look_at_order(struct failover *f, const struct failover_view *v)
 /* A standby that is never promoted by itself does not become master because this machine is stopped. */
 static bool may_hand_over(const struct failover *f, const struct failover_view *v)
 {
-        return f->config.automatic || v->drain == FAILOVER_DRAIN_MOVE;
+        return f->config.options.automatic || v->drain == FAILOVER_DRAIN_MOVE;
 }
 
 /* A target that has just reconnected to etcd must wait. Clients are served meanwhile, if there is time. */
@@ -145,7 +145,7 @@ bool look_at_upgrade(struct failover *f, const struct failover_view *v)
                 f->primary.upgrade_at = INSTANT_NEVER;
                 return false;
         }
-        if (v->paused || !f->config.upgrade_restart || !f->config.automatic)
+        if (v->paused || !f->config.options.upgrade_restart || !f->config.options.automatic)
                 return false;
         if (f->primary.upgrade_at.usec == 0)
                 f->primary.upgrade_at = instant_after(v->now, FAILOVER_UPGRADE_PAUSE);
@@ -193,7 +193,7 @@ bool look_at_addresses(struct failover *f, const struct failover_view *v)
                 return false;
         }
         /* A switchover that has failed is taken back in any mode. */
-        if (f->state != FAILOVER_MASTER || ((v->paused || !f->config.automatic) && !arrival_is_awaited(f, v)))
+        if (f->state != FAILOVER_MASTER || ((v->paused || !f->config.options.automatic) && !arrival_is_awaited(f, v)))
                 return false;
         /* The wait begins when the others are heard: if the whole network is down, there is nobody to hand over to. */
         if (f->addresses.hand_over_at.usec == 0 || !hears_others(f, v, instant_before(f->addresses.hand_over_at, f->addresses.patience)))

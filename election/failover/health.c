@@ -64,7 +64,7 @@ bool health_is_lost(struct failover *f, const struct failover_view *v)
         if (f->health.hand_over_at.usec == INSTANT_NEVER.usec)
                 f->health.hand_over_at = instant_after(v->now, f->health.patience);
         if (instant_reached(f->health.hand_over_at, v->now))
-                return f->config.automatic && f->config.health_failover;
+                return f->config.options.automatic && f->config.options.health_failover;
         f->wake = instant_earlier(f->wake, f->health.hand_over_at);
         return false;
 }
@@ -126,8 +126,8 @@ bool health_yields(struct failover *f, const struct failover_view *v, node_id *r
         /* The report is of the state in which this event found us, and so are its checks. */
         if (f->state != FAILOVER_MASTER || own->state != FAILOVER_MASTER)
                 return false;
-        if (own->checks.color != FAILOVER_RED || v->paused || !f->config.automatic ||
-            !f->config.health_failover)
+        if (own->checks.color != FAILOVER_RED || v->paused || !f->config.options.automatic ||
+            !f->config.options.health_failover)
                 return false;
         target = find_green(f, v);
         if (target == NODE_NOBODY)

@@ -14,7 +14,7 @@ struct instant hooks_begin(struct failover *f, const struct failover_view *v,
                            enum failover_step step)
 {
         struct failover_hooks *h = &f->hooks;
-        usec_t limit = f->config.hook_limits[step],
+        usec_t limit = f->config.options.hook_limits[step],
                half = instant_until(v->drain_until, v->now) / 2;
 
         h->owes_before_promote |= step == FAILOVER_STEP_AFTER_DEMOTE;
@@ -34,16 +34,16 @@ void hooks_promotion(struct failover *f, const struct failover_view *v)
 
 bool hooks_are_due(const struct failover *f, enum failover_step step)
 {
-        return f->config.hook_limits[step] > 0 && !f->change.leads &&
+        return f->config.options.hook_limits[step] > 0 && !f->change.leads &&
                (step != FAILOVER_STEP_BEFORE_PROMOTE || f->hooks.owes_before_promote);
 }
 
 usec_t failover_hooks_limit(const struct failover_config *c)
 {
-        return c->hook_limits[FAILOVER_STEP_BEFORE_DEMOTE] +
-               c->hook_limits[FAILOVER_STEP_AFTER_DEMOTE] +
-               2 * c->hook_limits[FAILOVER_STEP_BEFORE_PROMOTE] + arrival_limit(c) +
-               c->fencing.timeout;
+        return c->options.hook_limits[FAILOVER_STEP_BEFORE_DEMOTE] +
+               c->options.hook_limits[FAILOVER_STEP_AFTER_DEMOTE] +
+               2 * c->options.hook_limits[FAILOVER_STEP_BEFORE_PROMOTE] + arrival_limit(c) +
+               c->options.fencing.timeout;
 }
 
 /* Otherwise the best candidate would take the lease again at once, and fail again. */

@@ -29,7 +29,7 @@ bool observed_is_lost(const struct failover *f, const struct failover_view *v,
 
         if (!f->config.observes ||
             (f->state != FAILOVER_MASTER && f->state != FAILOVER_SUSPENDED) || v->paused ||
-            !f->config.automatic || observed_is_primary(own, ret_why))
+            !f->config.options.automatic || observed_is_primary(own, ret_why))
                 return false;
         if (own->database != FAILOVER_DATABASE_UNKNOWN)
                 return true;

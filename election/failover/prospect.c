@@ -65,7 +65,7 @@ static bool find_obstacle(const struct failover_config *c, const struct failover
                 explain(p, "the service has no master");
         else if (v->paused)
                 explain(p, "the service is paused");
-        else if (!c->automatic)
+        else if (!c->options.automatic)
                 explain(p, "the service is in manual mode");
         else if (count_survivors(voters, v->holder) < voters->quorum)
                 explain(p, "no quorum without %s: %u votes are needed, and %u would be left",

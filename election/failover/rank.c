@@ -46,7 +46,7 @@ static bool loss_fits(const struct failover_config *c, const struct failover_vie
                       struct failover_verdict *ret)
 {
         bool counts = position_counts_transactions(&v->recorded);
-        uint64_t max = counts ? c->max_lost_transactions : c->max_loss;
+        uint64_t max = counts ? c->options.max_lost_transactions : c->options.max_loss;
         char distance[POSITION_TEXT_SIZE];
 
         assert(v->has_recorded && v->sync.copies == 0); /* with a promise, the quorum decides */
@@ -142,7 +142,7 @@ static bool fit(const struct failover_config *c, const struct failover_view *v,
         if (r->drained)
                 return reject(ret, "%s", r->conditions & CONDITION_ADDRESS ? r->reason : "it is being drained");
         if (is_red(r) && !is_exempt(v, ret->node) && !may_take_back(v, ret->node) &&
-            !(c->last_resort && v->lease == FAILOVER_LEASE_FREE))
+            !(c->options.last_resort && v->lease == FAILOVER_LEASE_FREE))
                 return reject(ret, "%s", r->checks.problem);
         if (!c->has_database)
                 return !c->observes || observed_is_primary(r, ret->reason);

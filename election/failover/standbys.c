@@ -64,7 +64,7 @@ unsigned standbys_count_at(const struct failover *f, const struct failover_view 
 
 static struct instant patience_ends(const struct failover *f, const struct failover_view *v)
 {
-        usec_t looks = LOOKS_MISSED_MAX * f->config.health_interval;
+        usec_t looks = LOOKS_MISSED_MAX * f->config.options.health_interval;
 
         return instant_after(v->now, looks > f->config.ttl ? looks : f->config.ttl);
 }
@@ -150,7 +150,7 @@ static node_set at_other_sites(const struct failover *f, const struct failover_v
 
         for (node_id node = 1; node <= (node_id)MEMBERS_MAX; node++)
                 if (v->reports[node].site[0] != '\0' &&
-                    strcmp(v->reports[node].site, f->config.site) != 0)
+                    strcmp(v->reports[node].site, f->config.options.site) != 0)
                         set |= node_set_of(node);
         return set & among;
 }
@@ -167,7 +167,7 @@ static uint64_t merit_of(const struct failover *f, const struct failover_view *v
                  !(r->conditions & (CONDITION_NEVER_PROMOTED | CONDITION_NO_WATCHDOG)));
         merit = merit << 1 | !rank_flaw(r);
         merit = merit << 32 | r->priority;
-        merit = merit << 1 | (strcmp(r->site, f->config.site) == 0);
+        merit = merit << 1 | (strcmp(r->site, f->config.options.site) == 0);
         return merit << 1 | node_set_has(v->sync.order.standbys, node);
 }
 
@@ -192,7 +192,8 @@ node_set standbys_by_site(const struct failover *f, const struct failover_view *
         node_set far = at_other_sites(f, v, among);
 
         assert(number > 0);
-        if (!f->config.sync.spans_sites || (far == 0 && f->config.sync.mode != SYNC_STRICT))
+        if (!f->config.options.sync.spans_sites ||
+            (far == 0 && f->config.options.sync.mode != SYNC_STRICT))
                 return among;
         return far | best_of(f, v, among ^ far, number - 1);
 }
@@ -228,7 +229,7 @@ static node_set prefer_successors(const struct failover_view *v, node_set among,
 
 struct sync_order standbys_choose(const struct failover *f, const struct failover_view *v)
 {
-        const struct sync_policy *p = &f->config.sync;
+        const struct sync_policy *p = &f->config.options.sync;
         bool awaits;
         node_set set = find_usable(f, v, &awaits);
         unsigned number = p->number;
@@ -275,7 +276,7 @@ bool failover_is_still_awaited(const struct failover *f, const struct failover_v
         if (!sync_exists(&v->sync) || v->lease != FAILOVER_LEASE_THEIRS ||
             !care_master_serves(f, v) || !own_report(f, v)->streaming)
                 return false;
-        if (f->config.sync.mode == SYNC_STRICT && node_set_count(staying) < order->number)
+        if (f->config.options.sync.mode == SYNC_STRICT && node_set_count(staying) < order->number)
                 return false; /* nobody can take its place */
         return v->reports[v->holder].sync_id != order->id ||
                (node_set_has(order->standbys, f->config.self) &&

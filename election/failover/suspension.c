@@ -10,7 +10,7 @@
 
 bool failover_may_suspend(const struct failover *f)
 {
-        return f->config.suspend_timeout > 0 && !f->change.leads &&
+        return f->config.options.suspend_timeout > 0 && !f->change.leads &&
                (f->state == FAILOVER_MASTER || f->state == FAILOVER_SUSPENDED);
 }
 

@@ -73,8 +73,8 @@ static node_set members_under(const struct failover *f, const struct sync_order 
 
         if (order->number == 0)
                 return self;
-        return self |
-               (f->config.sync.is_nameless ? standbys_all(f) : with_namesakes(f, order->standbys));
+        return self | (f->config.options.sync.is_nameless ? standbys_all(f)
+                                                          : with_namesakes(f, order->standbys));
 }
 
 static struct sync_record alone(const struct failover *f, const struct failover_view *v)
@@ -108,7 +108,7 @@ static struct sync_record narrowed(const struct failover *f, struct sync_record 
 static struct sync_order first_order(const struct failover *f, const struct failover_view *v,
                                      unsigned copies)
 {
-        const struct sync_policy *p = &f->config.sync;
+        const struct sync_policy *p = &f->config.options.sync;
         unsigned number = p->mode == SYNC_STRICT ? p->number : copies;
 
         if (number == 0 || !p->is_nameless)
@@ -137,7 +137,7 @@ void sync_campaign(struct failover *f, const struct failover_view *v)
 static bool is_off(const struct failover *f, const struct failover_view *v)
 {
         return !f->config.has_database || v->follows ||
-               (!sync_exists(&v->sync) && f->config.sync.mode == SYNC_ASYNC);
+               (!sync_exists(&v->sync) && f->config.options.sync.mode == SYNC_ASYNC);
 }
 
 enum sync_claim sync_claim(struct failover *f, const struct failover_view *v)
@@ -166,7 +166,7 @@ static void go_alone(struct failover *f, const struct failover_view *v)
 {
         struct failover_sync *s = &f->sync;
 
-        assert(f->config.sync.mode != SYNC_STRICT); /* its commits always wait */
+        assert(f->config.options.sync.mode != SYNC_STRICT); /* its commits always wait */
         if (s->doubted == 0)
                 s->doubted = v->sync.order.id;
         if (s->new_epoch == v->epoch || (s->doubted != v->sync.order.id && is_answered(v)))
@@ -182,7 +182,7 @@ static void unblock(struct failover *f, const struct failover_view *v, struct sy
                                             .lsn = v->sync_answer.lsn };
         struct sync_record next = v->sync;
 
-        assert(sync_is_blocked(&v->sync) && !f->config.sync.is_nameless);
+        assert(sync_is_blocked(&v->sync) && !f->config.options.sync.is_nameless);
         next.order = wanted;
         if (is_answered(v) && wanted.standbys != 0)
                 write_record(f, v, narrowed(f, next, &answer));
@@ -209,16 +209,16 @@ static void approach(struct failover *f, const struct failover_view *v, struct s
         const struct sync_record *r = &v->sync;
 
         assert(v->sync.epoch == v->epoch); /* the record was claimed */
-        assert(f->config.sync.mode != SYNC_STRICT ||
-               wanted.number == f->config.sync.number); /* strict never waits for fewer */
+        assert(f->config.options.sync.mode != SYNC_STRICT ||
+               wanted.number == f->config.options.sync.number); /* strict never waits for fewer */
         if (wanted.number == 0 && r->order.number > 0) {
                 go_alone(f, v);
                 return;
         }
         f->sync.doubted = 0;
-        if (f->config.sync.mode == SYNC_ASYNC && is_answered(v))
+        if (f->config.options.sync.mode == SYNC_ASYNC && is_answered(v))
                 write_record(f, v, (struct sync_record){ 0 });
-        else if (sync_is_blocked(r) && !f->config.sync.is_nameless)
+        else if (sync_is_blocked(r) && !f->config.options.sync.is_nameless)
                 unblock(f, v, wanted);
         else if (wanted.standbys != r->order.standbys || wanted.number != r->order.number)
                 write_record(f, v, widened(f, *r, wanted));

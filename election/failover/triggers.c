@@ -116,7 +116,7 @@ static bool look_at_disk(struct failover *f, const struct failover_view *v)
         bool hangs = own->disk == FAILOVER_DISK_HANGS;
         node_id other;
 
-        if (v->paused || !f->config.automatic || !rank_finds_other(f, v, &other))
+        if (v->paused || !f->config.options.automatic || !rank_finds_other(f, v, &other))
                 return false;
         if (hangs && v->reports[other].streaming && position_missing(&v->reports[other].position, &own->position) > 0)
                 return false;
@@ -174,7 +174,7 @@ static bool look_at_database(struct failover *f, const struct failover_view *v)
                 return false;
         if (!trouble || has_just_resumed(f, v))
                 return false;
-        if (f->config.crash_restart || !f->config.automatic || !rank_finds_other(f, v, &other))
+        if (f->config.options.crash_restart || !f->config.options.automatic || !rank_finds_other(f, v, &other))
                 return f->state == FAILOVER_MASTER && happen(f, v, MASTER_DATABASE_RESTARTABLE, trouble);
         return happen(f, v, MASTER_DATABASE_LOST, trouble);
 }
@@ -212,10 +212,10 @@ static bool look_at_recovery(struct failover *f, const struct failover_view *v)
         }
         if (f->primary.recovers_since.usec == 0)
                 f->primary.recovers_since = v->now;
-        if (v->paused || !f->config.automatic || !rank_finds_other(f, v, &other))
+        if (v->paused || !f->config.options.automatic || !rank_finds_other(f, v, &other))
                 return false;
         has_all = has_all_of_ours(f, v, other);
-        if (!has_all && f->config.crash_restart)
+        if (!has_all && f->config.options.crash_restart)
                 return false;
         limit = instant_after(f->primary.recovers_since, has_all ? FAILOVER_RECOVERY_PATIENCE : FAILOVER_RECOVERY_PATIENCE_MAX);
         if (instant_reached(limit, v->now))

@@ -53,12 +53,12 @@ bool service_fencing_comes_second(const struct service_node *n, const struct nod
 
 void service_fencing_follow_members(const struct service_node *n, struct node_service_config *c)
 {
-        c->failover.fencing.devices = 0;
+        c->failover.options.fencing.devices = 0;
         for (unsigned i = 0; i < c->n_fenceable; i++)
                 for (unsigned id = 1; id <= MEMBERS_MAX; id++)
                         if (strcmp(n->members.names[id], c->fenceable[i]) == 0)
-                                c->failover.fencing.devices |= node_set_of((node_id)id);
-        c->failover.fencing.devices &= n->members.present;
+                                c->failover.options.fencing.devices |= node_set_of((node_id)id);
+        c->failover.options.fencing.devices &= n->members.present;
 }
 
 void service_fencing_ended(struct service_node *n, const struct node_service *s,

@@ -60,7 +60,7 @@ static unsigned conditions_of(const struct service_node *n, const struct node_se
                 conditions |= CONDITION_RESTORING;
         if (s->status.facts.differs)
                 conditions |= CONDITION_DIFFERS;
-        return conditions | s->config.failover.exclusions |
+        return conditions | s->config.failover.options.exclusions |
                failover_planned(s->failover, &s->view) | failover_sync_conditions(s->failover);
 }
 
@@ -143,10 +143,10 @@ void service_own_report(struct service_node *n, struct node_service *s)
                 .gate = s->gate,
                 .is_kept = service_pause_keeps(n, s),
                 .can_follow = true,
-                .vips_digest = s->config.failover.vips_digest,
+                .vips_digest = s->config.failover.options.vips_digest,
                 .yielded = failover_yielded(s->failover),
                 .upstream = d->upstream,
-                .priority = s->config.failover.priority
+                .priority = s->config.failover.options.priority
         };
         r->checks = failover_stands_by(r->state) ? s->findings.as_standby : s->findings.as_master;
         if (s->readers.checks.color > r->checks.color)
@@ -154,7 +154,7 @@ void service_own_report(struct service_node *n, struct node_service *s)
         r->n_errant = failover_errant(s->failover, &errant);
         r->frozen = r->round != 0 && r->round == s->view.freed &&
                     !(d->facts.has_more && sync_exists(&s->view.sync));
-        memcpy(r->site, s->config.failover.site, sizeof(r->site));
+        memcpy(r->site, s->config.failover.options.site, sizeof(r->site));
         memcpy(r->escape, d->escape, sizeof(r->escape));
         for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++) {
                 r->proofs[kind] = d->proofs[kind];

@@ -49,7 +49,7 @@ bool service_pledge_is_due(const struct service_node *n, const struct node_servi
 
 static bool commits_wait_for_us(const struct service_node *n, const struct node_service *s)
 {
-        return s->config.failover.sync.mode == SYNC_SYNC && s->view.sync.order.number > 0 &&
+        return s->config.failover.options.sync.mode == SYNC_SYNC && s->view.sync.order.number > 0 &&
                node_set_has(s->sync_stored.members, n->config.self);
 }
 
@@ -179,7 +179,7 @@ static void look_as_master(struct service_node *n, struct node_service *s)
         const struct sync_record *r = &s->sync_stored;
         struct node_pledges *p = &s->pledges;
         node_set others = r->members & (node_set)~node_set_of(n->config.self);
-        bool may_be_alone = s->config.failover.sync.mode == SYNC_SYNC;
+        bool may_be_alone = s->config.failover.options.sync.mode == SYNC_SYNC;
         struct sync_record next = *r;
 
         if (!p->is_alone && may_be_alone && r->epoch == s->holder.epoch && r->order.number > 0 &&

@@ -56,10 +56,10 @@ void service_readers_look(struct service_node *n, struct node_service *s)
                                                                                : STANDBY_PRIORITY);
         if (found.color == s->readers.checks.color &&
             strcmp(found.problem, s->readers.checks.problem) == 0 &&
-            priority == s->config.failover.priority)
+            priority == s->config.failover.options.priority)
                 return;
         s->readers.checks = found;
-        s->config.failover.priority = priority;
+        s->config.failover.options.priority = priority;
         failover_configure(s->failover, &s->config.failover);
         s->looked_at = false;
         s->report_at = n->now;

@@ -667,30 +667,12 @@ void service_configure(struct service_node *n, const struct node_service_config 
         for (size_t i = 0; i < n->config.n_services; i++) {
                 struct node_service *s = &n->services[i];
                 struct failover_config *c = &s->config.failover;
-                const struct failover_config *next = &services[i].failover;
 
-                c->automatic = next->automatic;
-                c->crash_restart = next->crash_restart;
-                c->health_failover = next->health_failover;
-                c->health_interval = next->health_interval;
-                memcpy(c->hook_limits, next->hook_limits, sizeof(c->hook_limits));
-                c->upgrade_restart = next->upgrade_restart;
-                c->max_loss = next->max_loss;
-                c->max_lost_transactions = next->max_lost_transactions;
-                c->priority = next->priority;
+                c->options = services[i].failover.options;
                 s->config.reads = services[i].reads;
-                c->exclusions = next->exclusions;
-                c->failback = next->failback;
-                c->failback_delay = next->failback_delay;
-                c->last_resort = next->last_resort;
-                c->vips_digest = next->vips_digest;
-                c->sync = next->sync;
-                c->fencing = next->fencing;
                 memcpy(s->config.fenceable, services[i].fenceable, sizeof(s->config.fenceable));
                 s->config.n_fenceable = services[i].n_fenceable;
                 service_fencing_follow_members(n, &s->config);
-                c->suspend_timeout = next->suspend_timeout;
-                memcpy(c->site, next->site, sizeof(c->site));
                 s->looked_at = false;
                 if (s->failover)
                         failover_configure(s->failover, c);

@@ -13,7 +13,7 @@ struct instant service_suspend_until(const struct node_service *s, struct instan
 {
         if (!s->failover || !failover_may_suspend(s->failover))
                 return INSTANT_NEVER;
-        return instant_after(demote_at, s->config.failover.suspend_timeout);
+        return instant_after(demote_at, s->config.failover.options.suspend_timeout);
 }
 
 struct instant service_suspend_end(const struct node_service *s)

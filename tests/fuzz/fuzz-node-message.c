@@ -606,8 +606,8 @@ static void configure_service(struct story *s, size_t i)
         c->chain = lease_chain_of(c->ttl, c->ttl / 6, c->ttl / 15);
         c->failover = (struct failover_config){ .has_database = i == 0,
                                                 .has_address = true,
-                                                .automatic = true,
-                                                .max_loss = UINT64_MAX,
+                                                .options.automatic = true,
+                                                .options.max_loss = UINT64_MAX,
                                                 .ttl = c->ttl,
                                                 .report_interval = c->renew,
                                                 .demote_soft = c->ttl / 6,

@@ -37,12 +37,12 @@ static void configure_service(struct bench *b, unsigned i, const struct bench_se
         c->chain = lease_chain_of(ttl, ttl / 6, ttl / 15);
         c->failover = (struct failover_config){ .has_database = setup->has_database,
                                                 .has_address = !setup->no_resources,
-                                                .automatic = !setup->manual,
-                                                .health_failover = true,
-                                                .max_loss = UINT64_MAX,
+                                                .options.automatic = !setup->manual,
+                                                .options.health_failover = true,
+                                                .options.max_loss = UINT64_MAX,
                                                 .ttl = ttl,
                                                 .report_interval = c->renew,
-                                                .suspend_timeout = setup->suspend_timeout,
+                                                .options.suspend_timeout = setup->suspend_timeout,
                                                 .demote_soft = ttl / 6,
                                                 .demote_hard = ttl / 15 };
         c->is_for_all = setup->follows;

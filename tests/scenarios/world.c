@@ -243,7 +243,7 @@ void world_start_engine(struct world *w, struct machine *m)
         if (m->node || !m->up)
                 return;
         m->life++;
-        service.failover.priority = m->id == w->setup.preferred;
+        service.failover.options.priority = m->id == w->setup.preferred;
         config.services = &service;
         config.self = m->id;
         config.incarnation = m->id * 1000u + m->life;
@@ -477,15 +477,15 @@ static void configure_service(struct world *w)
         *f = (struct failover_config){ .n_members = world_candidates(w),
                                        .has_database = !s->vip_only,
                                        .has_address = !s->no_vip,
-                                       .automatic = !s->manual,
-                                       .crash_restart = s->crash_restart,
-                                       .failback = s->failback > 0,
-                                       .failback_delay = s->failback,
-                                       .last_resort = s->last_resort,
-                                       .health_failover = true,
-                                       .upgrade_restart = true,
-                                       .max_loss = s->max_loss,
-                                       .max_lost_transactions = s->max_loss,
+                                       .options.automatic = !s->manual,
+                                       .options.crash_restart = s->crash_restart,
+                                       .options.failback = s->failback > 0,
+                                       .options.failback_delay = s->failback,
+                                       .options.last_resort = s->last_resort,
+                                       .options.health_failover = true,
+                                       .options.upgrade_restart = true,
+                                       .options.max_loss = s->max_loss,
+                                       .options.max_lost_transactions = s->max_loss,
                                        .ttl = s->ttl,
                                        .report_interval = s->ttl / 10,
                                        .demote_soft = s->ttl / 6,
@@ -494,7 +494,7 @@ static void configure_service(struct world *w)
         for (node_id id = 1; id <= f->n_members; id++)
                 f->members[id - 1] = id;
         for (enum failover_step step = FAILOVER_STEP_BEFORE_PROMOTE; s->hooks && failover_step_is_hook(step); step++)
-                w->service.failover.hook_limits[step] = 20 * USEC_PER_SEC;
+                w->service.failover.options.hook_limits[step] = 20 * USEC_PER_SEC;
 }
 
 static void configure(struct world *w)

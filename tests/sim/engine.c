@@ -77,7 +77,7 @@ static void configure_services(const struct sim *s, const struct machine *m,
         for (size_t i = 0; i < s->plan.n_services; i++) {
                 ret[i] = s->services[i];
                 ret[i].failover.self = m->node;
-                ret[i].failover.priority = s->plan.priorities ? m->node : 0;
+                ret[i].failover.options.priority = s->plan.priorities ? m->node : 0;
                 if (m->lists_two)
                         ret[i].failover.n_members = 2;
                 fence_configure(s, m, &ret[i]);

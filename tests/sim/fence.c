@@ -32,7 +32,7 @@ void fence_configure(const struct sim *s, const struct machine *m, struct node_s
 {
         if (m->is_earlier)
                 return;
-        ret->failover.fencing = s->plan.fencing;
+        ret->failover.options.fencing = s->plan.fencing;
         for (unsigned i = 1; i <= s->plan.n_candidates; i++)
                 (void)strncpy(ret->fenceable[ret->n_fenceable++], sim_node_name(s, (node_id)i),
                               NAME_SIZE - 1);

@@ -72,17 +72,17 @@ static void configure_service(struct sim *s, size_t i)
                                                 .has_database = p->has_database,
                                                 .is_replaceable = p->has_disaster,
                                                 .has_address = p->has_address,
-                                                .automatic = true,
-                                                .crash_restart = p->crash_restart,
-                                                .health_failover = true,
-                                                .max_loss = p->max_loss,
-                                                .sync = p->sync,
-                                                .max_lost_transactions = p->max_loss,
+                                                .options.automatic = true,
+                                                .options.crash_restart = p->crash_restart,
+                                                .options.health_failover = true,
+                                                .options.max_loss = p->max_loss,
+                                                .options.sync = p->sync,
+                                                .options.max_lost_transactions = p->max_loss,
                                                 .ttl = p->ttl,
                                                 .report_interval = p->renew,
                                                 .demote_soft = p->demote_soft,
                                                 .demote_hard = p->demote_hard,
-                                                .suspend_timeout = p->suspend_timeout };
+                                                .options.suspend_timeout = p->suspend_timeout };
         for (unsigned k = 1; k <= p->n_candidates; k++) {
                 c->failover.members[k - 1] = (node_id)k;
                 c->failover.names[k] = sim_node_name(s, (node_id)k);

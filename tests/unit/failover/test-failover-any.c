@@ -201,10 +201,10 @@ static void nothing_acts_without_its_lease_in_any_world(void **state)
                                                      .n_members = 1 + (unsigned)draw(&w, 3),
                                                      .has_database = draw(&w, 4) > 0,
                                                      .has_address = draw(&w, 4) > 0,
-                                                     .automatic = draw(&w, 4) > 0,
-                                                     .crash_restart = toss(&w),
-                                                     .upgrade_restart = toss(&w),
-                                                     .max_loss = draw(&w, 3),
+                                                     .options.automatic = draw(&w, 4) > 0,
+                                                     .options.crash_restart = toss(&w),
+                                                     .options.upgrade_restart = toss(&w),
+                                                     .options.max_loss = draw(&w, 3),
                                                      .ttl = 3 * USEC_PER_SEC,
                                                      .report_interval = 300 * USEC_PER_MSEC };
                 w.f = failover_new(&w.config, w.view.now);

@@ -29,8 +29,8 @@ static void begin(struct world *w, enum failover_order_type order)
                                                 .n_members = 2,
                                                 .names = { NULL, "a", "b" },
                                                 .has_address = true,
-                                                .automatic = true,
-                                                .health_failover = true,
+                                                .options.automatic = true,
+                                                .options.health_failover = true,
                                                 .ttl = 10 * USEC_PER_SEC,
                                                 .report_interval = 3600 * USEC_PER_SEC,
                                                 .elastic_budget = BUDGET };

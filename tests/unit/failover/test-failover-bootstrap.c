@@ -12,7 +12,7 @@ static void setup(struct world *w)
                                                 .names = { NULL, "db1", "db2" },
                                                 .has_database = true,
                                                 .is_replaceable = true,
-                                                .automatic = true,
+                                                .options.automatic = true,
                                                 .ttl = 3 * USEC_PER_SEC,
                                                 .report_interval = USEC_PER_SEC };
 

@@ -17,8 +17,8 @@ static const struct failover_config config = { .self = SELF,
                                                .n_members = 3,
                                                .names = { NULL, "db1", "db2", "db3" },
                                                .has_database = true,
-                                               .automatic = true,
-                                               .max_loss = 1000,
+                                               .options.automatic = true,
+                                               .options.max_loss = 1000,
                                                .ttl = 3 * USEC_PER_SEC,
                                                .report_interval = INTERVAL };
 

@@ -38,10 +38,10 @@ static void begin(struct world *w, struct fencing_policy policy, enum fencing_en
                                            .members = { 1, OLD },
                                            .n_members = 2,
                                            .has_address = true,
-                                           .automatic = true,
+                                           .options.automatic = true,
                                            .ttl = TTL,
                                            .report_interval = TTL / 10,
-                                           .fencing = policy };
+                                           .options.fencing = policy };
 
         w->effects = (struct failover_effects){ 0 };
         w->view = (struct failover_view){

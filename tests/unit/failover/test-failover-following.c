@@ -12,9 +12,9 @@ static const struct failover_config config = {
         .names = { NULL, "db1", "db2" },
         .has_database = true,
         .is_replaceable = true,
-        .automatic = true,
-        .sync = { .mode = SYNC_STRICT, .number = 1 },
-        .hook_limits = { [FAILOVER_STEP_AFTER_PROMOTE] = USEC_PER_SEC },
+        .options.automatic = true,
+        .options.sync = { .mode = SYNC_STRICT, .number = 1 },
+        .options.hook_limits = { [FAILOVER_STEP_AFTER_PROMOTE] = USEC_PER_SEC },
         .ttl = 3 * USEC_PER_SEC,
         .report_interval = USEC_PER_SEC,
 };

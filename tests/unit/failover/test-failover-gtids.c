@@ -10,9 +10,9 @@ static const struct failover_config config = { .self = SELF,
                                                .n_members = 3,
                                                .names = { NULL, "db1", "db2", "db3" },
                                                .has_database = true,
-                                               .automatic = true,
-                                               .max_loss = 1,
-                                               .max_lost_transactions = 10,
+                                               .options.automatic = true,
+                                               .options.max_loss = 1,
+                                               .options.max_lost_transactions = 10,
                                                .ttl = 3 * USEC_PER_SEC,
                                                .report_interval = USEC_PER_SEC / 4 };
 

@@ -70,8 +70,8 @@ static void begin(struct world *w, bool has_database)
                                               .names = { NULL, "db1", "db2" },
                                               .has_database = has_database,
                                               .has_address = true,
-                                              .automatic = true,
-                                              .health_failover = true,
+                                              .options.automatic = true,
+                                              .options.health_failover = true,
                                               .ttl = SECONDS(3),
                                               .report_interval = SECONDS(1) };
         w->view = (struct failover_view){ .now = { SECONDS(100) },
@@ -224,8 +224,8 @@ static void operator_may_keep_it_where_it_is(void **state)
         (void)state;
         for (unsigned i = 0; i < 3; i++) {
                 begin(&w, true);
-                w.config.health_failover = i != 0;
-                w.config.automatic = i != 1;
+                w.config.options.health_failover = i != 0;
+                w.config.options.automatic = i != 1;
                 w.view.paused = i == 2;
                 failover_configure(w.f, &w.config);
                 find_healthy(&w, 1, false);
@@ -290,7 +290,7 @@ static void begin_standby(struct world *w, bool master_is_healthy)
 {
         begin(w, true);
         failover_free(w->f);
-        w->config.health_interval = SECONDS(10);
+        w->config.options.health_interval = SECONDS(10);
         w->f = failover_new(&w->config, w->view.now);
         w->view.lease = FAILOVER_LEASE_THEIRS;
         w->view.holder = 2;

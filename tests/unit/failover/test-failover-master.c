@@ -151,8 +151,8 @@ static struct failover_config config(void)
                                          .names = { NULL, "db1", "db2" },
                                          .has_database = true,
                                          .has_address = true,
-                                         .automatic = true,
-                                         .max_loss = 1000,
+                                         .options.automatic = true,
+                                         .options.max_loss = 1000,
                                          .ttl = 3 * USEC_PER_SEC,
                                          .report_interval = 300 * USEC_PER_MSEC };
 }
@@ -1269,7 +1269,7 @@ static void stop_moves_no_service_that_only_people_move(void **state)
 
         (void)state;
         make_master(&w);
-        c.automatic = false;
+        c.options.automatic = false;
         failover_free(w.f);
         w.f = failover_new(&c, w.view.now);
         look(&w);

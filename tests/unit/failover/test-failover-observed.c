@@ -7,7 +7,7 @@ static const struct failover_config config = { .self = 1,
                                                .names = { NULL, "db1", "db2" },
                                                .observes = true,
                                                .has_address = true,
-                                               .automatic = true,
+                                               .options.automatic = true,
                                                .ttl = 3 * USEC_PER_SEC,
                                                .report_interval = USEC_PER_SEC };
 

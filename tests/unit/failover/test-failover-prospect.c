@@ -24,7 +24,7 @@ static const struct world whole = {
         .config = { .members = { 1, 2 },
                     .n_members = 2,
                     .names = { NULL, "a", "b" },
-                    .automatic = true,
+                    .options.automatic = true,
                     .report_interval = USEC_PER_SEC },
         .view = { .lease = FAILOVER_LEASE_THEIRS,
                   .holder = 1,
@@ -91,7 +91,7 @@ static void each_obstacle_is_named(void **state)
         w.voters.is_up[3] = false;
         assert_prospect(&w, NODE_NOBODY,
                         "no quorum without a: 2 votes are needed, and 1 would be left");
-        w.config.automatic = false;
+        w.config.options.automatic = false;
         assert_prospect(&w, NODE_NOBODY, "the service is in manual mode");
         w.view.paused = true;
         assert_prospect(&w, NODE_NOBODY, "the service is paused");
@@ -107,7 +107,7 @@ static void a_red_standby_is_named_if_it_is_the_last_resort(void **state)
         w.view.reports[2].checks = (struct failover_checks){ .color = FAILOVER_RED,
                                                              .problem = "red" };
         assert_prospect(&w, NODE_NOBODY, "no standby is ready; b: red");
-        w.config.last_resort = true;
+        w.config.options.last_resort = true;
         assert_prospect(&w, NODE_NOBODY, LAST_RESORT "b: red");
 }
 

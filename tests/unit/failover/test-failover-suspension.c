@@ -43,10 +43,10 @@ static int make_master(void **state)
                                            .n_members = 2,
                                            .has_database = true,
                                            .has_address = true,
-                                           .automatic = true,
+                                           .options.automatic = true,
                                            .ttl = 3 * USEC_PER_SEC,
                                            .report_interval = 300 * USEC_PER_MSEC,
-                                           .suspend_timeout = TIMEOUT };
+                                           .options.suspend_timeout = TIMEOUT };
         struct world *w = test_calloc(1, sizeof(*w));
 
         w->view.now = (struct instant){ USEC_PER_SEC };

@@ -10,8 +10,8 @@ static const struct failover_config config = { .self = 1,
                                                .n_members = 3,
                                                .names = { NULL, "db1", "db2", "db3" },
                                                .has_database = true,
-                                               .automatic = true,
-                                               .sync = { .mode = SYNC_SYNC, .number = 1 },
+                                               .options.automatic = true,
+                                               .options.sync = { .mode = SYNC_SYNC, .number = 1 },
                                                .ttl = 3 * USEC_PER_SEC,
                                                .report_interval = USEC_PER_SEC };
 
@@ -302,7 +302,7 @@ static void a_standby_gets_time_to_retransmit_after_a_suspension(void **state)
         struct world w;
 
         (void)state;
-        c.suspend_timeout = 30 * USEC_PER_SEC;
+        c.options.suspend_timeout = 30 * USEC_PER_SEC;
         promote_and_choose_the_second(&w, &c);
         answer(&w);
         w.view.demote_at = w.view.now;
@@ -346,7 +346,7 @@ static node_set chosen(struct sync_policy policy, const unsigned conditions[stat
         struct failover_config c = config;
         struct world w;
 
-        c.sync = policy;
+        c.options.sync = policy;
         win_the_lease(&w, &c, true);
         assert_true(writes(&w));
         look(&w);
@@ -416,7 +416,7 @@ static void a_leaving_standby_stays_until_the_master_does_without_it(void **stat
 
         v.sync.order.standbys = ONE;
         v.reports[2].streaming = false;
-        strict.sync.mode = SYNC_STRICT;
+        strict.options.sync.mode = SYNC_STRICT;
         failover_configure(f, &strict);
         assert_false(failover_is_still_awaited(f, &v)); /* to wait would not help */
         failover_free(f);
@@ -427,7 +427,7 @@ static void begin_restart(struct world *w, enum sync_mode mode)
 {
         struct failover_config c = config;
 
-        c.sync.mode = mode;
+        c.options.sync.mode = mode;
         *w = (struct world){ .view = after_the_master() };
         w->view.lease = FAILOVER_LEASE_THEIRS;
         w->view.sync.order.standbys = ONE;

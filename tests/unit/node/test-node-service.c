@@ -160,7 +160,7 @@ static void configure(struct bench *b, node_id node, bool automatic)
         struct node_service_config service = b->services[0];
         struct node_config config = b->config;
 
-        service.failover.automatic = automatic;
+        service.failover.options.automatic = automatic;
         config.services = &service;
         bench_feed(b, node, (struct node_event){ .type = NODE_CONFIGURED, .config = &config });
 }
