@@ -131,7 +131,7 @@ struct database {
 
         /* --- Steps (step.h) */
 
-        const struct step_kind *steps[STEP_TYPES]; /* NULL: it does not know that one */
+        const struct step_kind *steps[FAILOVER_STEPS]; /* NULL: it does not know that one */
         size_t notes_size;
         /* Takes the arguments that only the database knows. Returns what is wrong with them, or NULL; or is NULL. */
         const char *(*take_args)(const struct agent *a, struct step *s, const json_t *args);

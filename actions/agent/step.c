@@ -16,29 +16,6 @@
 #define POLL_HURRIED (2 * USEC_PER_MSEC) /* clients wait for a promotion, */
 #define HURRY_MAX (200 * USEC_PER_MSEC) /* which takes less than this if it is quick */
 
-/* What the protocol says of its steps. */
-static const struct {
-        const char *name;
-        bool needs_hold;
-        bool needs_primary;
-        bool starts_server;
-} protocol[STEP_TYPES] = {
-        [TYPE_START] = { .name = "start", .starts_server = true },
-        [TYPE_PROMOTE] = { .name = "promote", .needs_hold = true, .starts_server = true },
-        [TYPE_RESTART] = { .name = "restart", .needs_hold = true, .starts_server = true },
-        [TYPE_LEAD] = { .name = "lead", .needs_hold = true, .starts_server = true },
-        [TYPE_DEMOTE] = { .name = "demote" },
-        [TYPE_FOLLOW] = { .name = "follow", .needs_primary = true },
-        [TYPE_REJOIN] = { .name = "rejoin", .needs_primary = true, .starts_server = true },
-        [TYPE_CLONE] = { .name = "clone", .needs_primary = true },
-        [TYPE_BOOTSTRAP] = { .name = "bootstrap" },
-        [TYPE_FREEZE] = { .name = "freeze" },
-        [TYPE_UNFREEZE] = { .name = "unfreeze" },
-        [TYPE_POSITION] = { .name = "position" },
-        [TYPE_CHECKPOINT] = { .name = "checkpoint" },
-        [TYPE_SLOTS] = { .name = "slots" },
-};
-
 struct instant step_deadline(const struct agent *a, const struct step *s)
 {
         struct instant since = instant_later(s->begun, a->moved);
@@ -117,7 +94,7 @@ enum progress step_close(struct agent *a, struct step *s, enum close_mode mode)
         kill_at = instant_after(now, mode == CLOSE_IMMEDIATE ? left / 2 : left - left / 5);
         immediate_at = instant_after(now, left / 2);
         closing_begin(a, mode, immediate_at, kill_at,
-                      s->type == TYPE_DEMOTE ? "failoverd asked for it" : s->name);
+                      s->type == FAILOVER_STEP_DEMOTE ? "failoverd asked for it" : s->name);
         a->closing.renews = s->type == TYPE_OWN;
         return STEP_WAIT;
 }
@@ -202,13 +179,13 @@ void step_cancel(struct agent *a, const char *why)
 
 void step_hold_lost(struct agent *a)
 {
-        if (a->step && protocol[a->step->type].needs_hold)
+        if (a->step && step_specs[a->step->type].needs_hold)
                 end(a, "the hold was not renewed in time");
 }
 
 void step_interrupt(struct agent *a, const char *why)
 {
-        if (a->step && a->step->type != TYPE_DEMOTE)
+        if (a->step && a->step->type != FAILOVER_STEP_DEMOTE)
                 end(a, why);
 }
 
@@ -234,7 +211,7 @@ static enum progress run_stage(struct agent *a, struct step *s)
 
 static bool may_begin(struct agent *a, struct step *s)
 {
-        if (s->type == TYPE_DEMOTE)
+        if (s->type == FAILOVER_STEP_DEMOTE)
                 return true;
         /*
          * A later process must not obey an older epoch, so the disk knows this one first. And what
@@ -285,18 +262,17 @@ static void on_timer(evutil_socket_t fd, short what, void *userdata)
 
         (void)fd;
         (void)what;
-        if (s && s->type == TYPE_PROMOTE && instant_reached(instant_after(s->begun, HURRY_MAX), clock_now()))
+        if (s && s->type == FAILOVER_STEP_PROMOTE && instant_reached(instant_after(s->begun, HURRY_MAX), clock_now()))
                 (void)event_add(s->timer, &tv); /* or it goes on as it is */
         step_poll(a);
 }
 
 /* TYPE_OWN if the database does not know it. */
-static enum step_type find_type(const struct agent *a, const char *name)
+static enum failover_step find_type(const struct agent *a, const char *name)
 {
-        for (unsigned i = TYPE_OWN + 1; name && i < STEP_TYPES; i++)
-                if (strcmp(protocol[i].name, name) == 0 && a->database->steps[i])
-                        return (enum step_type)i;
-        return TYPE_OWN;
+        enum failover_step type = failover_step_by_name(name);
+
+        return a->database->steps[type] ? type : TYPE_OWN;
 }
 
 static const char *take_mode(struct step *s, const json_t *args)
@@ -333,7 +309,7 @@ static const char *take_args(const struct agent *a, struct step *s, const json_t
                         return "primary is this node itself";
                 s->order.has_primary = true;
         }
-        if (protocol[s->type].needs_primary && !s->order.has_primary)
+        if (step_specs[s->type].needs_primary && !s->order.has_primary)
                 return "primary is missing";
         why = take_mode(s, args);
         return why || !a->database->take_args ? why : a->database->take_args(a, s, args);
@@ -347,7 +323,7 @@ static bool is_at_risk(const struct agent *a)
 /* A checkpoint is one that the server goes on with, and nobody waits for; and what the agent does by itself has time. */
 static bool has_time(const struct step *s)
 {
-        return s->type == TYPE_OWN || s->type == TYPE_CHECKPOINT;
+        return s->type == TYPE_OWN || s->type == FAILOVER_STEP_CHECKPOINT;
 }
 
 /*
@@ -356,20 +332,20 @@ static bool has_time(const struct step *s)
  */
 static bool gives_way(const struct agent *a, const struct step *s)
 {
-        enum step_type running = a->step->type;
+        enum failover_step running = a->step->type;
 
         if (has_time(a->step))
                 return true;
         /* The release counts as soon as the server is gone. may_begin() waits for the rest of the close. */
-        if (running == TYPE_DEMOTE && a->watch.state == WATCH_NONE && protocol[s->type].starts_server)
+        if (running == FAILOVER_STEP_DEMOTE && a->watch.state == WATCH_NONE && step_specs[s->type].starts_server)
                 return true;
-        if (s->type == TYPE_CLONE)
-                return !protocol[running].needs_hold && running != TYPE_DEMOTE && running != TYPE_BOOTSTRAP &&
-                       running != TYPE_CLONE && !is_at_risk(a);
-        if (s->type == TYPE_START)
-                return running == TYPE_REJOIN && !is_at_risk(a);
-        return s->type == TYPE_FREEZE && a->watch.state == WATCH_ALIVE &&
-               (running == TYPE_REJOIN || running == TYPE_FOLLOW);
+        if (s->type == FAILOVER_STEP_CLONE)
+                return !step_specs[running].needs_hold && running != FAILOVER_STEP_DEMOTE && running != FAILOVER_STEP_BOOTSTRAP &&
+                       running != FAILOVER_STEP_CLONE && !is_at_risk(a);
+        if (s->type == FAILOVER_STEP_START)
+                return running == FAILOVER_STEP_REJOIN && !is_at_risk(a);
+        return s->type == FAILOVER_STEP_FREEZE && a->watch.state == WATCH_ALIVE &&
+               (running == FAILOVER_STEP_REJOIN || running == FAILOVER_STEP_FOLLOW);
 }
 
 /* Whether the step may run now; ends what it replaces. Returns why not, or NULL. */
@@ -377,24 +353,24 @@ static const char *make_room(struct agent *a, const struct step *s)
 {
         if (s->epoch < a->epoch.highest)
                 return "its epoch is out of date";
-        if (protocol[s->type].needs_hold && !hold_covers(a, s->epoch, 0))
+        if (step_specs[s->type].needs_hold && !hold_covers(a, s->epoch, 0))
                 return "this node's lease is missing or has expired";
-        if (a->closing.active && !a->closing.renews && a->watch.state != WATCH_NONE && s->type != TYPE_DEMOTE)
+        if (a->closing.active && !a->closing.renews && a->watch.state != WATCH_NONE && s->type != FAILOVER_STEP_DEMOTE)
                 return a->watch.stuck ? "processes of the previous server are still stuck in disk I/O"
                                       : "the database is being shut down";
         /* On a disk that takes no writes a server ends again, or never gets so far. */
-        if (a->disk.state != DISK_WELL && a->watch.state == WATCH_NONE && protocol[s->type].starts_server)
+        if (a->disk.state != DISK_WELL && a->watch.state == WATCH_NONE && step_specs[s->type].starts_server)
                 return a->disk.reason;
         if (!a->step)
                 return NULL;
-        if (s->type != TYPE_DEMOTE && s->epoch <= a->step->epoch && !gives_way(a, s))
+        if (s->type != FAILOVER_STEP_DEMOTE && s->epoch <= a->step->epoch && !gives_way(a, s))
                 return "another step is running";
         /* The server is closed, or about to be: the new step starts it as ours would have done. */
-        a->step->is_taken_over = a->step->type == TYPE_OWN && protocol[s->type].starts_server;
-        step_cancel(a, s->type == TYPE_DEMOTE      ? "the database must be shut down"
+        a->step->is_taken_over = a->step->type == TYPE_OWN && step_specs[s->type].starts_server;
+        step_cancel(a, s->type == FAILOVER_STEP_DEMOTE      ? "the database must be shut down"
                        : s->epoch > a->step->epoch ? "a newer epoch has begun"
-                       : s->type == TYPE_CLONE     ? "a clone was requested"
-                       : protocol[a->step->type].needs_primary ? "its master has failed"
+                       : s->type == FAILOVER_STEP_CLONE     ? "a clone was requested"
+                       : step_specs[a->step->type].needs_primary ? "its master has failed"
                                                                : "other work has priority");
         return NULL;
 }
@@ -410,7 +386,7 @@ static void read_step(const struct agent *a, const json_t *message, struct step 
         s->fresh = true;
         s->type = find_type(a, json_string_value(json_object_get(message, "step")));
         s->kind = a->database->steps[s->type];
-        s->name = protocol[s->type].name;
+        s->name = step_specs[s->type].name;
         if (deadline > 0)
                 s->deadline = (struct instant){ (uint64_t)deadline };
         else
@@ -420,15 +396,15 @@ static void read_step(const struct agent *a, const json_t *message, struct step 
 /* Takes @s, which nothing is in the way of any more; on failure only its memory is still the caller's. */
 static int begin(struct agent *a, struct step *s)
 {
-        const struct timeval tv = { .tv_usec = s->type == TYPE_PROMOTE ? POLL_HURRIED : POLL_INTERVAL };
+        const struct timeval tv = { .tv_usec = s->type == FAILOVER_STEP_PROMOTE ? POLL_HURRIED : POLL_INTERVAL };
 
         s->timer = event_new(a->base, -1, EV_PERSIST, on_timer, a);
         if (!s->timer || event_add(s->timer, &tv) < 0)
                 return -ENOMEM;
-        assert(!protocol[s->type].needs_hold || (a->hold.armed && a->hold.epoch == s->epoch)); /* L11 */
+        assert(!step_specs[s->type].needs_hold || (a->hold.armed && a->hold.epoch == s->epoch)); /* L11 */
         a->step = s;
-        s->order.is_repair = s->type == TYPE_REJOIN;
-        if (s->order.is_repair || s->type == TYPE_CLONE)
+        s->order.is_repair = s->type == FAILOVER_STEP_REJOIN;
+        if (s->order.is_repair || s->type == FAILOVER_STEP_CLONE)
                 attempts_begin(&a->attempts, s->epoch, clock_now());
         sync_yield(a);
         step_poll(a);
@@ -469,7 +445,7 @@ void step_run(struct agent *a, const json_t *message)
                 why = make_room(a, s);
         if (!why) {
                 (void)epoch_accept(a, s->epoch); /* compared above */
-                if (s->type != TYPE_DEMOTE) /* which the executor may have ordered itself */
+                if (s->type != FAILOVER_STEP_DEMOTE) /* which the executor may have ordered itself */
                         sync_take(a, json_object_get(json_object_get(message, "args"), "sync"));
                 if (begin(a, s) < 0)
                         why = "out of memory";

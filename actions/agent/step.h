@@ -13,30 +13,14 @@
 #include "actions/agent/hold/closing.h"
 #include "actions/agent/settings.h"
 #include "actions/agent/work.h"
+#include "election/base/steps.h"
 #include "election/base/time.h"
 
 struct agent;
 struct step;
 
-/* The steps of the protocol, see docs/agent-protocol.md. */
-enum step_type {
-        TYPE_OWN, /* none of them: the agent begins it by itself, and nobody hears of its end */
-        TYPE_START,
-        TYPE_PROMOTE,
-        TYPE_RESTART,
-        TYPE_LEAD,
-        TYPE_DEMOTE,
-        TYPE_FOLLOW,
-        TYPE_REJOIN,
-        TYPE_CLONE,
-        TYPE_BOOTSTRAP,
-        TYPE_FREEZE,
-        TYPE_UNFREEZE,
-        TYPE_POSITION,
-        TYPE_CHECKPOINT,
-        TYPE_SLOTS,
-        STEP_TYPES,
-};
+/* No step of the protocol: the agent begins it by itself, and nobody hears of its end. */
+#define TYPE_OWN FAILOVER_STEP_NONE
 
 enum progress {
         STEP_WAIT, /* call again */
@@ -60,7 +44,7 @@ struct step_kind {
 };
 
 struct step {
-        enum step_type type;
+        enum failover_step type;
         const struct step_kind *kind;
         const char *name;
         json_int_t id;

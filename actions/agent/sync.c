@@ -123,7 +123,7 @@ static bool is_undisturbed(const struct agent *a)
         return a->locked && a->watch.state == WATCH_ALIVE && !a->watch.foreign &&
                !a->closing.active && !a->suspension.is_active &&
                a->database->role(a) != ROLE_UNKNOWN &&
-               (!a->step || a->step->type == TYPE_CHECKPOINT);
+               (!a->step || a->step->type == FAILOVER_STEP_CHECKPOINT);
 }
 
 void sync_look(struct agent *a)

@@ -65,6 +65,6 @@ const char *stages_take_args(const struct agent *a, struct step *s, const json_t
                 if (strcmp(a->settings.members[i].name, s->target) == 0)
                         s->notes->details.target = a->settings.members[i];
         s->notes->details.has_target = s->notes->details.target.name[0] != '\0';
-        s->notes->details.is_for_promotion = s->type == TYPE_PROMOTE;
+        s->notes->details.is_for_promotion = s->type == FAILOVER_STEP_PROMOTE;
         return take_method(a, &s->notes->details, args);
 }

@@ -133,13 +133,13 @@ const char *stages_take_args(const struct agent *a, struct step *s, const json_t
         d->in_standby_cluster = json_is_true(json_object_get(args, "standby_cluster"));
         d->is_stale = json_is_true(json_object_get(args, "stale"));
         d->from_primary = d->is_stale; /* this site's backups are as stale as its data */
-        if (s->type == TYPE_LEAD)
+        if (s->type == FAILOVER_STEP_LEAD)
                 follow_upstream(s);
         d->rewind = a->settings.may_rewind;
         d->clone = a->settings.may_clone;
         if (!method || strcmp(method, "auto") == 0)
                 return NULL;
-        if (s->type == TYPE_BOOTSTRAP)
+        if (s->type == FAILOVER_STEP_BOOTSTRAP)
                 return take_bootstrap_method(a, s, method);
         d->rewind = strcmp(method, "rewind") == 0;
         d->clone = d->copy = strcmp(method, "clone") == 0;

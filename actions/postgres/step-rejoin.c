@@ -301,7 +301,7 @@ static bool is_rewinding(const struct agent *a)
 
 static enum progress rejoin_adopt(struct agent *a, struct step *s)
 {
-        return s->type == TYPE_BOOTSTRAP ? stage_starters(a, s) : STEP_NEXT;
+        return s->type == FAILOVER_STEP_BOOTSTRAP ? stage_starters(a, s) : STEP_NEXT;
 }
 
 static step_stage *const rejoin_stages[] = {

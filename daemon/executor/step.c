@@ -6,7 +6,6 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "daemon/base/journal.h"
 #include "daemon/executor/address/address.h"
@@ -15,51 +14,9 @@
 #include "daemon/executor/grip.h"
 #include "daemon/executor/internal.h"
 #include "daemon/executor/scripts/hooks.h"
+#include "election/base/steps.h"
 
 #define OPENING_LIMIT (60 * USEC_PER_SEC) /* for agents of others */
-
-struct step_kind {
-        const char *name;
-        bool for_agent; /* otherwise done here */
-        bool needs_hold;
-        bool may_write; /* the database may accept writes from then on */
-        bool ends_service; /* also while letting go */
-};
-
-// clang-format off
-static const struct step_kind kinds[] = {
-        /* name             agent  hold   writes ends */
-        { "promote",        true,  true,  true,  false },
-        { "restart",        true,  true,  true,  false },
-        { "lead",           true,  true,  false, false },
-        { "demote",         true,  false, false, true  },
-        { "start",          true,  false, false, false },
-        { "freeze",         true,  false, false, false },
-        { "unfreeze",       true,  false, false, false },
-        { "follow",         true,  false, false, false },
-        { "rejoin",         true,  false, false, false },
-        { "clone",          true,  false, false, false },
-        { "bootstrap",      true,  false, false, false },
-        { "checkpoint",     true,  false, false, false },
-        { "position",       true,  false, false, true  },
-        { "slots",          true,  false, false, false },
-        { "address_add",    false, true,  false, false },
-        { "address_remove", false, false, false, true  },
-        { "before_promote", false, true,  false, false },
-        { "after_promote",  false, true,  false, false },
-        { "before_demote",  false, true,  false, false },
-        { "after_demote",   false, true,  false, false },
-        { "power_off",      false, true,  false, false },
-};
-// clang-format on
-
-static const struct step_kind *kind_by_name(const char *name)
-{
-        for (size_t i = 0; name && i < sizeof(kinds) / sizeof(kinds[0]); i++)
-                if (strcmp(kinds[i].name, name) == 0)
-                        return &kinds[i];
-        return NULL;
-}
 
 /* What the engine asks for, read from its message. */
 struct request {
@@ -67,7 +24,8 @@ struct request {
         uint64_t epoch;
         struct instant deadline;
         struct instant begun;
-        const struct step_kind *kind;
+        enum failover_step type;
+        const struct step_spec *kind; /* NULL: the step is unknown */
 };
 
 static void answer(struct service *s, const struct request *q, const char *error)
@@ -93,20 +51,20 @@ static const char *refusal(const struct service *s, const struct request *q)
                 return "its epoch is out of date";
         if (instant_reached(q->deadline, clock_now()))
                 return "its deadline has passed";
-        if (q->kind->for_agent && !service_database(s))
+        if (q->kind->runner == RUN_BY_AGENT && !service_database(s))
                 return "the service has no database here";
         if (q->kind->needs_hold && !grip_allows(s, q->epoch, ADDRESS_BUDGET))
                 return "this node's lease is missing or about to expire, or the service is being released";
         if (!q->kind->ends_service && s->grip > GRIP_HELD)
                 return "the service is being released";
-        if (q->kind->for_agent && service_database(s)->steps.n == STEPS_MAX)
+        if (q->kind->runner == RUN_BY_AGENT && service_database(s)->steps.n == STEPS_MAX)
                 return "too many steps are waiting";
         return NULL;
 }
 
 static void run_address_step(struct service *s, const struct request *q)
 {
-        bool is_add = strcmp(q->kind->name, "address_add") == 0;
+        bool is_add = q->type == FAILOVER_STEP_ADDRESS_ADD;
         char error[REASON_SIZE] = "";
         int r;
 
@@ -149,18 +107,13 @@ static void run_agent_step(struct service *s, const struct request *q, json_t *m
         agent_run(service_database(s), &step, json_is_object(args) ? json_incref(args) : NULL);
 }
 
-static bool is_address_step(const struct step_kind *kind)
-{
-        return strncmp(kind->name, "address_", strlen("address_")) == 0;
-}
-
 /* A hook point, or "power_off". */
 static void run_script_step(struct service *s, const struct request *q, const json_t *message)
 {
         const struct step step = { .id = q->id, .epoch = q->epoch, .name = q->kind->name, .deadline = q->deadline };
         const char *target = message_get_string(json_object_get(message, "args"), "target");
 
-        if (strcmp(step.name, "power_off") == 0)
+        if (q->kind->runner == RUN_BY_FENCE)
                 fence_power_off(s, &step, target);
         else
                 hooks_run(s, &step, target);
@@ -168,8 +121,10 @@ static void run_script_step(struct service *s, const struct request *q, const js
 
 static void run_now(struct service *s, json_t *message)
 {
+        enum failover_step type = failover_step_by_name(message_get_string(message, "step"));
         struct request q = {
-                .kind = kind_by_name(message_get_string(message, "step")),
+                .type = type,
+                .kind = type != FAILOVER_STEP_NONE ? &step_specs[type] : NULL,
                 .begun = clock_now(),
         };
         const char *why;
@@ -190,13 +145,13 @@ static void run_now(struct service *s, json_t *message)
         s->epoch_seen = q.epoch;
         if (q.kind->may_write)
                 service_gate_guard_server(s);
-        if (q.kind->needs_hold && (q.kind->may_write || is_address_step(q.kind)))
+        if (q.kind->may_write || type == FAILOVER_STEP_ADDRESS_ADD)
                 hooks_opening(s);
-        else if (is_address_step(q.kind))
+        else if (type == FAILOVER_STEP_ADDRESS_REMOVE)
                 hooks_closing(s);
-        if (q.kind->for_agent)
+        if (q.kind->runner == RUN_BY_AGENT)
                 run_agent_step(s, &q, message);
-        else if (is_address_step(q.kind))
+        else if (q.kind->runner == RUN_BY_ADDRESSES)
                 run_address_step(s, &q);
         else
                 run_script_step(s, &q, message);
@@ -241,10 +196,10 @@ void step_address_turn(evutil_socket_t fd, short what, void *executor)
  */
 void step_run(struct service *s, json_t *message)
 {
-        const struct step_kind *kind = kind_by_name(message_get_string(message, "step"));
+        enum failover_step type = failover_step_by_name(message_get_string(message, "step"));
 
         run_address_step_that_waits(s);
-        if (kind && is_address_step(kind) && kind->needs_hold) {
+        if (type == FAILOVER_STEP_ADDRESS_ADD) {
                 s->address_step = json_incref(message);
                 arm_address_turn(s->executor);
         } else {

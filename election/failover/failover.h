@@ -17,6 +17,7 @@
 #include "election/base/status/facts.h"
 #include "election/base/status/gate-state.h"
 #include "election/base/status/proofs.h"
+#include "election/base/steps.h"
 #include "election/base/time.h"
 #include "election/failover/fencing.h"
 #include "election/failover/position.h"
@@ -48,35 +49,6 @@ enum failover_drain {
         FAILOVER_DRAIN_MOVE, /* what nobody can take over stays */
         FAILOVER_DRAIN_STOP, /* failoverd is about to be stopped: that is closed in good order */
 };
-
-/* What the hands can do; the agent or the executor knows how. */
-enum failover_step {
-        FAILOVER_STEP_NONE,
-        FAILOVER_STEP_PROMOTE,
-        FAILOVER_STEP_DEMOTE, /* detail: FAILOVER_MODE_… */
-        FAILOVER_STEP_RESTART, /* the crashed or closed primary in place, under the lease */
-        FAILOVER_STEP_START, /* as a standby, whatever it was */
-        FAILOVER_STEP_FREEZE, /* stop receiving, report the final position */
-        FAILOVER_STEP_REJOIN, /* become a healthy standby of @peer by what it takes */
-        FAILOVER_STEP_CLONE, /* from nothing, a copy of @peer */
-        FAILOVER_STEP_BOOTSTRAP, /* detail: FAILOVER_BOOTSTRAP_… */
-        FAILOVER_STEP_CHECKPOINT,
-        FAILOVER_STEP_POSITION, /* report the position now */
-        FAILOVER_STEP_LEAD, /* in a standby cluster, instead of a promotion: follow the upstream */
-        FAILOVER_STEP_ADDRESS_ADD,
-        FAILOVER_STEP_ADDRESS_REMOVE,
-        FAILOVER_STEP_BEFORE_PROMOTE, /* the operator's hooks: all of that point */
-        FAILOVER_STEP_AFTER_PROMOTE,
-        FAILOVER_STEP_BEFORE_DEMOTE,
-        FAILOVER_STEP_AFTER_DEMOTE,
-        FAILOVER_STEP_POWER_OFF, /* the machine of @peer, by its fence device */
-        FAILOVER_STEPS,
-};
-
-static inline bool failover_step_is_hook(enum failover_step s)
-{
-        return s >= FAILOVER_STEP_BEFORE_PROMOTE && s <= FAILOVER_STEP_AFTER_DEMOTE;
-}
 
 enum failover_mode {
         FAILOVER_MODE_FAST,
@@ -559,7 +531,6 @@ void failover_foresee(const struct failover_config *c, const struct failover_vie
 
 const char *failover_state_name(enum failover_state s);
 const char *failover_state_phrase(enum failover_state s);
-const char *failover_step_name(enum failover_step s);
 const char *failover_cause_name(enum failover_cause c);
 const char *failover_color_name(enum failover_color c);
 const char *failover_database_state_name(enum failover_database_state s);

@@ -1,4 +1,4 @@
-/* The names under which people and programs meet states and steps. */
+/* The names under which people and programs meet states, causes and modes. */
 #include "election/failover/failover.h"
 
 static const char *name_of(const char *const *names, size_t n, size_t i)
@@ -53,33 +53,6 @@ const char *failover_state_phrase(enum failover_state s)
         };
 
         return NAME_OF(phrases, s);
-}
-
-const char *failover_step_name(enum failover_step s)
-{
-        static const char *const names[] = {
-                [FAILOVER_STEP_NONE] = "none",
-                [FAILOVER_STEP_PROMOTE] = "promote",
-                [FAILOVER_STEP_DEMOTE] = "demote",
-                [FAILOVER_STEP_RESTART] = "restart",
-                [FAILOVER_STEP_START] = "start",
-                [FAILOVER_STEP_FREEZE] = "freeze",
-                [FAILOVER_STEP_REJOIN] = "rejoin",
-                [FAILOVER_STEP_CLONE] = "clone",
-                [FAILOVER_STEP_BOOTSTRAP] = "bootstrap",
-                [FAILOVER_STEP_CHECKPOINT] = "checkpoint",
-                [FAILOVER_STEP_POSITION] = "position",
-                [FAILOVER_STEP_LEAD] = "lead",
-                [FAILOVER_STEP_ADDRESS_ADD] = "address_add",
-                [FAILOVER_STEP_ADDRESS_REMOVE] = "address_remove",
-                [FAILOVER_STEP_BEFORE_PROMOTE] = "before_promote",
-                [FAILOVER_STEP_AFTER_PROMOTE] = "after_promote",
-                [FAILOVER_STEP_BEFORE_DEMOTE] = "before_demote",
-                [FAILOVER_STEP_AFTER_DEMOTE] = "after_demote",
-                [FAILOVER_STEP_POWER_OFF] = "power_off",
-        };
-
-        return NAME_OF(names, s);
 }
 
 const char *failover_database_state_name(enum failover_database_state s)

@@ -23,7 +23,7 @@ static bool may_suspend(const struct agent *a)
         return a->hold.armed && !instant_reached(a->hold.suspend_until, clock_now()) &&
                !a->input_ended && a->watch.state == WATCH_ALIVE && !a->watch.foreign &&
                !a->closing.active && !a->promoting &&
-               (!a->step || a->step->type == TYPE_CHECKPOINT);
+               (!a->step || a->step->type == FAILOVER_STEP_CHECKPOINT);
 }
 
 /* Returns whether no process was left out. */

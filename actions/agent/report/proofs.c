@@ -96,7 +96,7 @@ void proof_commit_waits(struct agent *a, enum commit_wait wait, const char *text
 bool proofs_may_probe(const struct agent *a)
 {
         return applies(a, PROOF_SETTINGS) && !a->closing.active && !a->promoting &&
-               (!a->step || a->step->type == TYPE_CHECKPOINT);
+               (!a->step || a->step->type == FAILOVER_STEP_CHECKPOINT);
 }
 
 /* A job that was cut off has no results, so the old ones age. */

@@ -112,8 +112,8 @@ static void describe_reason(const struct agent *a, struct status *s)
 {
         const struct view *v = &a->server->view;
         /* The old master is gone by then, as it should be. */
-        bool takes_over = a->step &&
-                          (a->step->type == TYPE_FREEZE || a->step->type == TYPE_PROMOTE);
+        bool takes_over = a->step && (a->step->type == FAILOVER_STEP_FREEZE ||
+                                      a->step->type == FAILOVER_STEP_PROMOTE);
         /* A stopped receiver keeps its last error, as between a freeze and the promotion. */
         bool is_stale = !v->is_receiver_on && strstr(v->receiver_error, "Can't connect to");
         const char *const reasons[] = {

@@ -63,7 +63,7 @@ void login_tend(struct agent *a)
         struct instant now = clock_now();
 
         if (server_role(a) != ROLE_STANDBY || a->closing.active ||
-            (a->step && a->step->type == TYPE_DEMOTE)) {
+            (a->step && a->step->type == FAILOVER_STEP_DEMOTE)) {
                 login_forget(a);
                 return;
         }

@@ -109,7 +109,7 @@ void probe_tend(struct agent *a)
         struct instant now = clock_now();
 
         if (server_role(a) != ROLE_PRIMARY || !hold_covers(a, a->epoch.highest, 0) ||
-            a->closing.active || (a->step && a->step->type == TYPE_DEMOTE)) {
+            a->closing.active || (a->step && a->step->type == FAILOVER_STEP_DEMOTE)) {
                 probe_forget(a);
                 return;
         }

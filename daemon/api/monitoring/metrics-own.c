@@ -271,9 +271,11 @@ static void put_step_times(const struct series *s)
 static void put_step_failures(const struct series *s)
 {
         for (enum failover_step step = FAILOVER_STEP_NONE + 1; step < FAILOVER_STEPS; step++)
-                series_put_for(s, "action", failover_step_name(step),
-                               (double)(tally_of(s)->n_steps_failed[step] +
-                                        engine_hook_failures(s->api->engine, s->index, step)));
+                if (!step_specs[step].is_protocol_only)
+                        series_put_for(
+                                s, "action", failover_step_name(step),
+                                (double)(tally_of(s)->n_steps_failed[step] +
+                                         engine_hook_failures(s->api->engine, s->index, step)));
 }
 
 /* clang-format off */

@@ -224,7 +224,7 @@ static const struct database idle = {
         .log_name = "the log",
         .scratch_name = "scratch",
         .find_log = find_log,
-        .steps = { [TYPE_PROMOTE] = &promote, [TYPE_DEMOTE] = &demote },
+        .steps = { [FAILOVER_STEP_PROMOTE] = &promote, [FAILOVER_STEP_DEMOTE] = &demote },
         .notes_size = sizeof(struct notes),
 };
 
