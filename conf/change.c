@@ -544,24 +544,13 @@ void conf_compare_members(const struct conf *conf, const struct conf_place *plac
 
 /* Taking over: fields and blocks change places, so that each is released once. */
 
-static void swap(void *a, void *b, size_t size)
-{
-        char *x = a, *y = b;
-
-        for (size_t i = 0; i < size; i++) {
-                char byte = x[i];
-
-                x[i] = y[i];
-                y[i] = byte;
-        }
-}
-
 static void take_options(const char *section, void *now, void *next)
 {
         for (const struct conf_option *o = NULL;
              (o = conf_option_next(conf_section_find(section), o));) {
                 if (o->effect == BY_RELOAD)
-                        swap(conf_option_field(o, now), conf_option_field(o, next), o->type->size);
+                        memory_swap(conf_option_field(o, now), conf_option_field(o, next),
+                                    o->type->size);
         }
 }
 
@@ -572,12 +561,12 @@ static void take_service(struct conf_service *now, struct conf_service *next)
                 take_options(now->observer->kind, now->observer, next->observer);
         if (same_kind(now->database, next->database))
                 take_options(now->database->kind, now->database, next->database);
-        swap(now->checks, next->checks, sizeof(now->checks));
-        swap(&now->n_checks, &next->n_checks, sizeof(now->n_checks));
-        swap(now->hooks, next->hooks, sizeof(now->hooks));
-        swap(&now->n_hooks, &next->n_hooks, sizeof(now->n_hooks));
-        swap(now->vips, next->vips, sizeof(now->vips));
-        swap(&now->n_vips, &next->n_vips, sizeof(now->n_vips));
+        memory_swap(now->checks, next->checks, sizeof(now->checks));
+        memory_swap(&now->n_checks, &next->n_checks, sizeof(now->n_checks));
+        memory_swap(now->hooks, next->hooks, sizeof(now->hooks));
+        memory_swap(&now->n_hooks, &next->n_hooks, sizeof(now->n_hooks));
+        memory_swap(now->vips, next->vips, sizeof(now->vips));
+        memory_swap(&now->n_vips, &next->n_vips, sizeof(now->n_vips));
 }
 
 /* Our own sockets stay where they are. */
@@ -600,10 +589,11 @@ void conf_take(struct conf *now, struct conf *next)
         take_options("node", &now->node, &next->node);
         take_options("tls", &now->tls, &next->tls);
         take_options("gossip", &now->gossip, &next->gossip);
-        swap(now->gossip.handlers, next->gossip.handlers, sizeof(now->gossip.handlers));
-        swap(&now->gossip.n_handlers, &next->gossip.n_handlers, sizeof(now->gossip.n_handlers));
-        swap(now->fences, next->fences, sizeof(now->fences));
-        swap(&now->n_fences, &next->n_fences, sizeof(now->n_fences));
+        memory_swap(now->gossip.handlers, next->gossip.handlers, sizeof(now->gossip.handlers));
+        memory_swap(&now->gossip.n_handlers, &next->gossip.n_handlers,
+                    sizeof(now->gossip.n_handlers));
+        memory_swap(now->fences, next->fences, sizeof(now->fences));
+        memory_swap(&now->n_fences, &next->n_fences, sizeof(now->n_fences));
         for (size_t i = 0; i < now->n_services; i++) {
                 for (size_t k = 0; k < next->n_services; k++) {
                         if (strcmp(now->services[i]->name, next->services[k]->name) == 0)

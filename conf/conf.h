@@ -148,6 +148,14 @@ struct conf_database {
         char *user; /* of the operating system, runs the agent and the database */
         uint16_t port;
         usec_t health_interval;
+
+        /* Zero or NULL in a kind of block that lacks the option. */
+        char *start_command; /* "": the agent starts the server */
+        usec_t health_timeout;
+        usec_t disk_timeout;
+        unsigned rise;
+        unsigned fall;
+        bool keep_diverged; /* the data directory is renamed, not removed, before a clone */
 };
 
 /* Whether its agent is one of failoverd's own programs, and not a command. */
@@ -159,7 +167,6 @@ static inline bool conf_database_is_ours(const struct conf_database *d)
 struct conf_mysql_cluster {
         struct conf_database database;
         char *socket;
-        usec_t health_timeout;
 };
 
 struct conf_postgres {
@@ -173,18 +180,12 @@ struct conf_postgres {
         char *passfile; /* "": none */
         unsigned sslmode; /* see type_sslmode */
         char *sslrootcert, *sslcert, *sslkey; /* "": libpq's default */
-        char *start_command; /* "": pg_ctl */
         char *stop_command; /* "": pg_ctl */
         char *clone_command; /* for /bin/sh -c; "": pg_basebackup */
         bool service_settings;
         char *upstream; /* of a standby cluster, for libpq; "": only the archive */
         char *upstream_slot; /* "": none */
-        usec_t health_timeout;
-        usec_t disk_timeout;
-        unsigned rise;
-        unsigned fall;
         unsigned rejoin; /* bits of enum conf_rejoin */
-        bool keep_diverged; /* the data directory is renamed, not removed, before a clone */
 };
 
 struct conf_mysql {
@@ -195,14 +196,8 @@ struct conf_mysql {
         uint16_t copy_port;
         char *replication_user;
         char *passfile; /* "": none */
-        char *start_command; /* "": the agent starts the program */
         char *stop_command; /* "": by a signal */
-        usec_t health_timeout;
-        usec_t disk_timeout;
-        unsigned rise;
-        unsigned fall;
         unsigned rejoin; /* see type_mysql_rejoin */
-        bool keep_diverged; /* the data directory is renamed, not removed, before a clone */
 };
 
 enum conf_when {

@@ -97,6 +97,28 @@ const struct conf_section conf_sections[] = {
           .meaning = "A command that runs when an event occurs; see [handlers.md](handlers.md). Handlers for the same event can run at the same time." },
 };
 
+/* Rows that are the same for each database that failoverd manages, in default and meaning too. */
+#define START_COMMAND(kind) \
+        { (kind), "start_command", &type_command, AGENT(start_command), BY_RELOAD, .defaults = { "" }, \
+          .meaning = "A command that starts the database. By default, the agent starts the server itself." }
+#define HEALTH_OPTIONS(kind) \
+        { (kind), "health_interval", &type_duration, AGENT(health_interval), BY_RELOAD, RANGE(MSEC(50), SEC(3600)), \
+          .defaults = { "500ms" }, \
+          .meaning = "The interval between health checks of the database. A crash is detected immediately, regardless of this setting." }, \
+        { (kind), "health_timeout", &type_duration, AGENT(health_timeout), BY_RELOAD, RANGE(MSEC(10), SEC(3600)), \
+          .defaults = { "1s" }, \
+          .meaning = "How long to wait for the answer to a health check." }, \
+        { (kind), "disk_timeout", &type_duration, AGENT(disk_timeout), BY_RELOAD, RANGE(MSEC(100), SEC(600)), \
+          .defaults = { "10s" }, \
+          .meaning = "How long a small write to the database's disk may take before the disk counts as hung and a standby takes over." }, \
+        { (kind), "rise", &type_number, AGENT(rise), BY_RELOAD, RANGE(1, 100), .defaults = { "2" }, \
+          .meaning = "How many successful health checks in a row make the database healthy." }, \
+        { (kind), "fall", &type_number, AGENT(fall), BY_RELOAD, RANGE(1, 100), .defaults = { "3" }, \
+          .meaning = "How many failed health checks in a row make the database unhealthy." }
+#define KEEP_DIVERGED(kind) \
+        { (kind), "keep_diverged", &type_bool, AGENT(keep_diverged), BY_RELOAD, .defaults = { "true" }, \
+          .meaning = "Whether to keep what a rejoin discards: the old data directory after a clone, and the evidence of lost transactions." }
+
 const struct conf_option conf_options[] = {
         { "node", "address", &type_address, NODE(address), BY_RESTART,
           .computed = "the address in this node's member block",
@@ -273,8 +295,7 @@ const struct conf_option conf_options[] = {
           .meaning = "The client certificate of replication_user." },
         { "postgres", "sslkey", &type_path, POSTGRES(sslkey), BY_RELOAD, .defaults = { "" },
           .meaning = "The key of the certificate in sslcert." },
-        { "postgres", "start_command", &type_command, POSTGRES(start_command), BY_RELOAD, .defaults = { "" },
-          .meaning = "A command that starts the database. By default, the agent starts the server itself." },
+        START_COMMAND("postgres"),
         { "postgres", "stop_command", &type_command, POSTGRES(stop_command), BY_RELOAD, .defaults = { "" },
           .meaning = "A command that stops the database. Without one, or if the shutdown has not begun after 2 s, the agent sends a signal." },
         { "postgres", "clone_command", &type_text, POSTGRES(clone_command), BY_RELOAD, .defaults = { "" },
@@ -285,23 +306,10 @@ const struct conf_option conf_options[] = {
           .meaning = "The server that the service follows while it is a standby cluster, as a libpq connection string. Without one, it follows only the archive." },
         { "postgres", "upstream_slot", &type_slot, POSTGRES(upstream_slot), BY_RELOAD, .defaults = { "" },
           .meaning = "A replication slot on the upstream. The leader of the standby cluster creates it if it is missing." },
-        { "postgres", "health_interval", &type_duration, POSTGRES(database.health_interval), BY_RELOAD, RANGE(MSEC(50), SEC(3600)),
-          .defaults = { "500ms" },
-          .meaning = "The interval between health checks of the database. A crash is detected immediately, regardless of this setting." },
-        { "postgres", "health_timeout", &type_duration, POSTGRES(health_timeout), BY_RELOAD, RANGE(MSEC(10), SEC(3600)),
-          .defaults = { "1s" },
-          .meaning = "How long to wait for the answer to a health check." },
-        { "postgres", "disk_timeout", &type_duration, POSTGRES(disk_timeout), BY_RELOAD, RANGE(MSEC(100), SEC(600)),
-          .defaults = { "10s" },
-          .meaning = "How long a small write to the database's disk may take before the disk counts as hung and a standby takes over." },
-        { "postgres", "rise", &type_number, POSTGRES(rise), BY_RELOAD, RANGE(1, 100), .defaults = { "2" },
-          .meaning = "How many successful health checks in a row make the database healthy." },
-        { "postgres", "fall", &type_number, POSTGRES(fall), BY_RELOAD, RANGE(1, 100), .defaults = { "3" },
-          .meaning = "How many failed health checks in a row make the database unhealthy." },
+        HEALTH_OPTIONS("postgres"),
         { "postgres", "rejoin", &type_rejoin, POSTGRES(rejoin), BY_RELOAD, .defaults = { "rewind,clone" },
           .meaning = "How a former master becomes a standby again: with pg_rewind (rewind), with a new base backup (clone), with the first of these that works (rewind,clone), or by hand (manual)." },
-        { "postgres", "keep_diverged", &type_bool, POSTGRES(keep_diverged), BY_RELOAD, .defaults = { "true" },
-          .meaning = "Whether to keep what a rejoin discards: the old data directory after a clone, and the evidence of lost transactions." },
+        KEEP_DIVERGED("postgres"),
 
         { "mysql", "data_dir", &type_path, MYSQL(database.data_dir), BY_STANDBY, .defaults = { "/var/lib/mysql" },
           .meaning = "The data directory of the database." },
@@ -322,27 +330,13 @@ const struct conf_option conf_options[] = {
           .meaning = "The account that standbys use to replicate from the master. failoverd creates it." },
         { "mysql", "passfile", &type_path, MYSQL(passfile), BY_RELOAD, .defaults = { "" },
           .meaning = "A file with the password of replication_user. It can be an option file, or have just the password on its first line." },
-        { "mysql", "start_command", &type_command, MYSQL(start_command), BY_RELOAD, .defaults = { "" },
-          .meaning = "A command that starts the database. By default, the agent starts the server itself." },
+        START_COMMAND("mysql"),
         { "mysql", "stop_command", &type_command, MYSQL(stop_command), BY_RELOAD, .defaults = { "" },
           .meaning = "A command that stops the database. By default, the agent sends a signal. It also sends the signal if the shutdown has not begun 2 s after the command started." },
-        { "mysql", "health_interval", &type_duration, MYSQL(database.health_interval), BY_RELOAD, RANGE(MSEC(50), SEC(3600)),
-          .defaults = { "500ms" },
-          .meaning = "The interval between health checks of the database. A crash is detected immediately, regardless of this setting." },
-        { "mysql", "health_timeout", &type_duration, MYSQL(health_timeout), BY_RELOAD, RANGE(MSEC(10), SEC(3600)),
-          .defaults = { "1s" },
-          .meaning = "How long to wait for the answer to a health check." },
-        { "mysql", "disk_timeout", &type_duration, MYSQL(disk_timeout), BY_RELOAD, RANGE(MSEC(100), SEC(600)),
-          .defaults = { "10s" },
-          .meaning = "How long a small write to the database's disk may take before the disk counts as hung and a standby takes over." },
-        { "mysql", "rise", &type_number, MYSQL(rise), BY_RELOAD, RANGE(1, 100), .defaults = { "2" },
-          .meaning = "How many successful health checks in a row make the database healthy." },
-        { "mysql", "fall", &type_number, MYSQL(fall), BY_RELOAD, RANGE(1, 100), .defaults = { "3" },
-          .meaning = "How many failed health checks in a row make the database unhealthy." },
+        HEALTH_OPTIONS("mysql"),
         { "mysql", "rejoin", &type_mysql_rejoin, MYSQL(rejoin), BY_RELOAD, .defaults = { "clone" },
           .meaning = "How a former master rejoins if it has transactions that the new master lacks: it is cloned again (clone), undoes those transactions (flashback, MariaDB only), is cloned only if the flashback fails (flashback,clone), or waits for an operator (manual)." },
-        { "mysql", "keep_diverged", &type_bool, MYSQL(keep_diverged), BY_RELOAD, .defaults = { "true" },
-          .meaning = "Whether to keep what a rejoin discards: the old data directory after a clone, and the evidence of lost transactions." },
+        KEEP_DIVERGED("mysql"),
 
         { "mysql_cluster", "user", &type_name, MYSQL_CLUSTER(database.user), BY_RESTART, .defaults = { "mysql" },
           .meaning = "The system user that monitors the server. The server must accept an account with the same name through its socket." },
@@ -351,7 +345,7 @@ const struct conf_option conf_options[] = {
         { "mysql_cluster", "health_interval", &type_duration, MYSQL_CLUSTER(database.health_interval), BY_RELOAD,
           RANGE(MSEC(50), SEC(3600)), .defaults = { "200ms" },
           .meaning = "The interval between health checks of the server." },
-        { "mysql_cluster", "health_timeout", &type_duration, MYSQL_CLUSTER(health_timeout), BY_RELOAD,
+        { "mysql_cluster", "health_timeout", &type_duration, MYSQL_CLUSTER(database.health_timeout), BY_RELOAD,
           RANGE(MSEC(10), SEC(3600)), .defaults = { "3s" },
           .meaning = "How long the server can fail to answer before this node loses the service." },
 

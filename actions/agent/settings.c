@@ -8,17 +8,55 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "election/base/cleanup.h"
 #include "election/base/endpoint.h"
 #include "election/base/memory.h"
+#include "election/base/try.h"
 
-enum {
-        RISE_DEFAULT = 1,
-        FALL_DEFAULT = 3,
+enum form {
+        FORM_TEXT,
+        FORM_PATH,
+        FORM_SHORT, /* a uint16_t above 0 */
+        FORM_BYTES,
+        FORM_DURATION,
+        FORM_FLAG, /* true unless it is false */
+        FORM_COMMAND,
 };
 
-#define INTERVAL_DEFAULT USEC_PER_SEC
-#define TIMEOUT_DEFAULT (2 * USEC_PER_SEC)
-#define DISK_TIMEOUT_DEFAULT (10 * USEC_PER_SEC)
+struct setting {
+        const char *name;
+        enum form form;
+        size_t offset, size; /* in struct settings */
+        bool is_outer; /* in the hello itself, not in its "config" */
+        bool reloads; /* a later hello changes it */
+};
+
+#define FIELD(field) .offset = offsetof(struct settings, field), .size = sizeof(((struct settings *)NULL)->field)
+
+/* All but "rejoin" and "members", which fill several fields each. */
+/* clang-format off */
+static const struct setting table[] = {
+        { "state_dir",            FORM_PATH,     FIELD(state_dir),        .is_outer = true },
+        { "data_dir",             FORM_PATH,     FIELD(data_dir) },
+        { "bin_dir",              FORM_PATH,     FIELD(bin_dir) },
+        { "passfile",             FORM_PATH,     FIELD(passfile),         .reloads = true },
+        { "service",              FORM_TEXT,     FIELD(service),          .is_outer = true },
+        { "node",                 FORM_TEXT,     FIELD(node),             .is_outer = true },
+        { "user",                 FORM_TEXT,     FIELD(user) },
+        { "replication_user",     FORM_TEXT,     FIELD(replication_user) },
+        { "port",                 FORM_SHORT,    FIELD(port) },
+        { "rise",                 FORM_SHORT,    FIELD(rise),             .reloads = true },
+        { "fall",                 FORM_SHORT,    FIELD(fall),             .reloads = true },
+        { "health_interval_usec", FORM_DURATION, FIELD(health_interval),  .reloads = true },
+        { "health_timeout_usec",  FORM_DURATION, FIELD(health_timeout),   .reloads = true },
+        { "disk_timeout_usec",    FORM_DURATION, FIELD(disk_timeout),     .reloads = true },
+        { "keep_diverged",        FORM_FLAG,     FIELD(keep_diverged),    .reloads = true },
+        { "max_loss",             FORM_BYTES,    FIELD(max_loss),         .is_outer = true, .reloads = true },
+        { "start_command",        FORM_COMMAND,  FIELD(start_command),    .reloads = true },
+        { "stop_command",         FORM_COMMAND,  FIELD(stop_command),     .reloads = true },
+        { 0 },
+};
+/* clang-format on */
 
 int settings_text(const json_t *object, const char *name, char *ret, size_t size, char *why)
 {
@@ -182,55 +220,31 @@ static int take_rejoin(const json_t *config, struct settings *s, char *why)
         return -EINVAL;
 }
 
-static int take_texts(const json_t *hello, const json_t *config, struct settings *s, char *why)
+/* Leaves the default in @field if @object does not have the setting. */
+static int read_setting(const json_t *object, const struct setting *row, void *field, char *why)
 {
-        const struct {
-                const char *name;
-                char *to;
-        } paths[] = {
-                { "data_dir", s->data_dir },
-                { "bin_dir", s->bin_dir },
-                { "passfile", s->passfile },
-        };
-        const struct {
-                const json_t *from;
-                const char *name;
-                char *to;
-                size_t size;
-        } texts[] = {
-                { hello, "service", s->service, sizeof(s->service) },
-                { hello, "node", s->node, sizeof(s->node) },
-                { config, "user", s->user, sizeof(s->user) },
-                { config, "replication_user", s->replication_user, sizeof(s->replication_user) },
-        };
-        int r = settings_path(hello, "state_dir", s->state_dir, why);
+        uint64_t number;
 
-        for (size_t i = 0; r == 0 && i < sizeof(paths) / sizeof(paths[0]); i++)
-                r = settings_path(config, paths[i].name, paths[i].to, why);
-        for (size_t i = 0; r == 0 && i < sizeof(texts) / sizeof(texts[0]); i++)
-                r = settings_text(texts[i].from, texts[i].name, texts[i].to, texts[i].size, why);
-        return r;
-}
-
-static int take_numbers(const json_t *config, const struct settings_kind *kind, struct settings *s, char *why)
-{
-        uint64_t port = kind->port, rise = RISE_DEFAULT, fall = FALL_DEFAULT;
-        const json_t *keep = json_object_get(config, "keep_diverged");
-
-        s->health_interval = INTERVAL_DEFAULT;
-        s->health_timeout = TIMEOUT_DEFAULT;
-        s->disk_timeout = DISK_TIMEOUT_DEFAULT;
-        if (settings_number(config, "port", 1, UINT16_MAX, &port, why) < 0 ||
-            settings_number(config, "rise", 1, UINT16_MAX, &rise, why) < 0 ||
-            settings_number(config, "fall", 1, UINT16_MAX, &fall, why) < 0 ||
-            settings_duration(config, "health_interval_usec", &s->health_interval, why) < 0 ||
-            settings_duration(config, "health_timeout_usec", &s->health_timeout, why) < 0 ||
-            settings_duration(config, "disk_timeout_usec", &s->disk_timeout, why) < 0)
-                return -EINVAL;
-        s->port = (uint16_t)port;
-        s->rise = (unsigned)rise;
-        s->fall = (unsigned)fall;
-        s->keep_diverged = !json_is_false(keep);
+        switch (row->form) {
+        case FORM_TEXT:
+                return settings_text(object, row->name, field, row->size, why);
+        case FORM_PATH:
+                return settings_path(object, row->name, field, why);
+        case FORM_SHORT:
+                number = *(uint16_t *)field;
+                TRY(settings_number(object, row->name, 1, UINT16_MAX, &number, why));
+                *(uint16_t *)field = (uint16_t)number;
+                break;
+        case FORM_BYTES:
+                return settings_number(object, row->name, 0, INT64_MAX, field, why);
+        case FORM_DURATION:
+                return settings_duration(object, row->name, field, why);
+        case FORM_FLAG:
+                *(bool *)field = !json_is_false(json_object_get(object, row->name));
+                break;
+        case FORM_COMMAND:
+                return take_command(object, row->name, field, why);
+        }
         return 0;
 }
 
@@ -251,57 +265,35 @@ static int check(struct settings *s, char *why)
 int settings_parse(const json_t *hello, const struct settings_kind *kind, struct settings *ret, char *why)
 {
         const json_t *config = json_object_get(hello, "config");
-        struct settings s = { .max_loss = UINT64_MAX };
-        int r;
+        _cleanup_(settings_done) struct settings s = {
+                .port = kind->port,
+                .rise = 1,
+                .fall = 3,
+                .health_interval = USEC_PER_SEC,
+                .health_timeout = 2 * USEC_PER_SEC,
+                .disk_timeout = 10 * USEC_PER_SEC,
+                .max_loss = UINT64_MAX,
+        };
 
-        r = take_texts(hello, config, &s, why);
-        if (r == 0)
-                r = take_numbers(config, kind, &s, why);
-        if (r == 0)
-                r = settings_number(hello, "max_loss", 0, INT64_MAX, &s.max_loss, why);
-        if (r == 0)
-                r = take_rejoin(config, &s, why);
-        if (r == 0)
-                r = check(&s, why);
-        if (r == 0)
-                r = kind->read_own(config, &s, why);
-        if (r == 0)
-                r = parse_members(hello, kind, &s, why);
-        if (r == 0)
-                r = take_command(config, "start_command", &s.start_command, why);
-        if (r == 0)
-                r = take_command(config, "stop_command", &s.stop_command, why);
-        if (r < 0) {
-                settings_done(&s);
-                return r;
-        }
+        for (const struct setting *row = table; row->name; row++)
+                TRY(read_setting(row->is_outer ? hello : config, row, (char *)&s + row->offset, why));
+        TRY(take_rejoin(config, &s, why));
+        TRY(check(&s, why));
+        TRY(kind->read_own(config, &s, why));
+        TRY(parse_members(hello, kind, &s, why));
         *ret = s;
+        s = (struct settings){ 0 }; /* @ret owns the memory now */
         return 0;
-}
-
-static void swap_commands(struct command *a, struct command *b)
-{
-        struct command c = *a;
-
-        *a = *b;
-        *b = c;
 }
 
 void settings_follow(struct settings *s, struct settings *next)
 {
-        memcpy(s->passfile, next->passfile, sizeof(s->passfile));
-        swap_commands(&s->start_command, &next->start_command);
-        swap_commands(&s->stop_command, &next->stop_command);
-        s->health_interval = next->health_interval;
-        s->health_timeout = next->health_timeout;
-        s->disk_timeout = next->disk_timeout;
-        s->max_loss = next->max_loss;
-        s->rise = next->rise;
-        s->fall = next->fall;
+        for (const struct setting *row = table; row->name; row++)
+                if (row->reloads)
+                        memory_swap((char *)s + row->offset, (char *)next + row->offset, row->size);
         s->may_rewind = next->may_rewind;
         s->may_clone = next->may_clone;
         s->may_flash_back = next->may_flash_back;
-        s->keep_diverged = next->keep_diverged;
         memcpy(s->members, next->members, sizeof(s->members));
         s->n_members = next->n_members;
 }

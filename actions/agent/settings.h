@@ -50,8 +50,8 @@ struct settings {
         usec_t health_timeout;
         usec_t disk_timeout;
         uint64_t max_loss; /* bytes */
-        unsigned rise;
-        unsigned fall;
+        uint16_t rise;
+        uint16_t fall;
         bool may_rewind; /* what rejoin may do by itself */
         bool may_clone;
         bool may_flash_back;

@@ -39,3 +39,15 @@ void *must_realloc(void *p, size_t size)
 {
         return must_resize(p, size, 1);
 }
+
+void memory_swap(void *a, void *b, size_t size)
+{
+        char *x = a, *y = b;
+
+        for (size_t i = 0; i < size; i++) {
+                char byte = x[i];
+
+                x[i] = y[i];
+                y[i] = byte;
+        }
+}

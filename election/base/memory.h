@@ -37,3 +37,6 @@ void *must_realloc(void *p, size_t size);
                         (array) = must_resize((array), (n_max), sizeof(*(array)));                 \
                 }                                                                                  \
         } while (0)
+
+/* Exchanges @size bytes between two objects that do not overlap. */
+void memory_swap(void *a, void *b, size_t size);

@@ -146,14 +146,14 @@ static void what_is_not_given_has_the_documented_default(void **state)
         assert_string_equal(pg->listen, "*");
         assert_string_equal(pg->replication_user, "failoverd");
         assert_string_equal(pg->passfile, "");
-        assert_string_equal(pg->start_command, "");
+        assert_string_equal(pg->database.start_command, "");
         assert_string_equal(pg->stop_command, "");
         assert_int_equal(pg->database.health_interval, 500 * USEC_PER_MSEC);
-        assert_int_equal(pg->health_timeout, USEC_PER_SEC);
-        assert_int_equal(pg->rise, 2);
-        assert_int_equal(pg->fall, 3);
+        assert_int_equal(pg->database.health_timeout, USEC_PER_SEC);
+        assert_int_equal(pg->database.rise, 2);
+        assert_int_equal(pg->database.fall, 3);
         assert_int_equal(pg->rejoin, CONF_REJOIN_REWIND | CONF_REJOIN_CLONE);
-        assert_true(pg->keep_diverged);
+        assert_true(pg->database.keep_diverged);
         assert_string_equal(s->vips[0]->label, "");
         conf_free(conf);
 }
