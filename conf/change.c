@@ -15,7 +15,7 @@
 
 enum {
         VALUE_SHOWN_MAX = 80, /* characters of a value in a sentence */
-        WHERE_SIZE = 2 * NAME_SIZE + 32,
+
 };
 
 /* What to type, for all but a reload. */
@@ -34,9 +34,20 @@ static const char *const advices[EFFECTS] = {
 struct pair {
         const struct conf *now, *next;
         const void *a, *b; /* their structures */
-        const char *where; /* "service "orders"" */
+        const struct conf_section *section; /* NULL: the files as a whole */
+        char where[CONF_CHANGE_SIZE]; /* "service "orders"" */
         struct conf_changes *changes;
 };
+
+/* How a reload treats the blocks of one kind inside the block around them. */
+struct block_rule {
+        const char *section;
+        void (*compare)(const struct pair *outer, const struct conf_section *section);
+        void (*take)(const struct conf_section *section, void *now, void *next);
+};
+
+static void compare_block(const struct pair *p);
+static void take_block(const struct conf_section *section, void *now, void *next);
 
 void conf_changes_done(struct conf_changes *c)
 {
@@ -62,7 +73,7 @@ __attribute__((format(printf, 3, 4))) static void add(struct conf_changes *c,
         va_end(ap);
 }
 
-/* Options. */
+/* --- Comparing */
 
 static char *print_value(const struct conf *conf, const struct conf_option *o, const void *object)
 {
@@ -99,125 +110,15 @@ static void compare_option(const struct pair *p, const struct conf_option *o,
                     is_open ? o->computed : b, was_open ? o->computed : a);
 }
 
-static void compare_options(const struct pair *p, const char *section)
-{
-        for (const struct conf_option *o = NULL;
-             (o = conf_option_next(conf_section_find(section), o));)
-                compare_option(p, o, o->effect);
-}
-
-/* Blocks. */
-
-static bool same_vip(const struct conf_vip *a, const struct conf_vip *b)
-{
-        return address_equal(&a->address, &b->address) && a->prefix == b->prefix &&
-               strcmp(a->interface, b->interface) == 0 && strcmp(a->label, b->label) == 0;
-}
-
-static bool has_vip(const struct conf_service *s, const struct conf_vip *vip)
-{
-        for (size_t i = 0; i < s->n_vips; i++) {
-                if (same_vip(s->vips[i], vip))
-                        return true;
-        }
-        return false;
-}
-
-/* Those of @a that @b has not. */
-static void compare_vips(const struct pair *p, const struct conf_service *a,
-                         const struct conf_service *b, const char *verdict)
-{
-        char text[ADDRESS_SIZE];
-
-        for (size_t i = 0; i < a->n_vips; i++) {
-                const struct conf_vip *vip = a->vips[i];
-
-                if (has_vip(b, vip))
-                        continue;
-                address_print(&vip->address, text, sizeof(text));
-                add(p->changes, BY_RELOAD, "%s: vip %s/%u%s%s%s%s %s", p->where, text, vip->prefix,
-                    vip->interface[0] ? " at " : "", vip->interface, vip->label[0] ? " as " : "",
-                    vip->label, verdict);
-        }
-}
-
-/* Of the addresses that stay. */
-static void compare_routing(const struct pair *of_service, const struct conf_service *a,
-                            const struct conf_service *b)
-{
-        char where[WHERE_SIZE + 2 * ADDRESS_SIZE], text[ADDRESS_SIZE];
-        struct pair p = *of_service;
-
-        p.where = where;
-        for (size_t i = 0; i < a->n_vips; i++) {
-                address_print(&a->vips[i]->address, text, sizeof(text));
-                (void)snprintf(where, sizeof(where), "vip %s of %s", text, of_service->where);
-                for (size_t k = 0; k < b->n_vips; k++) {
-                        if (!same_vip(a->vips[i], b->vips[k]))
-                                continue;
-                        p.a = a->vips[i];
-                        p.b = b->vips[k];
-                        compare_option(&p, conf_option_find("vip", "routes"), BY_RELOAD);
-                        compare_option(&p, conf_option_find("vip", "rules"), BY_RELOAD);
-                }
-        }
-}
-
-static void compare_elastic_ips(const struct pair *of_service, const struct conf_service *a,
-                                const struct conf_service *b)
-{
-        char where[WHERE_SIZE + NAME_SIZE];
-        struct pair p = *of_service;
-
-        (void)snprintf(where, sizeof(where), "elastic_ip of %s", of_service->where); /* fits */
-        p.where = where;
-        if (a->n_elastic_ips != b->n_elastic_ips) {
-                add(p.changes, BY_RESTART, "%s was %s", where,
-                    a->n_elastic_ips < b->n_elastic_ips ? "added" : "removed");
-                return;
-        }
-        for (size_t i = 0; i < a->n_elastic_ips; i++) {
-                p.a = a->elastic_ips[i];
-                p.b = b->elastic_ips[i];
-                compare_options(&p, "elastic_ip");
-        }
-}
-
-static bool same_kind(const struct conf_database *a, const struct conf_database *b)
-{
-        return a && b && strcmp(a->kind, b->kind) == 0;
-}
-
-static void compare_databases(const struct pair *of_service, const struct conf_database *a,
-                              const struct conf_database *b)
-{
-        struct pair p = *of_service;
-        char where[WHERE_SIZE + NAME_SIZE];
-
-        p.a = a;
-        p.b = b;
-        p.where = where;
-        if (same_kind(a, b)) {
-                (void)snprintf(where, sizeof(where), "%s of %s", a->kind,
-                               of_service->where); /* fits */
-                compare_options(&p, a->kind);
-                return;
-        }
-        if (a)
-                add(p.changes, BY_ALL, "%s of %s was removed", a->kind, of_service->where);
-        if (b)
-                add(p.changes, BY_ALL, "%s of %s was added", b->kind, of_service->where);
-}
-
 static const char *title_of(const void *block)
 {
         return *(char *const *)block;
 }
 
-static const void *block_by_title(const struct conf_section *section, const void *parent,
-                                  const char *title)
+static void *block_by_title(const struct conf_section *section, const void *parent,
+                            const char *title)
 {
-        const void *block;
+        void *block;
 
         for (size_t i = 0; (block = conf_block_get(section, parent, i)); i++) {
                 if (strcmp(title_of(block), title) == 0)
@@ -226,161 +127,310 @@ static const void *block_by_title(const struct conf_section *section, const void
         return block;
 }
 
-/* The blocks of a @kind with titles inside of a pair; a reload takes them as a whole. */
-static void compare_titled(const struct pair *outer, const char *kind)
+static size_t count_blocks(const struct conf_section *section, const void *parent)
 {
-        const struct conf_section *section = conf_section_find(kind);
-        size_t n_before = outer->changes->n;
-        char where[2 * WHERE_SIZE];
-        bool has_moved = false;
+        size_t n = 0;
+
+        while (conf_block_get(section, parent, n))
+                n++;
+        return n;
+}
+
+/* Whose blocks these are, for a sentence; "" if that goes without saying. */
+static const char *owner_of(const struct pair *outer, const struct conf_section *section)
+{
+        if (section == conf_section_find("fence"))
+                return "the cluster";
+        return outer->section == conf_section_find("service") ? outer->where : "";
+}
+
+/* Either of @a and @b may be NULL; both, if the blocks have no titles. */
+static struct pair inner_pair(const struct pair *outer, const struct conf_section *section,
+                              const void *a, const void *b)
+{
+        const char *owner = owner_of(outer, section), *of = owner[0] ? " of " : "";
         struct pair p = *outer;
 
-        p.where = where;
-        for (size_t i = 0; (p.a = conf_block_get(section, outer->a, i)); i++) {
-                /* fits */
-                (void)snprintf(where, sizeof(where), "%s \"%s\" of %s", kind, title_of(p.a),
-                               outer->where);
-                p.b = block_by_title(section, outer->b, title_of(p.a));
-                has_moved |= p.b != conf_block_get(section, outer->b, i);
-                if (p.b)
-                        compare_options(&p, kind);
-                else
-                        add(p.changes, BY_RELOAD, "%s was removed", where);
-        }
-        for (size_t i = 0; (p.b = conf_block_get(section, outer->b, i)); i++) {
-                if (!block_by_title(section, outer->a, title_of(p.b)))
-                        add(p.changes, BY_RELOAD, "%s \"%s\" of %s was added", kind, title_of(p.b),
-                            outer->where);
-        }
-        if (has_moved && p.changes->n == n_before)
-                add(p.changes, BY_RELOAD, "the %ss of %s were reordered", kind, outer->where);
+        p.section = section;
+        p.a = a;
+        p.b = b;
+        if (section->is_titled && section->max > 1)
+                words_print(p.where, sizeof(p.where), "%s \"%s\"%s%s", section->name,
+                            title_of(a ? a : b), of, owner);
+        else
+                words_print(p.where, sizeof(p.where), "%s%s%s", section->name, of, owner);
+        return p;
 }
 
-static void compare_service(const struct conf *now, const struct conf *next,
-                            const struct conf_service *a, struct conf_changes *ret)
+/* The first block with the first, and so on. Only a restart changes their number. */
+static void compare_by_position(const struct pair *outer, const struct conf_section *section)
 {
-        const struct conf_service *b = conf_service_by_name(next, a->name);
-        char where[WHERE_SIZE];
-        struct pair p = {
-                .now = now, .next = next, .a = a, .b = b, .where = where, .changes = ret
-        };
+        size_t n_a = count_blocks(section, outer->a), n_b = count_blocks(section, outer->b);
 
-        (void)snprintf(where, sizeof(where), "service \"%s\"", a->name); /* fits */
-        if (!b) {
-                /* To a standby that still runs the service, a master without it has failed. */
-                add(ret, BY_ALL, "%s was removed", where);
+        for (size_t i = 0; i < n_a || i < n_b; i++) {
+                struct pair p = inner_pair(outer, section, conf_block_get(section, outer->a, i),
+                                           conf_block_get(section, outer->b, i));
+
+                if (n_a != n_b) {
+                        add(p.changes, BY_RESTART, "%s was %s", p.where,
+                            n_a < n_b ? "added" : "removed");
+                        return;
+                }
+                compare_block(&p);
+        }
+}
+
+/* Calls @compare once for each title in either configuration. Returns whether a block has moved. */
+static bool each_title(const struct pair *outer, const struct conf_section *section,
+                       void (*compare)(const struct pair *p))
+{
+        bool has_moved = false;
+        const void *block;
+
+        for (size_t i = 0; (block = conf_block_get(section, outer->a, i)); i++) {
+                struct pair p = inner_pair(outer, section, block,
+                                           block_by_title(section, outer->b, title_of(block)));
+
+                has_moved |= p.b != conf_block_get(section, outer->b, i);
+                compare(&p);
+        }
+        for (size_t i = 0; (block = conf_block_get(section, outer->b, i)); i++) {
+                struct pair p = inner_pair(outer, section, NULL, block);
+
+                if (!block_by_title(section, outer->a, title_of(block)))
+                        compare(&p);
+        }
+        return has_moved;
+}
+
+/* Of a pair that may lack one side; a block comes or goes with @effect. */
+static void compare_optional(const struct pair *p, enum conf_effect effect)
+{
+        if (p->a && p->b)
+                compare_block(p);
+        else
+                add(p->changes, effect, "%s was %s", p->where, p->a ? "removed" : "added");
+}
+
+static void compare_list_item(const struct pair *p)
+{
+        compare_optional(p, BY_RELOAD);
+}
+
+/* Blocks with titles that are used in the order of the files. */
+static void compare_list(const struct pair *outer, const struct conf_section *section)
+{
+        const char *owner = owner_of(outer, section);
+        size_t n_before = outer->changes->n;
+
+        if (each_title(outer, section, compare_list_item) && outer->changes->n == n_before)
+                add(outer->changes, BY_RELOAD, "the %ss%s%s were reordered", section->name,
+                    owner[0] ? " of " : "", owner);
+}
+
+static void compare_service(const struct pair *p)
+{
+        compare_optional(p, BY_ALL);
+        /* To a standby that still runs the service, a master without it has failed. */
+        if (!p->b)
                 words_print(
-                        ret->list[ret->n - 1].advice, sizeof(ret->list->advice),
+                        p->changes->list[p->changes->n - 1].advice, CONF_ADVICE_SIZE,
                         "systemctl restart failoverd on all members, this service's master last");
+}
+
+static void compare_services(const struct pair *outer, const struct conf_section *section)
+{
+        (void)each_title(outer, section, compare_service); /* they are sorted */
+}
+
+/*
+ * The cluster has a list of its own, and what differs there is the business of conf_compare_members(). Of
+ * ours the agents are told where the members are, and the pool is looked for at their ports.
+ */
+static void compare_member(const struct pair *p)
+{
+        const struct conf_member *m = p->a;
+
+        if (!p->a || !p->b) {
+                compare_optional(p, BY_RELOAD);
                 return;
         }
-        compare_options(&p, "service");
-        compare_titled(&p, "check");
-        compare_titled(&p, "hook");
-        compare_elastic_ips(&p, a, b);
-        compare_vips(&p, a, b, "was removed");
-        compare_vips(&p, b, a, "was added");
-        compare_routing(&p, a, b);
-        compare_databases(&p, a->observer, b->observer);
-        compare_databases(&p, a->database, b->database);
+        compare_option(p, conf_option_find("member", "address"), BY_RELOAD);
+        compare_option(p, conf_option_find("member", "site"), BY_RELOAD);
+        compare_option(p, conf_option_find("member", "gossip_port"),
+                       m->id == p->now->self ? BY_RESTART : BY_RELOAD);
 }
 
-static void compare_services(const struct conf *now, const struct conf *next,
-                             struct conf_changes *ret)
+static void compare_members(const struct pair *outer, const struct conf_section *section)
 {
-        for (size_t i = 0; i < now->n_services; i++)
-                compare_service(now, next, now->services[i], ret);
-        for (size_t i = 0; i < next->n_services; i++) {
-                if (!conf_service_by_name(now, next->services[i]->name))
-                        add(ret, BY_ALL, "service \"%s\" was added", next->services[i]->name);
-        }
+        (void)each_title(outer, section, compare_member); /* they are sorted */
 }
 
-static const struct conf_handler *handler_by_name(const struct conf *conf, const char *name)
+static const struct conf_vip *find_vip(const struct conf_service *s, const struct conf_vip *like)
 {
-        for (size_t i = 0; i < conf->gossip.n_handlers; i++) {
-                if (strcmp(conf->gossip.handlers[i]->name, name) == 0)
-                        return conf->gossip.handlers[i];
+        for (size_t i = 0; i < s->n_vips; i++) {
+                const struct conf_vip *vip = s->vips[i];
+
+                if (address_equal(&vip->address, &like->address) && vip->prefix == like->prefix &&
+                    strcmp(vip->interface, like->interface) == 0 &&
+                    strcmp(vip->label, like->label) == 0)
+                        return vip;
         }
         return NULL;
 }
 
-/* Handlers of one event run in the order of the files. */
-static bool same_order(const struct conf_gossip *a, const struct conf_gossip *b)
+/* Those of @a that @b has not. */
+static void add_extra_vips(const struct pair *p, const struct conf_service *a,
+                           const struct conf_service *b, const char *verdict)
 {
-        bool same = a->n_handlers == b->n_handlers;
+        char text[ADDRESS_SIZE];
 
-        for (size_t i = 0; same && i < a->n_handlers; i++)
-                same = strcmp(a->handlers[i]->name, b->handlers[i]->name) == 0;
-        return same;
+        for (size_t i = 0; i < a->n_vips; i++) {
+                const struct conf_vip *vip = a->vips[i];
+
+                if (find_vip(b, vip))
+                        continue;
+                address_print(&vip->address, text, sizeof(text));
+                add(p->changes, BY_RELOAD, "%s: vip %s/%u%s%s%s%s %s", p->where, text, vip->prefix,
+                    vip->interface[0] ? " at " : "", vip->interface, vip->label[0] ? " as " : "",
+                    vip->label, verdict);
+        }
 }
 
-static void compare_handlers(const struct conf *now, const struct conf *next,
-                             struct conf_changes *ret)
+static void compare_vips(const struct pair *outer, const struct conf_section *section)
 {
-        size_t n_before = ret->n;
-        char where[WHERE_SIZE];
+        const struct conf_service *a = outer->a, *b = outer->b;
+        char text[ADDRESS_SIZE];
 
-        for (size_t i = 0; i < now->gossip.n_handlers; i++) {
-                const struct conf_handler *a = now->gossip.handlers[i];
-                struct pair p = { .now = now,
-                                  .next = next,
-                                  .a = a,
-                                  .b = handler_by_name(next, a->name),
-                                  .where = where,
-                                  .changes = ret };
+        add_extra_vips(outer, a, b, "was removed");
+        add_extra_vips(outer, b, a, "was added");
+        for (size_t i = 0; i < a->n_vips; i++) {
+                struct pair p = inner_pair(outer, section, a->vips[i], find_vip(b, a->vips[i]));
 
-                (void)snprintf(where, sizeof(where), "handler \"%s\"", a->name); /* fits */
+                address_print(&a->vips[i]->address, text, sizeof(text));
+                words_print(p.where, sizeof(p.where), "vip %s of %s", text, outer->where);
                 if (p.b)
-                        compare_options(&p, "handler");
-                else
-                        add(ret, BY_RELOAD, "%s was removed", where);
+                        compare_block(&p);
         }
-        for (size_t i = 0; i < next->gossip.n_handlers; i++) {
-                if (!handler_by_name(now, next->gossip.handlers[i]->name))
-                        add(ret, BY_RELOAD, "handler \"%s\" was added",
-                            next->gossip.handlers[i]->name);
-        }
-        if (ret->n == n_before && !same_order(&now->gossip, &next->gossip))
-                add(ret, BY_RELOAD, "the handlers were reordered");
 }
 
-/*
- * The cluster has a list of its own, and what is another there is the business of conf_compare_members(). Of
- * ours the agents are told where the members are, and the pool is looked for at their ports.
- */
-static void compare_member(const struct pair *p, bool is_self)
+/* If the kind has changed, the old kind lists both its removal and the addition of the new one. */
+static void compare_database(const struct pair *outer, const struct conf_section *section)
 {
-        compare_option(p, conf_option_find("member", "address"), BY_RELOAD);
-        compare_option(p, conf_option_find("member", "site"), BY_RELOAD);
-        compare_option(p, conf_option_find("member", "gossip_port"),
-                       is_self ? BY_RESTART : BY_RELOAD);
+        const struct conf_service *a = outer->a, *b = outer->b;
+        struct pair p = inner_pair(outer, section, conf_block_get(section, a, 0),
+                                   conf_block_get(section, b, 0));
+        bool is_replaced = section->is_database && a->database && b->database && !(p.a && p.b);
+
+        if (p.a || (p.b && !is_replaced))
+                compare_optional(&p, BY_ALL);
+        if (p.a && is_replaced)
+                add(p.changes, BY_ALL, "%s of %s was added", b->database->kind, outer->where);
 }
 
-static void compare_members(const struct conf *now, const struct conf *next,
-                            struct conf_changes *ret)
+/* --- Taking over: fields and blocks change places, so that each is released once */
+
+static void take_by_position(const struct conf_section *section, void *now, void *next)
 {
-        char where[WHERE_SIZE];
+        size_t n = count_blocks(section, now);
 
-        for (size_t i = 0; i < now->cluster.n_members; i++) {
-                const struct conf_member *a = now->cluster.members[i];
-                struct pair p = { .now = now,
-                                  .next = next,
-                                  .a = a,
-                                  .b = conf_member_by_name(next, a->name),
-                                  .where = where,
-                                  .changes = ret };
+        if (n != count_blocks(section, next))
+                return;
+        for (size_t i = 0; i < n; i++)
+                take_block(section, conf_block_get(section, now, i),
+                           conf_block_get(section, next, i));
+}
 
-                (void)snprintf(where, sizeof(where), "member \"%s\"", a->name); /* fits */
-                if (p.b)
-                        compare_member(&p, a->id == now->self);
-                else
-                        add(ret, BY_RELOAD, "%s was removed", where);
+static void take_by_title(const struct conf_section *section, void *now, void *next)
+{
+        void *a;
+
+        for (size_t i = 0; (a = conf_block_get(section, now, i)); i++) {
+                void *b = block_by_title(section, next, title_of(a));
+
+                if (b)
+                        take_block(section, a, b);
         }
-        for (size_t i = 0; i < next->cluster.n_members; i++) {
-                if (!conf_member_by_name(now, next->cluster.members[i]->name))
-                        add(ret, BY_RELOAD, "member \"%s\" was added",
-                            next->cluster.members[i]->name);
+}
+
+static void take_list(const struct conf_section *section, void *now, void *next)
+{
+        char *a = now, *b = next;
+
+        memory_swap(a + section->at, b + section->at, section->max * sizeof(void *));
+        memory_swap(a + section->n_at, b + section->n_at, sizeof(size_t));
+}
+
+/* Our own sockets stay where they are. */
+static void take_members(struct conf *now, const struct conf *next)
+{
+        struct conf_member members[MEMBERS_MAX];
+        size_t n = next->cluster.n_members;
+
+        for (size_t i = 0; i < n; i++) {
+                members[i] = *next->cluster.members[i];
+                if (members[i].id == next->self)
+                        members[i].gossip_port = conf_member_by_id(now, now->self)->gossip_port;
+        }
+        conf_adopt(now, members, n);
+}
+
+/* --- The two walks */
+
+/* In the order in which changes are listed. A new plain block or database needs no row. */
+/* clang-format off */
+static const struct block_rule rules[] = {
+        { NULL,            compare_by_position, take_by_position }, /* first: all that have no row */
+        { "member",        compare_members,     NULL },             /* see take_members() */
+        { "fence",         compare_list,        take_list },
+        { "service",       compare_services,    take_by_title },
+        { "check",         compare_list,        take_list },
+        { "hook",          compare_list,        take_list },
+        { "elastic_ip",    compare_by_position, take_by_position },
+        { "vip",           compare_vips,        take_list },
+        { "mysql_cluster", compare_database,    take_by_position },
+        { "gossip",        compare_by_position, take_by_position },
+        { "handler",       compare_list,        take_list },
+        { NULL,            compare_database,    take_by_position }, /* last: the managed databases */
+};
+/* clang-format on */
+
+enum { N_RULES = sizeof(rules) / sizeof(rules[0]) };
+
+static const struct block_rule *rule_for(const struct conf_section *section)
+{
+        for (size_t i = 0; i < N_RULES; i++)
+                if (rules[i].section && strcmp(rules[i].section, section->name) == 0)
+                        return &rules[i];
+        return &rules[section->is_database ? N_RULES - 1 : 0];
+}
+
+static void compare_block(const struct pair *p)
+{
+        for (const struct conf_option *o = NULL;
+             p->section && (o = conf_option_next(p->section, o));)
+                compare_option(p, o, o->effect);
+        for (const struct block_rule *rule = rules; rule < rules + N_RULES; rule++) {
+                for (size_t i = 0; i < conf_n_sections; i++) {
+                        const struct conf_section *inner = &conf_sections[i];
+
+                        if (conf_section_is_inside(inner, p->section) && rule_for(inner) == rule)
+                                rule->compare(p, inner);
+                }
+        }
+}
+
+static void take_block(const struct conf_section *section, void *now, void *next)
+{
+        for (const struct conf_option *o = NULL; section && (o = conf_option_next(section, o));)
+                if (o->effect == BY_RELOAD)
+                        memory_swap(conf_option_field(o, now), conf_option_field(o, next),
+                                    o->type->size);
+        for (size_t i = 0; i < conf_n_sections; i++) {
+                const struct conf_section *inner = &conf_sections[i];
+
+                if (conf_section_is_inside(inner, section) && rule_for(inner)->take)
+                        rule_for(inner)->take(inner, now, next);
         }
 }
 
@@ -397,43 +447,21 @@ bool conf_is_renamed(const struct conf *now, const struct conf *next)
 
 int conf_compare(const struct conf *now, const struct conf *next, struct conf_changes *ret)
 {
-        struct pair p = { .now = now, .next = next, .changes = ret };
+        const struct pair files = { .now = now, .next = next, .a = now, .b = next, .changes = ret };
 
         if (names_differ(now, next))
                 return -EINVAL;
-        p.a = &now->node;
-        p.b = &next->node;
-        p.where = "node";
-        compare_options(&p, "node");
-        p.a = &now->cluster;
-        p.b = &next->cluster;
-        p.where = "cluster";
-        compare_options(&p, "cluster");
-        compare_members(now, next, ret);
-        p.a = &now->tls;
-        p.b = &next->tls;
-        p.where = "tls";
-        compare_options(&p, "tls");
-        p.a = &now->etcd;
-        p.b = &next->etcd;
-        p.where = "etcd";
-        compare_options(&p, "etcd");
-        p.a = &now->watchdog;
-        p.b = &next->watchdog;
-        p.where = "watchdog";
-        compare_options(&p, "watchdog");
-        p.a = now;
-        p.b = next;
-        p.where = "the cluster";
-        compare_titled(&p, "fence");
-        compare_services(now, next, ret);
-        p.a = &now->gossip;
-        p.b = &next->gossip;
-        p.where = "gossip";
-        compare_options(&p, "gossip");
-        compare_handlers(now, next, ret);
+        compare_block(&files);
         return 0;
 }
+
+void conf_take(struct conf *now, struct conf *next)
+{
+        take_members(now, next);
+        take_block(NULL, now, next);
+}
+
+/* --- The files against the cluster's own list of members */
 
 /* What the files and the cluster's own list have in its place, as far as it is not the same. */
 struct difference {
@@ -539,65 +567,5 @@ void conf_compare_members(const struct conf *conf, const struct conf_place *plac
                         continue;
                 compare_place(m, &places[i], ret);
                 compare_role(m, &places[i], ret);
-        }
-}
-
-/* Taking over: fields and blocks change places, so that each is released once. */
-
-static void take_options(const char *section, void *now, void *next)
-{
-        for (const struct conf_option *o = NULL;
-             (o = conf_option_next(conf_section_find(section), o));) {
-                if (o->effect == BY_RELOAD)
-                        memory_swap(conf_option_field(o, now), conf_option_field(o, next),
-                                    o->type->size);
-        }
-}
-
-static void take_service(struct conf_service *now, struct conf_service *next)
-{
-        take_options("service", now, next);
-        if (same_kind(now->observer, next->observer))
-                take_options(now->observer->kind, now->observer, next->observer);
-        if (same_kind(now->database, next->database))
-                take_options(now->database->kind, now->database, next->database);
-        memory_swap(now->checks, next->checks, sizeof(now->checks));
-        memory_swap(&now->n_checks, &next->n_checks, sizeof(now->n_checks));
-        memory_swap(now->hooks, next->hooks, sizeof(now->hooks));
-        memory_swap(&now->n_hooks, &next->n_hooks, sizeof(now->n_hooks));
-        memory_swap(now->vips, next->vips, sizeof(now->vips));
-        memory_swap(&now->n_vips, &next->n_vips, sizeof(now->n_vips));
-}
-
-/* Our own sockets stay where they are. */
-static void take_members(struct conf *now, const struct conf *next)
-{
-        struct conf_member members[MEMBERS_MAX];
-        size_t n = next->cluster.n_members;
-
-        for (size_t i = 0; i < n; i++) {
-                members[i] = *next->cluster.members[i];
-                if (members[i].id == next->self)
-                        members[i].gossip_port = conf_member_by_id(now, now->self)->gossip_port;
-        }
-        conf_adopt(now, members, n);
-}
-
-void conf_take(struct conf *now, struct conf *next)
-{
-        take_members(now, next);
-        take_options("node", &now->node, &next->node);
-        take_options("tls", &now->tls, &next->tls);
-        take_options("gossip", &now->gossip, &next->gossip);
-        memory_swap(now->gossip.handlers, next->gossip.handlers, sizeof(now->gossip.handlers));
-        memory_swap(&now->gossip.n_handlers, &next->gossip.n_handlers,
-                    sizeof(now->gossip.n_handlers));
-        memory_swap(now->fences, next->fences, sizeof(now->fences));
-        memory_swap(&now->n_fences, &next->n_fences, sizeof(now->n_fences));
-        for (size_t i = 0; i < now->n_services; i++) {
-                for (size_t k = 0; k < next->n_services; k++) {
-                        if (strcmp(now->services[i]->name, next->services[k]->name) == 0)
-                                take_service(now->services[i], next->services[k]);
-                }
         }
 }
