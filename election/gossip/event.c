@@ -1,6 +1,4 @@
 /* User events: each member hears each one once, and hands it on. */
-#include "election/gossip/event.h"
-
 #include <stddef.h>
 
 #include "election/gossip/internal.h"

@@ -2,8 +2,6 @@
  * Whole states are exchanged with one other member at a time: to join, and now and then to mend what
  * gossip has missed. A connection carries one question and one answer.
  */
-#include "election/gossip/exchange.h"
-
 #include <string.h>
 
 #include "election/gossip/internal.h"

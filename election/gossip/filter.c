@@ -3,7 +3,6 @@
  * takes a bounded number of steps. PCRE2 reads what Go's expressions use, and more.
  */
 #define PCRE2_CODE_UNIT_WIDTH 8
-#include "election/gossip/filter.h"
 
 #include <pcre2.h>
 #include <string.h>

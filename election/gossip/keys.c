@@ -1,6 +1,4 @@
 /* Orders for the keyrings of the pool, which travel as queries with names of their own. */
-#include "election/gossip/keys.h"
-
 #include <string.h>
 
 #include "election/gossip/internal.h"

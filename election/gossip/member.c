@@ -2,8 +2,6 @@
  * What is said about members, and what we believe of it. Only a member itself raises its
  * incarnation; of equal ones the worse news wins, and the accused refutes them.
  */
-#include "election/gossip/member.h"
-
 #include <assert.h>
 #include <math.h>
 #include <stdlib.h>

@@ -1,6 +1,4 @@
 /* Pings and their answers: ours, those of others, and those that we send for others. */
-#include "election/gossip/ping.h"
-
 #include <string.h>
 #include <sys/param.h>
 

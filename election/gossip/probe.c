@@ -3,8 +3,6 @@
  * answers neither us nor those whom we ask is suspected. Who is slow itself takes more time for it
  * (Lifeguard, Dadgar et al. 2018).
  */
-#include "election/gossip/probe.h"
-
 #include "election/gossip/internal.h"
 
 void probe_init(struct gossip *g)

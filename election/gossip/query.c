@@ -2,8 +2,6 @@
  * Questions to the pool: ours, until their time is over, and those of others, which we answer once.
  * Answers go to the asker as datagrams, and by other members once more if it wants that.
  */
-#include "election/gossip/query.h"
-
 #include <stdlib.h>
 #include <string.h>
 

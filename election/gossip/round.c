@@ -1,5 +1,5 @@
 /* The order in which members are probed. */
-#include "election/gossip/round.h"
+#include "election/gossip/internal.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -2,8 +2,6 @@
  * What serf knows beyond memberlist: whether a member that is gone has left or failed. Who leaves says
  * so first; these intents, and those to come back, are ordered by a clock of the pool.
  */
-#include "election/gossip/serf.h"
-
 #include "election/gossip/internal.h"
 
 #define GONE_LIFE (24 * 3600 * USEC_PER_SEC) /* how long failed and left members are remembered */

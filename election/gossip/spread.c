@@ -2,8 +2,6 @@
  * Messages on their way through the pool. Each is sent a number of times that grows with the
  * logarithm of the pool, together with others in one packet; what was sent least goes first.
  */
-#include "election/gossip/spread.h"
-
 #include "election/gossip/internal.h"
 
 enum { MESSAGE_MIN = 24 }; /* bytes of the shortest one that is spread */

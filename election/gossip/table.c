@@ -1,6 +1,4 @@
 /* All members that are known, by name. */
-#include "election/gossip/member.h"
-
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* The tags of a member, which travel as its metadata: 0xff and a map from text to text. */
-#include "election/gossip/tags.h"
+#include "election/gossip/internal.h"
 
 #include <stdlib.h>
 #include <string.h>

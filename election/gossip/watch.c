@@ -8,8 +8,6 @@
  * judged by the probes. These are the ones that follow us by name, and a few: the cost for one member
  * does not grow with the pool.
  */
-#include "election/gossip/watch.h"
-
 #include <string.h>
 
 #include "election/gossip/internal.h"
