@@ -355,7 +355,19 @@ const char *database_step(struct world *w, struct machine *m, const struct node_
         case FAILOVER_STEP_CHECKPOINT:
         case FAILOVER_STEP_POSITION:
                 return d->running && !d->hung ? NULL : "the database does not run";
-        default:
+        case FAILOVER_STEP_NONE:
+        case FAILOVER_STEP_LEAD:
+        case FAILOVER_STEP_ADDRESS_ADD:
+        case FAILOVER_STEP_ADDRESS_REMOVE:
+        case FAILOVER_STEP_BEFORE_PROMOTE:
+        case FAILOVER_STEP_AFTER_PROMOTE:
+        case FAILOVER_STEP_BEFORE_DEMOTE:
+        case FAILOVER_STEP_AFTER_DEMOTE:
+        case FAILOVER_STEP_POWER_OFF:
+        case FAILOVER_STEP_FOLLOW:
+        case FAILOVER_STEP_UNFREEZE:
+        case FAILOVER_STEP_SLOTS:
+        case FAILOVER_STEPS:
                 break;
         }
         return "no step for a database";
