@@ -367,11 +367,11 @@ static const char *make_room(struct agent *a, const struct step *s)
                 return "another step is running";
         /* The server is closed, or about to be: the new step starts it as ours would have done. */
         a->step->is_taken_over = a->step->type == TYPE_OWN && step_specs[s->type].starts_server;
-        step_cancel(a, s->type == FAILOVER_STEP_DEMOTE      ? "the database must be shut down"
-                       : s->epoch > a->step->epoch ? "a newer epoch has begun"
-                       : s->type == FAILOVER_STEP_CLONE     ? "a clone was requested"
+        step_cancel(a, s->type == FAILOVER_STEP_DEMOTE           ? "the database must be shut down"
+                       : s->epoch > a->step->epoch               ? "a newer epoch has begun"
+                       : s->type == FAILOVER_STEP_CLONE          ? "a clone was requested"
                        : step_specs[a->step->type].needs_primary ? "its master has failed"
-                                                               : "other work has priority");
+                                                                 : "other work has priority");
         return NULL;
 }
 

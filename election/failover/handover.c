@@ -89,7 +89,8 @@ static bool waits_for_reconnection(struct failover *f, const struct failover_vie
         usec_t spare = instant_until(v->drain_until, v->now) / 4;
 
         if (f->drain.seen != v->drain_id)
-                f->drain.reconnect_by = instant_after(v->now, spare < FAILOVER_RECONNECT_WAIT ? spare : FAILOVER_RECONNECT_WAIT);
+                f->drain.reconnect_by = instant_after(
+                        v->now, spare < FAILOVER_RECONNECT_WAIT ? spare : FAILOVER_RECONNECT_WAIT);
         f->drain.seen = v->drain_id;
         for (unsigned i = 0; i < f->config.n_members && !instant_reached(f->drain.reconnect_by, v->now); i++) {
                 node_id id = f->config.members[i];
@@ -176,7 +177,8 @@ void ask_for_addresses_again(struct failover *f, const struct failover_view *v)
 static bool hears_others(const struct failover *f, const struct failover_view *v, struct instant since)
 {
         for (unsigned i = 0; i < f->config.n_members; i++)
-                if (f->config.members[i] != f->config.self && !instant_reached(v->reports[f->config.members[i]].heard, since))
+                if (f->config.members[i] != f->config.self &&
+                    !instant_reached(v->reports[f->config.members[i]].heard, since))
                         return true;
         return false;
 }
@@ -196,7 +198,8 @@ bool look_at_addresses(struct failover *f, const struct failover_view *v)
         if (f->state != FAILOVER_MASTER || ((v->paused || !f->config.options.automatic) && !arrival_is_awaited(f, v)))
                 return false;
         /* The wait begins when the others are heard: if the whole network is down, there is nobody to hand over to. */
-        if (f->addresses.hand_over_at.usec == 0 || !hears_others(f, v, instant_before(f->addresses.hand_over_at, f->addresses.patience)))
+        if (f->addresses.hand_over_at.usec == 0 ||
+            !hears_others(f, v, instant_before(f->addresses.hand_over_at, f->addresses.patience)))
                 f->addresses.hand_over_at = instant_after(v->now, f->addresses.patience);
         /* The cloud's agent has been patient already. */
         if (arrival_has_failed(f, v) && f->addresses.patience == FAILOVER_ADDRESS_PATIENCE)
@@ -297,7 +300,8 @@ bool look_at_target(struct failover *f, const struct failover_view *v)
         }
         if (trouble)
                 return happen(f, v, MASTER_TIMED_OUT, trouble);
-        if (f->handover.awaits_target && position_missing(&v->reports[f->handover.target].position, &f->handover.goal) == 0) {
+        if (f->handover.awaits_target &&
+            position_missing(&v->reports[f->handover.target].position, &f->handover.goal) == 0) {
                 f->handover.awaits_target = false;
                 set_deadline(f, v, FAILOVER_SWITCH_LIMIT);
                 plan_next(f, v);
@@ -308,7 +312,8 @@ bool look_at_target(struct failover *f, const struct failover_view *v)
 /* The database closes when its standbys have everything, so it may be the target that holds it up. */
 static bool target_is_behind(const struct failover *f, const struct failover_view *v)
 {
-        return f->plan.is_done || position_missing(&v->reports[f->handover.target].position, &own_report(f, v)->position) > 0;
+        return f->plan.is_done || position_missing(&v->reports[f->handover.target].position,
+                                                   &own_report(f, v)->position) > 0;
 }
 
 /* A stop goes on when the time for one thing is over; an order is given up as long as that costs nothing. */

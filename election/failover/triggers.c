@@ -217,7 +217,8 @@ static bool look_at_recovery(struct failover *f, const struct failover_view *v)
         has_all = has_all_of_ours(f, v, other);
         if (!has_all && f->config.options.crash_restart)
                 return false;
-        limit = instant_after(f->primary.recovers_since, has_all ? FAILOVER_RECOVERY_PATIENCE : FAILOVER_RECOVERY_PATIENCE_MAX);
+        limit = instant_after(f->primary.recovers_since, has_all ? FAILOVER_RECOVERY_PATIENCE
+                                                                 : FAILOVER_RECOVERY_PATIENCE_MAX);
         if (instant_reached(limit, v->now))
                 return happen(f, v, MASTER_RECOVERY_LONG, own_report(f, v)->reason);
         f->wake = instant_earlier(f->wake, limit);

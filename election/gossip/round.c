@@ -1,10 +1,9 @@
 /* The order in which members are probed. */
-#include "election/gossip/internal.h"
-
 #include <assert.h>
 #include <stdlib.h>
 
 #include "election/base/memory.h"
+#include "election/gossip/internal.h"
 
 void round_done(struct round *r)
 {

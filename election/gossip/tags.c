@@ -1,10 +1,9 @@
 /* The tags of a member, which travel as its metadata: 0xff and a map from text to text. */
-#include "election/gossip/internal.h"
-
 #include <stdlib.h>
 #include <string.h>
 
 #include "election/base/memory.h"
+#include "election/gossip/internal.h"
 
 enum { TAGS_FOLLOW = 0xff };
 
