@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "actions/postgres/formats/lsn.h"
-#include "actions/postgres/jobs/work-files.h"
+#include "actions/postgres/jobs/base/work-files.h"
 #include "actions/postgres/server.h"
 
 enum {

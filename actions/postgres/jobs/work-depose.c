@@ -12,9 +12,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actions/postgres/jobs/work-files.h"
-#include "actions/postgres/jobs/work-local.h"
-#include "actions/postgres/jobs/work-source.h"
+#include "actions/postgres/jobs/base/work-files.h"
+#include "actions/postgres/jobs/base/work-local.h"
+#include "actions/postgres/jobs/base/work-source.h"
 #include "election/base/cleanup.h"
 #include "election/base/crc32c.h"
 

@@ -5,11 +5,11 @@
 #include <stdlib.h>
 
 #include "actions/postgres/formats/lsn.h"
+#include "actions/postgres/jobs/base/work-files.h"
+#include "actions/postgres/jobs/base/work-local.h"
+#include "actions/postgres/jobs/base/work-source.h"
+#include "actions/postgres/jobs/base/work-timeline.h"
 #include "actions/postgres/jobs/wal/work-restore.h"
-#include "actions/postgres/jobs/wal/work-timeline.h"
-#include "actions/postgres/jobs/work-files.h"
-#include "actions/postgres/jobs/work-local.h"
-#include "actions/postgres/jobs/work-source.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 

@@ -10,14 +10,14 @@
 #include <unistd.h>
 
 #include "actions/postgres/formats/pidfile.h"
+#include "actions/postgres/jobs/base/work-files.h"
+#include "actions/postgres/jobs/base/work-local.h"
+#include "actions/postgres/jobs/base/work-parts.h"
+#include "actions/postgres/jobs/base/work-timeline.h"
 #include "actions/postgres/jobs/config/server-log.h"
 #include "actions/postgres/jobs/config/work-limits.h"
 #include "actions/postgres/jobs/config/work-service.h"
 #include "actions/postgres/jobs/wal/work-restore.h"
-#include "actions/postgres/jobs/wal/work-timeline.h"
-#include "actions/postgres/jobs/work-files.h"
-#include "actions/postgres/jobs/work-local.h"
-#include "actions/postgres/jobs/work-parts.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 #include "system/oom.h"

@@ -13,7 +13,7 @@
 
 #include "actions/postgres/formats/startconf.h"
 #include "actions/postgres/formats/text.h"
-#include "actions/postgres/jobs/work-files.h"
+#include "actions/postgres/jobs/base/work-files.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 

@@ -6,9 +6,9 @@
 
 #include "actions/postgres/formats/lsn.h"
 #include "actions/postgres/formats/text.h"
+#include "actions/postgres/jobs/base/work-files.h"
+#include "actions/postgres/jobs/base/work-local.h"
 #include "actions/postgres/jobs/probes/escapes.h"
-#include "actions/postgres/jobs/work-files.h"
-#include "actions/postgres/jobs/work-local.h"
 #include "election/base/cleanup.h"
 #include "system/clock.h"
 #include "system/files.h"

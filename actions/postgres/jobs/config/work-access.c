@@ -10,10 +10,10 @@
 #include <string.h>
 
 #include "actions/postgres/formats/text.h"
+#include "actions/postgres/jobs/base/work-files.h"
+#include "actions/postgres/jobs/base/work-local.h"
 #include "actions/postgres/jobs/config/work-differences.h"
 #include "actions/postgres/jobs/config/work-outside.h"
-#include "actions/postgres/jobs/work-files.h"
-#include "actions/postgres/jobs/work-local.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "actions/postgres/jobs/work-source.h"
+#include "actions/postgres/jobs/base/work-source.h"
 #include "election/base/cleanup.h"
 #include "election/base/words.h"
 

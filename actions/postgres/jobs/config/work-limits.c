@@ -8,9 +8,9 @@
 #include <sys/stat.h>
 
 #include "actions/postgres/formats/text.h"
+#include "actions/postgres/jobs/base/work-files.h"
+#include "actions/postgres/jobs/base/work-local.h"
 #include "actions/postgres/jobs/config/work-service.h"
-#include "actions/postgres/jobs/work-files.h"
-#include "actions/postgres/jobs/work-local.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 

@@ -9,9 +9,9 @@
 #include <sys/stat.h>
 
 #include "actions/postgres/formats/text.h"
+#include "actions/postgres/jobs/base/work-files.h"
+#include "actions/postgres/jobs/base/work-source.h"
 #include "actions/postgres/jobs/config/outside.h"
-#include "actions/postgres/jobs/work-files.h"
-#include "actions/postgres/jobs/work-source.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
 #include "system/files.h"

@@ -9,9 +9,9 @@
 #include <string.h>
 
 #include "actions/postgres/formats/text.h"
+#include "actions/postgres/jobs/base/work-files.h"
+#include "actions/postgres/jobs/base/work-local.h"
 #include "actions/postgres/jobs/config/work-limits.h"
-#include "actions/postgres/jobs/work-files.h"
-#include "actions/postgres/jobs/work-local.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
 #include "system/files.h"

@@ -6,11 +6,11 @@
 #include <unistd.h>
 
 #include "actions/postgres/formats/text.h"
+#include "actions/postgres/jobs/base/work-local.h"
+#include "actions/postgres/jobs/base/work-source.h"
 #include "actions/postgres/jobs/config/work-access.h"
 #include "actions/postgres/jobs/config/work-differences.h"
 #include "actions/postgres/jobs/config/work-limits.h"
-#include "actions/postgres/jobs/work-local.h"
-#include "actions/postgres/jobs/work-source.h"
 #include "election/base/cleanup.h"
 #include "election/base/words.h"
 

@@ -8,10 +8,10 @@
 #include <string.h>
 
 #include "actions/postgres/formats/text.h"
+#include "actions/postgres/jobs/base/work-files.h"
+#include "actions/postgres/jobs/base/work-local.h"
+#include "actions/postgres/jobs/base/work-source.h"
 #include "actions/postgres/jobs/config/work-limits.h"
-#include "actions/postgres/jobs/work-files.h"
-#include "actions/postgres/jobs/work-local.h"
-#include "actions/postgres/jobs/work-source.h"
 #include "election/base/cleanup.h"
 #include "election/base/words.h"
 

@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "actions/agent/jobs/swap.h"
-#include "actions/postgres/jobs/rejoin/carried.h"
-#include "actions/postgres/jobs/work-files.h"
+#include "actions/postgres/jobs/base/work-files.h"
+#include "actions/postgres/jobs/config/carried.h"
 #include "system/files.h"
 
 static int run_command(struct work *w, const char *dir)

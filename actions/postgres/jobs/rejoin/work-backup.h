@@ -1,8 +1,8 @@
 /* A clone from the administrator's backups, by clone_command. */
 #pragma once
 
-#include "actions/postgres/jobs/work-parts.h"
-#include "actions/postgres/jobs/work-source.h"
+#include "actions/postgres/jobs/base/work-parts.h"
+#include "actions/postgres/jobs/base/work-source.h"
 
 /*
  * Restores a backup of @source's database into @p->made, if there is a command and it is worth a try. Returns whether

@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "actions/postgres/jobs/work-source.h"
+#include "actions/postgres/jobs/base/work-source.h"
 
 /* Of a server that is stopped. */
 void lost_tell(struct work *w, const struct source *s);

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "actions/agent/jobs/place.h"
-#include "actions/postgres/jobs/work-files.h"
+#include "actions/postgres/jobs/base/work-files.h"
 #include "election/base/cleanup.h"
 #include "election/base/units.h"
 #include "system/files.h"

@@ -1,9 +1,9 @@
 /* What a copy of the primary needs, looked at before anything is closed or written. */
 #pragma once
 
+#include "actions/postgres/jobs/base/work-parts.h"
+#include "actions/postgres/jobs/base/work-source.h"
 #include "actions/postgres/jobs/config/work-outside.h"
-#include "actions/postgres/jobs/work-parts.h"
-#include "actions/postgres/jobs/work-source.h"
 
 /*
  * Fails the job with what is missing, and what helps. On success @ret_source is open. @tell: the operator

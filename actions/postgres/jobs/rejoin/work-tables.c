@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actions/postgres/jobs/work-files.h"
-#include "actions/postgres/jobs/work-local.h"
+#include "actions/postgres/jobs/base/work-files.h"
+#include "actions/postgres/jobs/base/work-local.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
 

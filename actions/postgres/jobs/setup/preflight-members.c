@@ -9,9 +9,9 @@
 
 #include "actions/agent/jobs/advice.h"
 #include "actions/postgres/formats/text.h"
+#include "actions/postgres/jobs/base/work-connect.h"
+#include "actions/postgres/jobs/base/work-files.h"
 #include "actions/postgres/jobs/config/work-access.h"
-#include "actions/postgres/jobs/work-connect.h"
-#include "actions/postgres/jobs/work-files.h"
 #include "election/base/cleanup.h"
 
 static void finishp(PGconn **c)

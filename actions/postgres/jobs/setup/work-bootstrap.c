@@ -9,11 +9,11 @@
 #include <unistd.h>
 
 #include "actions/postgres/formats/text.h"
+#include "actions/postgres/jobs/base/work-files.h"
+#include "actions/postgres/jobs/base/work-local.h"
 #include "actions/postgres/jobs/setup/work-role.h"
 #include "actions/postgres/jobs/setup/work-settings.h"
 #include "actions/postgres/jobs/wal/work-restore.h"
-#include "actions/postgres/jobs/work-files.h"
-#include "actions/postgres/jobs/work-local.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "actions/postgres/formats/text.h"
-#include "actions/postgres/jobs/config/passfile.h"
+#include "actions/postgres/jobs/base/passfile.h"
 #include "actions/postgres/jobs/config/work-access.h"
 #include "election/base/cleanup.h"
 

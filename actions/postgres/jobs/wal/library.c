@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "actions/postgres/formats/pidfile.h"
-#include "actions/postgres/jobs/rejoin/carried.h"
+#include "actions/postgres/jobs/config/carried.h"
 #include "election/base/cleanup.h"
 #include "election/base/words.h"
 #include "system/files.h"

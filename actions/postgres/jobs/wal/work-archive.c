@@ -13,10 +13,10 @@
 #include <unistd.h>
 
 #include "actions/postgres/formats/text.h"
+#include "actions/postgres/jobs/base/work-files.h"
+#include "actions/postgres/jobs/base/work-local.h"
+#include "actions/postgres/jobs/base/work-timeline.h"
 #include "actions/postgres/jobs/wal/library.h"
-#include "actions/postgres/jobs/wal/work-timeline.h"
-#include "actions/postgres/jobs/work-files.h"
-#include "actions/postgres/jobs/work-local.h"
 #include "election/base/buffer.h"
 #include "election/base/cleanup.h"
 #include "system/clock.h"

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "actions/postgres/jobs/work-source.h"
+#include "actions/postgres/jobs/base/work-source.h"
 
 /*
  * Before the stopped server is rewound or replaced: keeps what the archive lacks of the history of @s. What cannot be kept

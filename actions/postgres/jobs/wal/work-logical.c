@@ -12,9 +12,9 @@
 #include <unistd.h>
 
 #include "actions/postgres/formats/text.h"
-#include "actions/postgres/jobs/work-files.h"
-#include "actions/postgres/jobs/work-local.h"
-#include "actions/postgres/jobs/work-source.h"
+#include "actions/postgres/jobs/base/work-files.h"
+#include "actions/postgres/jobs/base/work-local.h"
+#include "actions/postgres/jobs/base/work-source.h"
 #include "actions/postgres/tasks/slots.h"
 #include "system/files.h"
 #include "system/io.h"

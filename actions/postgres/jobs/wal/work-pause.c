@@ -4,9 +4,9 @@
 #include <errno.h>
 #include <string.h>
 
-#include "actions/postgres/jobs/rejoin/carried.h"
-#include "actions/postgres/jobs/work-files.h"
-#include "actions/postgres/jobs/work-local.h"
+#include "actions/postgres/jobs/base/work-files.h"
+#include "actions/postgres/jobs/base/work-local.h"
+#include "actions/postgres/jobs/config/carried.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 

@@ -1,5 +1,5 @@
 /* Connections of jobs, and which database they use. */
-#include "actions/postgres/jobs/work-connect.h"
+#include "actions/postgres/jobs/base/work-connect.h"
 
 #include <poll.h>
 #include <stdio.h>
@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "actions/postgres/formats/text.h"
-#include "actions/postgres/jobs/config/passfile.h"
+#include "actions/postgres/jobs/base/passfile.h"
 #include "election/base/cleanup.h"
 #include "system/clock.h"
 

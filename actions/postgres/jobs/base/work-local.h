@@ -3,7 +3,7 @@
 
 #include <libpq-fe.h>
 
-#include "actions/postgres/jobs/work-connect.h"
+#include "actions/postgres/jobs/base/work-connect.h"
 
 /*
  * Connects as the database's owner to @dbname, or with NULL to the one that our connections use. Messages are in

@@ -1,5 +1,5 @@
 /* What this server wrote as a primary, kept in the agent's state directory. */
-#include "actions/postgres/jobs/wal/work-timeline.h"
+#include "actions/postgres/jobs/base/work-timeline.h"
 
 #include <dirent.h>
 #include <inttypes.h>
@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actions/postgres/jobs/work-files.h"
+#include "actions/postgres/jobs/base/work-files.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 

@@ -1,5 +1,5 @@
 /* Looking at a data directory, and writing what is ours in it. */
-#include "actions/postgres/jobs/work-files.h"
+#include "actions/postgres/jobs/base/work-files.h"
 
 #include <errno.h>
 #include <libpq-fe.h>
@@ -11,10 +11,10 @@
 #include "actions/agent/jobs/place.h"
 #include "actions/postgres/formats/hba.h"
 #include "actions/postgres/formats/text.h"
-#include "actions/postgres/jobs/config/includes.h"
+#include "actions/postgres/jobs/base/includes.h"
+#include "actions/postgres/jobs/base/work-local.h"
 #include "actions/postgres/jobs/config/work-limits.h"
 #include "actions/postgres/jobs/wal/work-restore.h"
-#include "actions/postgres/jobs/work-local.h"
 #include "election/base/cleanup.h"
 #include "election/base/endpoint.h"
 #include "election/base/memory.h"

@@ -1,5 +1,5 @@
 /* The server that runs here, as jobs ask it. */
-#include "actions/postgres/jobs/work-local.h"
+#include "actions/postgres/jobs/base/work-local.h"
 
 #include <errno.h>
 #include <signal.h>

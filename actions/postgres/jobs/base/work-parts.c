@@ -1,5 +1,5 @@
 /* Finding, filling and exchanging what a data directory has elsewhere. */
-#include "actions/postgres/jobs/work-parts.h"
+#include "actions/postgres/jobs/base/work-parts.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "actions/agent/jobs/swap.h"
-#include "actions/postgres/jobs/work-source.h"
+#include "actions/postgres/jobs/base/work-source.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 

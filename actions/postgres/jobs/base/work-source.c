@@ -1,5 +1,5 @@
 /* Asking the primary, by blocking libpq calls in a job's process. */
-#include "actions/postgres/jobs/work-source.h"
+#include "actions/postgres/jobs/base/work-source.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -9,8 +9,8 @@
 
 #include "actions/postgres/formats/lsn.h"
 #include "actions/postgres/formats/text.h"
-#include "actions/postgres/jobs/work-connect.h"
-#include "actions/postgres/jobs/work-files.h"
+#include "actions/postgres/jobs/base/work-connect.h"
+#include "actions/postgres/jobs/base/work-files.h"
 #include "election/base/cleanup.h"
 #include "system/clock.h"
 #include "system/files.h"

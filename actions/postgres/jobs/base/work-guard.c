@@ -10,8 +10,8 @@
 
 #include "actions/agent/jobs/place.h"
 #include "actions/postgres/formats/pidfile.h"
-#include "actions/postgres/jobs/wal/work-timeline.h"
-#include "actions/postgres/jobs/work-files.h"
+#include "actions/postgres/jobs/base/work-files.h"
+#include "actions/postgres/jobs/base/work-timeline.h"
 #include "actions/postgres/titles.h"
 #include "election/base/cleanup.h"
 #include "system/clock.h"

@@ -1,5 +1,5 @@
 /* Password files, by libpq's own reading. */
-#include "actions/postgres/jobs/config/passfile.h"
+#include "actions/postgres/jobs/base/passfile.h"
 
 #include <errno.h>
 #include <libpq-fe.h>

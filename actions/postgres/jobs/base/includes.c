@@ -1,5 +1,5 @@
 /* Follows include, include_if_exists and include_dir as the server does. */
-#include "actions/postgres/jobs/config/includes.h"
+#include "actions/postgres/jobs/base/includes.h"
 
 #include <dirent.h>
 #include <fnmatch.h>
@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "actions/postgres/jobs/work-files.h"
+#include "actions/postgres/jobs/base/work-files.h"
 #include "election/base/cleanup.h"
 #include "election/base/words.h"
 #include "system/files.h"
