@@ -11,8 +11,7 @@
 #include <stdint.h>
 
 #include "actions/agent/cluster.h"
-#include "actions/agent/hold/closing.h"
-#include "actions/agent/report/status.h"
+#include "actions/agent/report/report.h"
 #include "actions/agent/settings.h"
 #include "actions/agent/step.h"
 #include "actions/agent/task.h"
@@ -81,7 +80,7 @@ struct database {
         /* Fills in what only the database knows. It may correct the rest. */
         void (*describe)(const struct agent *a, struct status *ret);
 
-        /* --- Closing (closing.h) */
+        /* --- Closing (hold/hold.h) */
 
         /* by which a server is asked for a fast shutdown, and for an immediate one */
         int signals[CLOSE_KILL];
@@ -90,7 +89,7 @@ struct database {
         /* Whether a fast one could break a promise to clients, and is skipped; or NULL. */
         bool (*is_shutdown_unsafe)(const struct agent *a);
 
-        /* --- Suspending (suspension.h) */
+        /* --- Suspending (hold/hold.h) */
 
         /* The server's Unix socket; or NULL. */
         void (*socket_path)(const struct settings *s, char *ret, size_t size);
@@ -116,13 +115,13 @@ struct database {
         work_job *preflight; /* tells what the service lacks here, and changes nothing; or NULL */
         work_job *verify; /* compares the data of the standbys with the master's; or NULL */
 
-        /* --- Proofs (proofs.h) */
+        /* --- Proofs (report/report.h) */
 
         work_job *try_login; /* has a standby of order.primary all the access that it needs? */
         /* On the master. Sets @ret[i] if member i of the settings streams from it. */
         int (*find_streaming)(struct work *w, bool *ret);
 
-        /* --- The disk (disk.h) */
+        /* --- The disk (report/report.h) */
 
         const char *log_name; /* for people */
         const char *scratch_name; /* of a file in the data directory that no copy takes along */

@@ -10,8 +10,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "actions/agent/hold/closing.h"
 #include "actions/agent/settings.h"
+#include "actions/agent/watch.h"
 #include "actions/agent/work.h"
 #include "election/base/time.h"
 

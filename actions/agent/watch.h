@@ -19,6 +19,13 @@ enum watch_state {
         WATCH_REAPING, /* it is gone, and what has served it is being killed */
 };
 
+/* The ways to end a server, from the gentlest on. */
+enum close_mode {
+        CLOSE_FAST, /* clients are sent away, and nothing is left to recover */
+        CLOSE_IMMEDIATE, /* as a crash, but by the server itself */
+        CLOSE_KILL,
+};
+
 /* What a server's pid file says, or whatever else tells that there is one. */
 struct sighting {
         pid_t pid; /* it may be dead: then the server has crashed */

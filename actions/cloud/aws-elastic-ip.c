@@ -3,7 +3,7 @@
  * so a refusal leaves it where it is. A late call of a former master can take it back; the next
  * round corrects that. If the caller has seen the address free, its late call fails instead.
  */
-#include "actions/cloud/aws.h"
+#include "actions/cloud/provider.h"
 
 static int look(struct cloud *c)
 {

@@ -1,5 +1,5 @@
 /* AWS: a secondary private address goes from one network interface to another of the same subnet. */
-#include "actions/cloud/aws.h"
+#include "actions/cloud/provider.h"
 
 #define ASSIGN "AssignPrivateIpAddresses&AllowReassignment=true"
 #define UNASSIGN "UnassignPrivateIpAddresses"

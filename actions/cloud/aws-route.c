@@ -1,5 +1,5 @@
 /* AWS: an address outside of the VPC's networks has a route in several tables. It is held when all of them lead here. */
-#include "actions/cloud/aws.h"
+#include "actions/cloud/provider.h"
 
 static bool is_v6(const struct cloud *c)
 {

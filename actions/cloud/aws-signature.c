@@ -3,7 +3,7 @@
 #include <openssl/sha.h>
 #include <time.h>
 
-#include "actions/cloud/aws.h"
+#include "actions/cloud/provider.h"
 #include "election/base/memory.h"
 
 struct digest {

@@ -1,5 +1,5 @@
 /* AWS: who we are by IMDSv2; a key from the credentials, of the instance's role or of an assumed one; calls of EC2. */
-#include "actions/cloud/aws.h"
+#include "actions/cloud/provider.h"
 
 #define METADATA "/latest/meta-data/"
 #define ROLES METADATA "iam/security-credentials/"

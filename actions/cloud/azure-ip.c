@@ -1,5 +1,5 @@
 /* Azure: a secondary IP configuration goes from one network interface to another of the same resource group. */
-#include "actions/cloud/azure.h"
+#include "actions/cloud/provider.h"
 
 #define VERSION "?api-version=2024-05-01"
 #define CONFIGURATIONS "properties.ipConfigurations"

@@ -1,8 +1,8 @@
 /* Azure: who we are, a token of a managed identity or a service principal, lists and permissions. */
-#include "actions/cloud/azure.h"
-
 #include <fnmatch.h>
 #include <string.h>
+
+#include "actions/cloud/provider.h"
 
 #define METADATA_HEADER "Metadata: true"
 

@@ -2,9 +2,7 @@
  * Each call has a connection of its own: one that was kept would not survive the move of this machine's public address,
  * and one that is given up must take all that it has not delivered with it.
  */
-#include "actions/cloud/call.h"
-
-#include "actions/cloud/errors.h"
+#include "actions/cloud/cloud.h"
 #include "actions/cloud/provider.h"
 #include "election/base/buffer.h"
 #include "election/base/cleanup.h"

@@ -13,6 +13,8 @@
 #include <curl/curl.h>
 #include <event2/event.h>
 #include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
 
 #include "actions/cloud/mandate.h"
 #include "actions/cloud/pace.h"
@@ -110,3 +112,116 @@ const char *cloud_fact(const struct cloud *c, const char *name);
 
 /* The address with the length of a host's prefix. */
 const char *cloud_prefix(struct cloud *c);
+
+/* --- document.c: Answers of clouds as trees, in which anything may be missing. */
+
+/* What is at @path, keys and indexes with dots between them: "items.0.name". If nothing is: NULL, "", 0. */
+json_t *at(const json_t *tree, const char *path);
+const char *text_at(const json_t *tree, const char *path);
+uint64_t number_at(const json_t *tree, const char *path); /* also from digits */
+bool is_at(const json_t *tree, const char *path, const char *text);
+
+/* The first element of @list that has @text at @path, or NULL. */
+json_t *find_by(const json_t *list, const char *path, const char *text);
+
+/* A new list of all the others. */
+json_t *all_but(const json_t *list, const char *path, const char *text);
+
+/* Both take @value over, and do nothing if the container is of another type. Memory as in memory.h. */
+void put(json_t *object, const char *key, json_t *value);
+void append(json_t *list, json_t *value);
+
+/* What is inside the root element: each element is a text, an object, or a list of <item>s. NULL: malformed. */
+json_t *document_of_xml(const char *xml, size_t n);
+
+static inline const char *either(const char *text, const char *fallback)
+{
+        return text[0] ? text : fallback;
+}
+
+/* Of a path or URL. */
+const char *last_part(const char *path);
+
+/* --- credentials.c: Secrets, from failoverd's environment and from a file, and the tokens that are had for them. */
+
+/* Reads the file anew, so that secrets can be changed without a restart. */
+int credentials_load(struct cloud *c);
+
+/* By its name as a variable of the environment; "" if there is none. A file with one bare word has "TOKEN". */
+const char *credential(const struct cloud *c, const char *name);
+
+/*
+ * Adds to @values what @text says, which is changed meanwhile: a JSON object, or lines of NAME=VALUE as shells and AWS
+ * have them. Returns 0, or the number of a line that is neither.
+ */
+unsigned credentials_parse(char *text, json_t *values);
+
+/* Overwrites in @text each of @values that is a secret by its name, or a proxy with a password. */
+void credentials_hide(json_t *values, char *text);
+
+/* Sees to it that the fact "token" is valid. At half of its life @fetch gets a new one, and calls token_take(). */
+int token_refresh(struct cloud *c, int (*fetch)(struct cloud *c));
+int token_take(struct cloud *c, const char *token, uint64_t lifetime_sec);
+void token_forget(struct cloud *c);
+
+/* The token of clouds that have a lasting one: the credential @name, or the whole file. */
+int token_from_credential(struct cloud *c, const char *name);
+
+/* Seconds since 1970 by the cloud's clock; and from then until @date, which is in ISO 8601 and UTC. */
+time_t cloud_seconds(const struct cloud *c);
+uint64_t seconds_until(const struct cloud *c, const char *date);
+
+/* --- call.c: One HTTP request, bound to the lease. */
+
+enum { CALL_HEADERS_MAX = 4 };
+
+struct call {
+        const char *method; /* NULL: GET, or POST if there is a body */
+        const char *url; /* without a scheme: https, or http for the metadata */
+        const char *headers[CALL_HEADERS_MAX]; /* "Name: value", or NULL */
+        json_t *json; /* the body, which is taken over; or */
+        const char *form;
+        bool is_harmless; /* moves nothing, though it is no GET: all others need the lease */
+        bool is_metadata;
+
+        /* The answer, until the end of the round. */
+        long status; /* 0: none came */
+        const char *text;
+        json_t *answer; /* NULL unless it is JSON or XML */
+        const char *subject_token; /* keystone's header */
+        const char *operation_url; /* Azure's header */
+        const char *code; /* the cloud's word for an error */
+};
+
+/* Returns 0 for a status of 2xx, else one of the errors above. */
+int call_run(struct cloud *c, struct call *call);
+
+/* The same for a `url` below the endpoint, with the token in the last of the headers. */
+int call_api(struct cloud *c, struct call *call);
+
+/* The same for a `url` below the metadata endpoint. */
+int call_metadata(struct cloud *c, struct call *call);
+
+/* Learns the fact @name, unless it is known, from the one word that the metadata have at @path. */
+int call_learn(struct cloud *c, const char *name, const char *path, const char *header);
+
+/* Whether a call of @url, other than for metadata, goes without TLS. */
+bool call_is_plain(const char *url);
+
+/* For a query or a form. */
+const char *call_escape(struct cloud *c, const char *text);
+
+/* --- errors.c: What the errors of clouds mean. */
+
+/* For an answer that is no success: sets its `code`, and returns one of the errors above. */
+int errors_judge(struct cloud *c, struct call *call);
+
+/* --- reconcile.c, preflight.c */
+
+/* The two things that the program does. Both speak on standard input and output, and return its exit status. */
+
+/* Works for the executor until that is gone; the messages are in docs/executor.md. */
+int reconcile(struct cloud *c);
+
+/* Reads one hello, and prints findings for "failoverctl preflight". */
+int preflight(struct cloud *c);

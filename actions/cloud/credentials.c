@@ -1,9 +1,8 @@
 /* Files of credentials are read as the clouds hand them out. No message repeats anything that is in one. */
-#include "actions/cloud/credentials.h"
-
 #include <ctype.h>
 #include <time.h>
 
+#include "actions/cloud/cloud.h"
 #include "actions/cloud/provider.h"
 #include "election/base/cleanup.h"
 #include "system/clock.h"

@@ -1,9 +1,8 @@
 /* Paths into JSON, and the XML of AWS as JSON. */
-#include "actions/cloud/document.h"
-
 #include <expat.h>
 #include <string.h>
 
+#include "actions/cloud/cloud.h"
 #include "election/base/buffer.h"
 #include "election/base/memory.h"
 

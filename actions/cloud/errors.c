@@ -1,6 +1,5 @@
 /* Throttling, refusal or bad luck: the status says which, but for the codes that are listed here. */
-#include "actions/cloud/errors.h"
-
+#include "actions/cloud/cloud.h"
 #include "actions/cloud/provider.h"
 
 /* clang-format off */

@@ -1,5 +1,5 @@
 /* Google Cloud: an alias IP range of the first network interface. Its former instance has to lose it first. */
-#include "actions/cloud/gcp.h"
+#include "actions/cloud/provider.h"
 
 #define NIC "networkInterfaces.0."
 #define PERMISSION "compute.instances.updateNetworkInterface"

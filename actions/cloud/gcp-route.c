@@ -3,7 +3,7 @@
  * and made. While the route is replaced, a second one of lower priority bridges the gap. That one has
  * no effect beside the first, so it does no harm if it is made late or left behind.
  */
-#include "actions/cloud/gcp.h"
+#include "actions/cloud/provider.h"
 
 enum { PRIORITY = 1000, BRIDGE_PRIORITY = 1001 }; /* the lower number wins */
 

@@ -1,8 +1,7 @@
 /* Google Cloud: who we are, a token of the instance's service account or for a key, and operations. */
-#include "actions/cloud/gcp.h"
-
 #include <openssl/pem.h>
 
+#include "actions/cloud/provider.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
 

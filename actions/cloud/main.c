@@ -3,8 +3,8 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include "actions/cloud/cloud.h"
 #include "actions/cloud/provider.h"
-#include "actions/cloud/reconcile.h"
 #include "election/base/memory.h"
 #include "election/base/version.h"
 #include "system/loop.h"

@@ -1,8 +1,8 @@
 /* Whether this machine could move the address. It has no lease, so whatever would move something is not sent. */
 #include <sys/stat.h>
 
+#include "actions/cloud/cloud.h"
 #include "actions/cloud/provider.h"
-#include "actions/cloud/reconcile.h"
 
 static void find(struct cloud *c, const char *verdict, const char *text, const char *command)
 {

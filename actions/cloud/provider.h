@@ -5,10 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "actions/cloud/call.h"
 #include "actions/cloud/cloud.h"
-#include "actions/cloud/credentials.h"
-#include "actions/cloud/document.h"
 
 struct provider {
         const char *name;
@@ -83,3 +80,66 @@ struct operation {
 
 /* Asks until it has ended; @answer is the first word about it. */
 int provider_await(struct cloud *c, const struct operation *o, const json_t *answer);
+
+/* --- aws.c: What the providers for AWS share. The fact "instance" is the id of a network interface. */
+
+int aws_prepare(struct cloud *c);
+
+/* Calls of EC2; @action is its name, and parameters with "&" before each. */
+int aws_describe(struct cloud *c, const char *action, json_t **ret);
+int aws_change(struct cloud *c, const char *action);
+int aws_dry_run(struct cloud *c, const char *action);
+
+/* Any other one: @call gets the answer. */
+int aws_call(struct cloud *c, const char *action, struct call *call);
+
+int aws_describe_interface(struct cloud *c, json_t **ret);
+
+/*
+ * What the metadata have under @name for @interface. "" if they do not answer, or if they are not
+ * used because the configuration names region and instance.
+ */
+const char *aws_interface_metadata(struct cloud *c, const json_t *interface, const char *name);
+
+/* Under which the endpoints of @region are. */
+const char *aws_domain(const char *region);
+
+struct aws_key {
+        const char *id;
+        const char *secret;
+        const char *token; /* "": it is a lasting key */
+};
+
+/* Sets the headers of @call, which posts a form, by Signature Version 4. aws-signature.c */
+void aws_sign(struct cloud *c, const struct aws_key *key, const char *service, struct call *call);
+
+/* --- azure.c: Azure's Resource Manager. The fact "instance" is the resource id of a network interface. */
+
+int azure_prepare(struct cloud *c);
+
+/* Calls @is_it for the elements of the list at @url, page by page, until one is; that is @ret, or else NULL. */
+int azure_find(struct cloud *c, const char *url,
+               bool (*is_it)(const json_t *element, const void *userdata), const void *userdata,
+               json_t **ret);
+
+/* Whether our roles grant @action on @resource: 0, or an error. */
+int azure_test_permission(struct cloud *c, const char *resource, const char *action);
+
+/* --- gcp.c */
+
+/* What the providers for Google Cloud share. The fact "instance" is "projects/P/zones/Z/instances/NAME". */
+
+#define GCP_ENDPOINT "https://compute.googleapis.com/compute/v1"
+
+int gcp_prepare(struct cloud *c);
+
+/* Of a link to a resource, what begins with "projects/"; or "". */
+const char *gcp_name(const char *link);
+
+/* The path of @rest in this machine's project. */
+const char *gcp_in_project(struct cloud *c, const char *rest);
+
+int gcp_get_instance(struct cloud *c, json_t **ret);
+
+/* Makes the call, and waits for its operation. */
+int gcp_change(struct cloud *c, struct call *call);

@@ -1,8 +1,7 @@
 /* The loop that compares what the cloud says with what the lease says. It acts on states, never on events. */
-#include "actions/cloud/reconcile.h"
-
 #include <unistd.h>
 
+#include "actions/cloud/cloud.h"
 #include "actions/cloud/provider.h"
 #include "system/clock.h"
 #include "system/link.h"

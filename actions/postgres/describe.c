@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "actions/postgres/jobs/wal/work-restore.h"
+#include "actions/postgres/jobs/wal/wal.h"
 #include "actions/postgres/server.h"
 #include "election/base/words.h"
 #include "system/files.h"

@@ -27,10 +27,10 @@ struct own_settings {
         char upstream_slot[NAME_SIZE]; /* or empty */
         const struct version_facts *facts;
         char config_file[PATH_SIZE]; /* empty: in the data directory */
-        bool config_is_found; /* there, and not given: see outside.h */
+        bool config_is_found; /* there, and not given: see outside_find() */
         char socket_dir[PATH_SIZE];
         char listen[SETTING_SIZE]; /* empty: as configured in the server */
-        char dbname[DBNAME_SIZE]; /* that our own connections use: see work-connect.h */
+        char dbname[DBNAME_SIZE]; /* that our own connections use: see WORK_DATABASE_SQL */
         char primary_dbname[DBNAME_SIZE]; /* in a job: that those to order.primary use */
 };
 

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "actions/postgres/stages.h"
-#include "actions/postgres/tasks/log.h"
+#include "actions/postgres/tasks/tasks.h"
 #include "actions/postgres/titles.h"
 
 enum {

@@ -1,6 +1,4 @@
 /* A startup packet, and the first message of the answer. */
-#include "actions/postgres/probe.h"
-
 #include <arpa/inet.h>
 #include <errno.h>
 #include <stdint.h>
@@ -11,6 +9,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "actions/postgres/server.h"
 #include "system/clock.h"
 
 enum {

@@ -2,8 +2,6 @@
  * Readers for whom a promotion waits, because rows that they can still see are to be replayed away. They are ended, those
  * with the oldest snapshots first, and no more than it takes: recovery has to look again before anybody else is to blame.
  */
-#include "actions/postgres/readers.h"
-
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -2,14 +2,12 @@
  * Who receives WAL from this primary. A shutdown waits until each of them has confirmed the last of it, also one
  * that never will: so it is asked before who they are, and those that nobody waits for are sent away in time.
  */
-#include "actions/postgres/receivers.h"
-
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "actions/postgres/formats/text.h"
+#include "actions/postgres/formats/formats.h"
 #include "actions/postgres/server.h"
 #include "actions/postgres/titles.h"
 

@@ -1,9 +1,7 @@
 /* Telling the members' standbys from whatever else has their names. */
-#include "actions/postgres/senders.h"
-
 #include <string.h>
 
-#include "actions/postgres/formats/text.h"
+#include "actions/postgres/formats/formats.h"
 #include "actions/postgres/server.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"

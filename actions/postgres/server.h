@@ -3,36 +3,205 @@
  */
 #pragma once
 
+#include <event2/event.h>
 #include <stdbool.h>
 #include <stdint.h>
 
 #include "actions/agent/agent.h"
 #include "actions/agent/report/replay.h"
-#include "actions/postgres/formats/pidfile.h"
+#include "actions/postgres/formats/formats.h"
 #include "actions/postgres/jobs/jobs.h"
 #include "actions/postgres/own-settings.h"
-#include "actions/postgres/probe.h"
-#include "actions/postgres/readers.h"
-#include "actions/postgres/receivers.h"
-#include "actions/postgres/senders.h"
 #include "actions/postgres/session.h"
-#include "actions/postgres/shutdown.h"
-#include "actions/postgres/tasks/access.h"
-#include "actions/postgres/tasks/archive.h"
-#include "actions/postgres/tasks/crash.h"
-#include "actions/postgres/tasks/fitness.h"
-#include "actions/postgres/tasks/guard.h"
-#include "actions/postgres/tasks/logical.h"
-#include "actions/postgres/tasks/pause.h"
-#include "actions/postgres/tasks/proofs.h"
-#include "actions/postgres/tasks/recovery.h"
-#include "actions/postgres/tasks/round.h"
-#include "actions/postgres/tasks/service.h"
-#include "actions/postgres/tasks/slots.h"
-#include "actions/postgres/tasks/unit.h"
-#include "actions/postgres/tasks/upstream.h"
-#include "actions/postgres/view.h"
+#include "actions/postgres/tasks/tasks.h"
 #include "election/base/buffer.h"
+#include "election/base/cleanup.h"
+
+/* --- probe.c */
+
+/*
+ * Whether the server answers a new connection at all, as the first layer of the health check sees
+ * it: a startup packet on the unix socket and the first message that comes back. A kept
+ * connection is served by its own process and says nothing about the postmaster.
+ */
+
+enum probe_answer {
+        PROBE_ACCEPTS, /* lets us in, or is out of slots: alive */
+        PROBE_ASKS, /* alive, but wants a password or refuses us */
+        PROBE_BUSY, /* alive, but starting, closing or recovering (SQLSTATE 57P03) */
+        PROBE_REFUSED, /* nobody listens */
+        PROBE_SILENT, /* no answer in time */
+};
+
+struct probe;
+
+/* @s must outlive the probe. Returns 0 or -ENOMEM. */
+int probe_new(struct event_base *base, const struct settings *s,
+              void (*on_answer)(enum probe_answer answer, void *userdata), void *userdata,
+              struct probe **ret);
+
+void probe_free(struct probe *p);
+DEFINE_CLEANUP(struct probe *, probe_free)
+
+/* Asks, unless a question is under way. The callback comes later, within health_timeout. */
+void probe_ask(struct probe *p);
+
+/* Forgets a question under way. */
+void probe_reset(struct probe *p);
+
+/* --- view.c: What the server says of itself, and how it answers. */
+
+struct view {
+        bool known;
+        bool in_recovery;
+        uint32_t timeline;
+        uint64_t lsn;
+        uint64_t replayed;
+        bool receiver; /* a WAL receiver runs */
+        bool streaming;
+        uint32_t streamer; /* process of the receiver that says that it streams, or 0 */
+        struct instant streams_since;
+        bool pings_sender; /* the receiver does, when nothing arrives */
+        bool sender_is_silent; /* for longer than such a ping takes */
+        bool is_set_by_others; /* whom it follows; it has yet to be rejoined, whether or not it streams */
+        bool deposed; /* see work-depose.c */
+        bool leads; /* it is set to follow the upstream of a standby cluster */
+        bool has_archive; /* WAL may come from there, too */
+        bool has_target; /* it is a restored backup that recovers to a point in time, and no standby */
+        bool frozen;
+        bool paused; /* replay is, by hand or because a setting is too low */
+        usec_t delay; /* of replay, on purpose */
+        bool awaits_delay; /* replay does; a receiver starts only when replay runs out of WAL */
+        /* WAL on its disk, perhaps: replay has not come to the end of that since the start */
+        bool has_more;
+        char system_id[24];
+        char upstream[ADDRESS_SIZE];
+        uint16_t upstream_port;
+        unsigned version;
+        struct instant asked; /* when the question was sent to which this is the answer */
+        struct instant taken; /* when the answer came */
+};
+
+struct pulse {
+        struct event *retry; /* the next try to connect to a server that starts */
+        unsigned ticks;
+        bool probe_bad; /* the last new connection got no answer */
+        bool probe_busy; /* it was told to come back later */
+        bool late; /* the last question took too long */
+        bool hurry; /* asks again as soon as the session is free */
+};
+
+int view_init(struct agent *a);
+void view_done(struct agent *a);
+/* Asks the server how it is. */
+void view_look(struct agent *a);
+/*
+ * Reads the columns of view_sql into the view, unless that has a later answer than this one, whose question
+ * was sent at @asked. Returns whether the answer was one.
+ */
+bool view_take(struct agent *a, const PGresult *result, struct instant asked);
+/* The query whose columns view_take() reads. */
+extern const char view_sql[];
+/* Asks at once, not at the next tick. */
+void view_hurry(struct agent *a);
+/* The server is gone or a new one: forget what was known. */
+void view_forget(struct agent *a);
+
+/* --- readers.c: Readers for whom a promotion waits. */
+
+enum { READERS_AWAITED_MAX = 16 };
+
+struct readers {
+        bool in_the_way;
+        bool is_asking;
+        unsigned max; /* that are ended next */
+        usec_t pause;
+        struct instant at; /* they are looked at again */
+        pid_t ending[READERS_AWAITED_MAX]; /* were told to end, and may still be there */
+        unsigned n_ending;
+        struct instant ending_by; /* they are not waited for any longer */
+        pid_t recovery; /* the process that waits for them */
+        uint64_t naps; /* that it had taken when it was woken; 0: not known */
+};
+
+void readers_begin_promotion(struct agent *a);
+/* Ends those that are in the way, if the promotion has not come to its end by itself. */
+void readers_end(struct agent *a);
+
+/* --- receivers.c: Who receives WAL from this primary, and who of them a close does not wait for. */
+
+enum {
+        RECEIVERS_MAX = 64, /* that are known; more are waited for */
+};
+
+struct receiver {
+        pid_t pid; /* of the server's process that sends to it */
+        char name[NAME_SIZE];
+        bool is_sent_away;
+};
+
+struct receivers {
+        bool is_asked;
+        unsigned n;
+        struct receiver list[RECEIVERS_MAX]; /* those that are not waited for */
+        struct instant alone_since; /* nobody else has been waited for; or INSTANT_NEVER */
+};
+
+/*
+ * Asks who is there but @target, which takes over, or but the members if that is empty. Nothing comes of it, long
+ * before the @deadline of the shutdown, where that cannot be said.
+ */
+void receivers_ask(struct agent *a, const char *target, struct instant deadline);
+void receivers_forget(struct agent *a);
+/* In each round of a fast shutdown, with its processes: sends those away that hold it up. */
+void receivers_hurry(struct agent *a, const pid_t *pids, int n, bool has_checkpoint);
+
+/* --- senders.c */
+
+/*
+ * Who acknowledges the commits of this primary. PostgreSQL goes by a name that any client can give
+ * itself, but only a member's running standby is a copy that can take over.
+ */
+
+/*
+ * The WAL senders whose replies count, newest first: a line for each, with tabs, which no name can
+ * contain. It is part of each health check, so it calls functions: the views would lock catalogs.
+ */
+#define SENDERS_SQL                                                                                \
+        "SELECT string_agg(concat_ws(chr(9), s.pid, a.application_name,"                           \
+        " coalesce(host(a.client_addr), ''), coalesce(r.slot_name, ''),"                           \
+        " s.replay_lsn IS NOT NULL AND a.datid IS NULL, coalesce(s.reply_time::text, '')),"        \
+        " chr(10) ORDER BY a.backend_start DESC) FROM pg_stat_get_wal_senders() s"                 \
+        " JOIN pg_stat_get_activity(NULL) a ON a.pid = s.pid"                                      \
+        " LEFT JOIN pg_get_replication_slots() r ON r.active_pid = s.pid WHERE s.sync_priority > 0"
+
+/* What earlier looks have shown of the senders with one member's name. */
+struct senders_of_member {
+        char name[NAME_SIZE];
+        char address
+                [ADDRESS_SIZE]; /* of the last holder of its slot; behind NAT not the member's */
+        char stale_pid[16]; /* a sender that a newer one has replaced, or empty */
+        char stale_reply[48]; /* the time of the last reply to that */
+};
+
+struct senders {
+        struct senders_of_member members[MEMBERS_MAX];
+};
+
+/* Judges @text, the answer to SENDERS_SQL or empty, and tells the result to sync_see_stranger(). */
+void senders_look(struct agent *a, const char *text);
+
+/* --- shutdown.c: What a fast shutdown still waits for. */
+
+struct shutdown {
+        struct instant begun; /* the close that this is about */
+        struct instant archiver_alone_since; /* only the archiver has been left; or INSTANT_NEVER */
+        bool has_sent_away; /* clients that may write and did not go */
+};
+
+bool shutdown_is_rest_needless(struct agent *a);
+
+/* --- The whole */
 
 /* What only PostgreSQL's agent knows. */
 struct server {

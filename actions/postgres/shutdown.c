@@ -1,6 +1,4 @@
 /* What a fast shutdown of PostgreSQL still waits for, and whether it is worth that. */
-#include "actions/postgres/shutdown.h"
-
 #include <fcntl.h>
 #include <stdint.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* Making the server writable, under the hold; and checkpoints. */
 #include <stdio.h>
 
-#include "actions/postgres/jobs/base/work-files.h"
+#include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/stages.h"
 #include "system/files.h"
 

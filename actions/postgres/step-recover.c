@@ -1,5 +1,5 @@
 /* Recovers a restored backup up to its target, where it waits for the operator. */
-#include "actions/postgres/formats/lsn.h"
+#include "actions/postgres/formats/formats.h"
 #include "actions/postgres/stages.h"
 
 #define RECOVER_LIMIT (3600 * USEC_PER_SEC)

@@ -4,7 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "actions/postgres/jobs/base/work-files.h"
+#include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/stages.h"
 
 enum {

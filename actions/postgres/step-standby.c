@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actions/postgres/formats/text.h"
+#include "actions/postgres/formats/formats.h"
 #include "actions/postgres/stages.h"
 
 enum {

@@ -2,15 +2,13 @@
  * Asking the server how it is, in layers: its process (watch.c), a new connection (probe.c), and a query on a kept
  * connection.
  */
-#include "actions/postgres/view.h"
-
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "actions/postgres/formats/lsn.h"
-#include "actions/postgres/jobs/base/work-files.h"
+#include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/server.h"
 
 enum {

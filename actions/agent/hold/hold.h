@@ -1,14 +1,17 @@
-/* The hold: until when the database may be writable. */
+/* All that keeps a server from accepting writes without a hold. */
 #pragma once
 
+#include <event2/event.h>
 #include <jansson.h>
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "actions/agent/settings.h"
+#include "actions/agent/step.h"
 #include "election/base/time.h"
 #include "system/timer.h"
 
-struct agent;
+/* --- hold.c: The hold: until when the database may be writable. */
 
 struct hold {
         bool armed;
@@ -26,3 +29,120 @@ void hold_release(struct agent *a, const json_t *message);
 void hold_close(struct agent *a);
 /* Whether an act of @epoch that takes @budget may begin now; reads the clock. */
 bool hold_covers(const struct agent *a, uint64_t epoch, usec_t budget);
+
+/* --- epoch.c: The highest epoch, on disk before a step of it begins. */
+
+struct epoch {
+        uint64_t highest;
+        uint64_t durable;
+        uint64_t written; /* by the writer, when that is done */
+        struct process *writer;
+};
+
+/*
+ * Reads the file; a missing one is epoch 0. May block: called once, before anything is guarded
+ * by us alone.
+ */
+int epoch_load(struct agent *a);
+/* Returns false if @epoch is older than the highest; else notes it and begins to write it. */
+bool epoch_accept(struct agent *a, uint64_t epoch);
+/* Begins to write the highest epoch if the disk has an older one. */
+void epoch_keep(struct agent *a);
+bool epoch_is_durable(const struct agent *a);
+
+/* --- lock.c: One agent at a time. */
+
+struct lock {
+        int fd;
+        bool held;
+        struct event *timer;
+        struct instant began;
+        struct instant asked; /* when the other one was sent SIGTERM; NEVER before */
+        int64_t pid_old;
+        uint64_t start_old;
+};
+
+/* Takes the lock, or begins to wait for it; agent_locked() is called when it is ours. */
+int lock_begin(struct agent *a);
+
+/* --- suspension.c */
+
+/*
+ * At the end of a hold the server may be frozen instead of shut down. Its processes are stopped by a
+ * signal, so that no client gets an answer, not even on a Unix socket. A newer hold lets them go on.
+ */
+
+struct suspension {
+        bool is_active;
+        bool has_stopped; /* some process was sent the signal */
+        bool hides_socket;
+        struct instant freeze_at;
+        struct instant frozen_by; /* otherwise the server is killed */
+        struct instant told_for; /* the demote_at for which the executor has the proof */
+        struct instant calm_at; /* until then, bad health may be of our own making */
+        struct timer *timer;
+};
+
+int suspension_init(struct agent *a);
+
+/* The hold has ended. Returns false if the server must be shut down instead. */
+bool suspension_begin(struct agent *a);
+
+/* Goes on with a suspension, if there is one, or ends it as the hold now says. */
+void suspension_look(struct agent *a);
+
+/* The server is to be shut down. Returns whether it must be killed, because it may not run again. */
+bool suspension_abort(struct agent *a);
+
+/* In a job after a shutdown: removes the hidden socket of a server that was killed while frozen. */
+void suspension_tidy_up(const struct work *w);
+
+/* Whether a failed health check may be due to a suspension. */
+bool suspension_excuses(const struct agent *a);
+
+/* --- closing.c: Closing the database in time. */
+
+struct closing {
+        bool active;
+        bool was_alive; /* there was something to close */
+        bool is_unheld; /* it accepts writes, and may not */
+        /* a standby restarts with other settings: what is to follow may wait for that */
+        bool renews;
+        enum close_mode mode; /* what was sent last */
+        struct instant immediate_at;
+        struct instant kill_at;
+        struct instant begun;
+        struct event *timer;
+        struct process *command;
+        struct process *worker;
+        char reason[TEXT_SIZE];
+};
+
+int closing_init(struct agent *a);
+/* Begins, or makes a close under way more urgent. The instants are when to go further. */
+void closing_begin(struct agent *a, enum close_mode mode, struct instant immediate_at,
+                   struct instant kill_at, const char *reason);
+/* No process of the cluster is left (from watch). */
+void closing_gone(struct agent *a);
+
+/* --- promotion.c */
+
+/*
+ * The moments at which a server begins to accept writes: what cannot be taken back is begun only under the hold, by a
+ * fresh look at the clock, and with time to spare.
+ */
+
+/* A stage: fails if the hold of this epoch leaves no time for a promotion. */
+step_stage promotion_check;
+
+/*
+ * Directly before the server is asked to accept writes: the same, and from now on the database counts as one that may.
+ * STEP_NEXT, or STEP_FAILED.
+ */
+enum progress promotion_begin(struct agent *a, struct step *s);
+
+/* The server accepts writes: STEP_DONE, or STEP_FAILED if the hold has ended meanwhile; then it is being closed. */
+enum progress promotion_end(struct agent *a, struct step *s);
+
+/* The server has said whether it is a standby. */
+void promotion_heard(struct agent *a, bool is_standby);

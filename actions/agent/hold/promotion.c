@@ -1,7 +1,6 @@
 /* Beginning and end of a promotion, under the hold. */
-#include "actions/agent/hold/promotion.h"
-
 #include "actions/agent/agent.h"
+#include "actions/agent/hold/hold.h"
 
 /* Between asking for the promotion and knowing that it is over; half a second is never needed. */
 #define PROMOTE_BUDGET (50 * USEC_PER_MSEC)

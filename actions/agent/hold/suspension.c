@@ -1,6 +1,4 @@
 /* Freezing the server and letting it go on. docs/leases.md has the rules, S1 to S6. */
-#include "actions/agent/hold/suspension.h"
-
 #include <assert.h>
 #include <errno.h>
 #include <signal.h>
@@ -9,6 +7,7 @@
 #include <unistd.h>
 
 #include "actions/agent/agent.h"
+#include "actions/agent/hold/hold.h"
 #include "system/proc.h"
 
 #define HIDDEN_SUFFIX ".suspended"

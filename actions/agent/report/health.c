@@ -1,9 +1,8 @@
 /* Judging the server by what its database's room sees, and asking for that. */
-#include "actions/agent/report/health.h"
-
 #include <stdio.h>
 
 #include "actions/agent/agent.h"
+#include "actions/agent/report/report.h"
 
 void health_note(struct agent *a, enum look look, const char *reason)
 {

@@ -1,7 +1,6 @@
 /* Keeps the last result of each probe, and decides when a failure has lasted long enough. */
-#include "actions/agent/report/proofs.h"
-
 #include "actions/agent/agent.h"
+#include "actions/agent/report/report.h"
 #include "election/base/charset.h"
 
 #define PATIENCE (3 * USEC_PER_SEC) /* covers a switchover, or a machine that is busy */

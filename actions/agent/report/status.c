@@ -1,10 +1,9 @@
 /* Telling the executor how the server is. */
-#include "actions/agent/report/status.h"
-
 #include <stdio.h>
 #include <string.h>
 
 #include "actions/agent/agent.h"
+#include "actions/agent/report/report.h"
 #include "system/listeners.h"
 
 #define STATUS_GAP_MAX USEC_PER_SEC /* the engine trusts a status for twice as long */

@@ -1,9 +1,8 @@
 /* A commit names the subtransactions that count, so what was rolled back to a savepoint finds no owner. */
-#include "actions/postgres/formats/commits.h"
-
 #include <stdlib.h>
 #include <string.h>
 
+#include "actions/postgres/formats/formats.h"
 #include "election/base/memory.h"
 
 struct commit_xid {

@@ -1,12 +1,10 @@
 /* Reading the output of pg_controldata. */
-#include "actions/postgres/formats/controldata.h"
-
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "actions/postgres/formats/lsn.h"
+#include "actions/postgres/formats/formats.h"
 
 enum { OID_OF_MANY = 8 * 16384 }; /* a server begins with FirstNormalObjectId, 16384, and skips 8192 behind a crash */
 

@@ -1,11 +1,9 @@
 /* Writes the members' lines of pg_hba.conf, no weaker than the administrator has left them. */
-#include "actions/postgres/formats/hba.h"
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "actions/postgres/formats/text.h"
+#include "actions/postgres/formats/formats.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
 

@@ -1,13 +1,11 @@
 /* Timeline history files and the ancestry they tell. */
-#include "actions/postgres/formats/history.h"
-
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "actions/postgres/formats/lsn.h"
+#include "actions/postgres/formats/formats.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
 

@@ -1,9 +1,9 @@
 /* Positions in the write-ahead log as text. */
-#include "actions/postgres/formats/lsn.h"
-
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
+
+#include "actions/postgres/formats/formats.h"
 
 /* One to eight hexadecimal digits, then @end. Returns what follows @end, or NULL. */
 static const char *parse_half(const char *s, char end, uint32_t *ret)

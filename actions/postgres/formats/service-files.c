@@ -1,12 +1,9 @@
 /* The service's blocks in failoverd.conf and pg_hba.conf. */
-#include "actions/postgres/formats/service-files.h"
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "actions/postgres/formats/hba.h"
-#include "actions/postgres/formats/text.h"
+#include "actions/postgres/formats/formats.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
 

@@ -1,8 +1,7 @@
 /* Debian's start.conf, and the units of other systems. */
-#include "actions/postgres/formats/startconf.h"
-
 #include <string.h>
 
+#include "actions/postgres/formats/formats.h"
 #include "election/base/buffer.h"
 #include "election/base/cleanup.h"
 

@@ -1,6 +1,4 @@
 /* Quoting, names and edits of text files for PostgreSQL. */
-#include "actions/postgres/formats/text.h"
-
 #include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -8,6 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "actions/postgres/formats/formats.h"
 #include "election/base/crc32c.h"
 #include "election/base/memory.h"
 

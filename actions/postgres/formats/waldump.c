@@ -3,8 +3,6 @@
  *
  *      rmgr: Heap  len (rec/tot): 59/59, tx: 735, lsn: 0/03000060, prev 0/03000028, desc: INSERT off 2 flags 0x00, ...
  */
-#include "actions/postgres/formats/waldump.h"
-
 #include <ctype.h>
 #include <errno.h>
 #include <stdio.h>
@@ -12,7 +10,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "actions/postgres/formats/lsn.h"
+#include "actions/postgres/formats/formats.h"
 #include "election/base/time.h"
 
 /* What stands behind @label in @text; nothing if it is not there. */

@@ -3,8 +3,8 @@
 
 #include <stdio.h>
 
-#include "actions/postgres/jobs/base/passfile.h"
-#include "actions/postgres/jobs/config/outside.h"
+#include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/config/config.h"
 
 #define OOM_FILE "PG_OOM_ADJUST_FILE=/proc/self/oom_score_adj"
 #define OOM_VALUE "PG_OOM_ADJUST_VALUE=0"

@@ -5,8 +5,7 @@
 #include <stdint.h>
 
 #include "actions/agent/work.h"
-#include "actions/postgres/formats/controldata.h"
-#include "actions/postgres/jobs/wal/work-logical.h"
+#include "actions/postgres/formats/formats.h"
 #include "actions/postgres/own-settings.h"
 
 /* The primary at the last test commit. As long as this stays the same, it is idle. */
@@ -53,6 +52,14 @@ struct details {
         bool ends_pause; /* if it is not, then not because the server was restarted */
         struct idle_mark idle;
         const struct service_files *on_trial;
+};
+
+struct logical_findings {
+        bool is_possible; /* by the primary's wal_level */
+        bool is_in_use; /* the primary has failover slots */
+        bool needs_reload;
+        unsigned n_own; /* failover slots of a primary */
+        unsigned n_ready;
 };
 
 struct findings {

@@ -12,9 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actions/postgres/jobs/base/work-files.h"
-#include "actions/postgres/jobs/base/work-local.h"
-#include "actions/postgres/jobs/base/work-source.h"
+#include "actions/postgres/jobs/base/base.h"
 #include "election/base/cleanup.h"
 #include "election/base/crc32c.h"
 

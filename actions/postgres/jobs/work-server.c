@@ -9,15 +9,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "actions/postgres/formats/pidfile.h"
-#include "actions/postgres/jobs/base/work-files.h"
-#include "actions/postgres/jobs/base/work-local.h"
-#include "actions/postgres/jobs/base/work-parts.h"
-#include "actions/postgres/jobs/base/work-timeline.h"
-#include "actions/postgres/jobs/config/server-log.h"
-#include "actions/postgres/jobs/config/work-limits.h"
-#include "actions/postgres/jobs/config/work-service.h"
-#include "actions/postgres/jobs/wal/work-restore.h"
+#include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/config/config.h"
+#include "actions/postgres/jobs/wal/wal.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 #include "system/oom.h"

@@ -11,9 +11,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "actions/postgres/formats/startconf.h"
-#include "actions/postgres/formats/text.h"
-#include "actions/postgres/jobs/base/work-files.h"
+#include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/base/base.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 

@@ -2,13 +2,12 @@
  * That the server lets in who must get in: members that come and go, and our own sessions. What was there once can go
  * while all sessions live on: a line of pg_hba.conf, a right, the database itself.
  */
-#include "actions/postgres/tasks/access.h"
-
 #include <stdio.h>
 #include <string.h>
 
-#include "actions/postgres/jobs/config/work-access.h"
+#include "actions/postgres/jobs/config/config.h"
 #include "actions/postgres/server.h"
+#include "actions/postgres/tasks/tasks.h"
 
 #define ACCESS_PAUSE (500 * USEC_PER_MSEC)
 #define ACCESS_PAUSE_FAILED (10 * USEC_PER_SEC)

@@ -3,12 +3,11 @@
  * standby's hands as soon as that streams, and handed over in the background, whatever the server does meanwhile;
  * work-archive.c does both.
  */
-#include "actions/postgres/tasks/archive.h"
-
 #include <stdio.h>
 #include <string.h>
 
 #include "actions/postgres/server.h"
+#include "actions/postgres/tasks/tasks.h"
 
 enum {
         QUICK_LOOKS = 10, /* at a standby that may not have come to its primary's timeline */

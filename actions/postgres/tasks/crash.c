@@ -2,12 +2,11 @@
  * Where the WAL of a primary ends that has crashed and recovers. Only then it is known whether a standby has all that
  * was acknowledged: the last answer of the server is up to a second older than its last commit.
  */
-#include "actions/postgres/tasks/crash.h"
-
 #include <stdio.h>
 #include <string.h>
 
 #include "actions/postgres/server.h"
+#include "actions/postgres/tasks/tasks.h"
 
 void crash_note_primary(struct agent *a)
 {

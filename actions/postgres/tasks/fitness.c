@@ -2,12 +2,11 @@
  * Whether this standby could take over and serve as the primary does. Settings that hold up its replay are raised
  * by a restart, and so are those that others have raised in vain; what nobody can mend from here is told, before it is needed.
  */
-#include "actions/postgres/tasks/fitness.h"
-
 #include <stdio.h>
 #include <string.h>
 
 #include "actions/postgres/server.h"
+#include "actions/postgres/tasks/tasks.h"
 
 enum { RESTARTS_MAX = 2 }; /* in a row without success: something overrules our file */
 

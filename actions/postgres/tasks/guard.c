@@ -3,13 +3,12 @@
  * directory behind a crash, a boot or a restart gets a server that accepts no writes. The server reads
  * it at its start only. A promotion removes it, and a restart in place does without; this puts it back.
  */
-#include "actions/postgres/tasks/guard.h"
-
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 
 #include "actions/postgres/server.h"
+#include "actions/postgres/tasks/tasks.h"
 
 /* for the server to get so far; then it is looked at anew */
 #define GUARD_LIMIT (60 * USEC_PER_SEC)

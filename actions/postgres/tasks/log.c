@@ -1,7 +1,6 @@
 /* When the log is rotated. */
-#include "actions/postgres/tasks/log.h"
-
-#include "actions/postgres/jobs/config/server-log.h"
+#include "actions/postgres/jobs/config/config.h"
+#include "actions/postgres/tasks/tasks.h"
 
 static bool is_due(const struct agent *a)
 {

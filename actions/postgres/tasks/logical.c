@@ -1,10 +1,9 @@
 /* When work_logical() runs, and how long its findings hold: they must outlast the primary to count in a failover. */
-#include "actions/postgres/tasks/logical.h"
-
 #include <signal.h>
 
-#include "actions/postgres/jobs/wal/work-logical.h"
+#include "actions/postgres/jobs/wal/wal.h"
 #include "actions/postgres/server.h"
+#include "actions/postgres/tasks/tasks.h"
 
 #define LOOK_INTERVAL (5 * USEC_PER_SEC)
 #define LOOK_RARELY (600 * USEC_PER_SEC) /* another wal_level needs a restart, which is noticed */

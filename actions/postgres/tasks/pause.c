@@ -1,8 +1,7 @@
 /* When work_keep_pause() runs: once for each server, and when its role, delay or pause changes. */
-#include "actions/postgres/tasks/pause.h"
-
-#include "actions/postgres/jobs/wal/work-pause.h"
+#include "actions/postgres/jobs/wal/wal.h"
 #include "actions/postgres/server.h"
+#include "actions/postgres/tasks/tasks.h"
 
 static struct pause_sight sight_of(const struct view *v)
 {

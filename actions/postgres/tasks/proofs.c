@@ -1,9 +1,8 @@
 /* When the probes run, and the proofs that need no job. */
-#include "actions/postgres/tasks/proofs.h"
-
 #include <string.h>
 
 #include "actions/postgres/server.h"
+#include "actions/postgres/tasks/tasks.h"
 
 /*
  * While WAL is written, a disk that does not answer counts only as slow. If pg_wal is on another

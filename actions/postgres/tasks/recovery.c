@@ -2,13 +2,12 @@
  * What the recovery of this server does, whether it goes on, and what it waits for. As long as it goes on, no step
  * fails because it takes long.
  */
-#include "actions/postgres/tasks/recovery.h"
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "actions/postgres/server.h"
+#include "actions/postgres/tasks/tasks.h"
 #include "actions/postgres/titles.h"
 #include "system/proc.h"
 

@@ -1,9 +1,8 @@
 /* Questions to the server that have time, one behind the other on one connection, every ten seconds. */
-#include "actions/postgres/tasks/round.h"
-
 #include <string.h>
 
 #include "actions/postgres/server.h"
+#include "actions/postgres/tasks/tasks.h"
 #include "election/base/buffer.h"
 
 #define ROUND_INTERVAL (10 * USEC_PER_SEC)

@@ -1,10 +1,9 @@
 /* No version reaches this node's files before it has passed a trial here, whatever other members have found. */
-#include "actions/postgres/tasks/service.h"
-
 #include <stdlib.h>
 #include <string.h>
 
 #include "actions/postgres/server.h"
+#include "actions/postgres/tasks/tasks.h"
 #include "election/base/memory.h"
 
 #define TRIAL_AGAIN (60 * USEC_PER_SEC) /* what the node lacks may be installed meanwhile */

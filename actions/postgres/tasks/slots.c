@@ -4,13 +4,12 @@
  * On a primary the members make their own. A slot that nobody reads keeps WAL until the disk is full: what is ours
  * and has no member is dropped, and others are named in time.
  */
-#include "actions/postgres/tasks/slots.h"
-
 #include <stdio.h>
 #include <string.h>
 
-#include "actions/postgres/formats/text.h"
+#include "actions/postgres/formats/formats.h"
 #include "actions/postgres/server.h"
+#include "actions/postgres/tasks/tasks.h"
 #include "election/base/buffer.h"
 
 /* ARRAY['failoverd_db2',…] of the other members; slot names need no quoting. */

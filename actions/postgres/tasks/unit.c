@@ -3,14 +3,13 @@
  * restart by it fails, and takes the server's pid file with it. So a file says that this one runs, and what to use
  * instead; packaging/failoverd-postgresql.conf has the service look for it.
  */
-#include "actions/postgres/tasks/unit.h"
-
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "actions/postgres/server.h"
+#include "actions/postgres/tasks/tasks.h"
 
 /* In a file system in memory, so that the loop may write there. */
 static void mark(const struct agent *a, bool runs)

@@ -3,9 +3,8 @@
  * after a disaster, what it has beyond the upstream may be the only copy. After the promotion, each master looks out for
  * the former upstream: see work-depose.c.
  */
-#include "actions/postgres/tasks/upstream.h"
-
 #include "actions/postgres/server.h"
+#include "actions/postgres/tasks/tasks.h"
 
 const struct member upstream_member = { .name = "the upstream", .is_upstream = true };
 

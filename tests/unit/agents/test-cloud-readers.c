@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "actions/cloud/aws.h"
+#include "actions/cloud/provider.h"
 #include "election/base/buffer.h"
 
 #define FILE_TEXT                                                                                  \

@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "actions/postgres/jobs/base/work-connect.h"
+#include "actions/postgres/jobs/base/base.h"
 
 enum { BYTE_USEC = 250000 };
 

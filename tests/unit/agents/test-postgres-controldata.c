@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "actions/postgres/formats/controldata.h"
+#include "actions/postgres/formats/formats.h"
 
 /* As PostgreSQL 15 prints it, shortened. */
 static const char format[] =

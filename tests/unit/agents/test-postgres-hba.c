@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "actions/postgres/formats/hba.h"
+#include "actions/postgres/formats/formats.h"
 
 #define BLOCK(lines) HBA_BEGIN "\n" lines HBA_END "\n"
 #define LINES(type, host, method)                                                                  \

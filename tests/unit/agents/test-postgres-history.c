@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "actions/postgres/formats/history.h"
+#include "actions/postgres/formats/formats.h"
 #include "election/base/buffer.h"
 
 static const char sample[] = "1\t0/3000000\tno recovery target specified\n"

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "actions/postgres/formats/lsn.h"
+#include "actions/postgres/formats/formats.h"
 
 static void position_is_read_and_printed_alike(void **state)
 {

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "actions/postgres/formats/pidfile.h"
+#include "actions/postgres/formats/formats.h"
 
 static void complete_file_is_read(void **state)
 {

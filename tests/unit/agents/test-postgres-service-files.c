@@ -8,8 +8,7 @@
 
 #include <cmocka.h>
 
-#include "actions/postgres/formats/hba.h"
-#include "actions/postgres/formats/service-files.h"
+#include "actions/postgres/formats/formats.h"
 
 #define BLOCK(lines) SERVICE_BEGIN "\n" lines SERVICE_END "\n"
 #define MEMBERS HBA_BEGIN "\nmember\n" HBA_END "\n"

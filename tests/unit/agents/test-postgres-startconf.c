@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "actions/postgres/formats/startconf.h"
+#include "actions/postgres/formats/formats.h"
 
 static void automatic_start_becomes_a_manual_one(void **state)
 {

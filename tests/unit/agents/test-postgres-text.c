@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "actions/postgres/formats/text.h"
+#include "actions/postgres/formats/formats.h"
 
 static void connection_string_means_what_was_put_in(void **state)
 {

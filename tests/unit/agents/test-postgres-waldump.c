@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "actions/postgres/formats/commits.h"
+#include "actions/postgres/formats/formats.h"
 
 #define LINE(manager, xid, text)                                                                   \
         "rmgr: " manager " len (rec/tot):     59/    59, tx:        " #xid                         \

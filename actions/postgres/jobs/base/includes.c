@@ -1,13 +1,11 @@
 /* Follows include, include_if_exists and include_dir as the server does. */
-#include "actions/postgres/jobs/base/includes.h"
-
 #include <dirent.h>
 #include <fnmatch.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "actions/postgres/jobs/base/work-files.h"
+#include "actions/postgres/jobs/base/base.h"
 #include "election/base/cleanup.h"
 #include "election/base/words.h"
 #include "system/files.h"

@@ -1,6 +1,4 @@
 /* Password files, by libpq's own reading. */
-#include "actions/postgres/jobs/base/passfile.h"
-
 #include <errno.h>
 #include <libpq-fe.h>
 #include <stdio.h>
@@ -8,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "actions/postgres/jobs/base/base.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
 #include "system/files.h"

@@ -1,13 +1,11 @@
 /* Connections of jobs, and which database they use. */
-#include "actions/postgres/jobs/base/work-connect.h"
-
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "actions/postgres/formats/text.h"
-#include "actions/postgres/jobs/base/passfile.h"
+#include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/base/base.h"
 #include "election/base/cleanup.h"
 #include "system/clock.h"
 

@@ -1,6 +1,4 @@
 /* Looking at a data directory, and writing what is ours in it. */
-#include "actions/postgres/jobs/base/work-files.h"
-
 #include <errno.h>
 #include <libpq-fe.h>
 #include <stdio.h>
@@ -9,12 +7,10 @@
 #include <unistd.h>
 
 #include "actions/agent/jobs/place.h"
-#include "actions/postgres/formats/hba.h"
-#include "actions/postgres/formats/text.h"
-#include "actions/postgres/jobs/base/includes.h"
-#include "actions/postgres/jobs/base/work-local.h"
-#include "actions/postgres/jobs/config/work-limits.h"
-#include "actions/postgres/jobs/wal/work-restore.h"
+#include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/config/config.h"
+#include "actions/postgres/jobs/wal/wal.h"
 #include "election/base/cleanup.h"
 #include "election/base/endpoint.h"
 #include "election/base/memory.h"

@@ -9,9 +9,8 @@
 #include <unistd.h>
 
 #include "actions/agent/jobs/place.h"
-#include "actions/postgres/formats/pidfile.h"
-#include "actions/postgres/jobs/base/work-files.h"
-#include "actions/postgres/jobs/base/work-timeline.h"
+#include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/titles.h"
 #include "election/base/cleanup.h"
 #include "system/clock.h"

@@ -1,13 +1,11 @@
 /* The server that runs here, as jobs ask it. */
-#include "actions/postgres/jobs/base/work-local.h"
-
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "actions/postgres/formats/pidfile.h"
-#include "actions/postgres/formats/text.h"
+#include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/base/base.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 

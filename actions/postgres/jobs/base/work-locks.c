@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "actions/postgres/jobs/base/work-files.h"
+#include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/titles.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"

@@ -1,6 +1,4 @@
 /* Finding, filling and exchanging what a data directory has elsewhere. */
-#include "actions/postgres/jobs/base/work-parts.h"
-
 #include <dirent.h>
 #include <errno.h>
 #include <libgen.h>
@@ -11,7 +9,7 @@
 #include <unistd.h>
 
 #include "actions/agent/jobs/swap.h"
-#include "actions/postgres/jobs/base/work-source.h"
+#include "actions/postgres/jobs/base/base.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 

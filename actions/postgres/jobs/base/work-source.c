@@ -1,16 +1,12 @@
 /* Asking the primary, by blocking libpq calls in a job's process. */
-#include "actions/postgres/jobs/base/work-source.h"
-
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "actions/postgres/formats/lsn.h"
-#include "actions/postgres/formats/text.h"
-#include "actions/postgres/jobs/base/work-connect.h"
-#include "actions/postgres/jobs/base/work-files.h"
+#include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/base/base.h"
 #include "election/base/cleanup.h"
 #include "system/clock.h"
 #include "system/files.h"

@@ -1,13 +1,11 @@
 /* What this server wrote as a primary, kept in the agent's state directory. */
-#include "actions/postgres/jobs/base/work-timeline.h"
-
 #include <dirent.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "actions/postgres/jobs/base/work-files.h"
+#include "actions/postgres/jobs/base/base.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 

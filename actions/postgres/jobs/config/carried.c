@@ -1,12 +1,10 @@
 /* Carries recovery_min_apply_delay and the archive settings over a rewind or clone. */
-#include "actions/postgres/jobs/config/carried.h"
-
 #include <errno.h>
 #include <string.h>
 
-#include "actions/postgres/jobs/base/work-files.h"
-#include "actions/postgres/jobs/base/work-source.h"
-#include "actions/postgres/jobs/wal/work-pause.h"
+#include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/config/config.h"
+#include "actions/postgres/jobs/wal/wal.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
 #include "election/base/words.h"

@@ -1,12 +1,11 @@
 /* Looking for the configuration of a data directory where Debian's tools put it. */
-#include "actions/postgres/jobs/config/outside.h"
-
 #include <glob.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "actions/postgres/formats/text.h"
+#include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/config/config.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 

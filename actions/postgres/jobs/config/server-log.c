@@ -1,11 +1,10 @@
 /* Finds, reads and rotates the server's log. */
-#include "actions/postgres/jobs/config/server-log.h"
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "actions/postgres/jobs/config/config.h"
 #include "election/base/cleanup.h"
 
 /* As pg_ctlcluster finds it. The distribution's logrotate rotates it. */

@@ -3,17 +3,13 @@
  * and for ourselves, if others have taken them out; and what replication_user may do for pg_rewind and clones, which
  * goes with the database in which it was granted.
  */
-#include "actions/postgres/jobs/config/work-access.h"
-
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "actions/postgres/formats/text.h"
-#include "actions/postgres/jobs/base/work-files.h"
-#include "actions/postgres/jobs/base/work-local.h"
-#include "actions/postgres/jobs/config/work-differences.h"
-#include "actions/postgres/jobs/config/work-outside.h"
+#include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/config/config.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 

@@ -1,9 +1,8 @@
 /* Compares what one function returns on both servers. The replication user could not read all of it by itself. */
-#include "actions/postgres/jobs/config/work-differences.h"
-
 #include <string.h>
 
-#include "actions/postgres/jobs/base/work-source.h"
+#include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/config/config.h"
 #include "election/base/cleanup.h"
 #include "election/base/words.h"
 

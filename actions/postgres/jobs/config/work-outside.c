@@ -1,6 +1,4 @@
 /* The configuration outside of the data directory comes by a function that bootstrap makes on the primary. */
-#include "actions/postgres/jobs/config/work-outside.h"
-
 #include <errno.h>
 #include <libgen.h>
 #include <stdio.h>
@@ -8,10 +6,9 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "actions/postgres/formats/text.h"
-#include "actions/postgres/jobs/base/work-files.h"
-#include "actions/postgres/jobs/base/work-source.h"
-#include "actions/postgres/jobs/config/outside.h"
+#include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/config/config.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
 #include "system/files.h"

@@ -2,16 +2,13 @@
  * The service's settings are a block at the end of failoverd.conf. Every version of failoverd has the server read that
  * file, and clones and rewinds bring it along.
  */
-#include "actions/postgres/jobs/config/work-service.h"
-
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "actions/postgres/formats/text.h"
-#include "actions/postgres/jobs/base/work-files.h"
-#include "actions/postgres/jobs/base/work-local.h"
-#include "actions/postgres/jobs/config/work-limits.h"
+#include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/config/config.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
 #include "system/files.h"

@@ -14,13 +14,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "actions/postgres/formats/hba.h"
-#include "actions/postgres/formats/pidfile.h"
-#include "actions/postgres/formats/text.h"
-#include "actions/postgres/jobs/base/work-files.h"
-#include "actions/postgres/jobs/base/work-local.h"
-#include "actions/postgres/jobs/config/work-service.h"
-#include "actions/postgres/jobs/setup/work-settings.h"
+#include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/config/config.h"
+#include "actions/postgres/jobs/setup/setup.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
 #include "system/files.h"

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "actions/postgres/jobs/base/work-local.h"
+#include "actions/postgres/jobs/base/base.h"
 #include "election/base/charset.h"
 #include "election/base/cleanup.h"
 #include "system/clock.h"

@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "actions/postgres/jobs/base/work-local.h"
+#include "actions/postgres/jobs/base/base.h"
 #include "election/base/cleanup.h"
 #include "system/clock.h"
 

@@ -5,12 +5,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "actions/postgres/formats/text.h"
-#include "actions/postgres/jobs/base/work-local.h"
-#include "actions/postgres/jobs/base/work-source.h"
-#include "actions/postgres/jobs/config/work-access.h"
-#include "actions/postgres/jobs/config/work-differences.h"
-#include "actions/postgres/jobs/config/work-limits.h"
+#include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/config/config.h"
 #include "election/base/cleanup.h"
 #include "election/base/words.h"
 

@@ -7,11 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actions/postgres/formats/text.h"
-#include "actions/postgres/jobs/base/work-files.h"
-#include "actions/postgres/jobs/base/work-local.h"
-#include "actions/postgres/jobs/base/work-source.h"
-#include "actions/postgres/jobs/config/work-limits.h"
+#include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/config/config.h"
 #include "election/base/cleanup.h"
 #include "election/base/words.h"
 

@@ -1,6 +1,4 @@
 /* Runs clone_command, and checks what it has left. */
-#include "actions/postgres/jobs/rejoin/work-backup.h"
-
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -8,8 +6,9 @@
 #include <unistd.h>
 
 #include "actions/agent/jobs/swap.h"
-#include "actions/postgres/jobs/base/work-files.h"
-#include "actions/postgres/jobs/config/carried.h"
+#include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/config/config.h"
+#include "actions/postgres/jobs/rejoin/rejoin.h"
 #include "system/files.h"
 
 static int run_command(struct work *w, const char *dir)

@@ -4,9 +4,7 @@
  */
 #include <string.h>
 
-#include "actions/postgres/jobs/base/work-files.h"
-#include "actions/postgres/jobs/base/work-local.h"
-#include "actions/postgres/jobs/base/work-source.h"
+#include "actions/postgres/jobs/base/base.h"
 #include "election/base/cleanup.h"
 #include "election/base/words.h"
 #include "system/files.h"

@@ -2,21 +2,15 @@
  * Lost are the commits in this server's WAL behind the fork, where its history leaves the primary's. What they have
  * changed may stand before the fork, so the WAL is read twice: for the commits, then from where the oldest began.
  */
-#include "actions/postgres/jobs/rejoin/work-lost.h"
-
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/param.h>
 
 #include "actions/agent/jobs/evidence.h"
 #include "actions/agent/report/loss.h"
-#include "actions/postgres/formats/commits.h"
-#include "actions/postgres/formats/lsn.h"
-#include "actions/postgres/jobs/base/work-files.h"
-#include "actions/postgres/jobs/base/work-local.h"
-#include "actions/postgres/jobs/base/work-timeline.h"
-#include "actions/postgres/jobs/rejoin/work-tables.h"
-#include "actions/postgres/jobs/rejoin/work-wal.h"
+#include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/rejoin/rejoin.h"
 #include "election/base/cleanup.h"
 #include "system/clock.h"
 #include "system/files.h"

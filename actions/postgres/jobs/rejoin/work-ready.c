@@ -1,6 +1,4 @@
 /* Looking at this machine and at the primary before a copy: programs, versions, room, what is to be replaced. */
-#include "actions/postgres/jobs/rejoin/work-ready.h"
-
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -11,7 +9,8 @@
 #include <unistd.h>
 
 #include "actions/agent/jobs/place.h"
-#include "actions/postgres/jobs/base/work-files.h"
+#include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/rejoin/rejoin.h"
 #include "election/base/cleanup.h"
 #include "election/base/units.h"
 #include "system/files.h"

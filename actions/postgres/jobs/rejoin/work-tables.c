@@ -1,14 +1,12 @@
 /* This server knows the tables that lost transactions have made, and the primary those that they have dropped. */
-#include "actions/postgres/jobs/rejoin/work-tables.h"
-
 #include <inttypes.h>
 #include <search.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "actions/postgres/jobs/base/work-files.h"
-#include "actions/postgres/jobs/base/work-local.h"
+#include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/rejoin/rejoin.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
 

@@ -1,6 +1,4 @@
 /* pg_waldump does the reading: it comes with the server, and knows the records of its version. */
-#include "actions/postgres/jobs/rejoin/work-wal.h"
-
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -14,7 +12,8 @@
 #include <unistd.h>
 
 #include "actions/agent/jobs/evidence.h"
-#include "actions/postgres/formats/lsn.h"
+#include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/rejoin/rejoin.h"
 #include "election/base/cleanup.h"
 #include "system/clock.h"
 #include "system/files.h"

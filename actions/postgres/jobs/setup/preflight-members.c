@@ -2,16 +2,14 @@
  * Each login is a new one, by address and password file: for replication, as copies and standbys do it, and to the
  * database in which pg_rewind reads.
  */
-#include "actions/postgres/jobs/setup/preflight-members.h"
-
 #include <stdio.h>
 #include <string.h>
 
 #include "actions/agent/jobs/advice.h"
-#include "actions/postgres/formats/text.h"
-#include "actions/postgres/jobs/base/work-connect.h"
-#include "actions/postgres/jobs/base/work-files.h"
-#include "actions/postgres/jobs/config/work-access.h"
+#include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/config/config.h"
+#include "actions/postgres/jobs/setup/setup.h"
 #include "election/base/cleanup.h"
 
 static void finishp(PGconn **c)

@@ -8,12 +8,10 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "actions/postgres/formats/text.h"
-#include "actions/postgres/jobs/base/work-files.h"
-#include "actions/postgres/jobs/base/work-local.h"
-#include "actions/postgres/jobs/setup/work-role.h"
-#include "actions/postgres/jobs/setup/work-settings.h"
-#include "actions/postgres/jobs/wal/work-restore.h"
+#include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/setup/setup.h"
+#include "actions/postgres/jobs/wal/wal.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 

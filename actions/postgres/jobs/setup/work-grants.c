@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "actions/agent/jobs/advice.h"
-#include "actions/postgres/formats/text.h"
-#include "actions/postgres/jobs/setup/work-role.h"
+#include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/setup/setup.h"
 #include "election/base/buffer.h"
 #include "election/base/cleanup.h"
 

@@ -5,13 +5,9 @@
 #include <unistd.h>
 
 #include "actions/agent/jobs/advice.h"
-#include "actions/postgres/jobs/base/work-files.h"
-#include "actions/postgres/jobs/base/work-local.h"
-#include "actions/postgres/jobs/config/work-differences.h"
-#include "actions/postgres/jobs/config/work-limits.h"
-#include "actions/postgres/jobs/setup/preflight-members.h"
-#include "actions/postgres/jobs/setup/work-role.h"
-#include "actions/postgres/jobs/setup/work-settings.h"
+#include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/config/config.h"
+#include "actions/postgres/jobs/setup/setup.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 #include "system/postgres-paths.h"

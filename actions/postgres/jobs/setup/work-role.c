@@ -1,12 +1,11 @@
 /* The role as which the members replicate, copy and rewind. */
-#include "actions/postgres/jobs/setup/work-role.h"
-
 #include <stdio.h>
 #include <string.h>
 
-#include "actions/postgres/formats/text.h"
-#include "actions/postgres/jobs/base/passfile.h"
-#include "actions/postgres/jobs/config/work-access.h"
+#include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/config/config.h"
+#include "actions/postgres/jobs/setup/setup.h"
 #include "election/base/cleanup.h"
 
 static char *take(struct buffer *b)

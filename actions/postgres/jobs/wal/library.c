@@ -1,6 +1,4 @@
 /* A throwaway server that runs archive_library on files of ours. */
-#include "actions/postgres/jobs/wal/library.h"
-
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -9,8 +7,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "actions/postgres/formats/pidfile.h"
-#include "actions/postgres/jobs/config/carried.h"
+#include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/config/config.h"
+#include "actions/postgres/jobs/wal/wal.h"
 #include "election/base/cleanup.h"
 #include "election/base/words.h"
 #include "system/files.h"

@@ -1,6 +1,4 @@
 /* Keeping WAL for the archive, and handing it over as PostgreSQL does. */
-#include "actions/postgres/jobs/wal/work-archive.h"
-
 #include <dirent.h>
 #include <errno.h>
 #include <glob.h>
@@ -12,11 +10,9 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "actions/postgres/formats/text.h"
-#include "actions/postgres/jobs/base/work-files.h"
-#include "actions/postgres/jobs/base/work-local.h"
-#include "actions/postgres/jobs/base/work-timeline.h"
-#include "actions/postgres/jobs/wal/library.h"
+#include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/wal/wal.h"
 #include "election/base/buffer.h"
 #include "election/base/cleanup.h"
 #include "system/clock.h"

@@ -3,19 +3,16 @@
  * copy the slots (sync_replication_slots), and the primary sends subscribers only what the standbys have
  * (synchronized_standby_slots). Nothing is set while there is no failover slot.
  */
-#include "actions/postgres/jobs/wal/work-logical.h"
-
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "actions/postgres/formats/text.h"
-#include "actions/postgres/jobs/base/work-files.h"
-#include "actions/postgres/jobs/base/work-local.h"
-#include "actions/postgres/jobs/base/work-source.h"
-#include "actions/postgres/tasks/slots.h"
+#include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/wal/wal.h"
+#include "actions/postgres/tasks/tasks.h"
 #include "system/files.h"
 #include "system/io.h"
 

@@ -1,12 +1,10 @@
 /* Lets the pause of a delayed standby outlast a restart. */
-#include "actions/postgres/jobs/wal/work-pause.h"
-
 #include <errno.h>
 #include <string.h>
 
-#include "actions/postgres/jobs/base/work-files.h"
-#include "actions/postgres/jobs/base/work-local.h"
-#include "actions/postgres/jobs/config/carried.h"
+#include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/config/config.h"
+#include "actions/postgres/jobs/wal/wal.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 

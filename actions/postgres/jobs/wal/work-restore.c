@@ -1,14 +1,11 @@
 /* Recognizes a restored backup, and recovers it as far as the administrator wants. */
-#include "actions/postgres/jobs/wal/work-restore.h"
-
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "actions/postgres/formats/text.h"
-#include "actions/postgres/jobs/base/includes.h"
-#include "actions/postgres/jobs/base/work-files.h"
-#include "actions/postgres/jobs/base/work-local.h"
+#include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/wal/wal.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "actions/postgres/formats/lsn.h"
+#include "actions/postgres/formats/formats.h"
 #include "actions/postgres/jobs/jobs.h"
 #include "election/base/cleanup.h"
 

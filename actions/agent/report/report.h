@@ -1,0 +1,167 @@
+/* What the agent observes, and reports to failoverd. */
+#pragma once
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+#include "actions/agent/settings.h"
+#include "actions/agent/task.h"
+#include "election/base/endpoint.h"
+#include "election/base/gtid.h"
+#include "election/base/status/facts.h"
+#include "election/base/time.h"
+#include "system/cadence.h"
+
+/* --- status.c: What the agent tells of the server, when it changes and from time to time. */
+
+enum { STATUS_LISTENERS_MAX = 8 };
+
+/* See docs/agent-protocol.md. */
+struct status {
+        const char *state;
+        const char *role;
+        bool writable, healthy, streaming, frozen, needs_rewind;
+        struct database_facts facts;
+        const char *disk;
+        char reason[TEXT_SIZE];
+        pid_t postmaster;
+        uint64_t postmaster_start;
+        char system_id[24];
+        uint32_t timeline;
+        uint64_t lsn, replayed, epoch;
+        /* of databases that have them: all transactions, as the server prints them */
+        char gtid[GTID_TEXT_SIZE];
+        char upstream[ADDRESS_SIZE];
+        unsigned version;
+        struct endpoint listeners[STATUS_LISTENERS_MAX];
+        size_t n_listeners;
+};
+
+/* Sends the status if it differs from the last one, or if @always. */
+void status_send(struct agent *a, bool always);
+/* At each health_interval: sends the status, unless a master's acks say as much. */
+void status_repeat(struct agent *a);
+
+/* --- health.c */
+
+/*
+ * Whether the server is well. The database's own room looks at it; `fall` bad looks in a row make it ill, and `rise`
+ * good ones well again.
+ */
+
+enum look {
+        LOOK_GOOD,
+        LOOK_BAD,
+        /* the server does not answer: as many of them as make it ill say that it hangs */
+        LOOK_SILENT,
+};
+
+struct health {
+        struct cadence tick;
+        unsigned good;
+        unsigned bad;
+        bool has_left_out; /* the status, at the last tick */
+        bool has_counted; /* a bad look since the last tick */
+        bool healthy;
+        bool ill; /* neither: not enough looks yet */
+        bool hung;
+        char reason[TEXT_SIZE];
+};
+
+int health_init(struct agent *a);
+/* Looks as often as the settings say now. Returns 0 or a negative errno. */
+int health_follow(struct agent *a);
+/* What a look has found; @reason is what is wrong. */
+void health_note(struct agent *a, enum look look, const char *reason);
+/* A server that starts or stops is not well, but not ill either. */
+void health_wait(struct agent *a, const char *reason);
+/* The server is gone or a new one. */
+void health_forget(struct agent *a);
+
+/* --- disk.c: Whether the disks under the database take writes. */
+
+enum disk_state {
+        DISK_WELL,
+        DISK_REFUSES, /* full, read-only, or failing */
+        DISK_HANGS,
+};
+
+/* What is left on a disk, over time. */
+struct disk_space {
+        struct instant since;
+        uint64_t marked; /* bytes that were left then */
+        uint64_t used; /* in the window before */
+        uint64_t size, room; /* bytes at the last look; 0: there was none */
+};
+
+struct disk {
+        enum disk_state state;
+        char reason[TEXT_SIZE]; /* also of a disk that will be full soon */
+        struct process *writer;
+        struct instant begun; /* the one under way */
+        struct instant moved; /* the log reached the disk, or the write began */
+        uint64_t lsn;
+        bool on_log; /* it is at the disk of the log */
+        bool was_late;
+        enum disk_state found; /* by it, so far */
+        char found_reason[TEXT_SIZE];
+        struct disk_space spaces[2]; /* of the data directory, of the log */
+};
+
+/* Begins to write if it is time, and looks at the write under way. */
+void disk_look(struct agent *a);
+/* Of the disks of data and log, the one with the smaller share left. */
+const struct disk_space *disk_fullest(const struct disk *d);
+const char *disk_name_of_state(enum disk_state state);
+
+/* --- upgrade.c: Whether the programs of the server were replaced while it runs. */
+
+struct upgrade {
+        bool is_due; /* a restart, to run the new ones */
+        struct instant again; /* not tried before; NEVER: nothing was seen */
+        struct process *trial;
+};
+
+/* Looks at the program that the server runs. */
+void upgrade_look(struct agent *a);
+/* The server is gone. */
+void upgrade_forget(struct agent *a);
+
+/* --- proofs.c */
+
+/*
+ * The agent's proofs (election/base/status/proofs.h). Each database has its own probes, and tells their
+ * results here. They go into the status, and have no effect on health or on any step.
+ */
+
+#define PROOF_COMMIT_INTERVAL (4 * USEC_PER_SEC)
+#define PROOF_INTERVAL (7 * USEC_PER_SEC) /* of the others */
+#define PROOF_LIMIT (10 * USEC_PER_SEC) /* of a probe's job */
+
+struct proofs {
+        struct proof list[PROOF_KINDS]; /* without age and ttl */
+        struct instant at[PROOF_KINDS];
+        struct instant failing_since[PROOF_KINDS]; /* or INSTANT_NEVER */
+};
+
+/* A failure counts only once it has lasted a few seconds. Until then the last result stands. */
+void proof_pass(struct agent *a, enum proof_kind kind, const char *text);
+void proof_fail(struct agent *a, enum proof_kind kind, const char *text);
+void proof_deny(struct agent *a, enum proof_kind kind, const char *text);
+void proof_skip(struct agent *a, enum proof_kind kind, const char *text);
+void proof_replay_is_delayed(struct agent *a, const char *text);
+void proof_commit_waits(struct agent *a, enum commit_wait wait, const char *text);
+/* The last result no longer says anything. */
+void proof_forget(struct agent *a, enum proof_kind kind);
+
+/* Forgets the proofs that do not apply to the server's present role, and returns all of them. */
+json_t *proofs_json(struct agent *a);
+
+/* For the rows of probes in the table of tasks. Their jobs call work_prove(). */
+bool proofs_may_probe(const struct agent *a);
+void proofs_take(struct agent *a, struct task *t, const struct work_result *result);
+
+/* The rows that run the database's try_login and find_streaming. */
+extern const struct task_kind credentials_probe, standbys_probe;

@@ -1,0 +1,336 @@
+/* What all jobs build on: the data directory, and connections to this server and its primary. */
+#pragma once
+
+#include <libpq-fe.h>
+#include <stdint.h>
+
+#include "actions/agent/jobs/place.h"
+#include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/jobs.h"
+#include "actions/postgres/own-settings.h"
+#include "actions/postgres/refusal.h"
+
+/* --- work-files.c */
+
+/* Jobs' common acts on a data directory: looking, marking as a standby, our configuration files. */
+
+/* In each data directory that was bootstrapped or copied. */
+#define WORK_REPLICATION_CONF "failoverd.replication.conf"
+#define WORK_SHARED_CONF "failoverd.conf"
+/* In WORK_REPLICATION_CONF, from the start of a restore until its database is adopted. */
+#define WORK_RESTORE_NOTE "# A restore is in progress.\n"
+/* Likewise, while the server is to follow the upstream of a standby cluster. */
+#define WORK_LEADER_SETTING "failoverd.standby_leader"
+/* By this slot a promoted standby cluster tells its former upstream to stop. */
+#define WORK_DEPOSED_SLOT "deposed_by_standby_cluster"
+/* How configuration begins that belongs to one node alone. */
+#define WORK_FILE_HEAD "# Written by failoverd"
+/* In the state directory: a rewind of the data directory has begun and has not ended. */
+#define WORK_REWIND_MARK "rewind-unfinished"
+/* Likewise: the data directory is a copy that has not streamed yet. */
+#define WORK_COPY_MARK "copied"
+/* Likewise: the copy may lack databases, and is no standby until it was compared with the primary. */
+#define WORK_UNCHECKED_MARK "unchecked"
+/* Likewise: where the standby.signal of a running primary leads, unless the second name can be used elsewhere. */
+#define WORK_GUARD "closed"
+#define WORK_GUARD_BESIDE ".failoverd-closed"
+/* Likewise, so that a backup that is restored elsewhere does not wait for standbys. */
+#define WORK_SYNC_CONF "sync.conf"
+/* Likewise, so that no copy of the data has it: the settings that failover slots need. */
+#define WORK_LOGICAL_CONF "failover-slots.conf"
+
+/* Reads version and control data of @dir into the result; a missing directory is marked absent. */
+int work_look(struct work *w, const char *dir);
+
+/*
+ * Opens lock files of a server that is dead and not reaped, or whose number another process has now: a new one takes
+ * these for alive and would not start. Those of processes that do not exist are left to the server, which knows them.
+ */
+void work_release_stale_locks(struct work *w);
+
+/* Makes the next start one of a standby, by a file of its own in the place of a primary's guard. */
+int work_mark_standby(struct work *w, const char *dir);
+
+/* Whether a primary ran here last, and has followed nobody since, whatever its control file says. */
+bool work_is_guarded(struct work *w);
+
+/*
+ * From now on PostgreSQL refuses to start in the data directory, if there is one, whoever tries. Fails, and lets
+ * go of it, if a server runs there already.
+ */
+int work_keep_servers_out(struct work *w);
+
+/* Ends that for @dir, unless a rewind was cut off, or a copy on its way to its place. */
+void work_let_servers_in(const struct work *w, const char *dir);
+
+/* The postgresql.conf of the database in @dir, as includes_read() returns it. */
+char *work_read_conf(const struct work *w, const char *dir);
+
+/* Takes @names (NULL at the end) out of postgresql.auto.conf in @dir, which is read after our files, and logs them. */
+int work_clean_auto_conf(struct work *w, const char *dir, const char *const *names);
+
+/* Whether a server runs in the data directory that others than this job have started. */
+bool work_finds_server(const struct work *w);
+
+/*
+ * Whether a server that is started as a standby, by whomever, may take WAL from an archive. What was a primary must not:
+ * the new one's history may be there, and it would go on with that behind WAL which nobody else has. It recovers its own
+ * first, and is compared then.
+ */
+enum archive_use {
+        ARCHIVE_AS_IT_WAS, /* it was compared, or not */
+        ARCHIVE_OFF,
+        ARCHIVE_ON,
+};
+
+/*
+ * Writes this node's settings into @dir, with @primary (NULL for nobody) as the one to follow, and
+ * takes recovery settings out of postgresql.auto.conf, which is read later. Refuses a restore that has a target.
+ */
+int work_write_replication_conf(struct work *w, const char *dir, const struct member *primary,
+                                enum archive_use archive);
+
+/* Writes this node's settings without any that concern recovery. */
+int work_write_restore_conf(struct work *w);
+
+/* Writes @text as WORK_SYNC_CONF, and sees to it that the server reads that. */
+int work_write_sync_conf(struct work *w, const char *text);
+
+/* Makes the server's configuration include ours at its end. */
+int work_include_conf(struct work *w, const char *dir);
+/* The same, but returns 1 if the lines were missing. */
+int work_restore_includes(struct work *w, const char *dir);
+/* The same for a configuration that may have come from another data directory, with lines that name that one. */
+int work_renew_includes(struct work *w);
+
+/* Whether sslmode forbids plain connections between the members. */
+bool work_needs_tls(const struct settings *s);
+/* @text, a pg_hba.conf, with the lines that let the members connect; free() it. */
+char *work_hba_with_members(const struct settings *s, const char *text);
+
+/* Puts the lines that let the members connect into @path, a pg_hba.conf: see hba_with_members(). */
+int work_write_hba(struct work *w, const char *path);
+/* The same where there are such lines already. Returns 1 if they were others, else 0 or a negative errno. */
+int work_renew_hba(struct work *w, const char *path);
+/* Puts them there with one for the agent's own user. Returns the same. */
+int work_return_to_hba(struct work *w, const char *path);
+
+/* Puts them there if the data directory is a standby that others have made, and has never been ours. */
+int work_admit_members_once(struct work *w);
+
+/* Whom this server followed last. Returns 0, or -ENOENT. */
+int work_read_upstream(struct work *w, struct member *ret);
+
+/* A connection string to @primary as replication_user, under a name that no commit waits for; @dbname may be NULL. */
+char *work_conninfo(const struct work *w, const struct member *primary, const char *dbname);
+/* The same to the primary of the order, for pg_rewind and pg_basebackup. */
+char *work_conninfo_for_program(const struct work *w, const char *dbname);
+
+/* The name of this node's slot on @primary. Returns whether it uses one. */
+bool work_slot_on(const struct work *w, const struct member *primary,
+                  char ret[static SLOT_NAME_SIZE]);
+
+/* --- work-connect.c */
+
+/*
+ * Blocking connections of jobs. Where there is no database `postgres`, another one has its part: the first that
+ * takes connections and is no template, or template1 if that is all there is. A primary's agent sees to it that the
+ * others may use it there.
+ */
+
+/* Its name, as an SQL expression. */
+#define WORK_DATABASE_SQL                                                                                     \
+        "coalesce((SELECT datname::text FROM pg_catalog.pg_database WHERE datallowconn AND NOT datistemplate" \
+        " AND datconnlimit <> -2 AND datname ~ '^[ -~]+$' ORDER BY datname <> 'postgres', oid LIMIT 1), 'template1')"
+
+/*
+ * Connects to @dbname of the server that @conninfo, which names no database, leads to; @whom is that server in an
+ * error. Returns 0, or fails the job, with the reason in @ret_refusal unless that is NULL.
+ */
+int work_connect(struct work *w, const char *whom, const char *conninfo, const char *dbname,
+                 enum refusal *ret_refusal, PGconn **ret);
+
+/* Connects to @dbname, or finds out which database is used instead, and changes @dbname to that. */
+int work_connect_any(struct work *w, const char *whom, const char *conninfo,
+                     char dbname[static DBNAME_SIZE], enum refusal *ret_refusal, PGconn **ret);
+
+/* --- work-local.c */
+
+/* Jobs' connections to the server that runs here, and what its settings are whether it runs or not. */
+
+/*
+ * Connects as the database's owner to @dbname, or with NULL to the one that our connections use. Messages are in
+ * English, whatever the server speaks. Returns 0, or fails the job, with the reason in @ret_refusal unless NULL.
+ */
+int work_connect_locally(struct work *w, const char *dbname, enum refusal *ret_refusal,
+                         PGconn **ret);
+
+#define WORK_PROBE_NAME "failoverd probe" /* its application_name */
+
+/* The same for the test commit, with the synchronous_commit that clients get. */
+int work_connect_as_probe(struct work *w, PGconn **ret);
+
+/* The first value of what @sql gives, cut if it is long; empty if there is none. Returns 0, or fails the job. */
+int work_ask(struct work *w, PGconn *conn, const char *sql, char ret[static TEXT_SIZE]);
+
+/* What a setting is: of the server at @conn, or with NULL of the one that the files would make. free() it. */
+int work_get_setting(struct work *w, PGconn *conn, const char *name, char **ret);
+
+/* --- work-source.c: Jobs' connections to the primary: who it is, its history, our slot on it. */
+
+/* What a primary says of itself. */
+struct source {
+        PGconn *replication;
+        char system_id[24];
+        bool is_other; /* than the database of w->result.control, if that is known */
+        unsigned version; /* major */
+        uint32_t timeline;
+        uint64_t flushed; /* the end of its WAL */
+        struct history history;
+};
+
+/* Connects to order.primary for replication and asks for all of it. Release with source_done(). */
+int source_open_any(struct work *w, struct source *ret);
+
+/* Fails if @s is another database than the one here. */
+int source_check_identity(struct work *w, const struct source *s);
+
+/* Both. */
+int source_open(struct work *w, struct source *ret);
+
+/* Only logs in to order.primary for replication. Returns 0, or fails the job. */
+int source_try_replication(struct work *w);
+/* Asks the primary, in the database w->primary_dbname, for rows of @n_fields. Returns 0, or fails the job. */
+int source_ask(struct work *w, const char *sql, int n_fields, PGresult **ret);
+
+void source_done(struct source *s);
+
+/*
+ * Whether the primary still has the WAL that a server at @timeline and @lsn asks for; a doubt counts as yes. The
+ * connection is of no use for anything else afterwards.
+ */
+bool source_has_wal(struct work *w, struct source *s, uint32_t timeline, uint64_t lsn);
+
+/* Creates this node's slot on the primary if it is not there, or has lost its WAL. */
+int source_make_slot(struct work *w, struct source *s);
+
+/* The same, but one that is there keeps nothing from before any more. */
+int source_renew_slot(struct work *w, struct source *s);
+
+/*
+ * Waits until the primary has completed a checkpoint on its timeline: pg_rewind before 16 reads
+ * the timeline from the control file, and would find the old one.
+ */
+int source_wait_for_checkpoint(struct work *w, const struct source *s);
+
+/*
+ * Makes the primary write something. A rewound server is consistent only from the primary's insert
+ * position on, and when that stands behind a page header nothing reaches it before the next record,
+ * which an idle primary writes every 15 s. Without success it only takes longer.
+ */
+void source_nudge(struct work *w);
+
+/*
+ * Whether @s has less of its own timeline than a server that stood at @lsn. No primary has less than what it sent, but
+ * one that was restored from a backup.
+ */
+bool source_is_behind(const struct source *s, uint32_t timeline, uint64_t lsn);
+
+/* Whether @s leads a standby cluster, and has yet to get from its upstream what a server at @lsn has got already. */
+bool source_may_catch_up(const struct work *w, const struct source *s, uint32_t timeline,
+                         uint64_t lsn);
+
+/* How a server in @dir at @timeline and @lsn relates to the primary; its own history counts. */
+enum ancestry source_compare(const struct source *s, const char *dir, uint32_t timeline,
+                             uint64_t lsn);
+
+/* --- includes.c: The administrator's settings. "postgres -C" cannot tell them where ours override them. */
+
+/*
+ * The text of @path, a postgresql.conf, with each included file in its place, except WORK_REPLICATION_CONF.
+ * A file that cannot be read counts as empty. free() the result.
+ */
+char *includes_read(const char *path);
+
+/* --- passfile.c */
+
+/* The password of the replication role: libpq itself reads the file, so that every line means what it means there. */
+
+/*
+ * Sets passfile to a private copy in the state directory if libpq would ignore the file because its group may read
+ * it, or misread it because of how an editor has saved it. A file that everybody may read stays one that is ignored.
+ */
+void passfile_prepare(struct settings *s);
+
+/* Why libpq ignores the whole file, and what to type; or "". */
+void passfile_describe_flaw(const struct settings *s, char ret[static TEXT_SIZE]);
+
+/* Reads nothing of the network. The password for a database of @m, or NULL; free() it. */
+char *passfile_password(const struct settings *s, const struct member *m, const char *dbname);
+
+/* --- work-parts.c */
+
+/*
+ * What a data directory has elsewhere, by links: tablespaces, and a pg_wal on a disk of its own. A copy makes them in the
+ * same places, beside what is there, and links of its own say until when.
+ */
+
+enum { PARTS_MAX = 64 };
+
+struct part {
+        char name[NAME_SIZE]; /* of the tablespace; "pg_wal" */
+        char dir[PATH_SIZE];
+        uint64_t bytes; /* that the copy needs there, as far as known */
+        bool is_wal;
+};
+
+struct parts {
+        struct part list[PARTS_MAX];
+        size_t n;
+        uint64_t bytes; /* of the rest, which is in the data directory */
+};
+
+/* Asks the primary for its tablespaces, and looks here for pg_wal. Fails the job where a copy could not write. */
+int parts_find(struct work *w, struct parts *ret);
+
+/* Removes what a copy that was never finished has left in them. Returns 0 or a negative errno. */
+int parts_clear(const struct parts *parts);
+
+/*
+ * Puts what the links of the data directory lead to in the place of what was there; goes on where that was cut off. The
+ * links of the directory of before follow what is theirs.
+ */
+int parts_settle(struct work *w, const struct place *p);
+
+/*
+ * What belongs to @replaced, which the data directory @dir has replaced, leaves the places. With @keep, tablespaces stay
+ * beside their directories where that is possible; WAL does not, because its disk needs the room.
+ */
+void parts_put_away(struct work *w, const char *dir, const char *replaced, bool keep);
+
+/* --- work-timeline.c */
+
+/*
+ * The timeline that this server wrote as a primary. Two nodes that are promoted one after the other
+ * from the same byte give their timelines the same number and the same history file; only memory
+ * tells them apart: nobody but this node can rightly be primary on the timeline that it wrote,
+ * because all who followed it get a higher number.
+ */
+
+/*
+ * The newest timeline of which there are files: a server that ended soon after its promotion has
+ * written one that its control file does not know yet. work_look() must have been called.
+ */
+uint32_t work_newest_timeline(const struct work *w);
+
+/* Remembers it: a primary runs here, or ran here last. */
+int work_note_own_timeline(struct work *w);
+
+/* The same, if this is the directory of a primary that is about to be started as a standby. */
+int work_keep_own_timeline(struct work *w);
+
+/* Whether a source on @timeline is another primary of the timeline that this server wrote. */
+bool work_wrote_timeline(const struct work *w, uint32_t timeline);
+
+/* The directory is a copy now: it holds nothing that this server wrote. */
+int work_forget_own_timeline(struct work *w);

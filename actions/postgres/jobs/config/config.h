@@ -1,0 +1,150 @@
+/* The server's settings, pg_hba.conf and log, for jobs. */
+#pragma once
+
+#include <libpq-fe.h>
+#include <sys/types.h>
+
+#include "actions/agent/own-log.h"
+#include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/jobs.h"
+#include "actions/postgres/own-settings.h"
+#include "election/base/buffer.h"
+
+/* --- carried.c */
+
+/*
+ * A rewind or clone brings the configuration files of another server. A delayed standby stays one all
+ * the same, no other standby becomes one, and a node that archives WAL does not stop.
+ */
+
+#define DELAY_SETTING "recovery_min_apply_delay"
+#define AUTO_CONF "postgresql.auto.conf"
+
+/* Notes this node's settings in the state directory, where they outlast the data directory. */
+int carried_note(struct work *w);
+
+/* Puts the noted settings into postgresql.auto.conf in @dir, where the files there lack them. */
+int carried_restore(struct work *w, const char *dir);
+
+/*
+ * For a backup that was restored into @dir: those settings are as in the primary's files. The backup
+ * may be old or a delayed standby's, and Barman and pgBackRest switch the archive off for test restores.
+ */
+int carried_take_from_primary(struct work *w, const char *dir);
+
+/* --- outside.c: A configuration that lies outside of the data directory, as Debian's tools have it. */
+
+/* Sets config_file if it is not given, the data directory has none, and one below /etc/postgresql is for it. */
+void outside_find(const struct settings *s);
+
+/* --- server-log.c: The file to which a server that we start writes its standard error. */
+
+/* In the state directory, unless the distribution has a log for this server. */
+#define SERVER_LOG_OWN "postmaster.log"
+
+void server_log_path(const struct work *w, char ret[static PATH_SIZE]);
+
+/* Puts into @ret why the server ended, by what stands behind @from in the log at @path. */
+void server_log_reason(const char *path, off_t from, char ret[static TEXT_SIZE]);
+
+/* Moves the end of our own log into SERVER_LOG_OWN.old, and empties it. */
+work_job server_log_rotate;
+
+/* --- work-access.c: What the members, and this agent itself, need to get into the server, and may do there. */
+
+/*
+ * Appends a query that returns one row: the database that our connections should use; whether replication_user
+ * lacks privileges for pg_rewind in the current database; and whether our own functions there are missing, outdated
+ * or closed to that role. The last two are true only on a primary, and only if the role exists.
+ */
+void work_put_access_question(struct buffer *b, const struct settings *s);
+
+/* Appends the statements that give it those rights, one a line. */
+void work_put_rights(struct buffer *b, const struct settings *s);
+
+/* --- work-differences.c */
+
+/* Where a standby's settings and pg_hba.conf would serve clients differently than its primary's. */
+
+#define DIFFERENCES_FUNCTION "failoverd.settings()"
+/* Part of the function's body. The primary replaces a function that lacks it. */
+#define DIFFERENCES_VERSION "/* version 2 */"
+
+/* Creates that function. One line, as a single-user server wants it. */
+extern const char differences_sql[];
+
+/*
+ * Calls @tell for each difference between the server at @conn and order.primary. There are none if one of the two
+ * cannot be asked: other probes report that, and the function comes with the primary's failoverd.
+ */
+void differences_find(struct work *w, PGconn *conn, void (*tell)(const char *text, void *userdata),
+                      void *userdata);
+
+/* --- work-limits.c */
+
+/*
+ * Settings of which a standby needs as much as its primary has. Where the administrator's files say less, our
+ * file raises them, as far as the control file says, which is in the WAL before anything that needs it. They stay
+ * raised when the standby becomes the primary, until those files say more, or something else than they did.
+ */
+
+/* Writes them into the configuration in @dir for the next start as a standby. */
+int work_raise_limits(struct work *w, const char *dir);
+
+/* For the next start as the primary: takes back what is not to stay. */
+int work_review_limits(struct work *w, const char *dir);
+
+/* Appends those that @conf, our file as it was, has. */
+void work_keep_limits(const char *conf, struct buffer *b);
+
+/* Puts the first one of which the server at @conn has too little into @ret, or nothing. */
+int work_compare_limits(struct work *w, PGconn *conn, char ret[static TEXT_SIZE]);
+
+/*
+ * Puts into @ret the first one that others meant to change by a restart of the server at @conn, and that our file
+ * has kept as it was, or nothing. A standby only gets more.
+ */
+int work_find_hidden_limit(struct work *w, PGconn *conn, bool is_standby,
+                           char ret[static TEXT_SIZE]);
+
+/* Lists in found->pending_restart all settings that a restart of the server at @conn is to change. */
+int work_list_pending_restart(struct work *w, PGconn *conn);
+
+/* --- work-outside.c: Jobs on a configuration outside of the data directory, which no copy of that brings. */
+
+/* The SQL that makes the function for it on the primary, one statement after the other; NULL at the end. */
+extern const char *const work_outside_sql[];
+
+struct outside {
+        bool is_outside; /* the primary's is */
+        bool is_wanted; /* this node is to take it over */
+};
+
+/*
+ * Finds out what is to be done; @fresh: what is here is only that of a new, empty database. Fails the job if
+ * the configuration is needed and cannot be brought, and says how it comes.
+ */
+int work_outside_look(struct work *w, bool fresh, struct outside *ret);
+
+/* Writes the primary's files, if @o wants them; what they replace is kept as ….old. */
+int work_outside_bring(struct work *w, const struct outside *o);
+
+/* Lets the members connect by the pg_hba.conf outside of the data directory. */
+int work_outside_admit(struct work *w, const struct outside *o);
+
+/* --- work-service.c: Puts the settings of the whole service into this node's files. */
+
+/* Reads the pg_hba.conf at @path, and returns it in @ret as it would be with @lines; free() it. */
+int service_read_hba(struct work *w, const char *path, const char *lines, char **ret);
+
+/* Whether the node's files have just these lines already. */
+bool service_is_in_place(struct work *w, const struct service_files *files);
+
+/* For a server that is about to start. A failure is left to work_service_apply(). */
+void service_write_before_start(struct work *w);
+
+/* The value that the service's lines in this node's files give @name, or NULL; free() it. */
+char *service_value(const struct work *w, const char *name);
+
+/* Fails the job if the database here was never bootstrapped or cloned. */
+int service_refuse_stranger(struct work *w);

@@ -1,0 +1,102 @@
+/* The parts of a rewind or clone, and of the report of lost transactions. */
+#pragma once
+
+#include <libpq-fe.h>
+
+#include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/config/config.h"
+#include "actions/postgres/jobs/jobs.h"
+
+/* --- work-backup.c: A clone from the administrator's backups, by clone_command. */
+
+/*
+ * Restores a backup of @source's database into @p->made, if there is a command and it is worth a try. Returns whether
+ * it has; otherwise nothing is left there, and the journal says why.
+ */
+bool backup_restore(struct work *w, const struct source *source, const struct place *p,
+                    const struct parts *parts);
+
+/* --- work-lost.c */
+
+/*
+ * The transactions that this server has committed and its primary never got, told before a rewind or a copy destroys
+ * them. Each loss is told once, and nothing that goes wrong here fails a job. work_look() comes first.
+ */
+
+/* Of a server that is stopped. */
+void lost_tell(struct work *w, const struct source *s);
+
+/* The same, unless the primary does not know all their tables: then nothing is told yet, and this returns false. */
+bool lost_tell_if_named(struct work *w, const struct source *s);
+
+/* --- work-ready.c: What a copy of the primary needs, looked at before anything is closed or written. */
+
+/*
+ * Fails the job with what is missing, and what helps. On success @ret_source is open. @tell: the operator
+ * hears what was found.
+ */
+int work_ready_to_clone(struct work *w, bool tell, struct source *ret_source,
+                        struct outside *ret_outside, struct parts *ret_parts);
+
+/* --- work-tables.c: The names of the tables that WAL knows by number only. */
+
+struct catalog {
+        bool is_asked; /* for a connection to @database */
+        uint32_t database;
+        PGconn *conn; /* NULL if there is none to be had */
+};
+
+struct tables {
+        struct work *work;
+        /* the server that has written the WAL can be asked, and not only order.primary */
+        bool runs_here;
+        uint32_t first_own_oid,
+                n_own_oids; /* given out behind the fork: on the primary they are other tables */
+        bool has_unknown; /* some have no name */
+        struct catalog here, primary;
+        void *names; /* for tsearch() */
+};
+
+void tables_done(struct tables *t);
+
+/*
+ * "database.schema.table", "database.pg_catalog" for all system catalogs, or the numbers if nobody knows it. Empty for
+ * what is nobody's data: statistics, indexes, the pieces of long values. Valid as long as @t.
+ */
+const char *tables_name(struct tables *t, const struct wal_relation *relation);
+
+/* --- work-wal.c */
+
+/* The WAL in this server's pg_wal, as jobs read it and keep it as evidence. work_look() comes first. */
+
+#define WAL_END UINT64_MAX /* wherever the last record is */
+
+enum { WAL_EVIDENCE_SIZE = PATH_SIZE + 64 };
+
+struct wal_span {
+        uint32_t timeline;
+        uint64_t begin, end;
+};
+
+struct wal_reader {
+        const char *manager; /* only the records of this resource manager; or NULL */
+        void (*take)(const struct wal_record *record, void *userdata);
+        void *userdata;
+        struct instant deadline;
+};
+
+/* Whether the file is there in which @span begins. */
+bool wal_has_begin(const struct work *w, const struct wal_span *span);
+
+/* Gives the records of @span to @reader. Returns whether those were all of them. */
+bool wal_read(struct work *w, const struct wal_span *span, const struct wal_reader *reader);
+
+/* The directory for evidence of this epoch. */
+void wal_evidence_path(const struct work *w, uint32_t timeline, char ret[static WAL_EVIDENCE_SIZE]);
+
+/* Copies the files from the beginning of @span on into @dir, up to a limit. Returns whether there are any. */
+bool wal_keep(struct work *w, const struct wal_span *span, const char *dir);
+
+/* Removes the files of timelines behind @timeline. */
+void wal_remove_later(const struct work *w, uint32_t timeline);

@@ -1,0 +1,96 @@
+/* The archive, restores, paused replay and logical slots, for jobs. */
+#pragma once
+
+#include <sys/types.h>
+
+#include "actions/agent/work.h"
+#include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/jobs.h"
+
+/* --- library.c */
+
+/*
+ * Archiving by archive_library, which works only inside a server that is a primary. So a throwaway
+ * server starts with this node's settings and an empty database, and finds the files in its pg_wal.
+ */
+
+struct library {
+        char dir[PATH_SIZE]; /* the server's data directory; empty before library_start() */
+        pid_t pid; /* of the server, or 0 */
+};
+
+/* In the directory @name of the state directory. w->found->control must be that of the database. */
+int library_start(struct work *w, const char *name, struct library *l);
+
+/* Returns 0 when the library has archived the file at @path as @name, or fails the job. */
+int library_archive(struct work *w, struct library *l, const char *path, const char *name);
+
+/* Ends the server, and removes its directory. */
+void library_done(struct library *l);
+
+/* --- work-archive.c */
+
+/*
+ * WAL that this server wrote as the primary, and had not archived when it was closed. Its successor takes all that it
+ * has received for archived, and a standby archives nothing. So the files leave pg_wal for a directory of ours, laid out
+ * like it, and work_archive() hands them to the archive from there. What has a copy there is marked .done in pg_wal: each
+ * file is always either the server's business or ours.
+ */
+
+/*
+ * Before the stopped server is rewound or replaced: keeps what the archive lacks of the history of @s. What cannot be kept
+ * is archived at once. If that fails too, so does the job, and the data directory must stay as it is.
+ * w->found->control must be that of the data directory.
+ */
+int archive_save(struct work *w, const struct source *s);
+
+/* The same before a start as a standby, as far as a moment allows: work_keep_unarchived() does the rest. */
+void archive_save_some(struct work *w, const struct source *s);
+
+/* Behind a rewind, which brings the marks of the source, too: what waits there is not for this server to archive. */
+void archive_leave_to_source(struct work *w);
+
+/* --- work-logical.c */
+
+/* The job that keeps failover slots ready: on a standby of order.primary, or without that on the primary. */
+
+/* For how long subscribers wait for a standby that has gone. A primary that is cut off is closed by then. */
+enum { LOGICAL_PATIENCE_SEC = 30 };
+
+work_job work_logical;
+
+/* --- work-pause.c */
+
+/*
+ * Whoever pauses the replay of a delayed standby wants data that the next WAL destroys, and PostgreSQL
+ * forgets a pause when it restarts. So a paused standby gets the longest possible delay in its files.
+ * That holds replay up, whoever starts the server, until the agent has paused it again.
+ */
+
+/* Brings the files into line with the pause, or after a restart the pause with the files. */
+work_job work_keep_pause;
+
+/* The text of a postgresql.auto.conf without that delay; free() it. */
+char *pause_without_hold(const char *text);
+
+/* --- work-restore.c */
+
+/* A backup that somebody has restored into the data directory, with recovery.signal and its recovery settings. */
+
+/* Whether it waits for its recovery. Reads only small files, so the event loop may ask. */
+bool restore_is_pending(const struct settings *s);
+
+/* Fails if it waits for its recovery: any other start would lose what it is to recover. */
+int restore_refuse_pending(struct work *w);
+
+/* The same, but a backup without a target may become a standby, which recovers all of it. */
+int restore_refuse_targeted(struct work *w);
+
+/* Leaves the recovery to the administrator's settings alone, and finds out whether they have a target. */
+int restore_prepare(struct work *w);
+
+/*
+ * Backup tools write restore_command into postgresql.auto.conf, where it would overrule ARCHIVE_OFF for the rest of
+ * this database's life. Moves it into failoverd.conf.
+ */
+int restore_move_command(struct work *w);

@@ -1,0 +1,254 @@
+/* What PostgreSQL's agent does by itself, between steps. */
+#pragma once
+
+#include "actions/agent/agent.h"
+#include "actions/postgres/formats/formats.h"
+#include "actions/postgres/session.h"
+#include "election/base/buffer.h"
+
+/* --- round.c: Questions that have time. */
+
+struct question {
+        const char *before;
+        void (*put)(struct buffer *b,
+                    const struct settings *s); /* what stands behind that, or NULL */
+        const char *after; /* and behind that, or NULL */
+        const char *trouble; /* how a failure is told */
+        bool is_for_standby; /* only */
+        void (*take)(struct agent *a, const PGresult *result); /* NULL: the question does it all */
+};
+
+struct round {
+        struct instant again; /* not begun before */
+        bool is_due; /* as soon as there is a connection for it */
+        unsigned next; /* question; or the one under way */
+};
+
+/* Begins a round if it is time, and there is nothing else to do. */
+void round_keep(struct agent *a);
+/* The background connection is there. */
+void round_ready(struct agent *a);
+/* The server is gone or a new one. */
+void round_forget(struct agent *a);
+
+/* --- access.c: Who gets into the server, and what for. */
+
+struct access {
+        /* members, rights or the database for our sessions may be others than they should */
+        bool is_wanted;
+        char error[TEXT_SIZE]; /* of the last time */
+};
+
+/* Brings it up to date if that is wanted and the server runs. */
+extern const struct task_kind access_task;
+/* Whether replication_user may do what it has to, and where. */
+extern const struct question access_rights;
+/* Why the server refuses our sessions, also while others go on that were there before; or empty. */
+const char *access_trouble(const struct agent *a);
+
+/* --- archive.c: WAL of a former primary that the archive lacks. */
+
+struct archive {
+        bool is_kept; /* nothing of that kind is left there */
+        bool lacks_room; /* or cannot be kept for another reason */
+        unsigned n_looks; /* at this server */
+        unsigned n_failed; /* in a row */
+        struct instant retry_at; /* of a command that has failed */
+        bool only_looks; /* the job, because it began before that */
+        char warning[TEXT_SIZE]; /* what an operator should know of it, or empty */
+};
+
+/* Whether a primary gets rid of its WAL. */
+extern const struct question archive_late;
+/* Takes that WAL away from a standby. Reset it when the server becomes the primary. */
+extern const struct task_kind archive_keep_task;
+/* Hands it over to the archive. */
+extern const struct task_kind archive_task;
+
+/* --- crash.c: Where the WAL of a crashed primary ends. */
+
+struct crash {
+        char system_id[24];
+        uint32_t timeline; /* 0: the last server was no primary */
+        uint64_t lsn; /* that it was at, by its last answer */
+        uint64_t end; /* 0: not known */
+        bool is_read;
+};
+
+extern const struct task_kind crash_task;
+
+/* The server has said that it is the primary. */
+void crash_note_primary(struct agent *a);
+/* Looks for the end, once, when a server that was the primary recovers. */
+void crash_look(struct agent *a);
+/* The server, or what the next one finds, is a standby. */
+void crash_forget(struct agent *a);
+
+/* --- fitness.c: Whether this standby could take over. */
+
+struct fitness {
+        bool was_paused;
+        bool is_short; /* of something that replay needs: it cannot become the primary */
+        unsigned restarts; /* with raised settings, without success */
+        char upstream[NAME_SIZE]; /* with whom it was compared */
+        char text[TEXT_SIZE]; /* what speaks against it, or empty */
+};
+
+extern const struct task_kind fitness_task;
+/* The member that the standby receives from, if it is one. */
+bool fitness_find_upstream(const struct agent *a, struct member *ret);
+
+/* --- guard.c: Keeping others from starting a writable server. */
+
+struct guard {
+        struct process *worker; /* waits until the file can stand, and writes it */
+        bool waits_for_removal; /* that worker: by a promotion */
+        bool is_leaving; /* the agent exits when that worker ends or is cancelled */
+        struct process *notes; /* writes what belongs to it, and nobody waits for */
+        struct instant again; /* not before */
+};
+
+/* Puts the guard of a running primary in its place if it is missing. */
+void guard_look(struct agent *a);
+/* The server is about to remove the file, in a promotion: it comes back as soon as that has happened. */
+void guard_begin(struct agent *a);
+/* Whether it stands, or could not be written, which has been said then. */
+bool guard_is_settled(struct agent *a);
+/*
+ * Ends the agent, with a file in the place of the link that stands beside a primary: agents of earlier
+ * versions, one of which may be next, can write over that only.
+ */
+void guard_leave(struct agent *a);
+/* The server is gone. */
+void guard_end(struct agent *a);
+
+/* --- log.c: Keeps the server's log in the state directory small. */
+
+extern const struct task_kind log_task;
+
+/* --- logical.c */
+
+/* Logical replication slots with failover = true, from PostgreSQL 17 on: kept ready on the standbys. */
+
+struct logical {
+        struct instant known_until; /* what follows counts */
+        bool was_standby;
+        uint32_t streamer; /* the receiver at the last look */
+        unsigned n_ready; /* slots from which subscribers could go on if this standby took over */
+        unsigned n_own; /* the failover slots of this primary */
+        struct instant demote_at, renewed; /* of the hold at the last look, and since when */
+        char warning[TEXT_SIZE]; /* why another one is not ready, or empty */
+};
+
+extern const struct task_kind logical_task;
+
+/* --- pause.c: The delay of a standby and the pause of its replay, as things to remember (work-pause.c). */
+
+struct pause_sight {
+        bool is_taken;
+        bool in_recovery;
+        bool is_paused;
+        usec_t delay;
+};
+
+struct pause {
+        struct pause_sight begun; /* what the last job was told, */
+        struct pause_sight done; /* and the last one that has succeeded */
+        bool is_held; /* somebody has paused this delayed standby */
+};
+
+extern const struct task_kind pause_task;
+
+/* --- proofs.c: The probes of a PostgreSQL server; see actions/agent/report/report.h. */
+
+extern const struct task_kind commit_probe, server_probe;
+
+/* Judges a standby's receiver and replay by the answer that has just come. */
+void standby_look(struct agent *a);
+
+/* --- recovery.c: What recovery does, and waits for. */
+
+struct recovery {
+        struct instant since; /* it is looked at; NEVER: there is no need to */
+        struct instant looked;
+        char segment[32]; /* of WAL where it is */
+        uint64_t work; /* that was done at work_since */
+        struct instant work_since;
+        pid_t command; /* restore_command, if that runs */
+        struct instant command_since;
+        char text[TEXT_SIZE];
+        char told[TEXT_SIZE];
+        struct instant tell_at; /* the journal hears of it */
+};
+
+/* Looks at a server that starts or is promoted, a few times a second however often it is called. */
+void recovery_look(struct agent *a);
+void recovery_begin_promotion(struct agent *a);
+/* Whether nothing has moved for so long that a server which starts misses something. */
+bool recovery_stands_still(const struct agent *a);
+/* Whether restore_command has run for so long that nothing more is expected of it. */
+bool recovery_hangs_in_command(const struct agent *a);
+/* What a server that does not answer yet, or a promotion, is doing; empty if neither is the case. */
+const char *recovery_trouble(const struct agent *a);
+/* The server is gone. */
+void recovery_forget(struct agent *a);
+
+/* --- service.c */
+
+/* The settings of the whole service: tries each version that failoverd tells, and keeps the current one applied. */
+
+struct service_version {
+        uint64_t revision; /* 0: there is none */
+        struct service_files files;
+        bool has_passed; /* its trial */
+        bool is_judged; /* there is something to tell */
+        char error[TEXT_SIZE]; /* of its trial, or of applying it */
+        struct instant again; /* of the next trial */
+};
+
+struct service {
+        struct service_version current, proposed;
+        uint64_t on_trial; /* a revision */
+};
+
+/* A "settings" message. */
+void service_take(struct agent *a, const json_t *message);
+void service_done(struct agent *a);
+
+extern const struct task_kind service_trial_task, service_apply_task;
+
+/* --- slots.c: Replication slots. */
+
+extern const struct question slots_of_members, slots_of_nobody, slots_unread;
+
+/* Appends the array of the other members' slot names as an SQL expression in parentheses. */
+void slots_put_names(struct buffer *b, const struct settings *settings);
+
+/* --- unit.c: Debian's service for this database. */
+
+struct unit {
+        char name[NAME_SIZE]; /* VERSION-NAME, or empty */
+};
+
+extern const struct task_kind unit_task; /* finds the name */
+
+/* The server was found, or is gone. */
+void unit_look(struct agent *a);
+/* Nobody is here to restart it. */
+void unit_leave(struct agent *a);
+
+/* --- upstream.c: What the leader of a standby cluster knows of its upstream. */
+
+struct upstream {
+        char trouble[TEXT_SIZE]; /* what the last check has found, or empty */
+        char rival[TEXT_SIZE]; /* after the promotion: that it has been a primary too, or empty */
+        bool may_have_changed; /* in our settings, since the server was pointed there */
+};
+
+/* Stands for it wherever a member is to be followed. */
+extern const struct member upstream_member;
+
+extern const struct task_kind upstream_task, depose_task;
+
+/* Why a leader does not follow it, or what a promoted one has against it; or empty. */
+const char *upstream_trouble(const struct agent *a);
