@@ -2,39 +2,12 @@
 #include "actions/agent/agent.h"
 
 #include <errno.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "actions/agent/report/loss.h"
-#include "election/base/charset.h"
-
-void agent_log(struct agent *a, const char *level, const char *format, ...)
-{
-        char text[TEXT_SIZE * 2];
-        va_list args;
-
-        va_start(args, format);
-        vsnprintf(text, sizeof(text), format, args);
-        va_end(args);
-        charset_make_plain(text);
-        (void)link_send(a->link,
-                        json_pack("{s:s, s:s, s:s}", "type", "log", "level", level, "text", text));
-}
-
-void agent_warn(struct agent *a, char warning[static TEXT_SIZE], const char *now)
-{
-        if (now[0] != '\0' && warning[0] == '\0')
-                agent_log(a, "warning", "%s", now);
-        snprintf(warning, TEXT_SIZE, "%s", now);
-}
-
-void agent_exit(struct agent *a)
-{
-        event_base_loopbreak(a->base);
-}
 
 void agent_leave(struct agent *a)
 {
@@ -44,16 +17,7 @@ void agent_leave(struct agent *a)
                 agent_exit(a);
 }
 
-void agent_maybe_exit(struct agent *a)
-{
-        if (a->input_ended && !a->hold.armed && !a->closing.active)
-                agent_exit(a);
-        /* Closed before its time: the deadline has nothing left to guard. */
-        if (a->input_ended && !a->closing.active && a->watch.state == WATCH_NONE)
-                agent_exit(a);
-}
-
-void agent_server_gone(struct agent *a, bool crashed)
+static void on_server_gone(struct agent *a, bool crashed)
 {
         a->may_write = false;
         a->promoting = false;
@@ -74,19 +38,8 @@ void agent_server_gone(struct agent *a, bool crashed)
         step_poll(a);
 }
 
-void agent_server_stuck(struct agent *a)
-{
-        a->may_write = false;
-        a->promoting = false;
-        agent_log(a, "error",
-                  "the server was killed; its processes are stuck in disk I/O, but can no longer write");
-        status_send(a, false);
-        step_poll(a);
-}
-
-/* --- Messages */
-
-void agent_locked(struct agent *a)
+/* The lock is ours: begin to act. */
+static void on_locked(struct agent *a)
 {
         int r;
 
@@ -106,6 +59,39 @@ void agent_locked(struct agent *a)
         status_send(a, false);
 }
 
+static void on_tick(void *userdata)
+{
+        struct agent *a = userdata;
+
+        if (!a->locked)
+                return;
+        a->health.has_counted = false;
+        watch_look(a);
+        hold_check_suspension(a);
+        if (a->suspension.is_active) {
+                status_send(a, true);
+                return;
+        }
+        upgrade_look(a);
+        a->database->look(a);
+        disk_look(a);
+        status_repeat(a);
+        step_poll(a);
+        sync_look(a);
+        if (a->database->tend)
+                a->database->tend(a);
+        tasks_look(a);
+}
+
+/* Ticks as often as the settings say now. */
+static int start_ticks(struct agent *a)
+{
+        /* Otherwise reloads in quick succession would postpone the check for ever. */
+        if (a->health.tick.interval == a->settings.health_interval)
+                return 0;
+        return cadence_start(&a->health.tick, a->settings.health_interval);
+}
+
 static int begin(struct agent *a)
 {
         int r;
@@ -113,21 +99,23 @@ static int begin(struct agent *a)
         tasks_init(a);
         r = a->database->init(a);
         if (r == 0)
-                r = health_init(a);
+                r = cadence_init(&a->health.tick, a->base, on_tick, a);
+        if (r == 0)
+                r = start_ticks(a);
         if (r == 0)
                 r = closing_init(a);
         if (r == 0)
                 r = hold_init(a);
         if (r == 0)
-                r = suspension_init(a);
-        if (r == 0)
                 r = epoch_load(a);
         if (r == 0)
-                r = watch_init(a);
+                r = watch_init(a, on_server_gone);
         if (r == 0)
-                r = lock_begin(a);
+                r = lock_begin(a, on_locked);
         return r;
 }
+
+/* --- Messages */
 
 /* Only what can change while the server runs; the rest counts from the next agent on. */
 static void take_later_hello(struct agent *a, const json_t *message)
@@ -145,7 +133,7 @@ static void take_later_hello(struct agent *a, const json_t *message)
         settings_done(&next);
         if (a->database->follow)
                 a->database->follow(a);
-        if (health_follow(a) < 0)
+        if (start_ticks(a) < 0)
                 agent_log(a, "error", "cannot arm the timer of the health check");
 }
 
@@ -183,7 +171,7 @@ static void take_hello(struct agent *a, const json_t *message)
 static void take_run(struct agent *a, const json_t *message)
 {
         step_run(a, message);
-        suspension_look(a);
+        hold_check_suspension(a);
         status_send(a, false);
 }
 
@@ -246,7 +234,7 @@ static void on_closed(struct link *l, int r, void *userdata)
         (void)l;
         (void)r; /* whatever it is, nobody speaks to us any more */
         a->input_ended = true;
-        suspension_look(a);
+        hold_check_suspension(a);
         agent_maybe_exit(a);
 }
 

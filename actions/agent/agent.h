@@ -69,26 +69,23 @@ int agent_new(const struct database *d, struct event_base *base, int fd_in, int 
 void agent_free(struct agent *a);
 DEFINE_CLEANUP(struct agent *, agent_free)
 
-/* Ends the loop; the database stays as it is. */
-void agent_exit(struct agent *a);
-
-/* The same, as soon as nothing of ours is in the way of whoever comes next. */
+/* Calls agent_exit() as soon as nothing of ours is in the way of whoever comes next. */
 void agent_leave(struct agent *a);
 
-/* The lock is ours: begin to act. */
-void agent_locked(struct agent *a);
+/* --- state.c */
 
-/* The server is gone, all of it. @crashed: without having been closed. */
-void agent_server_gone(struct agent *a, bool crashed);
+/* Whether an act of @epoch that takes @budget may begin now; reads the clock. */
+bool hold_covers(const struct agent *a, uint64_t epoch, usec_t budget);
+bool epoch_is_durable(const struct agent *a);
+/* Whether a failed health check may be due to a suspension. */
+bool suspension_excuses(const struct agent *a);
 
-/*
- * What is left of the server was killed, and its disk keeps it in the kernel: it will never act again, which is all
- * that others wait for. It is gone only when the disk goes on, and nothing starts here before that.
- */
-void agent_server_stuck(struct agent *a);
-
+/* Ends the loop; the database stays as it is. */
+void agent_exit(struct agent *a);
 /* With the input at its end, exits when nothing is left to guard. */
 void agent_maybe_exit(struct agent *a);
+
+/* --- log.c */
 
 void agent_log(struct agent *a, const char *level, const char *format, ...)
         __attribute__((format(printf, 3, 4)));

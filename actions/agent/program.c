@@ -7,17 +7,9 @@
 
 #include "actions/agent/agent.h"
 #include "actions/agent/jobs/advice.h"
-#include "election/base/memory.h"
 #include "election/base/version.h"
 #include "system/loop.h"
 #include "system/oom.h"
-
-void memory_end(size_t size)
-{
-        (void)dprintf(STDERR_FILENO, "%s: out of memory: %zu bytes were refused\n",
-                      program_invocation_short_name, size);
-        _exit(MEMORY_EXIT_STATUS);
-}
 
 static void on_terminate(evutil_socket_t signal, short what, void *userdata)
 {

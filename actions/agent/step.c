@@ -1,16 +1,13 @@
-/* Running one step at a time: beginning, stages, deadline, end. */
+/* Begins one step at a time, by the rules of the protocol. step-poll.c advances and ends it. */
 #include "actions/agent/step.h"
 
 #include <assert.h>
 #include <errno.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "actions/agent/agent.h"
-#include "election/base/charset.h"
-#include "election/base/words.h"
 
 #define POLL_INTERVAL (10 * USEC_PER_MSEC)
 #define POLL_HURRIED (2 * USEC_PER_MSEC) /* clients wait for a promotion, */
@@ -38,32 +35,6 @@ static const struct {
         [TYPE_CHECKPOINT] = { .name = "checkpoint" },
         [TYPE_SLOTS] = { .name = "slots" },
 };
-
-struct instant step_deadline(const struct agent *a, const struct step *s)
-{
-        struct instant since = instant_later(s->begun, a->moved);
-
-        return s->kind->is_patient ? instant_earlier(s->deadline, instant_after(since, s->kind->limit)) : s->deadline;
-}
-
-enum progress step_fail(struct step *s, const char *format, ...)
-{
-        va_list args;
-
-        va_start(args, format);
-        words_vprint(s->error, sizeof(s->error), format, args);
-        va_end(args);
-        return STEP_FAILED;
-}
-
-enum progress step_goto(struct step *s, step_stage *stage)
-{
-        for (unsigned i = 0; s->kind->stages[i]; i++)
-                if (s->kind->stages[i] == stage)
-                        s->stage = i;
-        s->fresh = true;
-        return STEP_WAIT;
-}
 
 /* --- What stages use */
 
@@ -122,36 +93,8 @@ enum progress step_close(struct agent *a, struct step *s, enum close_mode mode)
         return STEP_WAIT;
 }
 
-/* --- Beginning and end */
+/* --- Beginning */
 
-static void send_done(struct agent *a, json_int_t id, uint64_t epoch, const struct step *s,
-                      const char *error)
-{
-        usec_t took = s ? instant_until(clock_now(), s->begun) : 0;
-        struct position here = { 0 };
-        char gtids[GTID_TEXT_SIZE];
-
-        /* What a killed server has written last, it has told nobody. */
-        if (!a->watch.stuck)
-                a->database->position(a, &here);
-        gtid_print(&here.gtids, gtids, sizeof(gtids));
-        (void)link_send(a->link,
-                        json_pack("{s:s, s:I, s:I, s:b, s:s, s:I, s:I, s:I, s:s*, s:b}", "type", "done",
-                                  "id", id, "epoch", (json_int_t)epoch, "ok", error == NULL,
-                                  "error", error ? error : "", "took_usec", (json_int_t)took,
-                                  "timeline", (json_int_t)here.timeline, "lsn",
-                                  (json_int_t)here.lsn, "gtid", gtids[0] ? gtids : NULL, "diverged",
-                                  s && s->result.diverged));
-}
-
-static void step_free(struct step *s)
-{
-        if (!s)
-                return;
-        free(s->found);
-        free(s->notes);
-        free(s);
-}
 DEFINE_CLEANUP(struct step *, step_free)
 
 static struct step *step_new(const struct agent *a)
@@ -169,112 +112,10 @@ static struct step *step_new(const struct agent *a)
         return NULL;
 }
 
-/* Takes the step away first, so that whatever is called from here finds none. */
-static void end(struct agent *a, const char *error)
-{
-        struct step *s = a->step;
-        char plain[TEXT_SIZE] = "";
-
-        if (error)
-                snprintf(plain, sizeof(plain), "%s", *error ? error : "failed");
-        charset_make_plain(plain);
-        a->step = NULL;
-        a->starts_standby = false;
-        process_cancel(s->worker);
-        if (a->database->end_step)
-                a->database->end_step(a, s);
-        status_send(a, false);
-        if (s->type != TYPE_OWN)
-                send_done(a, s->id, s->epoch, s, error ? plain : NULL);
-        else if (error && !s->is_taken_over)
-                agent_log(a, "warning", "%s was cancelled: %s", s->name, plain);
-        event_free(s->timer);
-        step_free(s);
-        if (!error)
-                sync_look(a);
-}
-
-void step_cancel(struct agent *a, const char *why)
-{
-        if (a->step)
-                end(a, why);
-}
-
 void step_hold_lost(struct agent *a)
 {
         if (a->step && protocol[a->step->type].needs_hold)
-                end(a, "the hold was not renewed in time");
-}
-
-void step_interrupt(struct agent *a, const char *why)
-{
-        if (a->step && a->step->type != TYPE_DEMOTE)
-                end(a, why);
-}
-
-static enum progress run_stage(struct agent *a, struct step *s)
-{
-        step_stage *stage = s->kind->stages[s->stage];
-        unsigned before = s->stage;
-        enum progress progress;
-
-        if (!stage)
-                return STEP_DONE;
-        progress = stage(a, s);
-        if (progress == STEP_NEXT) {
-                s->stage++;
-                s->fresh = true;
-        } else if (progress == STEP_AGAIN) {
-                s->fresh = true;
-        } else if (progress == STEP_WAIT && s->stage == before) {
-                s->fresh = false;
-        }
-        return progress;
-}
-
-static bool may_begin(struct agent *a, struct step *s)
-{
-        if (s->type == TYPE_DEMOTE)
-                return true;
-        /*
-         * A later process must not obey an older epoch, so the disk knows this one first. And what
-         * is written behind a close (standby.signal) must not meet what a step writes.
-         */
-        return a->locked && epoch_is_durable(a) && !a->closing.active;
-}
-
-static enum progress fail_late(const struct agent *a, struct step *s)
-{
-        const char *why = a->database->trouble(a);
-
-        return step_fail(s, "timed out%s%s", *why ? ": " : "", why);
-}
-
-void step_poll(struct agent *a)
-{
-        struct step *s = a->step;
-        enum progress progress;
-        unsigned stage;
-
-        if (!s || s->polling)
-                return;
-        s->polling = true;
-        do {
-                if (instant_reached(step_deadline(a, s), clock_now())) {
-                        progress = s->error[0] ? STEP_FAILED : fail_late(a, s);
-                        break;
-                }
-                stage = s->stage;
-                progress = may_begin(a, s) ? run_stage(a, s) : STEP_WAIT;
-                /* A stage may have closed the database, and with it ended this step. */
-                if (a->step != s)
-                        return;
-        } while (progress == STEP_NEXT || (progress == STEP_WAIT && s->stage != stage));
-        s->polling = false;
-        if (progress == STEP_DONE)
-                end(a, NULL);
-        else if (progress == STEP_FAILED)
-                end(a, s->error);
+                step_cancel(a, "the hold was not renewed in time");
 }
 
 static void on_timer(evutil_socket_t fd, short what, void *userdata)
@@ -475,7 +316,7 @@ void step_run(struct agent *a, const json_t *message)
                         why = "out of memory";
         }
         if (why) {
-                send_done(a, json_integer_value(json_object_get(message, "id")), s ? s->epoch : 0,
+                step_send_done(a, json_integer_value(json_object_get(message, "id")), s ? s->epoch : 0,
                           s, why);
                 return;
         }

@@ -96,6 +96,11 @@ void step_hold_lost(struct agent *a);
 /* The same, unless the step is what closes the database. */
 void step_interrupt(struct agent *a, const char *why);
 
+/* Tells the executor that @s has ended or was refused. @error is NULL for a success. */
+void step_send_done(struct agent *a, json_int_t id, uint64_t epoch, const struct step *s,
+                    const char *error);
+void step_free(struct step *s);
+
 /* --- For stages */
 
 /* Begins one that nobody has asked for, and that gives way to any other. @primary is whom to follow, or NULL. */

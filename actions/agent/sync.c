@@ -13,11 +13,6 @@
 #define JOB_LIMIT (10 * USEC_PER_SEC)
 /* A program that has lost its connection retries after 5 s. */
 #define QUARANTINE (12 * USEC_PER_SEC)
-/*
- * The engine repeats its order, or that it has none, while the status has a different id. No order
- * has this one, so an engine of any version answers it.
- */
-#define ID_UNKNOWN ((INT64_C(1) << 53) - 1)
 
 bool sync_names(const struct sync_wanted *wanted, const char *name)
 {
@@ -25,11 +20,6 @@ bool sync_names(const struct sync_wanted *wanted, const char *name)
                 if (strcmp(wanted->standbys[i], name) == 0)
                         return true;
         return false;
-}
-
-bool sync_is_unmanaged(const struct sync_wanted *wanted)
-{
-        return wanted->is_known && wanted->id == 0;
 }
 
 void sync_take(struct agent *a, const json_t *order)
@@ -168,21 +158,4 @@ void sync_forget(struct agent *a)
 {
         sync_yield(a);
         a->sync = (struct sync){ .wanted = a->sync.wanted };
-}
-
-json_t *sync_json(const struct agent *a)
-{
-        const struct sync *s = &a->sync;
-        json_int_t id = s->wanted.is_known ? (json_int_t)s->found.id : ID_UNKNOWN;
-        const char *stranger = s->stranger.text,
-                   *other = s->trouble[0] ? s->trouble : s->found.escape;
-        char escape[TEXT_SIZE];
-
-        if (!a->database->synchronize || (sync_is_unmanaged(&s->wanted) && s->found.id == 0))
-                return NULL;
-        words_print(escape, sizeof(escape), "%s%s%s", stranger, stranger[0] && other[0] ? "; " : "",
-                    other);
-        return json_pack("{s:I, s:i, s:I, s:s}", "id", id, "number",
-                         stranger[0] ? 0 : (int)s->found.number, "lsn", (json_int_t)s->found.lsn,
-                         "escape", escape);
 }

@@ -82,6 +82,3 @@ void sync_hurry(struct agent *a);
 void sync_yield(struct agent *a);
 /* The server is gone. */
 void sync_forget(struct agent *a);
-
-/* The answer, as a part of the status; NULL if there is nothing to say. */
-json_t *sync_json(const struct agent *a);

@@ -28,11 +28,11 @@ struct task *task_of(struct agent *a, const struct task_kind *kind)
         return &a->tasks[i];
 }
 
-bool task_is_running(const struct agent *a, const struct task_kind *kind)
+static bool exclusive_task_runs(const struct agent *a)
 {
         for (size_t i = 0; i < TASKS_MAX; i++)
-                if (a->tasks[i].kind == kind)
-                        return a->tasks[i].worker != NULL;
+                if (a->tasks[i].worker && a->tasks[i].kind->is_exclusive)
+                        return true;
         return false;
 }
 
@@ -69,6 +69,8 @@ void task_look(struct agent *a, const struct task_kind *kind)
 
         if (kind->watch)
                 kind->watch(a, t);
+        if (kind->is_exclusive && exclusive_task_runs(a))
+                return;
         if (kind->is_due && instant_reached(t->again, clock_now()) && kind->is_due(a))
                 task_start(a, kind);
 }

@@ -23,6 +23,7 @@ struct task_kind {
         usec_t limit; /* then the child is killed */
         bool outlives_server; /* otherwise it is reset when a server appears or ends */
         bool yields_to_sync; /* it is reset by the first order of synchronous replication */
+        bool is_exclusive; /* it is not due while another such task runs */
 
         /* All of these may be NULL. */
         void (*watch)(struct agent *a, struct task *t); /* at each tick, even during a run */
@@ -44,7 +45,6 @@ void tasks_yield_to_sync(struct agent *a);
 
 /* @kind must be in the database's table. */
 struct task *task_of(struct agent *a, const struct task_kind *kind);
-bool task_is_running(const struct agent *a, const struct task_kind *kind);
 /* Starts it if it is due, without waiting for the next tick. */
 void task_look(struct agent *a, const struct task_kind *kind);
 /* Starts it now, unless it is running. */

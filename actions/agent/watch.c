@@ -51,7 +51,21 @@ static void gone(struct agent *a)
         w->stuck = false;
         w->doomed = INSTANT_NEVER;
         event_del(w->reaper);
-        agent_server_gone(a, w->crashed);
+        w->on_gone(a, w->crashed);
+}
+
+/*
+ * What is left of the server was killed, and its disk keeps it in the kernel: it will never act again, which is all
+ * that others wait for. It is gone only when the disk goes on, and nothing starts here before that.
+ */
+static void report_stuck(struct agent *a)
+{
+        a->may_write = false;
+        a->promoting = false;
+        agent_log(a, "error",
+                  "the server was killed; its processes are stuck in disk I/O, but can no longer write");
+        status_send(a, false);
+        step_poll(a);
 }
 
 /* Of the server's processes, all of which were killed: do they only wait for the disk? */
@@ -71,7 +85,7 @@ static void look_at_doomed(struct agent *a, const pid_t *pids, int n)
         if (w->stuck || n <= 0 || !instant_reached(instant_after(w->doomed, DOOMED_GRACE), now))
                 return;
         w->stuck = true;
-        agent_server_stuck(a);
+        report_stuck(a);
 }
 
 /* A round of making sure; again in a moment as long as somebody is there. */
@@ -266,11 +280,12 @@ void watch_kill(struct agent *a)
         look_at_doomed(a, pids, n);
 }
 
-int watch_init(struct agent *a)
+int watch_init(struct agent *a, void (*on_gone)(struct agent *a, bool crashed))
 {
         struct watch *w = &a->watch;
 
         w->pidfd = -1;
+        w->on_gone = on_gone;
         w->reaper = event_new(a->base, -1, 0, on_reaper, a);
         if (!w->reaper)
                 return -ENOMEM;

@@ -36,6 +36,7 @@ struct sighting {
 };
 
 struct watch {
+        void (*on_gone)(struct agent *a, bool crashed);
         enum watch_state state;
         char data_dir[PATH_SIZE]; /* real path */
         pid_t pid;
@@ -58,7 +59,8 @@ struct watch {
         struct process *inspector;
 };
 
-int watch_init(struct agent *a);
+/* @on_gone is called when all of a server is gone. @crashed: without having been closed. */
+int watch_init(struct agent *a, void (*on_gone)(struct agent *a, bool crashed));
 /* Looks at the pid file and the process; finds a new server, and notices what has changed. */
 void watch_look(struct agent *a);
 /* Looks at the data directory of a stopped server again. */

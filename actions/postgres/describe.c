@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "actions/postgres/jobs/wal/wal.h"
+#include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/server.h"
 #include "election/base/words.h"
 #include "system/files.h"
@@ -162,15 +162,6 @@ void server_describe(const struct agent *a, struct status *ret)
                 describe_stopped(a, ret);
         else
                 describe_alive(a, ret);
-}
-
-enum role server_role(const struct agent *a)
-{
-        const struct view *v = &a->server->view;
-
-        return !v->known || v->has_target ? ROLE_UNKNOWN
-               : v->in_recovery           ? ROLE_STANDBY
-                                          : ROLE_PRIMARY;
 }
 
 void server_position(const struct agent *a, struct position *ret)

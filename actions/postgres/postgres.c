@@ -9,17 +9,70 @@
 #include "actions/postgres/stages.h"
 #include "actions/postgres/tasks/tasks.h"
 #include "actions/postgres/titles.h"
+#include "election/base/memory.h"
 
 enum {
         PIDFILE_SIZE = 4096,
 };
 
+/* --- Events of the sessions */
+
+static void on_ready(void *userdata)
+{
+        struct agent *a = userdata;
+
+        a->server->pulse.probe_bad = false; /* this new connection has got an answer */
+        if (session_is_free(a->server->watching))
+                view_hurry(a);
+        step_poll(a);
+}
+
+static void on_background_ready(void *userdata)
+{
+        struct agent *a = userdata;
+
+        step_background_ready(a);
+        round_ready(a);
+        /* It was to show only whether the server lets us in. */
+        if (!a->step && session_is_free(a->server->background))
+                session_reset(a->server->background);
+}
+
+/* A lost connection often is the first sign of a crash, but the pidfd is the proof. */
+static void on_lost(void *userdata)
+{
+        struct agent *a = userdata;
+
+        watch_look(a);
+        step_poll(a);
+}
+
+/* The server lives, and what it complains about may be mended. */
+static void on_refused(void *userdata)
+{
+        struct agent *a = userdata;
+
+        task_look(a, &access_task);
+        status_send(a, false);
+}
+
 /* --- The agent begins and ends */
 
 static int init(struct agent *a)
 {
-        a->server = calloc(1, sizeof(*a->server));
-        return a->server ? view_init(a) : -ENOMEM;
+        const struct session_events events = { .on_ready = on_ready,
+                                               .on_lost = on_lost,
+                                               .on_refused = on_refused };
+        const struct session_events background = { .on_ready = on_background_ready,
+                                                   .on_refused = on_refused };
+        const struct settings *settings = &a->settings;
+        struct server *s = must_alloc(1, sizeof(*s));
+
+        a->server = s;
+        TRY(session_new(a->base, settings, settings->health_timeout, &events, a, &s->watching));
+        TRY(session_new(a->base, settings, 0, &events, a, &s->acting));
+        TRY(session_new(a->base, settings, 0, &background, a, &s->background));
+        return view_init(a);
 }
 
 static void done(struct agent *a)
@@ -31,6 +84,9 @@ static void done(struct agent *a)
         unit_leave(a);
         guard_end(a);
         service_done(a);
+        session_free(s->watching);
+        session_free(s->acting);
+        session_free(s->background);
         view_done(a);
         free(s);
         a->server = NULL;
@@ -46,7 +102,7 @@ static const struct task_kind starters_task = {
 static void begin(struct agent *a)
 {
         unit_look(a);
-        step_look_at_copy(a);
+        server_check_copy(a);
         view_hurry(a);
         /* A service that has had a master is ours to start, whichever agent has set it up. */
         if (a->epoch.highest > 0)
@@ -165,7 +221,7 @@ const struct database postgres = {
         .more_proofs = 1U << PROOF_STANDBYS | 1U << PROOF_RECEIVER,
         .role = server_role,
         .position = server_position,
-        .find_upstream = fitness_find_upstream,
+        .find_upstream = server_find_upstream,
         .trouble = server_trouble,
         .describe = server_describe,
 

@@ -239,15 +239,20 @@ struct server {
         bool checkpoint_wanted; /* as soon as there is a connection for it */
 };
 
-/* For the table in postgres.c; describe.c, commit-log.c */
+/* Stands for the upstream of a standby cluster wherever a member is to be followed. */
+extern const struct member upstream_member;
 enum role server_role(const struct agent *a);
+/* The member that the standby receives from, if it is one. */
+bool server_find_upstream(const struct agent *a, struct member *ret);
+/* Reads WORK_UNCHECKED_MARK into is_unchecked. The operator has vouched for a copy that is the primary. */
+void server_check_copy(struct agent *a);
+
+/* For the table in postgres.c; describe.c, commit-log.c */
 void server_position(const struct agent *a, struct position *ret);
 const char *server_trouble(const struct agent *a);
 void server_describe(const struct agent *a, struct status *ret);
 bool server_find_log(const char *data_dir, struct commit_log *ret);
 
-/* Reads WORK_UNCHECKED_MARK into is_unchecked. The operator has vouched for a copy that is the primary. */
-void step_look_at_copy(struct agent *a);
 /* The connection for checkpoints is there. */
 void step_background_ready(struct agent *a);
 /* Closes a standby and starts it again. */

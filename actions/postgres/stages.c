@@ -1,4 +1,4 @@
-/* What the steps of PostgreSQL's agent have in common: jobs, queries, arguments. */
+/* What the steps of PostgreSQL's agent have in common: jobs, queries, and shared stages. */
 #include "actions/postgres/stages.h"
 
 #include <string.h>
@@ -87,63 +87,75 @@ enum progress stage_look(struct agent *a, struct step *s)
         return STEP_WAIT;
 }
 
-static void follow_upstream(struct step *s)
+enum progress stage_explain(struct agent *a, struct step *s)
 {
-        s->order.has_primary = true;
-        s->order.primary = upstream_member;
+        if (!s->notes->explaining) {
+                s->notes->explaining = true;
+                return STEP_AGAIN;
+        }
+        return stage_work(a, s, work_explain);
 }
 
-/* The first leader of a standby cluster gets its database as any standby does. */
-static const char *take_first_leader(const struct agent *a, struct step *s, bool adopts)
+enum progress stage_known(struct agent *a, struct step *s)
 {
-        bool has_upstream = a->settings.own->upstream[0] != '\0';
-
-        if (!adopts && !has_upstream)
-                return "upstream is not set; to follow only an archive, restore a backup and add --adopt";
-        if (a->watch.state == WATCH_ALIVE && server_role(a) == ROLE_PRIMARY)
-                return "a primary is running here: stop it first";
-        follow_upstream(s);
-        s->kind = !adopts ? &step_clone : has_upstream ? &step_rejoin : &step_adopt_backup;
-        return NULL;
+        if (a->watch.state != WATCH_ALIVE)
+                return stage_explain(a, s);
+        if (s->fresh)
+                view_hurry(a);
+        if (a->watch.foreign)
+                return step_fail(s, "the server running here belongs to another user");
+        if (a->server->view.known)
+                return STEP_NEXT;
+        recovery_look(a);
+        return STEP_WAIT;
 }
 
-static const char *take_bootstrap_method(const struct agent *a, struct step *s, const char *method)
+enum progress stage_start(struct agent *a, struct step *s)
 {
-        struct details *d = &s->notes->details;
-
-        if (strcmp(method, "follow-clone") == 0 || strcmp(method, "follow-adopt") == 0)
-                return take_first_leader(a, s, strcmp(method, "follow-adopt") == 0);
-        d->may_restart = strcmp(method, "adopt-restart") == 0;
-        d->may_be_standby = strcmp(method, "adopt-standby") == 0;
-        if (strcmp(method, "recover") == 0)
-                s->kind = &step_recover;
-        else if (strcmp(method, "adopt-recovered") == 0)
-                s->kind = &step_adopt_recovered;
-        d->adopt = d->may_restart || d->may_be_standby || s->kind != &step_bootstrap ||
-                   strcmp(method, "adopt") == 0;
-        return d->adopt || strcmp(method, "initdb") == 0 ? NULL : "unknown method";
+        if (s->fresh && a->watch.state != WATCH_NONE) {
+                if (a->watch.state == WATCH_ALIVE)
+                        return STEP_NEXT;
+                return STEP_AGAIN;
+        }
+        a->starts_standby = true;
+        return stage_work(a, s, work_start);
 }
 
-const char *stages_take_args(const struct agent *a, struct step *s, const json_t *args)
+enum progress stage_inspect(struct agent *a, struct step *s)
 {
-        const char *method = json_string_value(json_object_get(args, "method"));
-        struct details *d = &s->notes->details;
+        (void)s;
+        if (a->watch.state != WATCH_NONE)
+                return STEP_NEXT;
+        if (s->fresh)
+                watch_inspect(a);
+        return a->watch.inspector ? STEP_WAIT : STEP_NEXT;
+}
 
-        s->notes->before_restart = json_is_true(json_object_get(args, "restart"));
-        d->in_standby_cluster = json_is_true(json_object_get(args, "standby_cluster"));
-        d->is_stale = json_is_true(json_object_get(args, "stale"));
-        d->from_primary = d->is_stale; /* this site's backups are as stale as its data */
-        if (s->type == TYPE_LEAD)
-                follow_upstream(s);
-        d->rewind = a->settings.may_rewind;
-        d->clone = a->settings.may_clone;
-        if (!method || strcmp(method, "auto") == 0)
-                return NULL;
-        if (s->type == TYPE_BOOTSTRAP)
-                return take_bootstrap_method(a, s, method);
-        d->rewind = strcmp(method, "rewind") == 0;
-        d->clone = d->copy = strcmp(method, "clone") == 0;
-        return d->rewind || d->clone ? NULL : "unknown method";
+enum progress stage_guarded(struct agent *a, struct step *s)
+{
+        (void)s;
+        return guard_is_settled(a) ? STEP_NEXT : STEP_WAIT;
+}
+
+enum progress stage_refuse_primary(struct agent *a, struct step *s)
+{
+        if (a->watch.state == WATCH_ALIVE && (a->watch.foreign || a->may_write) &&
+            (a->server->view.known || a->watch.foreign))
+                return step_fail(s, "the server running here may be the primary; demote it first");
+        return STEP_NEXT;
+}
+
+enum progress stage_close(struct agent *a, struct step *s)
+{
+        if (s->fresh && stage_refuse_primary(a, s) == STEP_FAILED)
+                return STEP_FAILED;
+        /* Stale data are replaced anyway, and a WAL receiver that is ahead of its source can ignore a fast shutdown. */
+        return step_close(a, s, s->notes->details.is_stale ? CLOSE_IMMEDIATE : CLOSE_FAST);
+}
+
+enum progress stage_starters(struct agent *a, struct step *s)
+{
+        return stage_work(a, s, work_starters);
 }
 
 void stages_end_step(struct agent *a, struct step *s)

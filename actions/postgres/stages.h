@@ -40,6 +40,7 @@ enum progress stage_look(struct agent *a, struct step *s);
 step_stage stage_start; /* starts a stopped server as a standby */
 step_stage stage_explain; /* the server is gone; its log may say why */
 step_stage stage_known; /* waits until a running server has said what it is */
+step_stage stage_refuse_primary; /* fails if the running server may be one */
 step_stage stage_close; /* closes a running standby; refuses a primary */
 step_stage stage_streaming; /* waits until it streams from the primary */
 step_stage stage_open; /* asks a standby to become the primary */
@@ -51,7 +52,8 @@ step_stage stage_leave_target; /* closes a server that recovers to a target; ref
 
 /* The steps, by file. */
 extern const struct step_kind step_start, step_restart, step_demote; /* step-server.c */
-extern const struct step_kind step_promote, step_checkpoint; /* step-promote.c */
+extern const struct step_kind step_promote; /* step-promote.c */
+extern const struct step_kind step_checkpoint; /* step-checkpoint.c */
 extern const struct step_kind step_follow, step_freeze, step_unfreeze, step_position,
         step_slots; /* step-standby.c */
 extern const struct step_kind step_rejoin, step_clone, step_bootstrap,

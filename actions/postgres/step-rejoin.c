@@ -16,22 +16,6 @@ enum {
 #define CHECK_INTERVAL USEC_PER_SEC
 #define PATIENCE (30 * USEC_PER_SEC) /* for a rejoined server to stream, before it is cloned */
 
-static enum progress refuse_primary(struct agent *a, struct step *s)
-{
-        if (a->watch.state == WATCH_ALIVE && (a->watch.foreign || a->may_write) &&
-            (a->server->view.known || a->watch.foreign))
-                return step_fail(s, "the server running here may be the primary; demote it first");
-        return STEP_NEXT;
-}
-
-enum progress stage_close(struct agent *a, struct step *s)
-{
-        if (s->fresh && refuse_primary(a, s) == STEP_FAILED)
-                return STEP_FAILED;
-        /* Stale data are replaced anyway, and a WAL receiver that is ahead of its source can ignore a fast shutdown. */
-        return step_close(a, s, s->notes->details.is_stale ? CLOSE_IMMEDIATE : CLOSE_FAST);
-}
-
 /* While the server still runs, and knows the names of its tables. A failure holds up nothing. */
 static enum progress count_lost(struct agent *a, struct step *s)
 {
@@ -59,7 +43,7 @@ static enum progress rejoin_known(struct agent *a, struct step *s)
                 recovery_look(a);
                 return recovery_stands_still(a) ? STEP_NEXT : STEP_WAIT;
         }
-        return refuse_primary(a, s);
+        return stage_refuse_primary(a, s);
 }
 
 /* A standby that runs may only need to be told whom to follow. */
@@ -101,22 +85,12 @@ static enum progress close_that_of_others(struct agent *a, struct step *s)
         return step_goto(s, rejoin_known);
 }
 
-void step_look_at_copy(struct agent *a)
-{
-        char path[PATH_SIZE + 32];
-
-        snprintf(path, sizeof(path), "%s/" WORK_UNCHECKED_MARK, a->settings.state_dir);
-        if (server_role(a) == ROLE_PRIMARY)
-                (void)unlink(path); /* tried again at the next look */
-        a->server->is_unchecked = access(path, F_OK) == 0;
-}
-
 /* Whatever a rejoin or copy has come to, once its files are in place. */
 static void note_attempt(struct agent *a, const struct findings *found)
 {
         struct server *s = a->server;
 
-        step_look_at_copy(a);
+        server_check_copy(a);
         s->n_rewinds = found->cause == CAUSE_REWIND ? s->n_rewinds + 1 : 0;
         if (found->cloned || found->cause == CAUSE_COPY)
                 attempts_note_copy(&a->attempts, clock_now());
@@ -317,11 +291,6 @@ const struct step_kind step_rejoin = {
 };
 
 /* --- clone */
-
-enum progress stage_starters(struct agent *a, struct step *s)
-{
-        return stage_work(a, s, work_starters);
-}
 
 /* While the server that is here still runs: what is missing costs nothing then. */
 static enum progress clone_check(struct agent *a, struct step *s)

@@ -9,56 +9,6 @@
 #define START_LIMIT (60 * USEC_PER_SEC)
 #define PG_CTL_PATIENCE (5 * USEC_PER_SEC)
 
-enum progress stage_explain(struct agent *a, struct step *s)
-{
-        if (!s->notes->explaining) {
-                s->notes->explaining = true;
-                return STEP_AGAIN;
-        }
-        return stage_work(a, s, work_explain);
-}
-
-enum progress stage_known(struct agent *a, struct step *s)
-{
-        if (a->watch.state != WATCH_ALIVE)
-                return stage_explain(a, s);
-        if (s->fresh)
-                view_hurry(a);
-        if (a->watch.foreign)
-                return step_fail(s, "the server running here belongs to another user");
-        if (a->server->view.known)
-                return STEP_NEXT;
-        recovery_look(a);
-        return STEP_WAIT;
-}
-
-enum progress stage_start(struct agent *a, struct step *s)
-{
-        if (s->fresh && a->watch.state != WATCH_NONE) {
-                if (a->watch.state == WATCH_ALIVE)
-                        return STEP_NEXT;
-                return STEP_AGAIN;
-        }
-        a->starts_standby = true;
-        return stage_work(a, s, work_start);
-}
-
-enum progress stage_inspect(struct agent *a, struct step *s)
-{
-        (void)s;
-        if (a->watch.state != WATCH_NONE)
-                return STEP_NEXT;
-        if (s->fresh)
-                watch_inspect(a);
-        return a->watch.inspector ? STEP_WAIT : STEP_NEXT;
-}
-
-enum progress stage_guarded(struct agent *a, struct step *s)
-{
-        (void)s;
-        return guard_is_settled(a) ? STEP_NEXT : STEP_WAIT;
-}
-
 static enum progress start_verify(struct agent *a, struct step *s)
 {
         if (!a->server->view.in_recovery)

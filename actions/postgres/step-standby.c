@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/stages.h"
 
 enum {
@@ -159,7 +160,7 @@ static enum progress ask_with_names(struct agent *a, struct step *s, const char 
         if (a->watch.state != WATCH_ALIVE || !a->server->view.known)
                 return step_fail(s, "the server is not running");
         buffer_put_text(&sql, before);
-        slots_put_names(&sql, &a->settings);
+        work_put_slot_names(&sql, &a->settings);
         buffer_put_text(&sql, after);
         buffer_put_u8(&sql, '\0');
         return stage_ask(a, s, a->server->acting, (const char *)sql.bytes);

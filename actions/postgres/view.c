@@ -222,7 +222,7 @@ bool view_take(struct agent *a, const PGresult *result, struct instant asked)
         v->deposed = !v->in_recovery && is_true(result, COLUMN_DEPOSED);
         v->known = true;
         if (a->server->is_unchecked && !v->in_recovery)
-                step_look_at_copy(a);
+                server_check_copy(a);
         v->asked = asked;
         v->taken = clock_now();
         promotion_heard(a, v->in_recovery);
@@ -310,45 +310,6 @@ static void on_retry(evutil_socket_t fd, short what, void *userdata)
         view_hurry(a);
 }
 
-static void on_ready(void *userdata)
-{
-        struct agent *a = userdata;
-
-        a->server->pulse.probe_bad = false; /* this new connection has got an answer */
-        if (session_is_free(a->server->watching))
-                view_hurry(a);
-        step_poll(a);
-}
-
-static void on_background_ready(void *userdata)
-{
-        struct agent *a = userdata;
-
-        step_background_ready(a);
-        round_ready(a);
-        /* It was to show only whether the server lets us in. */
-        if (!a->step && session_is_free(a->server->background))
-                session_reset(a->server->background);
-}
-
-/* A lost connection often is the first sign of a crash, but the pidfd is the proof. */
-static void on_lost(void *userdata)
-{
-        struct agent *a = userdata;
-
-        watch_look(a);
-        step_poll(a);
-}
-
-/* The server lives, and what it complains about may be mended. */
-static void on_refused(void *userdata)
-{
-        struct agent *a = userdata;
-
-        task_look(a, &access_task);
-        status_send(a, false);
-}
-
 /*
  * When one of its processes has crashed, the server ends all others and recovers, under the same postmaster, which
  * tells it to clients only.
@@ -431,19 +392,11 @@ void view_forget(struct agent *a)
 
 int view_init(struct agent *a)
 {
-        const struct session_events events = { .on_ready = on_ready, .on_lost = on_lost, .on_refused = on_refused };
-        const struct session_events background = { .on_ready = on_background_ready, .on_refused = on_refused };
         const struct settings *settings = &a->settings;
         struct server *s = a->server;
         int r;
 
-        r = session_new(a->base, settings, settings->health_timeout, &events, a, &s->watching);
-        if (r == 0)
-                r = session_new(a->base, settings, 0, &events, a, &s->acting);
-        if (r == 0)
-                r = session_new(a->base, settings, 0, &background, a, &s->background);
-        if (r == 0)
-                r = probe_new(a->base, settings, on_probe, a, &s->probe);
+        r = probe_new(a->base, settings, on_probe, a, &s->probe);
         if (r < 0)
                 return r;
         s->pulse.retry = event_new(a->base, -1, 0, on_retry, a);
@@ -454,9 +407,6 @@ void view_done(struct agent *a)
 {
         struct server *s = a->server;
 
-        session_free(s->watching);
-        session_free(s->acting);
-        session_free(s->background);
         probe_free(s->probe);
         if (s->pulse.retry)
                 event_free(s->pulse.retry);

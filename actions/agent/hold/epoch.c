@@ -87,8 +87,3 @@ void epoch_keep(struct agent *a)
         if (a->locked && a->epoch.durable < a->epoch.highest && !a->epoch.writer)
                 write_epoch(a);
 }
-
-bool epoch_is_durable(const struct agent *a)
-{
-        return a->epoch.durable == a->epoch.highest;
-}

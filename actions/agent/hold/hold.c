@@ -56,14 +56,24 @@ static void on_demote_at(void *userdata)
                 close_now(a);
 }
 
-void hold_close(struct agent *a)
+void hold_check_suspension(struct agent *a)
 {
-        close_now(a);
+        if (!suspension_advance(a))
+                close_now(a);
+}
+
+static void on_suspension_timer(void *userdata)
+{
+        struct agent *a = userdata;
+
+        link_read(a->link); /* a newer hold may be waiting */
+        hold_check_suspension(a);
 }
 
 int hold_init(struct agent *a)
 {
-        return timer_new(a->base, on_demote_at, a, &a->hold.timer);
+        TRY(timer_new(a->base, on_demote_at, a, &a->hold.timer));
+        return timer_new(a->base, on_suspension_timer, a, &a->suspension.timer);
 }
 
 static void acknowledge(struct agent *a, uint64_t epoch, bool ok)
@@ -91,7 +101,7 @@ void hold_take(struct agent *a, const json_t *message)
         h->suspend_until = take_instant(message, "suspend_until");
         timer_arm(h->timer, h->demote_at);
         acknowledge(a, epoch, true);
-        suspension_look(a);
+        hold_check_suspension(a);
         cadence_join(&a->health.tick, clock_now());
 }
 
@@ -101,14 +111,4 @@ void hold_release(struct agent *a, const json_t *message)
                 return;
         a->hold.armed = false;
         timer_arm(a->hold.timer, INSTANT_FOREVER);
-}
-
-bool hold_covers(const struct agent *a, uint64_t epoch, usec_t budget)
-{
-        bool closes = a->closing.active && !a->closing.renews && a->watch.state != WATCH_NONE;
-        const struct hold *h = &a->hold;
-
-        /* A close has begun at demote_at at the latest, so nothing may begin behind it. */
-        return h->armed && h->epoch == epoch && !closes &&
-               !instant_reached(instant_before(h->demote_at, budget), clock_now());
 }

@@ -25,10 +25,8 @@ struct hold {
 int hold_init(struct agent *a);
 void hold_take(struct agent *a, const json_t *message);
 void hold_release(struct agent *a, const json_t *message);
-/* Shuts the server down, because the hold has ended. */
-void hold_close(struct agent *a);
-/* Whether an act of @epoch that takes @budget may begin now; reads the clock. */
-bool hold_covers(const struct agent *a, uint64_t epoch, usec_t budget);
+/* Advances a suspension, if there is one, and shuts the server down if it cannot go on. */
+void hold_check_suspension(struct agent *a);
 
 /* --- epoch.c: The highest epoch, on disk before a step of it begins. */
 
@@ -48,11 +46,11 @@ int epoch_load(struct agent *a);
 bool epoch_accept(struct agent *a, uint64_t epoch);
 /* Begins to write the highest epoch if the disk has an older one. */
 void epoch_keep(struct agent *a);
-bool epoch_is_durable(const struct agent *a);
 
 /* --- lock.c: One agent at a time. */
 
 struct lock {
+        void (*on_locked)(struct agent *a);
         int fd;
         bool held;
         struct event *timer;
@@ -62,8 +60,8 @@ struct lock {
         uint64_t start_old;
 };
 
-/* Takes the lock, or begins to wait for it; agent_locked() is called when it is ours. */
-int lock_begin(struct agent *a);
+/* Takes the lock, or begins to wait for it; @on_locked is called when it is ours. */
+int lock_begin(struct agent *a, void (*on_locked)(struct agent *a));
 
 /* --- suspension.c */
 
@@ -83,22 +81,17 @@ struct suspension {
         struct timer *timer;
 };
 
-int suspension_init(struct agent *a);
-
 /* The hold has ended. Returns false if the server must be shut down instead. */
 bool suspension_begin(struct agent *a);
 
-/* Goes on with a suspension, if there is one, or ends it as the hold now says. */
-void suspension_look(struct agent *a);
+/* Goes on with a suspension, if there is one, or ends it as the hold now says. Returns the same. */
+bool suspension_advance(struct agent *a);
 
 /* The server is to be shut down. Returns whether it must be killed, because it may not run again. */
 bool suspension_abort(struct agent *a);
 
 /* In a job after a shutdown: removes the hidden socket of a server that was killed while frozen. */
 void suspension_tidy_up(const struct work *w);
-
-/* Whether a failed health check may be due to a suspension. */
-bool suspension_excuses(const struct agent *a);
 
 /* --- closing.c: Closing the database in time. */
 

@@ -66,7 +66,7 @@ static void try(struct agent *a)
         if (flock(l->fd, LOCK_EX | LOCK_NB) == 0) {
                 write_owner(a);
                 l->held = true;
-                agent_locked(a);
+                l->on_locked(a);
                 return;
         }
         if (!a->hold.armed && !instant_reached(instant_after(l->began, HOLD_WAIT), now)) {
@@ -87,7 +87,7 @@ static void on_timer(evutil_socket_t fd, short what, void *userdata)
         try(userdata);
 }
 
-int lock_begin(struct agent *a)
+int lock_begin(struct agent *a, void (*on_locked)(struct agent *a))
 {
         char path[PATH_SIZE + 16];
 
@@ -98,6 +98,7 @@ int lock_begin(struct agent *a)
         a->lock.timer = event_new(a->base, -1, 0, on_timer, a);
         if (!a->lock.timer)
                 return -ENOMEM;
+        a->lock.on_locked = on_locked;
         a->lock.began = clock_now();
         try(a);
         return 0;

@@ -120,7 +120,8 @@ static void tell_frozen(struct agent *a)
         agent_log(a, "warning", "the server is frozen: the lease was not renewed in time");
 }
 
-static void go_on_freezing(struct agent *a)
+/* Returns false if the server was not frozen in time. */
+static bool go_on_freezing(struct agent *a)
 {
         struct suspension *s = &a->suspension;
         struct instant now = clock_now();
@@ -133,22 +134,22 @@ static void go_on_freezing(struct agent *a)
                 s->frozen_by = INSTANT_NEVER; /* whoever lets it run again has it killed */
                 timer_arm(s->timer, a->hold.suspend_until);
         } else if (instant_reached(s->frozen_by, now)) {
-                hold_close(a);
+                return false;
         } else {
                 timer_arm(s->timer, instant_after(now, ROUND));
         }
+        return true;
 }
 
-void suspension_look(struct agent *a)
+bool suspension_advance(struct agent *a)
 {
         if (!a->suspension.is_active)
-                return;
-        if (hold_covers(a, a->hold.epoch, 0))
+                return true;
+        if (hold_covers(a, a->hold.epoch, 0)) {
                 thaw(a);
-        else if (may_suspend(a))
-                go_on_freezing(a);
-        else
-                hold_close(a);
+                return true;
+        }
+        return may_suspend(a) && go_on_freezing(a);
 }
 
 bool suspension_begin(struct agent *a)
@@ -167,8 +168,7 @@ bool suspension_begin(struct agent *a)
                 s->frozen_by = instant_later(instant_before(h->close_by, window / 4),
                                              instant_after(clock_now(), FREEZE_MIN));
         }
-        suspension_look(a);
-        return true;
+        return suspension_advance(a);
 }
 
 /* S4: a server that ran for another moment could send an answer that it has held back. */
@@ -180,22 +180,4 @@ bool suspension_abort(struct agent *a)
         /* The socket stays hidden: a rename could delay the kill. suspension_tidy_up() removes it. */
         s->is_active = s->has_stopped = s->hides_socket = false;
         return has_stopped;
-}
-
-bool suspension_excuses(const struct agent *a)
-{
-        return a->suspension.is_active || !instant_reached(a->suspension.calm_at, clock_now());
-}
-
-static void on_timer(void *userdata)
-{
-        struct agent *a = userdata;
-
-        link_read(a->link); /* a newer hold may be waiting */
-        suspension_look(a);
-}
-
-int suspension_init(struct agent *a)
-{
-        return timer_new(a->base, on_timer, a, &a->suspension.timer);
 }

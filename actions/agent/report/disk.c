@@ -244,23 +244,3 @@ void disk_look(struct agent *a)
         else if (is_due(a, now) && !a->watch.foreign)
                 begin(a, now);
 }
-
-const struct disk_space *disk_fullest(const struct disk *d)
-{
-        const struct disk_space *data = &d->spaces[0], *log = &d->spaces[1];
-
-        return (double)log->room * (double)data->size < (double)data->room * (double)log->size
-                       ? log
-                       : data;
-}
-
-const char *disk_name_of_state(enum disk_state state)
-{
-        static const char *const names[] = {
-                [DISK_WELL] = "well",
-                [DISK_REFUSES] = "refuses",
-                [DISK_HANGS] = "hangs",
-        };
-
-        return names[state];
-}

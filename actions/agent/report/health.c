@@ -1,4 +1,4 @@
-/* Judging the server by what its database's room sees, and asking for that. */
+/* Judges the server by the results of its database's health checks. */
 #include <stdio.h>
 
 #include "actions/agent/agent.h"
@@ -35,43 +35,4 @@ void health_wait(struct agent *a, const char *reason)
 void health_forget(struct agent *a)
 {
         a->health = (struct health){ .tick = a->health.tick };
-}
-
-static void on_tick(void *userdata)
-{
-        struct agent *a = userdata;
-
-        if (!a->locked)
-                return;
-        a->health.has_counted = false;
-        watch_look(a);
-        suspension_look(a);
-        if (a->suspension.is_active) {
-                status_send(a, true);
-                return;
-        }
-        upgrade_look(a);
-        a->database->look(a);
-        disk_look(a);
-        status_repeat(a);
-        step_poll(a);
-        sync_look(a);
-        if (a->database->tend)
-                a->database->tend(a);
-        tasks_look(a);
-}
-
-int health_follow(struct agent *a)
-{
-        /* Otherwise reloads in quick succession would postpone the check for ever. */
-        if (a->health.tick.interval == a->settings.health_interval)
-                return 0;
-        return cadence_start(&a->health.tick, a->settings.health_interval);
-}
-
-int health_init(struct agent *a)
-{
-        int r = cadence_init(&a->health.tick, a->base, on_tick, a);
-
-        return r < 0 ? r : health_follow(a);
 }

@@ -5,27 +5,10 @@
 
 #define PATIENCE (3 * USEC_PER_SEC) /* covers a switchover, or a machine that is busy */
 #define RETRY (500 * USEC_PER_MSEC)
-#define SLACK (10 * USEC_PER_SEC) /* by which a result may be late */
 /* Shorter than the others: behind a firewall, a failure takes two connect timeouts to count. */
 #define STANDBYS_INTERVAL (5 * USEC_PER_SEC)
 /* For the logins to one other node, which take up to 14 round trips. An older result is late anyway. */
-#define LOGINS_LIMIT (PROOF_INTERVAL + SLACK)
-
-static bool applies(const struct agent *a, enum proof_kind kind)
-{
-        enum role role = a->database->role(a);
-
-        if (a->watch.state != WATCH_ALIVE || a->watch.foreign || role == ROLE_UNKNOWN)
-                return false;
-        return proof_applies(kind, role == ROLE_PRIMARY);
-}
-
-void proof_forget(struct agent *a, enum proof_kind kind)
-{
-        a->proofs.list[kind] = (struct proof){ .state = PROOF_PENDING };
-        a->proofs.at[kind] = clock_now();
-        a->proofs.failing_since[kind] = INSTANT_NEVER;
-}
+#define LOGINS_LIMIT (PROOF_INTERVAL + PROOF_SLACK)
 
 static void note(struct agent *a, enum proof_kind kind, const struct proof *result)
 {
@@ -34,7 +17,7 @@ static void note(struct agent *a, enum proof_kind kind, const struct proof *resu
         bool is_news = p->state != result->state;
         bool is_bad = result->state == PROOF_FAILED || result->state == PROOF_DENIED;
 
-        if (!applies(a, kind))
+        if (!proof_is_relevant(a, kind))
                 return;
         if (!is_bad)
                 *since = INSTANT_NEVER;
@@ -94,7 +77,7 @@ void proof_commit_waits(struct agent *a, enum commit_wait wait, const char *text
 /* A checkpoint may take minutes, and clients are served meanwhile. */
 bool proofs_may_probe(const struct agent *a)
 {
-        return applies(a, PROOF_SETTINGS) && !a->closing.active && !a->promoting &&
+        return proof_is_relevant(a, PROOF_SETTINGS) && !a->closing.active && !a->promoting &&
                (!a->step || a->step->type == TYPE_CHECKPOINT);
 }
 
@@ -104,7 +87,7 @@ void proofs_take(struct agent *a, struct task *t, const struct work_result *resu
         for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++) {
                 bool is_known;
 
-                if (result->proofs[kind].state == PROOF_NOT_OFFERED || !applies(a, kind))
+                if (result->proofs[kind].state == PROOF_NOT_OFFERED || !proof_is_relevant(a, kind))
                         continue;
                 note(a, kind, &result->proofs[kind]);
                 /* Refused logins fill the server's log, so a known failure is tried less often. */
@@ -195,15 +178,10 @@ static bool may_visit_standbys(const struct agent *a)
         return proofs_may_probe(a) && a->database->role(a) == ROLE_PRIMARY;
 }
 
-/* They are visited in turn. */
-static usec_t more_for_standbys(const struct agent *a)
-{
-        return a->settings.n_members > 2 ? (a->settings.n_members - 2) * PROOF_LIMIT : 0;
-}
-
 static void limit_visits(struct agent *a, struct task *t)
 {
-        if (t->worker && instant_until(clock_now(), t->begun) > LOGINS_LIMIT + more_for_standbys(a))
+        if (t->worker &&
+            instant_until(clock_now(), t->begun) > LOGINS_LIMIT + proof_time_for_standbys(a))
                 task_reset(a, t->kind);
 }
 
@@ -215,39 +193,3 @@ const struct task_kind standbys_probe = {
         .is_due = may_visit_standbys,
         .on_done = take_logins,
 };
-
-static json_t *proof_json(const struct agent *a, enum proof_kind kind)
-{
-        const struct proof *p = &a->proofs.list[kind];
-        usec_t interval = kind == PROOF_COMMIT ? PROOF_COMMIT_INTERVAL : PROOF_INTERVAL;
-        usec_t ttl = interval + SLACK + 2 * a->settings.health_interval;
-
-        if (kind == PROOF_STANDBYS)
-                ttl += more_for_standbys(a);
-        return json_pack("{s:s, s:I, s:I, s:s, s:s*, s:o*}", "state", proof_state_names[p->state],
-                         "at", (json_int_t)a->proofs.at[kind].usec, "until",
-                         (json_int_t)instant_after(a->proofs.at[kind], ttl).usec, "text", p->text,
-                         "waits_for",
-                         p->wait != COMMIT_WAIT_NONE ? commit_wait_names[p->wait] : NULL,
-                         "server_full", p->is_server_full ? json_true() : NULL);
-}
-
-static bool is_offered(const struct agent *a, enum proof_kind kind)
-{
-        return kind <= PROOF_PROMOTION || (a->database->more_proofs & 1U << kind);
-}
-
-json_t *proofs_json(struct agent *a)
-{
-        json_t *all = json_object();
-
-        for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++) {
-                if (!is_offered(a, kind))
-                        continue;
-                if (!applies(a, kind) || a->proofs.list[kind].state == PROOF_NOT_OFFERED)
-                        proof_forget(a, kind);
-                (void)json_object_set_new(all, proof_kind_names[kind],
-                                          proof_json(a, kind)); /* or it is not offered */
-        }
-        return all;
-}

@@ -70,9 +70,6 @@ struct health {
         char reason[TEXT_SIZE];
 };
 
-int health_init(struct agent *a);
-/* Looks as often as the settings say now. Returns 0 or a negative errno. */
-int health_follow(struct agent *a);
 /* What a look has found; @reason is what is wrong. */
 void health_note(struct agent *a, enum look look, const char *reason);
 /* A server that starts or stops is not well, but not ill either. */
@@ -112,9 +109,6 @@ struct disk {
 
 /* Begins to write if it is time, and looks at the write under way. */
 void disk_look(struct agent *a);
-/* Of the disks of data and log, the one with the smaller share left. */
-const struct disk_space *disk_fullest(const struct disk *d);
-const char *disk_name_of_state(enum disk_state state);
 
 /* --- upgrade.c: Whether the programs of the server were replaced while it runs. */
 
@@ -139,6 +133,7 @@ void upgrade_forget(struct agent *a);
 #define PROOF_COMMIT_INTERVAL (4 * USEC_PER_SEC)
 #define PROOF_INTERVAL (7 * USEC_PER_SEC) /* of the others */
 #define PROOF_LIMIT (10 * USEC_PER_SEC) /* of a probe's job */
+#define PROOF_SLACK (10 * USEC_PER_SEC) /* by which a result may be late */
 
 struct proofs {
         struct proof list[PROOF_KINDS]; /* without age and ttl */
@@ -153,11 +148,6 @@ void proof_deny(struct agent *a, enum proof_kind kind, const char *text);
 void proof_skip(struct agent *a, enum proof_kind kind, const char *text);
 void proof_replay_is_delayed(struct agent *a, const char *text);
 void proof_commit_waits(struct agent *a, enum commit_wait wait, const char *text);
-/* The last result no longer says anything. */
-void proof_forget(struct agent *a, enum proof_kind kind);
-
-/* Forgets the proofs that do not apply to the server's present role, and returns all of them. */
-json_t *proofs_json(struct agent *a);
 
 /* For the rows of probes in the table of tasks. Their jobs call work_prove(). */
 bool proofs_may_probe(const struct agent *a);
@@ -165,3 +155,14 @@ void proofs_take(struct agent *a, struct task *t, const struct work_result *resu
 
 /* The rows that run the database's try_login and find_streaming. */
 extern const struct task_kind credentials_probe, standbys_probe;
+
+/* --- proof-list.c: Which proofs apply, and how the status lists them. */
+
+/* Whether our server runs, in a role to which @kind applies. */
+bool proof_is_relevant(const struct agent *a, enum proof_kind kind);
+/* The extra time that PROOF_STANDBYS gets, because the standbys are visited in turn. */
+usec_t proof_time_for_standbys(const struct agent *a);
+/* The last result no longer says anything. */
+void proof_forget(struct agent *a, enum proof_kind kind);
+/* Forgets the proofs that do not apply to the server's present role, and returns all of them. */
+json_t *proofs_json(struct agent *a);

@@ -4,9 +4,16 @@
 
 #include "actions/agent/agent.h"
 #include "actions/agent/report/report.h"
+#include "election/base/words.h"
 #include "system/listeners.h"
 
 #define STATUS_GAP_MAX USEC_PER_SEC /* the engine trusts a status for twice as long */
+
+/*
+ * The engine repeats its order, or that it has none, while the status has a different id. No order
+ * has this one, so an engine of any version answers it.
+ */
+#define SYNC_ID_UNKNOWN ((INT64_C(1) << 53) - 1)
 
 static const char *state_of(const struct agent *a)
 {
@@ -34,6 +41,17 @@ static const char *role_of(const struct agent *a)
         };
 
         return names[a->watch.state == WATCH_NONE ? ROLE_UNKNOWN : a->database->role(a)];
+}
+
+static const char *disk_name_of_state(enum disk_state state)
+{
+        static const char *const names[] = {
+                [DISK_WELL] = "well",
+                [DISK_REFUSES] = "refuses",
+                [DISK_HANGS] = "hangs",
+        };
+
+        return names[state];
 }
 
 static void fill_alive(const struct agent *a, struct status *s)
@@ -139,6 +157,34 @@ static json_t *listeners_json(const struct status *s)
                 (void)json_array_append_new(list, json_string(text)); /* the configured port remains */
         }
         return list;
+}
+
+/* Of the disks of data and log, the one with the smaller share left. */
+static const struct disk_space *disk_fullest(const struct disk *d)
+{
+        const struct disk_space *data = &d->spaces[0], *log = &d->spaces[1];
+
+        return (double)log->room * (double)data->size < (double)data->room * (double)log->size
+                       ? log
+                       : data;
+}
+
+/* The answer to the order of synchronous replication; NULL if there is nothing to say. */
+static json_t *sync_json(const struct agent *a)
+{
+        const struct sync *s = &a->sync;
+        json_int_t id = s->wanted.is_known ? (json_int_t)s->found.id : SYNC_ID_UNKNOWN;
+        const char *stranger = s->stranger.text,
+                   *other = s->trouble[0] ? s->trouble : s->found.escape;
+        char escape[TEXT_SIZE];
+
+        if (!a->database->synchronize || (sync_is_unmanaged(&s->wanted) && s->found.id == 0))
+                return NULL;
+        words_print(escape, sizeof(escape), "%s%s%s", stranger, stranger[0] && other[0] ? "; " : "",
+                    other);
+        return json_pack("{s:I, s:i, s:I, s:s}", "id", id, "number",
+                         stranger[0] ? 0 : (int)s->found.number, "lsn", (json_int_t)s->found.lsn,
+                         "escape", escape);
 }
 
 static json_t *status_json(struct agent *a, const struct status *s)

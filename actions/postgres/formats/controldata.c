@@ -117,3 +117,10 @@ bool controldata_was_primary(const struct controldata *c)
 {
         return c->state == CONTROL_SHUT_DOWN || c->state == CONTROL_IN_PRODUCTION;
 }
+
+void controldata_limit_names(const char *ret[static CONTROL_LIMITS + 1])
+{
+        for (size_t i = 0; i < CONTROL_LIMITS; i++)
+                ret[i] = controldata_limits[i].setting;
+        ret[CONTROL_LIMITS] = NULL;
+}

@@ -177,6 +177,8 @@ struct control_limit {
 };
 
 extern const struct control_limit controldata_limits[CONTROL_LIMITS];
+/* The names of their settings, with NULL at the end. */
+void controldata_limit_names(const char *ret[static CONTROL_LIMITS + 1]);
 
 struct controldata {
         enum control_state state;

@@ -6,7 +6,6 @@
 
 #include "actions/postgres/formats/formats.h"
 #include "actions/postgres/jobs/base/base.h"
-#include "actions/postgres/jobs/wal/wal.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 

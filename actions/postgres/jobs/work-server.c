@@ -160,21 +160,6 @@ int work_explain(struct work *w)
         return explain_room(w, work_fail(w, "the server exited during startup: %s", reason));
 }
 
-/* What is wrong with the files stands in front of the refusal to start with them. */
-int work_check_conf(struct work *w)
-{
-        _cleanup_(freep)
-        char *output = NULL;
-        int r = work_get_setting(w, NULL, "data_directory", &output);
-        const char *why = r < 0 && output ? strstr(output, "LOG:  ") : NULL;
-
-        if (!why)
-                return r;
-        why += strlen("LOG:  ");
-        return work_fail(w, WORK_WOULD_NOT_START "%.*s",
-                         (int)strcspn(why, "\n"), why);
-}
-
 static bool server_is_up(struct work *w, pid_t pid)
 {
         _cleanup_(freep)

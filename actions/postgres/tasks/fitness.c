@@ -63,22 +63,6 @@ static void on_done(struct agent *a, struct task *t, const struct work_result *r
         }
 }
 
-bool fitness_find_upstream(const struct agent *a, struct member *ret)
-{
-        for (size_t i = 0;
-             a->server->view.streaming && !a->server->view.leads && i < a->settings.n_members;
-             i++) {
-                const struct member *m = &a->settings.members[i];
-
-                if (strcmp(m->address, a->server->view.upstream) != 0 ||
-                    m->port != a->server->view.upstream_port)
-                        continue;
-                *ret = *m;
-                return true;
-        }
-        return false;
-}
-
 static void watch(struct agent *a, struct task *t)
 {
         const struct fitness *f = &a->server->fitness;
@@ -88,7 +72,7 @@ static void watch(struct agent *a, struct task *t)
         if (v->known && !v->in_recovery)
                 task_reset(a, &fitness_task);
         else if (v->paused != f->was_paused ||
-                 (fitness_find_upstream(a, &upstream) && strcmp(f->upstream, upstream.name) != 0))
+                 (server_find_upstream(a, &upstream) && strcmp(f->upstream, upstream.name) != 0))
                 t->again = INSTANT_NEVER;
 }
 
@@ -104,7 +88,7 @@ static void prepare(struct agent *a, struct work_order *order, struct details *d
 
         (void)details;
         f->was_paused = a->server->view.paused;
-        order->has_primary = fitness_find_upstream(a, &order->primary);
+        order->has_primary = server_find_upstream(a, &order->primary);
         if (order->has_primary)
                 snprintf(f->upstream, sizeof(f->upstream), "%s", order->primary.name);
 }

@@ -41,7 +41,7 @@ static bool lacks_upstream(const struct agent *a)
 {
         struct member upstream;
 
-        return a->server->view.in_recovery && !fitness_find_upstream(a, &upstream);
+        return a->server->view.in_recovery && !server_find_upstream(a, &upstream);
 }
 
 static void watch(struct agent *a, struct task *t)
@@ -78,7 +78,7 @@ static bool is_due(const struct agent *a)
 static void prepare(struct agent *a, struct work_order *order, struct details *details)
 {
         details->since_renewal = instant_until(clock_now(), a->server->logical.renewed);
-        order->has_primary = fitness_find_upstream(a, &order->primary);
+        order->has_primary = server_find_upstream(a, &order->primary);
 }
 
 static void forget(struct agent *a)

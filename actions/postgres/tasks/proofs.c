@@ -61,7 +61,7 @@ static void on_server(struct agent *a, struct task *t, const struct work_result 
 static void prepare_server(struct agent *a, struct work_order *order, struct details *details)
 {
         (void)details;
-        order->has_primary = fitness_find_upstream(a, &order->primary);
+        order->has_primary = server_find_upstream(a, &order->primary);
 }
 
 static void forget_server(struct agent *a)

@@ -154,12 +154,10 @@ const struct task_kind service_trial_task = {
 
 /* Applying. */
 
-/* The access task writes pg_hba.conf, too. */
 static bool is_apply_due(const struct agent *a)
 {
         return a->server->service.current.has_passed && a->watch.state == WATCH_ALIVE &&
-               !a->watch.foreign && a->server->view.known && !a->step && !a->closing.active &&
-               !task_is_running(a, &access_task);
+               !a->watch.foreign && a->server->view.known && !a->step && !a->closing.active;
 }
 
 static void on_applied(struct agent *a, struct task *t, const struct work_result *result)
@@ -188,6 +186,7 @@ const struct task_kind service_apply_task = {
         .job = work_service_apply,
         .interval = 30 * USEC_PER_SEC,
         .limit = 10 * USEC_PER_SEC,
+        .is_exclusive = true, /* it writes pg_hba.conf */
         .is_due = is_apply_due,
         .on_done = on_applied,
         .forget = forget_failure,

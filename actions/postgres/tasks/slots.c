@@ -8,30 +8,10 @@
 #include <string.h>
 
 #include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/server.h"
 #include "actions/postgres/tasks/tasks.h"
 #include "election/base/buffer.h"
-
-/* ARRAY['failoverd_db2',…] of the other members; slot names need no quoting. */
-void slots_put_names(struct buffer *b, const struct settings *settings)
-{
-        char slot[SLOT_NAME_SIZE];
-        const char *separator = "ARRAY[";
-
-        buffer_put_text(b, "(");
-        for (size_t i = 0; i < settings->n_members; i++) {
-                if (strcmp(settings->members[i].name, settings->node) == 0)
-                        continue;
-                text_slot_name(settings->members[i].name, slot);
-                buffer_put_text(b, separator);
-                buffer_put_text(b, "'");
-                buffer_put_text(b, slot);
-                buffer_put_text(b, "'");
-                separator = ",";
-        }
-        buffer_put_text(b, *separator == ',' ? "]" : "ARRAY[]");
-        buffer_put_text(b, "::text[])");
-}
 
 static void tell_dropped(struct agent *a, const PGresult *result)
 {
@@ -57,7 +37,7 @@ const struct question slots_of_members = {
                   " THEN (pg_create_physical_replication_slot(n, true)).slot_name"
                   " ELSE (pg_replication_slot_advance(n, pg_last_wal_replay_lsn())).slot_name END"
                   " FROM unnest",
-        .put = slots_put_names,
+        .put = work_put_slot_names,
         .after = " AS n LEFT JOIN pg_replication_slots s ON s.slot_name = n"
                  " WHERE s.slot_name IS NULL OR (NOT s.active AND s.slot_type = 'physical'"
                  " AND s.restart_lsn < pg_last_wal_replay_lsn())",
@@ -76,7 +56,7 @@ const struct question slots_of_nobody = {
                   " ELSE 'it belongs to no member' END AS why FROM pg_replication_slots"
                   " WHERE slot_type = 'physical' AND NOT active AND slot_name ~ '^failoverd_'"
                   " AND (wal_status = 'lost' OR " STALE_FEEDBACK_SQL " OR slot_name <> ALL",
-        .put = slots_put_names,
+        .put = work_put_slot_names,
         .after = ") OFFSET 0) s",
         .trouble = "cannot drop unused slots",
         .take = tell_dropped,

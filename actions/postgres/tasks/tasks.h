@@ -95,8 +95,6 @@ struct fitness {
 };
 
 extern const struct task_kind fitness_task;
-/* The member that the standby receives from, if it is one. */
-bool fitness_find_upstream(const struct agent *a, struct member *ret);
 
 /* --- guard.c: Keeping others from starting a writable server. */
 
@@ -221,9 +219,6 @@ extern const struct task_kind service_trial_task, service_apply_task;
 
 extern const struct question slots_of_members, slots_of_nobody, slots_unread;
 
-/* Appends the array of the other members' slot names as an SQL expression in parentheses. */
-void slots_put_names(struct buffer *b, const struct settings *settings);
-
 /* --- unit.c: Debian's service for this database. */
 
 struct unit {
@@ -244,9 +239,6 @@ struct upstream {
         char rival[TEXT_SIZE]; /* after the promotion: that it has been a primary too, or empty */
         bool may_have_changed; /* in our settings, since the server was pointed there */
 };
-
-/* Stands for it wherever a member is to be followed. */
-extern const struct member upstream_member;
 
 extern const struct task_kind upstream_task, depose_task;
 

@@ -6,8 +6,6 @@
 #include "actions/postgres/server.h"
 #include "actions/postgres/tasks/tasks.h"
 
-const struct member upstream_member = { .name = "the upstream", .is_upstream = true };
-
 static bool has_server_to_follow(const struct agent *a)
 {
         return a->server->view.leads && a->settings.own->upstream[0] != '\0';

@@ -126,6 +126,8 @@ char *work_conninfo(const struct work *w, const struct member *primary, const ch
 /* The same to the primary of the order, for pg_rewind and pg_basebackup. */
 char *work_conninfo_for_program(const struct work *w, const char *dbname);
 
+/* Appends the array of the other members' slot names as an SQL expression in parentheses. */
+void work_put_slot_names(struct buffer *b, const struct settings *settings);
 /* The name of this node's slot on @primary. Returns whether it uses one. */
 bool work_slot_on(const struct work *w, const struct member *primary,
                   char ret[static SLOT_NAME_SIZE]);
@@ -334,3 +336,18 @@ bool work_wrote_timeline(const struct work *w, uint32_t timeline);
 
 /* The directory is a copy now: it holds nothing that this server wrote. */
 int work_forget_own_timeline(struct work *w);
+
+/* --- restored.c: A backup that somebody has restored into the data directory. */
+
+/* Whether the data directory has a file @name. Allocates nothing, so the event loop may ask. */
+bool work_has_file(const struct work *w, const char *name);
+/* The settings that name a recovery target; NULL at the end. */
+extern const char *const restore_targets[];
+/* Whether our configuration has WORK_RESTORE_NOTE. */
+bool restore_has_begun(const struct work *w);
+/* Whether it waits for its recovery. Reads only small files, so the event loop may ask. */
+bool restore_is_pending(const struct settings *s);
+/* Fails if it waits for its recovery: any other start would lose what it is to recover. */
+int restore_refuse_pending(struct work *w);
+/* The same, but a backup without a target may become a standby, which recovers all of it. */
+int restore_refuse_targeted(struct work *w);

@@ -9,8 +9,6 @@
 #include "actions/agent/jobs/place.h"
 #include "actions/postgres/formats/formats.h"
 #include "actions/postgres/jobs/base/base.h"
-#include "actions/postgres/jobs/config/config.h"
-#include "actions/postgres/jobs/wal/wal.h"
 #include "election/base/cleanup.h"
 #include "election/base/endpoint.h"
 #include "election/base/memory.h"
@@ -165,6 +163,27 @@ bool work_slot_on(const struct work *w, const struct member *primary, char ret[s
         else
                 text_slot_name(w->settings->node, ret);
         return ret[0] != '\0';
+}
+
+/* ARRAY['failoverd_db2',…] of the other members; slot names need no quoting. */
+void work_put_slot_names(struct buffer *b, const struct settings *settings)
+{
+        char slot[SLOT_NAME_SIZE];
+        const char *separator = "ARRAY[";
+
+        buffer_put_text(b, "(");
+        for (size_t i = 0; i < settings->n_members; i++) {
+                if (strcmp(settings->members[i].name, settings->node) == 0)
+                        continue;
+                text_slot_name(settings->members[i].name, slot);
+                buffer_put_text(b, separator);
+                buffer_put_text(b, "'");
+                buffer_put_text(b, slot);
+                buffer_put_text(b, "'");
+                separator = ",";
+        }
+        buffer_put_text(b, *separator == ',' ? "]" : "ARRAY[]");
+        buffer_put_text(b, "::text[])");
 }
 
 static void put_place(struct buffer *b, const struct settings *s)
@@ -419,6 +438,17 @@ int work_read_upstream(struct work *w, struct member *ret)
         return 0;
 }
 
+/* Appends the raised limits that @conf, our file as it was, has. */
+static void keep_limits(const char *conf, struct buffer *b)
+{
+        const char *names[CONTROL_LIMITS + 1];
+        _cleanup_(freep) char *lines = NULL;
+
+        controldata_limit_names(names);
+        lines = text_settings(conf, names);
+        buffer_put_text(b, lines);
+}
+
 int work_write_replication_conf(struct work *w, const char *dir, const struct member *primary, enum archive_use archive)
 {
         _cleanup_(buffer_done)
@@ -435,7 +465,7 @@ int work_write_replication_conf(struct work *w, const char *dir, const struct me
         put_upstream(w, &b, dir, primary);
         path_in(dir, WORK_REPLICATION_CONF, path);
         if (file_read(path, &before) == 0)
-                work_keep_limits(before, &b);
+                keep_limits(before, &b);
         buffer_put_u8(&b, '\0');
         tell_overridden(w, dir);
         r = write_standby_conf(w, archive);

@@ -129,3 +129,16 @@ int work_get_setting(struct work *w, PGconn *conn, const char *name, char **ret)
                 keep_last_line(*ret);
         return r;
 }
+
+/* What is wrong with the files stands in front of the refusal to start with them. */
+int work_check_conf(struct work *w)
+{
+        _cleanup_(freep) char *output = NULL;
+        int r = work_get_setting(w, NULL, "data_directory", &output);
+        const char *why = r < 0 && output ? strstr(output, "LOG:  ") : NULL;
+
+        if (!why)
+                return r;
+        why += strlen("LOG:  ");
+        return work_fail(w, WORK_WOULD_NOT_START "%.*s", (int)strcspn(why, "\n"), why);
+}

@@ -4,7 +4,6 @@
 
 #include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/jobs/config/config.h"
-#include "actions/postgres/jobs/wal/wal.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
 #include "election/base/words.h"
@@ -28,6 +27,11 @@ static void note_path(const struct work *w, const char *setting, char ret[static
         work_state_path(w, strcmp(setting, DELAY_SETTING) == 0 ? "apply-delay" : setting, ret);
 }
 
+char *carried_without_pause(const char *text)
+{
+        return text_without_lines(text, (const char *const[]){ PAUSE_DELAY, NULL });
+}
+
 /* NULL if the file @name in @dir does not have @setting. */
 static char *find_in(const char *dir, const char *name, const char *setting)
 {
@@ -38,7 +42,7 @@ static char *find_in(const char *dir, const char *name, const char *setting)
         words_print(path, sizeof(path), "%s/%s", dir, name);
         if (file_read(path, &text) < 0)
                 return NULL;
-        plain = pause_without_hold(text);
+        plain = carried_without_pause(text);
         return text_setting_value(plain, setting);
 }
 

@@ -19,6 +19,11 @@
 
 #define DELAY_SETTING "recovery_min_apply_delay"
 #define AUTO_CONF "postgresql.auto.conf"
+/* Keeps replay paused over a restart. ALTER SYSTEM drops comments, so the line is known by its value. */
+#define PAUSE_DELAY DELAY_SETTING " = '2147483647ms'"
+
+/* The text of a postgresql.auto.conf without that delay; free() it. */
+char *carried_without_pause(const char *text);
 
 /* Notes this node's settings in the state directory, where they outlast the data directory. */
 int carried_note(struct work *w);
@@ -94,9 +99,6 @@ int work_raise_limits(struct work *w, const char *dir);
 /* For the next start as the primary: takes back what is not to stay. */
 int work_review_limits(struct work *w, const char *dir);
 
-/* Appends those that @conf, our file as it was, has. */
-void work_keep_limits(const char *conf, struct buffer *b);
-
 /* Puts the first one of which the server at @conn has too little into @ret, or nothing. */
 int work_compare_limits(struct work *w, PGconn *conn, char ret[static TEXT_SIZE]);
 
@@ -143,8 +145,20 @@ bool service_is_in_place(struct work *w, const struct service_files *files);
 /* For a server that is about to start. A failure is left to work_service_apply(). */
 void service_write_before_start(struct work *w);
 
-/* The value that the service's lines in this node's files give @name, or NULL; free() it. */
-char *service_value(const struct work *w, const char *name);
-
 /* Fails the job if the database here was never bootstrapped or cloned. */
 int service_refuse_stranger(struct work *w);
+
+/* --- required.c */
+
+/* The settings without which nobody can replicate from a server; bootstrap writes those that are missing. */
+
+/*
+ * Lists those that the server at @conn lacks, or with NULL one that would start with its files as they are. work_look()
+ * comes first. Returns 0, or fails the job.
+ */
+int work_list_missing_settings(struct work *w, PGconn *conn, char ret[static TEXT_SIZE]);
+/* The same, but appends to @missing, and appends the lines that set them to @b. */
+int work_put_missing_settings(struct work *w, PGconn *conn, struct buffer *b,
+                              char missing[static TEXT_SIZE]);
+/* The value for max_wal_senders and max_replication_slots. */
+size_t work_senders_wanted(const struct work *w);

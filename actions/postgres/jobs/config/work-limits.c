@@ -27,23 +27,6 @@ static void put_limit(struct buffer *b, const char *name, unsigned value, unsign
         buffer_put_text(b, line);
 }
 
-static void limit_names(const char *ret[static CONTROL_LIMITS + 1])
-{
-        for (size_t i = 0; i < CONTROL_LIMITS; i++)
-                ret[i] = controldata_limits[i].setting;
-        ret[CONTROL_LIMITS] = NULL;
-}
-
-void work_keep_limits(const char *conf, struct buffer *b)
-{
-        const char *names[CONTROL_LIMITS + 1];
-        _cleanup_(freep) char *lines = NULL;
-
-        limit_names(names);
-        lines = text_settings(conf, names);
-        buffer_put_text(b, lines);
-}
-
 /* A limit as our file has it. */
 struct raised {
         unsigned value; /* 0: it does not */
@@ -109,7 +92,7 @@ static int rewrite_limits(struct work *w, const char *path, const char *before, 
         _cleanup_(freep) char *plain = NULL;
         int r = 0;
 
-        limit_names(names);
+        controldata_limit_names(names);
         plain = text_without_settings(before, names);
         if (strcmp(plain, before) != 0)
                 r = write_conf(w, path, plain);
@@ -163,6 +146,20 @@ int work_raise_limits(struct work *w, const char *dir)
         return r < 0 || !raised[0] ? r : work_clean_auto_conf(w, dir, raised);
 }
 
+/* The value that the service's lines in this node's files give @name, or NULL; free() it. */
+static char *service_value(const struct work *w, const char *name)
+{
+        _cleanup_(freep) char *text = NULL;
+        _cleanup_(freep) char *block = NULL;
+        char path[PATH_SIZE];
+
+        work_path(w, WORK_SHARED_CONF, path);
+        if (file_read(path, &text) < 0)
+                return NULL;
+        block = text_block(text, SERVICE_BEGIN, SERVICE_END);
+        return text_setting_value(block, name);
+}
+
 static bool keep_for_primary(struct work *w, size_t limit, const struct raised *before,
                              unsigned own, struct buffer *b)
 {
@@ -191,7 +188,7 @@ int work_review_limits(struct work *w, const char *dir)
         r = read_conf(w, dir, path, &before);
         if (r < 0)
                 return r;
-        limit_names(names);
+        controldata_limit_names(names);
         lines = text_settings(before, names);
         return *lines == '\0' ? 0 : rewrite_limits(w, path, before, keep_for_primary, kept);
 }

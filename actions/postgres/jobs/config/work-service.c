@@ -60,19 +60,6 @@ static int read_file(struct work *w, const char *path, char **ret)
         return 0;
 }
 
-char *service_value(const struct work *w, const char *name)
-{
-        _cleanup_(freep) char *text = NULL;
-        _cleanup_(freep) char *block = NULL;
-        char path[PATH_SIZE];
-
-        work_path(w, WORK_SHARED_CONF, path);
-        if (file_read(path, &text) < 0)
-                return NULL;
-        block = text_block(text, SERVICE_BEGIN, SERVICE_END);
-        return text_setting_value(block, name);
-}
-
 int service_read_hba(struct work *w, const char *path, const char *lines, char **ret)
 {
         _cleanup_(freep) char *text = NULL;

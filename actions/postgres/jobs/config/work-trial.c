@@ -17,7 +17,6 @@
 #include "actions/postgres/formats/formats.h"
 #include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/jobs/config/config.h"
-#include "actions/postgres/jobs/setup/setup.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
 #include "system/files.h"

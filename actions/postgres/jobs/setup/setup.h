@@ -16,13 +16,3 @@ void preflight_members(struct work *w, bool runs_here);
 
 /* The statements that make it, with password and rights, each on a line of its own; free() it. Returns 0, or fails the job. */
 int work_make_role_sql(struct work *w, char **ret);
-
-/* --- work-settings.c */
-
-/* The settings without which nobody can replicate from a server; bootstrap writes those that are missing. */
-
-/*
- * Lists those that the server at @conn lacks, or with NULL one that would start with its files as they are. work_look()
- * comes first. Returns 0, or fails the job.
- */
-int work_list_missing_settings(struct work *w, PGconn *conn, char ret[static TEXT_SIZE]);

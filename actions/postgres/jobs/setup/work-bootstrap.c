@@ -10,14 +10,12 @@
 
 #include "actions/postgres/formats/formats.h"
 #include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/config/config.h"
 #include "actions/postgres/jobs/setup/setup.h"
-#include "actions/postgres/jobs/wal/wal.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 
 enum {
-        SENDERS_SPARE = 4, /* for clones and people, beside one for each member */
-        SENDERS_MIN = 10,
         SLOTS_KEEP_PART = 4, /* of the disk */
         SLOTS_KEEP_MIN = 1024, /* MiB */
 };
@@ -88,13 +86,6 @@ static int write_shared_conf(struct work *w, const char *text)
         return 0;
 }
 
-static size_t senders_wanted(const struct work *w)
-{
-        size_t n = w->settings->n_members + SENDERS_SPARE;
-
-        return n < SENDERS_MIN ? SENDERS_MIN : n;
-}
-
 #define WAL_KEPT "256MB"
 #define SHARED_HEAD "# Written by failoverd when the service was made; the same on all members.\n"
 
@@ -122,61 +113,8 @@ static int write_new_conf(struct work *w)
                              "\nmax_slot_wal_keep_size = %lluMB\n%s\n"
                              /* A member that vanished holds up a shutdown no longer than that. */
                              "wal_sender_timeout = 10s\nwal_receiver_timeout = 10s\n",
-                 senders_wanted(w), senders_wanted(w), slots_may_keep(w), w->settings->own->facts->crash_sync);
+                 work_senders_wanted(w), work_senders_wanted(w), slots_may_keep(w), w->settings->own->facts->crash_sync);
         return write_shared_conf(w, text);
-}
-
-/* What an existing cluster must have; `value` goes into our file where it has not. */
-struct demand {
-        const char *name;
-        const char *value; /* NULL: the number of senders */
-        bool (*is_met)(const struct work *w, const char *value);
-};
-
-static bool is_on(const struct work *w, const char *value)
-{
-        (void)w;
-        return strcmp(value, "on") == 0;
-}
-
-static bool is_not_minimal(const struct work *w, const char *value)
-{
-        (void)w;
-        return strcmp(value, "minimal") != 0;
-}
-
-static bool is_on_or_checksums(const struct work *w, const char *value)
-{
-        return w->found->control.checksums || is_on(w, value);
-}
-
-static bool is_enough(const struct work *w, const char *value)
-{
-        return strtoul(value, NULL, 10) >= w->settings->n_members + 1;
-}
-
-static const struct demand demands[] = {
-        { "wal_level", "replica", is_not_minimal }, { "wal_log_hints", "on", is_on_or_checksums },
-        { "full_page_writes", "on", is_on },        { "hot_standby", "on", is_on },
-        { "max_wal_senders", NULL, is_enough },     { "max_replication_slots", NULL, is_enough },
-};
-
-static int put_missing(struct work *w, PGconn *conn, const struct demand *d, struct buffer *b,
-                       char ret_missing[static TEXT_SIZE])
-{
-        size_t n = strlen(ret_missing);
-        _cleanup_(freep)
-        char *value = NULL;
-        char number[24];
-        int r;
-
-        r = work_get_setting(w, conn, d->name, &value);
-        if (r < 0 || d->is_met(w, value))
-                return r;
-        snprintf(number, sizeof(number), "%zu", senders_wanted(w));
-        text_setting_put(b, d->name, d->value ? d->value : number);
-        snprintf(ret_missing + n, TEXT_SIZE - n, "%s%s is %s", n > 0 ? ", " : "", d->name, value);
-        return 0;
 }
 
 /* The one that a reload is enough for: pg_rewind must find a checkpoint from before the switch. */
@@ -189,18 +127,6 @@ static int put_wal_keep(struct work *w, PGconn *conn, struct buffer *b)
         r = work_get_setting(w, conn, "wal_keep_size", &value);
         if (r == 0 && strcmp(value, "0") == 0)
                 text_setting_put(b, "wal_keep_size", WAL_KEPT);
-        return r;
-}
-
-int work_list_missing_settings(struct work *w, PGconn *conn, char ret[static TEXT_SIZE])
-{
-        _cleanup_(buffer_done)
-        struct buffer unused = { 0 };
-        int r = 0;
-
-        ret[0] = '\0';
-        for (size_t i = 0; r == 0 && i < sizeof(demands) / sizeof(demands[0]); i++)
-                r = put_missing(w, conn, &demands[i], &unused, ret);
         return r;
 }
 
@@ -219,8 +145,7 @@ static int write_missing_conf(struct work *w, PGconn *conn, char ret_missing[sta
 
         work_path(w, WORK_SHARED_CONF, path);
         buffer_put_text(&b, file_read(path, &before) == 0 ? before : SHARED_HEAD);
-        for (size_t i = 0; r == 0 && i < sizeof(demands) / sizeof(demands[0]); i++)
-                r = put_missing(w, conn, &demands[i], &b, ret_missing);
+        r = work_put_missing_settings(w, conn, &b, ret_missing);
         if (r == 0)
                 r = put_wal_keep(w, conn, &b);
         if (r < 0)

@@ -70,21 +70,9 @@ work_job work_logical;
 /* Brings the files into line with the pause, or after a restart the pause with the files. */
 work_job work_keep_pause;
 
-/* The text of a postgresql.auto.conf without that delay; free() it. */
-char *pause_without_hold(const char *text);
-
 /* --- work-restore.c */
 
 /* A backup that somebody has restored into the data directory, with recovery.signal and its recovery settings. */
-
-/* Whether it waits for its recovery. Reads only small files, so the event loop may ask. */
-bool restore_is_pending(const struct settings *s);
-
-/* Fails if it waits for its recovery: any other start would lose what it is to recover. */
-int restore_refuse_pending(struct work *w);
-
-/* The same, but a backup without a target may become a standby, which recovers all of it. */
-int restore_refuse_targeted(struct work *w);
 
 /* Leaves the recovery to the administrator's settings alone, and finds out whether they have a target. */
 int restore_prepare(struct work *w);

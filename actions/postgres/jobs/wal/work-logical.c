@@ -12,7 +12,6 @@
 #include "actions/postgres/formats/formats.h"
 #include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/jobs/wal/wal.h"
-#include "actions/postgres/tasks/tasks.h"
 #include "system/files.h"
 #include "system/io.h"
 
@@ -117,7 +116,7 @@ static int find_awaited(struct work *w, PGconn *conn, PGresult **ret)
                         "SELECT string_agg(slot_name, ',' ORDER BY slot_name),"
                         " current_setting('synchronized_standby_slots') FROM pg_replication_slots"
                         " LEFT JOIN pg_stat_replication ON pid = active_pid WHERE slot_name = ANY");
-        slots_put_names(&sql, w->settings);
+        work_put_slot_names(&sql, w->settings);
         buffer_put_text(
                 &sql,
                 " AND invalidation_reason IS NULL AND (state = 'streaming' OR slot_name = ANY(" AWAITED_SQL

@@ -8,17 +8,9 @@
 #include "election/base/cleanup.h"
 #include "system/files.h"
 
-/* ALTER SYSTEM drops comments, so the line is known by its value. */
-#define HOLD DELAY_SETTING " = '2147483647ms'"
-
 static void finishp(PGconn **conn)
 {
         PQfinish(*conn);
-}
-
-char *pause_without_hold(const char *text)
-{
-        return text_without_lines(text, (const char *const[]){ HOLD, NULL });
 }
 
 static int ask(struct work *w, const char *sql)
@@ -33,14 +25,14 @@ static int ask(struct work *w, const char *sql)
 static int write_hold(struct work *w, const char *path, const char *text, bool is_wanted)
 {
         _cleanup_(buffer_done) struct buffer b = { 0 };
-        _cleanup_(freep) char *rest = pause_without_hold(text);
+        _cleanup_(freep) char *rest = carried_without_pause(text);
         int r;
 
         buffer_put_text(&b, rest);
         if (b.n > 0 && b.bytes[b.n - 1] != '\n')
                 buffer_put_text(&b, "\n");
         if (is_wanted)
-                buffer_put_text(&b, HOLD " # by failoverd, while replay is paused\n");
+                buffer_put_text(&b, PAUSE_DELAY " # by failoverd, while replay is paused\n");
         buffer_put_u8(&b, '\0');
         r = file_write(path, (const char *)b.bytes, 0600);
         return r < 0 ? work_fail_errno(w, r, "cannot write %s", path) : 0;
@@ -69,7 +61,7 @@ int work_keep_pause(struct work *w)
         r = file_read(path, &text);
         if (r < 0 && r != -ENOENT)
                 return work_fail_errno(w, r, "cannot read %s", path);
-        if (!text || !strstr(text, HOLD))
+        if (!text || !strstr(text, PAUSE_DELAY))
                 return d->is_paused ? begin_hold(w, path, text ? text : "") : 0;
         if (!d->is_paused && d->ends_pause) {
                 r = write_hold(w, path, text, false);

@@ -1,4 +1,4 @@
-/* Recognizes a restored backup, and recovers it as far as the administrator wants. */
+/* Recovers a restored backup as far as the administrator wants. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -9,21 +9,9 @@
 #include "election/base/cleanup.h"
 #include "system/files.h"
 
-static const char *const targets[] = { "recovery_target",      "recovery_target_lsn",
-                                       "recovery_target_name", "recovery_target_time",
-                                       "recovery_target_xid",  NULL };
-
 static void finishp(PGconn **c)
 {
         PQfinish(*c);
-}
-
-static bool has_file(const struct work *w, const char *name)
-{
-        char path[PATH_SIZE];
-
-        work_path(w, name, path);
-        return file_exists(path);
 }
 
 static int remove_file(struct work *w, const char *name)
@@ -34,71 +22,6 @@ static int remove_file(struct work *w, const char *name)
         work_path(w, name, path);
         r = file_remove(path);
         return r < 0 ? work_fail_errno(w, r, "cannot remove %s", path) : 0;
-}
-
-static bool sets_target(const char *path)
-{
-        _cleanup_(freep) char *text = includes_read(path);
-
-        for (const char *const *name = targets; *name; name++) {
-                _cleanup_(freep) char *value = text_setting_value(text, *name);
-
-                if (value && value[0] != '\0')
-                        return true;
-        }
-        return false;
-}
-
-static bool has_begun(const struct work *w)
-{
-        _cleanup_(freep) char *text = NULL;
-        char path[PATH_SIZE];
-
-        work_path(w, WORK_REPLICATION_CONF, path);
-        return file_read(path, &text) == 0 && strstr(text, WORK_RESTORE_NOTE);
-}
-
-/* recovery.signal alone says little: a promotion leaves it behind if standby.signal was there too. */
-static bool is_targeted(const struct work *w)
-{
-        const char *config_file = w->settings->own->config_file;
-        char automatic[PATH_SIZE], inside[PATH_SIZE];
-
-        work_path(w, "postgresql.auto.conf", automatic);
-        work_path(w, "postgresql.conf", inside);
-        return has_file(w, "recovery.signal") &&
-               (has_begun(w) || sets_target(automatic) ||
-                (has_file(w, "backup_label") &&
-                 sets_target(config_file[0] != '\0' ? config_file : inside)));
-}
-
-static bool is_pending(const struct work *w)
-{
-        return is_targeted(w) || (has_file(w, "recovery.signal") && has_file(w, "backup_label"));
-}
-
-bool restore_is_pending(const struct settings *s)
-{
-        return is_pending(&(const struct work){ .settings = s });
-}
-
-static int refuse(struct work *w)
-{
-        w->found->cause = CAUSE_HERE;
-        return work_fail(
-                w,
-                "a restored backup waits for its recovery here: run \"failoverctl restore %s\", or clone this node",
-                w->settings->service);
-}
-
-int restore_refuse_pending(struct work *w)
-{
-        return is_pending(w) ? refuse(w) : 0;
-}
-
-int restore_refuse_targeted(struct work *w)
-{
-        return is_targeted(w) ? refuse(w) : 0;
 }
 
 int restore_move_command(struct work *w)
@@ -138,13 +61,13 @@ int restore_prepare(struct work *w)
 {
         int r;
 
-        if (!has_file(w, "recovery.signal"))
+        if (!work_has_file(w, "recovery.signal"))
                 return work_fail(w, "%s has no recovery.signal: restore a backup there first",
                                  w->settings->data_dir);
         r = work_write_restore_conf(w);
         if (r == 0)
                 r = work_check_conf(w);
-        for (const char *const *name = targets; r == 0 && *name; name++) {
+        for (const char *const *name = restore_targets; r == 0 && *name; name++) {
                 _cleanup_(freep) char *value = NULL;
 
                 r = work_get_setting(w, NULL, *name, &value);
@@ -200,12 +123,12 @@ int work_end_recovery(struct work *w)
                                NULL };
         int r, marked;
 
-        if (!has_file(w, "recovery.signal") && !has_begun(w))
+        if (!work_has_file(w, "recovery.signal") && !restore_has_begun(w))
                 return work_fail(
                         w,
                         "no restore is waiting on this node; to use its database as it is, run: failoverctl bootstrap %s --adopt",
                         s->service);
-        if (!has_file(w, "recovery.signal"))
+        if (!work_has_file(w, "recovery.signal"))
                 return 0; /* an earlier attempt has come so far */
         r = work_renew_includes(w);
         if (r == 0)

@@ -1,0 +1,60 @@
+/* Which proofs apply to the server now, and how the status lists them. */
+#include "actions/agent/agent.h"
+#include "system/clock.h"
+
+bool proof_is_relevant(const struct agent *a, enum proof_kind kind)
+{
+        enum role role = a->database->role(a);
+
+        if (a->watch.state != WATCH_ALIVE || a->watch.foreign || role == ROLE_UNKNOWN)
+                return false;
+        return proof_applies(kind, role == ROLE_PRIMARY);
+}
+
+void proof_forget(struct agent *a, enum proof_kind kind)
+{
+        a->proofs.list[kind] = (struct proof){ .state = PROOF_PENDING };
+        a->proofs.at[kind] = clock_now();
+        a->proofs.failing_since[kind] = INSTANT_NEVER;
+}
+
+usec_t proof_time_for_standbys(const struct agent *a)
+{
+        return a->settings.n_members > 2 ? (a->settings.n_members - 2) * PROOF_LIMIT : 0;
+}
+
+static json_t *proof_json(const struct agent *a, enum proof_kind kind)
+{
+        const struct proof *p = &a->proofs.list[kind];
+        usec_t interval = kind == PROOF_COMMIT ? PROOF_COMMIT_INTERVAL : PROOF_INTERVAL;
+        usec_t ttl = interval + PROOF_SLACK + 2 * a->settings.health_interval;
+
+        if (kind == PROOF_STANDBYS)
+                ttl += proof_time_for_standbys(a);
+        return json_pack("{s:s, s:I, s:I, s:s, s:s*, s:o*}", "state", proof_state_names[p->state],
+                         "at", (json_int_t)a->proofs.at[kind].usec, "until",
+                         (json_int_t)instant_after(a->proofs.at[kind], ttl).usec, "text", p->text,
+                         "waits_for",
+                         p->wait != COMMIT_WAIT_NONE ? commit_wait_names[p->wait] : NULL,
+                         "server_full", p->is_server_full ? json_true() : NULL);
+}
+
+static bool is_offered(const struct agent *a, enum proof_kind kind)
+{
+        return kind <= PROOF_PROMOTION || (a->database->more_proofs & 1U << kind);
+}
+
+json_t *proofs_json(struct agent *a)
+{
+        json_t *all = json_object();
+
+        for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++) {
+                if (!is_offered(a, kind))
+                        continue;
+                if (!proof_is_relevant(a, kind) || a->proofs.list[kind].state == PROOF_NOT_OFFERED)
+                        proof_forget(a, kind);
+                (void)json_object_set_new(all, proof_kind_names[kind],
+                                          proof_json(a, kind)); /* or it is not offered */
+        }
+        return all;
+}

@@ -1,0 +1,168 @@
+/* Advances the running step through its stages, and ends it. step.c begins it. */
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "actions/agent/agent.h"
+#include "election/base/charset.h"
+#include "election/base/words.h"
+#include "system/clock.h"
+
+struct instant step_deadline(const struct agent *a, const struct step *s)
+{
+        struct instant since = instant_later(s->begun, a->moved);
+
+        return s->kind->is_patient
+                       ? instant_earlier(s->deadline, instant_after(since, s->kind->limit))
+                       : s->deadline;
+}
+
+enum progress step_fail(struct step *s, const char *format, ...)
+{
+        va_list args;
+
+        va_start(args, format);
+        words_vprint(s->error, sizeof(s->error), format, args);
+        va_end(args);
+        return STEP_FAILED;
+}
+
+enum progress step_goto(struct step *s, step_stage *stage)
+{
+        for (unsigned i = 0; s->kind->stages[i]; i++)
+                if (s->kind->stages[i] == stage)
+                        s->stage = i;
+        s->fresh = true;
+        return STEP_WAIT;
+}
+
+void step_send_done(struct agent *a, json_int_t id, uint64_t epoch, const struct step *s,
+                    const char *error)
+{
+        usec_t took = s ? instant_until(clock_now(), s->begun) : 0;
+        struct position here = { 0 };
+        char gtids[GTID_TEXT_SIZE];
+
+        /* What a killed server has written last, it has told nobody. */
+        if (!a->watch.stuck)
+                a->database->position(a, &here);
+        gtid_print(&here.gtids, gtids, sizeof(gtids));
+        (void)link_send(a->link,
+                        json_pack("{s:s, s:I, s:I, s:b, s:s, s:I, s:I, s:I, s:s*, s:b}", "type",
+                                  "done", "id", id, "epoch", (json_int_t)epoch, "ok", error == NULL,
+                                  "error", error ? error : "", "took_usec", (json_int_t)took,
+                                  "timeline", (json_int_t)here.timeline, "lsn",
+                                  (json_int_t)here.lsn, "gtid", gtids[0] ? gtids : NULL, "diverged",
+                                  s && s->result.diverged));
+}
+
+void step_free(struct step *s)
+{
+        if (!s)
+                return;
+        free(s->found);
+        free(s->notes);
+        free(s);
+}
+
+/* Takes the step away first, so that whatever is called from here finds none. */
+static void end(struct agent *a, const char *error)
+{
+        struct step *s = a->step;
+        char plain[TEXT_SIZE] = "";
+
+        if (error)
+                snprintf(plain, sizeof(plain), "%s", *error ? error : "failed");
+        charset_make_plain(plain);
+        a->step = NULL;
+        a->starts_standby = false;
+        process_cancel(s->worker);
+        if (a->database->end_step)
+                a->database->end_step(a, s);
+        status_send(a, false);
+        if (s->type != TYPE_OWN)
+                step_send_done(a, s->id, s->epoch, s, error ? plain : NULL);
+        else if (error && !s->is_taken_over)
+                agent_log(a, "warning", "%s was cancelled: %s", s->name, plain);
+        event_free(s->timer);
+        step_free(s);
+        if (!error)
+                sync_look(a);
+}
+
+void step_cancel(struct agent *a, const char *why)
+{
+        if (a->step)
+                end(a, why);
+}
+
+void step_interrupt(struct agent *a, const char *why)
+{
+        if (a->step && a->step->type != TYPE_DEMOTE)
+                end(a, why);
+}
+
+static enum progress run_stage(struct agent *a, struct step *s)
+{
+        step_stage *stage = s->kind->stages[s->stage];
+        unsigned before = s->stage;
+        enum progress progress;
+
+        if (!stage)
+                return STEP_DONE;
+        progress = stage(a, s);
+        if (progress == STEP_NEXT) {
+                s->stage++;
+                s->fresh = true;
+        } else if (progress == STEP_AGAIN) {
+                s->fresh = true;
+        } else if (progress == STEP_WAIT && s->stage == before) {
+                s->fresh = false;
+        }
+        return progress;
+}
+
+static bool may_begin(struct agent *a, struct step *s)
+{
+        if (s->type == TYPE_DEMOTE)
+                return true;
+        /*
+         * A later process must not obey an older epoch, so the disk knows this one first. And what
+         * is written behind a close (standby.signal) must not meet what a step writes.
+         */
+        return a->locked && epoch_is_durable(a) && !a->closing.active;
+}
+
+static enum progress fail_late(const struct agent *a, struct step *s)
+{
+        const char *why = a->database->trouble(a);
+
+        return step_fail(s, "timed out%s%s", *why ? ": " : "", why);
+}
+
+void step_poll(struct agent *a)
+{
+        struct step *s = a->step;
+        enum progress progress;
+        unsigned stage;
+
+        if (!s || s->polling)
+                return;
+        s->polling = true;
+        do {
+                if (instant_reached(step_deadline(a, s), clock_now())) {
+                        progress = s->error[0] ? STEP_FAILED : fail_late(a, s);
+                        break;
+                }
+                stage = s->stage;
+                progress = may_begin(a, s) ? run_stage(a, s) : STEP_WAIT;
+                /* A stage may have closed the database, and with it ended this step. */
+                if (a->step != s)
+                        return;
+        } while (progress == STEP_NEXT || (progress == STEP_WAIT && s->stage != stage));
+        s->polling = false;
+        if (progress == STEP_DONE)
+                end(a, NULL);
+        else if (progress == STEP_FAILED)
+                end(a, s->error);
+}
