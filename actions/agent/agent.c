@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "actions/agent/report/loss.h"
+#include "election/base/memory.h"
 
 void agent_leave(struct agent *a)
 {
@@ -94,25 +95,15 @@ static int start_ticks(struct agent *a)
 
 static int begin(struct agent *a)
 {
-        int r;
-
         tasks_init(a);
-        r = a->database->init(a);
-        if (r == 0)
-                r = cadence_init(&a->health.tick, a->base, on_tick, a);
-        if (r == 0)
-                r = start_ticks(a);
-        if (r == 0)
-                r = closing_init(a);
-        if (r == 0)
-                r = hold_init(a);
-        if (r == 0)
-                r = epoch_load(a);
-        if (r == 0)
-                r = watch_init(a, on_server_gone);
-        if (r == 0)
-                r = lock_begin(a, on_locked);
-        return r;
+        TRY(a->database->init(a));
+        TRY(cadence_init(&a->health.tick, a->base, on_tick, a));
+        TRY(start_ticks(a));
+        closing_init(a);
+        TRY(hold_init(a));
+        TRY(epoch_load(a));
+        watch_init(a, on_server_gone);
+        return lock_begin(a, on_locked);
 }
 
 /* --- Messages */
@@ -247,21 +238,13 @@ int agent_new(const struct database *d, struct event_base *base, int fd_in, int 
         struct agent *a = NULL;
         int r;
 
-        a = malloc(sizeof(*a));
-        if (!a)
-                return -ENOMEM;
+        a = must_alloc(1, sizeof(*a));
         *a = (struct agent){ .database = d, .base = base, .lock = { .fd = -1 }, .watch = { .pidfd = -1 } };
         r = link_new_between(base, fd_in, fd_out, &events, a, &a->link);
         if (r < 0)
                 return r;
         *ret = TAKE_PTR(a);
         return 0;
-}
-
-static void event_freep(struct event *e)
-{
-        if (e)
-                event_free(e);
 }
 
 void agent_free(struct agent *a)
@@ -280,10 +263,11 @@ void agent_free(struct agent *a)
         tasks_done(a);
         a->database->done(a);
         cadence_done(&a->health.tick);
-        event_freep(a->watch.ended);
-        event_freep(a->watch.reaper);
-        event_freep(a->closing.timer);
-        event_freep(a->lock.timer);
+        if (a->watch.ended)
+                event_free(a->watch.ended);
+        loop_timer_done(&a->watch.reaper);
+        loop_timer_done(&a->closing.timer);
+        loop_timer_done(&a->lock.timer);
         timer_free(a->hold.timer);
         timer_free(a->suspension.timer);
         if (a->watch.pidfd >= 0)

@@ -28,8 +28,6 @@ static int run(const struct database *d, struct event_base *base)
         if (r < 0)
                 return r;
         terminate = evsignal_new(base, SIGTERM, on_terminate, a);
-        if (!terminate)
-                return -ENOMEM;
         r = event_add(terminate, NULL) < 0 || event_base_dispatch(base) < 0 ? -EIO : 0;
         event_free(terminate);
         return r;

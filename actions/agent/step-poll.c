@@ -36,10 +36,9 @@ enum progress step_goto(struct step *s, step_stage *stage)
         return STEP_WAIT;
 }
 
-void step_send_done(struct agent *a, json_int_t id, uint64_t epoch, const struct step *s,
-                    const char *error)
+void step_send_done(struct agent *a, const struct step *s, const char *error)
 {
-        usec_t took = s ? instant_until(clock_now(), s->begun) : 0;
+        usec_t took = instant_until(clock_now(), s->begun);
         struct position here = { 0 };
         char gtids[GTID_TEXT_SIZE];
 
@@ -49,17 +48,18 @@ void step_send_done(struct agent *a, json_int_t id, uint64_t epoch, const struct
         gtid_print(&here.gtids, gtids, sizeof(gtids));
         (void)link_send(a->link,
                         json_pack("{s:s, s:I, s:I, s:b, s:s, s:I, s:I, s:I, s:s*, s:b}", "type",
-                                  "done", "id", id, "epoch", (json_int_t)epoch, "ok", error == NULL,
-                                  "error", error ? error : "", "took_usec", (json_int_t)took,
-                                  "timeline", (json_int_t)here.timeline, "lsn",
+                                  "done", "id", s->id, "epoch", (json_int_t)s->epoch, "ok",
+                                  error == NULL, "error", error ? error : "", "took_usec",
+                                  (json_int_t)took, "timeline", (json_int_t)here.timeline, "lsn",
                                   (json_int_t)here.lsn, "gtid", gtids[0] ? gtids : NULL, "diverged",
-                                  s && s->result.diverged));
+                                  s->result.diverged));
 }
 
 void step_free(struct step *s)
 {
         if (!s)
                 return;
+        loop_timer_done(&s->timer);
         free(s->found);
         free(s->notes);
         free(s);
@@ -81,10 +81,9 @@ static void end(struct agent *a, const char *error)
                 a->database->end_step(a, s);
         status_send(a, false);
         if (s->type != TYPE_OWN)
-                step_send_done(a, s->id, s->epoch, s, error ? plain : NULL);
+                step_send_done(a, s, error ? plain : NULL);
         else if (error && !s->is_taken_over)
                 agent_log(a, "warning", "%s was cancelled: %s", s->name, plain);
-        event_free(s->timer);
         step_free(s);
         if (!error)
                 sync_look(a);

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "actions/agent/agent.h"
+#include "election/base/memory.h"
 
 #define POLL_INTERVAL (10 * USEC_PER_MSEC)
 #define POLL_HURRIED (2 * USEC_PER_MSEC) /* clients wait for a promotion, */
@@ -95,21 +96,14 @@ enum progress step_close(struct agent *a, struct step *s, enum close_mode mode)
 
 /* --- Beginning */
 
-DEFINE_CLEANUP(struct step *, step_free)
-
 static struct step *step_new(const struct agent *a)
 {
-        struct step *s = calloc(1, sizeof(*s));
+        struct step *s = must_alloc(1, sizeof(*s));
 
-        if (!s)
-                return NULL;
         /* One more byte, so that a database without any gets memory, too. */
-        s->found = calloc(1, a->database->findings_size + 1);
-        s->notes = calloc(1, a->database->notes_size + 1);
-        if (s->found && s->notes)
-                return s;
-        step_free(s);
-        return NULL;
+        s->found = must_alloc(1, a->database->findings_size + 1);
+        s->notes = must_alloc(1, a->database->notes_size + 1);
+        return s;
 }
 
 void step_hold_lost(struct agent *a)
@@ -118,16 +112,14 @@ void step_hold_lost(struct agent *a)
                 step_cancel(a, "the hold was not renewed in time");
 }
 
-static void on_timer(evutil_socket_t fd, short what, void *userdata)
+static void on_timer(void *userdata)
 {
-        const struct timeval tv = { .tv_usec = POLL_INTERVAL };
         struct agent *a = userdata;
         struct step *s = a->step;
+        bool is_hurried = s->type == TYPE_PROMOTE &&
+                          !instant_reached(instant_after(s->begun, HURRY_MAX), clock_now());
 
-        (void)fd;
-        (void)what;
-        if (s && s->type == TYPE_PROMOTE && instant_reached(instant_after(s->begun, HURRY_MAX), clock_now()))
-                (void)event_add(s->timer, &tv); /* or it goes on as it is */
+        loop_timer_start(&s->timer, is_hurried ? POLL_HURRIED : POLL_INTERVAL);
         step_poll(a);
 }
 
@@ -258,14 +250,11 @@ static void read_step(const struct agent *a, const json_t *message, struct step 
                 s->deadline = instant_after(s->begun, s->kind ? s->kind->limit : 0);
 }
 
-/* Takes @s, which nothing is in the way of any more; on failure only its memory is still the caller's. */
-static int begin(struct agent *a, struct step *s)
+/* Takes @s, which nothing is in the way of any more. It may be over on return. */
+static void begin(struct agent *a, struct step *s)
 {
-        const struct timeval tv = { .tv_usec = s->type == TYPE_PROMOTE ? POLL_HURRIED : POLL_INTERVAL };
-
-        s->timer = event_new(a->base, -1, EV_PERSIST, on_timer, a);
-        if (!s->timer || event_add(s->timer, &tv) < 0)
-                return -ENOMEM;
+        loop_timer_init(&s->timer, a->base, on_timer, a);
+        loop_timer_start(&s->timer, s->type == TYPE_PROMOTE ? POLL_HURRIED : POLL_INTERVAL);
         assert(!protocol[s->type].needs_hold || (a->hold.armed && a->hold.epoch == s->epoch)); /* L11 */
         a->step = s;
         s->order.is_repair = s->type == TYPE_REJOIN;
@@ -273,15 +262,12 @@ static int begin(struct agent *a, struct step *s)
                 attempts_begin(&a->attempts, s->epoch, clock_now());
         sync_yield(a);
         step_poll(a);
-        return 0;
 }
 
 void step_begin_own(struct agent *a, const struct step_kind *kind, const struct member *primary)
 {
         struct step *s = step_new(a);
 
-        if (!s)
-                return;
         s->kind = kind;
         s->name = kind->name;
         s->epoch = a->epoch.highest;
@@ -291,34 +277,26 @@ void step_begin_own(struct agent *a, const struct step_kind *kind, const struct 
         s->order.has_primary = primary != NULL;
         if (primary)
                 s->order.primary = *primary;
-        if (begin(a, s) < 0)
-                step_free(s);
+        begin(a, s);
 }
 
 void step_run(struct agent *a, const json_t *message)
 {
-        _cleanup_(step_freep)
+        const json_t *args = json_object_get(message, "args");
         struct step *s = step_new(a);
-        const char *why = "out of memory";
+        const char *why;
 
-        if (s) {
-                read_step(a, message, s);
-                why = s->kind ? take_args(a, s, json_object_get(message, "args"))
-                              : "unknown step";
-        }
+        read_step(a, message, s);
+        why = s->kind ? take_args(a, s, args) : "unknown step";
         if (!why)
                 why = make_room(a, s);
-        if (!why) {
-                (void)epoch_accept(a, s->epoch); /* compared above */
-                if (s->type != TYPE_DEMOTE) /* which the executor may have ordered itself */
-                        sync_take(a, json_object_get(json_object_get(message, "args"), "sync"));
-                if (begin(a, s) < 0)
-                        why = "out of memory";
-        }
         if (why) {
-                step_send_done(a, json_integer_value(json_object_get(message, "id")), s ? s->epoch : 0,
-                          s, why);
+                step_send_done(a, s, why);
+                step_free(s);
                 return;
         }
-        (void)TAKE_PTR(s); /* it may even be over */
+        (void)epoch_accept(a, s->epoch); /* compared above */
+        if (s->type != TYPE_DEMOTE) /* which the executor may have ordered itself */
+                sync_take(a, json_object_get(args, "sync"));
+        begin(a, s);
 }

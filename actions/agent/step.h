@@ -14,6 +14,7 @@
 #include "actions/agent/watch.h"
 #include "actions/agent/work.h"
 #include "election/base/time.h"
+#include "system/loop.h"
 
 struct agent;
 struct step;
@@ -70,7 +71,7 @@ struct step {
         unsigned stage;
         bool fresh; /* the stage is called for the first time */
         bool polling; /* a stage is running; it may call what calls us */
-        struct event *timer;
+        struct loop_timer timer;
         struct work_order order;
         enum close_mode mode;
         char target[NAME_SIZE]; /* of the hand-over for which the database is closed */
@@ -97,8 +98,7 @@ void step_hold_lost(struct agent *a);
 void step_interrupt(struct agent *a, const char *why);
 
 /* Tells the executor that @s has ended or was refused. @error is NULL for a success. */
-void step_send_done(struct agent *a, json_int_t id, uint64_t epoch, const struct step *s,
-                    const char *error);
+void step_send_done(struct agent *a, const struct step *s, const char *error);
 void step_free(struct step *s);
 
 /* --- For stages */

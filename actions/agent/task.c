@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "actions/agent/agent.h"
+#include "election/base/memory.h"
 
 void tasks_init(struct agent *a)
 {
@@ -49,11 +50,13 @@ static void on_done(struct agent *a, const struct work_result *result)
 void task_start(struct agent *a, const struct task_kind *kind)
 {
         struct task *t = task_of(a, kind);
-        void *details = t->worker ? NULL : calloc(1, a->database->details_size);
-        struct work_order order = { .epoch = a->epoch.highest, .details = details, .task = t };
+        struct work_order order = { .epoch = a->epoch.highest, .task = t };
+        struct details *details;
 
-        if (!details)
+        if (t->worker)
                 return;
+        details = must_alloc(1, a->database->details_size);
+        order.details = details;
         t->begun = clock_now();
         order.deadline = instant_after(t->begun, kind->limit);
         if (kind->prepare)

@@ -50,7 +50,7 @@ static void gone(struct agent *a)
         w->state = WATCH_NONE;
         w->stuck = false;
         w->doomed = INSTANT_NEVER;
-        event_del(w->reaper);
+        loop_timer_stop(&w->reaper);
         w->on_gone(a, w->crashed);
 }
 
@@ -91,7 +91,6 @@ static void look_at_doomed(struct agent *a, const pid_t *pids, int n)
 /* A round of making sure; again in a moment as long as somebody is there. */
 static void reap(struct agent *a)
 {
-        const struct timeval tv = { .tv_usec = REAP_INTERVAL };
         pid_t pids[CLUSTER_PROCESSES_MAX];
         int n = cluster_processes(a->database->signs, a->watch.data_dir, pids);
 
@@ -101,14 +100,12 @@ static void reap(struct agent *a)
         }
         for (int i = 0; i < n; i++)
                 (void)kill(pids[i], SIGKILL); /* may have ended meanwhile */
-        (void)event_add(a->watch.reaper, &tv);
+        loop_timer_start(&a->watch.reaper, REAP_INTERVAL);
         look_at_doomed(a, pids, n);
 }
 
-static void on_reaper(evutil_socket_t fd, short what, void *userdata)
+static void on_reaper(void *userdata)
 {
-        (void)fd;
-        (void)what;
         reap(userdata);
 }
 
@@ -128,7 +125,7 @@ static int adopt(struct agent *a, const struct sighting *p, bool foreign)
                 return -errno;
         w->start = proc_start(p->pid);
         w->ended = event_new(a->base, w->pidfd, EV_READ, on_ended, a);
-        if (w->start == 0 || !w->ended || event_add(w->ended, NULL) < 0) {
+        if (w->start == 0 || event_add(w->ended, NULL) < 0) {
                 let_go(w);
                 return -ESRCH;
         }
@@ -280,21 +277,18 @@ void watch_kill(struct agent *a)
         look_at_doomed(a, pids, n);
 }
 
-int watch_init(struct agent *a, void (*on_gone)(struct agent *a, bool crashed))
+void watch_init(struct agent *a, void (*on_gone)(struct agent *a, bool crashed))
 {
         struct watch *w = &a->watch;
 
         w->pidfd = -1;
         w->on_gone = on_gone;
-        w->reaper = event_new(a->base, -1, 0, on_reaper, a);
-        if (!w->reaper)
-                return -ENOMEM;
+        loop_timer_init(&w->reaper, a->base, on_reaper, a);
         resolve_data_dir(a);
         watch_look(a);
         /* Children without a postmaster are what a crash left while no agent was looking. */
         if (w->state == WATCH_NONE && cluster_is_orphaned(a->database->signs, w->data_dir))
                 watch_reap(a);
-        return 0;
 }
 
 bool watch_sees_other_port(const struct agent *a)

@@ -12,6 +12,7 @@
 #include "actions/agent/settings.h"
 #include "actions/agent/work.h"
 #include "election/base/time.h"
+#include "system/loop.h"
 
 enum watch_state {
         WATCH_NONE, /* no process of the cluster is left */
@@ -43,7 +44,7 @@ struct watch {
         uint64_t start;
         int pidfd;
         struct event *ended;
-        struct event *reaper;
+        struct loop_timer reaper;
         int phase; /* of the sighting */
         uint16_t port; /* of the sighting */
         bool is_stopping;
@@ -60,7 +61,7 @@ struct watch {
 };
 
 /* @on_gone is called when all of a server is gone. @crashed: without having been closed. */
-int watch_init(struct agent *a, void (*on_gone)(struct agent *a, bool crashed));
+void watch_init(struct agent *a, void (*on_gone)(struct agent *a, bool crashed));
 /* Looks at the pid file and the process; finds a new server, and notices what has changed. */
 void watch_look(struct agent *a);
 /* Looks at the data directory of a stopped server again. */

@@ -112,7 +112,7 @@ int agent_work(struct agent *a, work_job *job, const struct work_order *order, u
                void (*on_done)(struct agent *a, const struct work_result *result),
                struct process **ret)
 {
-        struct job *j = malloc(sizeof(*j));
+        struct job *j = must_alloc(1, sizeof(*j));
         struct process_options options = {
                 .function = run_job,
                 .arg = j,
@@ -124,8 +124,6 @@ int agent_work(struct agent *a, work_job *job, const struct work_order *order, u
         };
         int r;
 
-        if (!j)
-                return -ENOMEM;
         *j = (struct job){ .agent = a,
                            .function = job,
                            .order = order,

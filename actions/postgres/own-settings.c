@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "election/base/memory.h"
 #include "system/postgres-paths.h"
 
 /* The version of what is there, else of the newest programs that are installed; 0 if unknown. */
@@ -52,10 +53,8 @@ static int take_version(const json_t *config, const struct settings *s, struct o
 
 static int read_own(const json_t *config, struct settings *s, char *why)
 {
-        struct own_settings *own = calloc(1, sizeof(*own));
+        struct own_settings *own = must_alloc(1, sizeof(*own));
 
-        if (!own)
-                return -ENOMEM;
         s->own = own;
         if (settings_path(config, "config_file", own->config_file, why) < 0 ||
             settings_path(config, "socket_dir", own->socket_dir, why) < 0 ||

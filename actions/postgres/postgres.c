@@ -69,10 +69,11 @@ static int init(struct agent *a)
         struct server *s = must_alloc(1, sizeof(*s));
 
         a->server = s;
-        TRY(session_new(a->base, settings, settings->health_timeout, &events, a, &s->watching));
-        TRY(session_new(a->base, settings, 0, &events, a, &s->acting));
-        TRY(session_new(a->base, settings, 0, &background, a, &s->background));
-        return view_init(a);
+        s->watching = session_new(a->base, settings, settings->health_timeout, &events, a);
+        s->acting = session_new(a->base, settings, 0, &events, a);
+        s->background = session_new(a->base, settings, 0, &background, a);
+        view_init(a);
+        return 0;
 }
 
 static void done(struct agent *a)

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "actions/postgres/server.h"
+#include "election/base/memory.h"
 #include "system/clock.h"
 
 enum {
@@ -25,7 +26,7 @@ struct probe {
         void *userdata;
         int fd;
         struct event *readable; /* a question is under way */
-        struct event *failed; /* delivers an answer that is known at once */
+        struct loop_timer failed; /* delivers an answer that is known at once */
         bool is_elsewhere; /* in template1, because the first half of the time has brought no answer */
         char answer[ANSWER_MAX];
         size_t n;
@@ -42,7 +43,7 @@ void probe_reset(struct probe *p)
                 close(p->fd);
         p->fd = -1;
         p->n = 0;
-        event_del(p->failed);
+        loop_timer_stop(&p->failed);
 }
 
 static void answer(struct probe *p, enum probe_answer a)
@@ -114,10 +115,8 @@ static void on_readable(evutil_socket_t fd, short what, void *userdata)
                 answer(p, read_error(p->answer + HEADER_SIZE, p->n - HEADER_SIZE));
 }
 
-static void on_failed(evutil_socket_t fd, short what, void *userdata)
+static void on_failed(void *userdata)
 {
-        (void)fd;
-        (void)what;
         answer(userdata, PROBE_REFUSED);
 }
 
@@ -167,14 +166,13 @@ static void ask(struct probe *p, const char *dbname)
 {
         usec_t timeout = p->settings->health_timeout / 2;
         struct timeval tv = timeval_of(timeout);
-        struct timeval at_once = { 0 };
 
         p->fd = connect_socket(p->settings);
         if (p->fd >= 0 && send_startup(p->fd, p->settings->user, dbname) == 0)
                 p->readable = event_new(p->base, p->fd, EV_READ | EV_PERSIST, on_readable, p);
         if (!p->readable || event_add(p->readable, &tv) < 0) {
                 probe_reset(p);
-                (void)event_add(p->failed, &at_once); /* without memory no answer is one, too */
+                loop_timer_start(&p->failed, 0);
         }
 }
 
@@ -186,33 +184,23 @@ void probe_ask(struct probe *p)
         ask(p, p->settings->own->dbname);
 }
 
-int probe_new(struct event_base *base, const struct settings *s,
-              void (*on_answer)(enum probe_answer answer, void *userdata), void *userdata,
-              struct probe **ret)
+struct probe *probe_new(struct event_base *base, const struct settings *s,
+                        void (*on_answer)(enum probe_answer answer, void *userdata), void *userdata)
 {
-        _cleanup_(probe_freep)
-        struct probe *p = NULL;
+        struct probe *p = must_alloc(1, sizeof(*p));
 
-        p = malloc(sizeof(*p));
-        if (!p)
-                return -ENOMEM;
         *p = (struct probe){
                 .base = base, .settings = s, .on_answer = on_answer, .userdata = userdata, .fd = -1
         };
-        p->failed = event_new(base, -1, 0, on_failed, p);
-        if (!p->failed)
-                return -ENOMEM;
-        *ret = TAKE_PTR(p);
-        return 0;
+        loop_timer_init(&p->failed, base, on_failed, p);
+        return p;
 }
 
 void probe_free(struct probe *p)
 {
         if (!p)
                 return;
-        if (p->failed) {
-                probe_reset(p);
-                event_free(p->failed);
-        }
+        probe_reset(p);
+        loop_timer_done(&p->failed);
         free(p);
 }

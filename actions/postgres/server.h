@@ -35,13 +35,12 @@ enum probe_answer {
 
 struct probe;
 
-/* @s must outlive the probe. Returns 0 or -ENOMEM. */
-int probe_new(struct event_base *base, const struct settings *s,
-              void (*on_answer)(enum probe_answer answer, void *userdata), void *userdata,
-              struct probe **ret);
+/* @s must outlive the probe. */
+struct probe *probe_new(struct event_base *base, const struct settings *s,
+                        void (*on_answer)(enum probe_answer answer, void *userdata),
+                        void *userdata);
 
 void probe_free(struct probe *p);
-DEFINE_CLEANUP(struct probe *, probe_free)
 
 /* Asks, unless a question is under way. The callback comes later, within health_timeout. */
 void probe_ask(struct probe *p);
@@ -83,7 +82,6 @@ struct view {
 };
 
 struct pulse {
-        struct event *retry; /* the next try to connect to a server that starts */
         unsigned ticks;
         bool probe_bad; /* the last new connection got no answer */
         bool probe_busy; /* it was told to come back later */
@@ -91,7 +89,7 @@ struct pulse {
         bool hurry; /* asks again as soon as the session is free */
 };
 
-int view_init(struct agent *a);
+void view_init(struct agent *a);
 void view_done(struct agent *a);
 /* Asks the server how it is. */
 void view_look(struct agent *a);
@@ -232,6 +230,7 @@ struct server {
         struct probe *probe;
         struct view view;
         struct pulse pulse;
+        struct loop_timer retry; /* the next try to connect to a server that starts */
         struct shutdown shutdown;
         struct findings directory; /* of a server that is closed */
         unsigned n_rewinds; /* in a row, that failed for a reason that may pass */

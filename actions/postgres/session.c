@@ -9,7 +9,9 @@
 
 #include "election/base/backoff.h"
 #include "election/base/charset.h"
+#include "election/base/memory.h"
 #include "system/clock.h"
+#include "system/loop.h"
 
 enum session_state {
         SESSION_CLOSED,
@@ -29,7 +31,7 @@ struct session {
         PGresult *result; /* of the query under way, until the server is ready for the next */
         const char *prepared; /* the statement that the server has, unless the query under way fails */
         struct event *socket;
-        struct event *timeout;
+        struct loop_timer timeout;
         session_answer *answer;
         void *answer_userdata;
         struct instant asked;
@@ -81,7 +83,7 @@ static void drop(struct session *s)
         if (s->socket)
                 event_free(s->socket);
         s->socket = NULL;
-        event_del(s->timeout);
+        loop_timer_stop(&s->timeout);
         if (s->conn)
                 PQfinish(s->conn);
         s->conn = NULL;
@@ -115,9 +117,7 @@ static int wait_for(struct session *s, short what)
         if (s->socket)
                 event_free(s->socket);
         s->socket = event_new(s->base, PQsocket(s->conn), what, on_socket, s);
-        if (!s->socket || event_add(s->socket, NULL) < 0)
-                return -ENOMEM;
-        return 0;
+        return event_add(s->socket, NULL) < 0 ? -EIO : 0;
 }
 
 /*
@@ -152,7 +152,7 @@ static void go_on_connecting(struct session *s)
 
         if (status == PGRES_POLLING_OK && PQsetnonblocking(s->conn, 1) == 0 &&
             wait_for(s, EV_READ | EV_PERSIST) == 0) {
-                event_del(s->timeout);
+                loop_timer_stop(&s->timeout);
                 s->state = SESSION_FREE;
                 PQsetErrorVerbosity(s->conn, PQERRORS_DEFAULT);
                 forget_refusal(s);
@@ -175,7 +175,7 @@ static void finish_query(struct session *s, PGresult *result)
         bool ok = result && (PQresultStatus(result) == PGRES_TUPLES_OK ||
                              PQresultStatus(result) == PGRES_COMMAND_OK);
 
-        event_del(s->timeout);
+        loop_timer_stop(&s->timeout);
         s->answer = NULL;
         s->state = SESSION_FREE;
         if (!ok) {
@@ -223,12 +223,10 @@ static void on_socket(evutil_socket_t fd, short what, void *userdata)
                 read_result(s);
 }
 
-static void on_timeout(evutil_socket_t fd, short what, void *userdata)
+static void on_timeout(void *userdata)
 {
         struct session *s = userdata;
 
-        (void)fd;
-        (void)what;
         snprintf(s->trouble, sizeof(s->trouble), "%s",
                  s->state == SESSION_CONNECTING ? "connecting timed out"
                                                 : "a query timed out");
@@ -236,35 +234,27 @@ static void on_timeout(evutil_socket_t fd, short what, void *userdata)
         lose(s, -ETIMEDOUT);
 }
 
-int session_new(struct event_base *base, const struct settings *settings, usec_t statement_timeout,
-                const struct session_events *events, void *userdata, struct session **ret)
+struct session *session_new(struct event_base *base, const struct settings *settings,
+                            usec_t statement_timeout, const struct session_events *events,
+                            void *userdata)
 {
-        _cleanup_(session_freep)
-        struct session *s = NULL;
+        struct session *s = must_alloc(1, sizeof(*s));
 
-        s = malloc(sizeof(*s));
-        if (!s)
-                return -ENOMEM;
         *s = (struct session){ .base = base,
                                .settings = settings,
                                .statement_timeout = statement_timeout,
                                .events = *events,
                                .userdata = userdata };
-        s->timeout = event_new(base, -1, 0, on_timeout, s);
-        if (!s->timeout)
-                return -ENOMEM;
-        *ret = TAKE_PTR(s);
-        return 0;
+        loop_timer_init(&s->timeout, base, on_timeout, s);
+        return s;
 }
 
 void session_free(struct session *s)
 {
         if (!s)
                 return;
-        if (s->timeout) {
-                drop(s);
-                event_free(s->timeout);
-        }
+        drop(s);
+        loop_timer_done(&s->timeout);
         free(s);
 }
 
@@ -282,7 +272,6 @@ static void leave_other_database(struct session *s)
 void session_ensure(struct session *s)
 {
         const struct settings *settings = s->settings;
-        struct timeval tv = timeval_of(settings->health_timeout);
         char port[8], options[sizeof(session_options) + 64];
         const char *dbname = s->goes_elsewhere ? "template1" : settings->own->dbname;
         const char *const keywords[] = { "host",       "port",    "user",
@@ -314,8 +303,10 @@ void session_ensure(struct session *s)
         PQsetNoticeProcessor(s->conn, ignore_notice, NULL);
         PQsetErrorVerbosity(s->conn, PQERRORS_VERBOSE); /* for the SQLSTATE of a refusal */
         /* Before its first PQconnectPoll() libpq wants to be treated as if it were to write. */
-        if (wait_for(s, EV_WRITE) < 0 || event_add(s->timeout, &tv) < 0)
+        if (wait_for(s, EV_WRITE) < 0)
                 drop(s);
+        else
+                loop_timer_start(&s->timeout, settings->health_timeout);
 }
 
 void session_keep(struct session *s)
@@ -355,19 +346,18 @@ enum refusal session_refusal(const struct session *s)
 int session_query(struct session *s, const char *sql, usec_t timeout, session_answer *answer,
                   void *userdata)
 {
-        struct timeval tv = timeval_of(timeout);
-
         if (s->state < SESSION_FREE)
                 return -ENOTCONN;
         if (s->state == SESSION_BUSY)
                 return -EBUSY;
         s->asked = clock_now();
         /* Our statements are far smaller than a socket's buffer; one that does not fit is lost. */
-        if (!PQsendQuery(s->conn, sql) || PQflush(s->conn) != 0 || event_add(s->timeout, &tv) < 0) {
+        if (!PQsendQuery(s->conn, sql) || PQflush(s->conn) != 0) {
                 note_trouble(s, PQerrorMessage(s->conn));
                 lose(s, -ECONNRESET);
                 return -EIO;
         }
+        loop_timer_start(&s->timeout, timeout);
         s->state = SESSION_BUSY;
         s->answer = answer;
         s->answer_userdata = userdata;
@@ -384,7 +374,7 @@ int session_query_prepared(struct session *s, const char *sql, usec_t timeout,
                 return session_query(s, "EXECUTE failoverd", timeout, answer, userdata);
         /* A failed attempt may have left the statement behind: a rollback does not undo PREPARE. */
         if (asprintf(&first, "DEALLOCATE ALL; PREPARE failoverd AS %s; EXECUTE failoverd", sql) < 0)
-                return -ENOMEM;
+                memory_end(0);
         r = session_query(s, first, timeout, answer, userdata);
         if (r == 0)
                 s->prepared = sql;

@@ -30,13 +30,13 @@ struct session_events {
 
 /*
  * Does not connect yet. @s must outlive the session. The server itself ends a statement after
- * @statement_timeout, 0 for never. Returns 0 or -ENOMEM.
+ * @statement_timeout, 0 for never.
  */
-int session_new(struct event_base *base, const struct settings *s, usec_t statement_timeout,
-                const struct session_events *events, void *userdata, struct session **ret);
+struct session *session_new(struct event_base *base, const struct settings *s,
+                            usec_t statement_timeout, const struct session_events *events,
+                            void *userdata);
 
 void session_free(struct session *s);
-DEFINE_CLEANUP(struct session *, session_free)
 
 /*
  * Begins to connect if it is not connected or connecting, or idle in another database than the settings name now.
@@ -70,7 +70,7 @@ int session_query(struct session *s, const char *sql, usec_t timeout, session_an
 
 /*
  * The same for a frequent query, which the server then plans only once per connection. @sql must be a
- * constant. Can also return -ENOMEM.
+ * constant.
  */
 int session_query_prepared(struct session *s, const char *sql, usec_t timeout,
                            session_answer *answer, void *userdata);

@@ -279,8 +279,6 @@ static void keep_acting(struct agent *a)
 
 void view_hurry(struct agent *a)
 {
-        const struct timeval tv = { .tv_usec = CONNECT_RETRY };
-
         a->server->pulse.hurry = false;
         if (a->watch.state != WATCH_ALIVE || a->watch.foreign)
                 return;
@@ -295,15 +293,13 @@ void view_hurry(struct agent *a)
         }
         a->server->pulse.hurry = true;
         if (!session_is_connected(a->server->watching))
-                (void)event_add(a->server->pulse.retry, &tv);
+                loop_timer_start(&a->server->retry, CONNECT_RETRY);
 }
 
-static void on_retry(evutil_socket_t fd, short what, void *userdata)
+static void on_retry(void *userdata)
 {
         struct agent *a = userdata;
 
-        (void)fd;
-        (void)what;
         if (!a->server->pulse.hurry || a->server->view.known)
                 return;
         watch_look(a); /* its file says when it lets somebody in */
@@ -387,27 +383,17 @@ void view_forget(struct agent *a)
         probe_reset(s->probe);
         s->view = (struct view){ 0 };
         s->senders = (struct senders){ 0 };
-        s->pulse = (struct pulse){ .retry = s->pulse.retry };
+        s->pulse = (struct pulse){ 0 };
 }
 
-int view_init(struct agent *a)
+void view_init(struct agent *a)
 {
-        const struct settings *settings = &a->settings;
-        struct server *s = a->server;
-        int r;
-
-        r = probe_new(a->base, settings, on_probe, a, &s->probe);
-        if (r < 0)
-                return r;
-        s->pulse.retry = event_new(a->base, -1, 0, on_retry, a);
-        return s->pulse.retry ? 0 : -ENOMEM;
+        a->server->probe = probe_new(a->base, &a->settings, on_probe, a);
+        loop_timer_init(&a->server->retry, a->base, on_retry, a);
 }
 
 void view_done(struct agent *a)
 {
-        struct server *s = a->server;
-
-        probe_free(s->probe);
-        if (s->pulse.retry)
-                event_free(s->pulse.retry);
+        probe_free(a->server->probe);
+        loop_timer_done(&a->server->retry);
 }

@@ -90,27 +90,23 @@ static void go_further(struct agent *a)
                 watch_signal(a, a->database->signals[CLOSE_FAST]);
 }
 
-static void on_round(evutil_socket_t fd, short what, void *userdata)
+static void on_round(void *userdata)
 {
-        const struct timeval tv = { .tv_usec = ROUND_USEC };
         struct agent *a = userdata;
 
-        (void)fd;
-        (void)what;
         if (!a->closing.active || a->watch.state == WATCH_NONE)
                 return;
         watch_look(a);
         if (a->watch.state == WATCH_ALIVE)
                 go_further(a);
         if (a->watch.state != WATCH_NONE)
-                (void)event_add(a->closing.timer, &tv);
+                loop_timer_start(&a->closing.timer, ROUND_USEC);
         step_poll(a);
 }
 
-int closing_init(struct agent *a)
+void closing_init(struct agent *a)
 {
-        a->closing.timer = event_new(a->base, -1, 0, on_round, a);
-        return a->closing.timer ? 0 : -ENOMEM;
+        loop_timer_init(&a->closing.timer, a->base, on_round, a);
 }
 
 /* A close under way is only ever made more urgent. */
@@ -124,7 +120,6 @@ void closing_begin(struct agent *a, enum close_mode mode, struct instant immedia
                    struct instant kill_at, const char *reason)
 {
         struct closing *c = &a->closing;
-        const struct timeval at_once = { 0 };
 
         if (suspension_abort(a))
                 mode = CLOSE_KILL;
@@ -152,7 +147,7 @@ void closing_begin(struct agent *a, enum close_mode mode, struct instant immedia
         if (mode == CLOSE_FAST && a->database->is_shutdown_unsafe && a->database->is_shutdown_unsafe(a))
                 mode = CLOSE_IMMEDIATE;
         carry_out(a, a->watch.stopped ? CLOSE_KILL : mode);
-        (void)event_add(c->timer, &at_once);
+        loop_timer_start(&c->timer, 0);
         status_send(a, false);
 }
 
@@ -184,7 +179,7 @@ void closing_gone(struct agent *a)
         const struct work_result failed = { .error = "cannot start a child process after the shutdown" };
         usec_t took = instant_until(clock_now(), c->begun);
 
-        event_del(c->timer);
+        loop_timer_stop(&c->timer);
         process_cancel(c->command);
         c->command = NULL;
         if (c->was_alive)

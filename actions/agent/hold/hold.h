@@ -9,6 +9,7 @@
 #include "actions/agent/settings.h"
 #include "actions/agent/step.h"
 #include "election/base/time.h"
+#include "system/loop.h"
 #include "system/timer.h"
 
 /* --- hold.c: The hold: until when the database may be writable. */
@@ -53,7 +54,7 @@ struct lock {
         void (*on_locked)(struct agent *a);
         int fd;
         bool held;
-        struct event *timer;
+        struct loop_timer timer;
         struct instant began;
         struct instant asked; /* when the other one was sent SIGTERM; NEVER before */
         int64_t pid_old;
@@ -105,13 +106,13 @@ struct closing {
         struct instant immediate_at;
         struct instant kill_at;
         struct instant begun;
-        struct event *timer;
+        struct loop_timer timer;
         struct process *command;
         struct process *worker;
         char reason[TEXT_SIZE];
 };
 
-int closing_init(struct agent *a);
+void closing_init(struct agent *a);
 /* Begins, or makes a close under way more urgent. The instants are when to go further. */
 void closing_begin(struct agent *a, enum close_mode mode, struct instant immediate_at,
                    struct instant kill_at, const char *reason);

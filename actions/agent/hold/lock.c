@@ -59,7 +59,6 @@ static void signal_owner(struct agent *a, int signal)
 
 static void try(struct agent *a)
 {
-        const struct timeval tv = { .tv_usec = RETRY_INTERVAL };
         struct instant now = clock_now();
         struct lock *l = &a->lock;
 
@@ -77,13 +76,11 @@ static void try(struct agent *a)
         } else if (instant_reached(instant_after(l->asked, TERM_WAIT), now)) {
                 signal_owner(a, SIGKILL);
         }
-        (void)event_add(l->timer, &tv);
+        loop_timer_start(&l->timer, RETRY_INTERVAL);
 }
 
-static void on_timer(evutil_socket_t fd, short what, void *userdata)
+static void on_timer(void *userdata)
 {
-        (void)fd;
-        (void)what;
         try(userdata);
 }
 
@@ -95,9 +92,7 @@ int lock_begin(struct agent *a, void (*on_locked)(struct agent *a))
         a->lock.fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
         if (a->lock.fd < 0)
                 return -errno;
-        a->lock.timer = event_new(a->base, -1, 0, on_timer, a);
-        if (!a->lock.timer)
-                return -ENOMEM;
+        loop_timer_init(&a->lock.timer, a->base, on_timer, a);
         a->lock.on_locked = on_locked;
         a->lock.began = clock_now();
         try(a);

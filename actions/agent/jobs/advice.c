@@ -10,6 +10,7 @@
 #include "actions/agent/database.h"
 #include "election/base/charset.h"
 #include "election/base/cleanup.h"
+#include "election/base/memory.h"
 #include "system/clock.h"
 
 #define LIMIT (60 * USEC_PER_SEC) /* for what a job waits for */
@@ -62,15 +63,13 @@ static int fail(const char *why)
 
 static int run(const struct database *d, work_job *job, const json_t *hello, struct settings *s)
 {
-        _cleanup_(freep) struct findings *found = calloc(1, d->findings_size + 1);
+        _cleanup_(freep) struct findings *found = must_alloc(1, d->findings_size + 1);
         static const struct sync_wanted no_order;
         struct work w = {
                 .settings = s, .environment = d->environment, .sync = &no_order, .found = found
         };
         int r;
 
-        if (!found)
-                return fail(strerror(ENOMEM));
         w.order.deadline = instant_after(clock_now(), LIMIT);
         w.order.has_primary = settings_parse_member(json_object_get(hello, "primary"), d->settings,
                                                     &w.order.primary) == 0;

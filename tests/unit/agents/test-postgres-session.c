@@ -84,7 +84,7 @@ static void rig_init(struct rig *r)
                 .own = { .dbname = "postgres" },
                 .settings = { .own = &r->own, .port = 5432, .user = "me", .health_timeout = LIMIT },
         };
-        assert_int_equal(session_new(r->base, &r->settings, 0, &events, r, &r->session), 0);
+        r->session = session_new(r->base, &r->settings, 0, &events, r);
         rig_connect(r);
 }
 

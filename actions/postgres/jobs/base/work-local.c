@@ -7,6 +7,7 @@
 #include "actions/postgres/formats/formats.h"
 #include "actions/postgres/jobs/base/base.h"
 #include "election/base/cleanup.h"
+#include "election/base/memory.h"
 #include "system/files.h"
 
 struct login {
@@ -116,8 +117,8 @@ int work_get_setting(struct work *w, PGconn *conn, const char *name, char **ret)
                 result = PQexec(conn, sql);
                 if (PQresultStatus(result) != PGRES_TUPLES_OK || PQntuples(result) != 1)
                         return work_fail(w, "the server did not report %s", name);
-                *ret = strdup(PQgetvalue(result, 0, 0));
-                return *ret ? 0 : -ENOMEM;
+                *ret = must_copy(PQgetvalue(result, 0, 0), (size_t)PQgetlength(result, 0, 0));
+                return 0;
         }
         if (s->own->config_file[0] != '\0') {
                 snprintf(config, sizeof(config), "config_file=%s", s->own->config_file);

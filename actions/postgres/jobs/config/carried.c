@@ -186,7 +186,7 @@ static int take_file(struct work *w, const char *dir, const char *name)
                 return 0;
         bytes = PQunescapeBytea((const unsigned char *)PQgetvalue(result, 0, 0), &n);
         if (!bytes)
-                return work_fail_errno(w, -ENOMEM, "cannot read the primary's %s", name);
+                memory_end(0);
         text = must_copy((const char *)bytes, n);
         PQfreemem(bytes);
         lines = text_settings(text, settings);

@@ -78,18 +78,12 @@ static int run_rewind(struct work *w, bool dry_run, bool *ret)
         char target[PATH_SIZE + 32], config[PATH_SIZE + 32];
         _cleanup_(freep)
         char *output = NULL;
-        _cleanup_(freep)
-        char *source = NULL;
         const char *args[] = { target, NULL, NULL, NULL, NULL };
-        size_t n = strlen(conninfo) + 32, n_args = 1;
+        size_t n_args = 1;
         int r;
 
-        source = malloc(n);
-        if (!source)
-                return -ENOMEM;
-        snprintf(source, n, "--source-server=%s", conninfo);
         snprintf(target, sizeof(target), "--target-pgdata=%s", s->data_dir);
-        args[n_args++] = source;
+        args[n_args++] = work_text("--source-server=%s", conninfo);
         if (dry_run)
                 args[n_args++] = "--dry-run";
         if (s->own->config_file[0] != '\0' && s->own->facts->rewind_config_file) {
