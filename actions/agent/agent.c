@@ -85,20 +85,19 @@ static void on_tick(void *userdata)
 }
 
 /* Ticks as often as the settings say now. */
-static int start_ticks(struct agent *a)
+static void start_ticks(struct agent *a)
 {
         /* Otherwise reloads in quick succession would postpone the check for ever. */
-        if (a->health.tick.interval == a->settings.health_interval)
-                return 0;
-        return cadence_start(&a->health.tick, a->settings.health_interval);
+        if (a->health.tick.interval != a->settings.health_interval)
+                cadence_start(&a->health.tick, a->settings.health_interval);
 }
 
 static int begin(struct agent *a)
 {
         tasks_init(a);
         TRY(a->database->init(a));
-        TRY(cadence_init(&a->health.tick, a->base, on_tick, a));
-        TRY(start_ticks(a));
+        cadence_init(&a->health.tick, a->base, on_tick, a);
+        start_ticks(a);
         closing_init(a);
         TRY(hold_init(a));
         TRY(epoch_load(a));
@@ -124,8 +123,7 @@ static void take_later_hello(struct agent *a, const json_t *message)
         settings_done(&next);
         if (a->database->follow)
                 a->database->follow(a);
-        if (start_ticks(a) < 0)
-                agent_log(a, "error", "cannot arm the timer of the health check");
+        start_ticks(a);
 }
 
 static void take_hello(struct agent *a, const json_t *message)

@@ -45,9 +45,9 @@ bool own_log_is_due(const struct agent *a, const char *name)
 int own_log_rotate(struct work *w, const char *name)
 {
         _cleanup_(freep) char *end = NULL;
-        char path[PATH_SIZE], old[PATH_SIZE + sizeof(".old")];
+        const char *path = work_state_file(w, name);
+        char old[PATH_SIZE + sizeof(".old")];
 
-        work_state_path(w, name, path);
         snprintf(old, sizeof(old), "%s.old", path);
         end = own_log_read_end(path, 0);
         if (truncate(path, 0) < 0)

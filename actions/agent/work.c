@@ -16,6 +16,7 @@
 #include "election/base/memory.h"
 #include "election/base/words.h"
 #include "system/clock.h"
+#include "system/files.h"
 
 enum {
         NAME_MAX_OURS = PATH_SIZE - PATH_MAX_GIVEN - 2, /* of the files that we make */
@@ -238,6 +239,45 @@ const char *work_state_file(const struct work *w, const char *name)
 
         work_state_path(w, name, path);
         return work_text("%s", path);
+}
+
+int work_read(struct work *w, const char *path, char **ret)
+{
+        int r = file_read(path, ret);
+
+        return r < 0 ? work_fail_errno(w, r, "cannot read %s", path) : 0;
+}
+
+int work_read_or_empty(struct work *w, const char *path, char **ret)
+{
+        int r = file_read(path, ret);
+
+        if (r == -ENOENT)
+                *ret = must_copy("", 0);
+        else if (r < 0)
+                return work_fail_errno(w, r, "cannot read %s", path);
+        return 0;
+}
+
+int work_write(struct work *w, const char *path, const char *text)
+{
+        int r = file_write(path, text, 0600);
+
+        return r < 0 ? work_fail_errno(w, r, "cannot write %s", path) : 0;
+}
+
+int work_touch(struct work *w, const char *path)
+{
+        int r = file_touch(path);
+
+        return r < 0 ? work_fail_errno(w, r, "cannot write %s", path) : 0;
+}
+
+int work_remove(struct work *w, const char *path)
+{
+        int r = file_remove(path);
+
+        return r < 0 ? work_fail_errno(w, r, "cannot remove %s", path) : 0;
 }
 
 bool work_wait(const struct work *w)

@@ -100,6 +100,14 @@ const char *work_text(const char *format, ...) __attribute__((format(printf, 1, 
 const char *work_file(const struct work *w, const char *name);
 const char *work_state_file(const struct work *w, const char *name);
 
+/* As file_read() and the others of system/files.h, but an error fails the job. New files are private. */
+int work_read(struct work *w, const char *path, char **ret);
+int work_write(struct work *w, const char *path, const char *text);
+int work_touch(struct work *w, const char *path);
+int work_remove(struct work *w, const char *path);
+/* As work_read(), but a missing file counts as empty. */
+int work_read_or_empty(struct work *w, const char *path, char **ret);
+
 /* Sleeps until something may have changed. Returns false when the deadline has passed. */
 bool work_wait(const struct work *w);
 

@@ -90,13 +90,11 @@ static int check_vacancy(struct cloud *c)
 
 static int prove(struct cloud *c)
 {
-        int r = aws_dry_run(c, associate(c));
-
-        if (r == 0 && c->settings.release && !is_free(c))
-                r = aws_dry_run(c, disassociate(c));
-        if (r == 0)
-                r = check_vacancy(c);
-        return r < 0 ? r : cloud_say(c, 0, "a dry run of AssociateAddress succeeded");
+        TRY(aws_dry_run(c, associate(c)));
+        if (c->settings.release && !is_free(c))
+                TRY(aws_dry_run(c, disassociate(c)));
+        TRY(check_vacancy(c));
+        return cloud_say(c, 0, "a dry run of AssociateAddress succeeded");
 }
 
 const struct provider provider_aws = {

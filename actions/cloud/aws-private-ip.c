@@ -16,10 +16,7 @@ static bool is_on_its_way(struct cloud *c)
 
 static int look(struct cloud *c)
 {
-        int r = aws_describe_interface(c, &c->seen);
-
-        if (r < 0)
-                return r;
+        TRY(aws_describe_interface(c, &c->seen));
         if (!find_by(at(c->seen, "privateIpAddressesSet"), "privateIpAddress", c->settings.address))
                 return cloud_say(c, NOT_HELD, "it is not assigned to %s",
                                  cloud_fact(c, "instance"));
@@ -72,16 +69,13 @@ static int check_subnet(struct cloud *c)
 
 static int prove(struct cloud *c)
 {
-        int r = try_in_vain(c, ASSIGN);
-
-        if (r == 0)
-                r = check_subnet(c);
-        if (r == 0 && c->settings.release)
-                r = try_in_vain(c, UNASSIGN);
-        return r < 0 ? r
-                     : cloud_say(c, 0,
-                                 "addresses may be assigned: a test request for " IMPOSSIBLE
-                                 " was rejected as invalid, not as forbidden");
+        TRY(try_in_vain(c, ASSIGN));
+        TRY(check_subnet(c));
+        if (c->settings.release)
+                TRY(try_in_vain(c, UNASSIGN));
+        return cloud_say(c, 0,
+                         "addresses may be assigned: a test request for " IMPOSSIBLE
+                         " was rejected as invalid, not as forbidden");
 }
 
 const struct provider provider_aws_private_ip = {

@@ -28,13 +28,10 @@ static int look(struct cloud *c)
 {
         const char *action = "DescribeRouteTables", *table;
         json_t *answer;
-        int r;
 
         for (size_t i = 0; (table = table_id(c, i)); i++)
                 action = cloud_text(c, "%s&RouteTableId.%zu=%s", action, i + 1, table);
-        r = aws_describe(c, action, &answer);
-        if (r < 0)
-                return r;
+        TRY(aws_describe(c, action, &answer));
         c->seen = at(answer, "routeTableSet");
         for (size_t i = 0; (table = table_id(c, i)); i++) {
                 if (!find_by(c->seen, "routeTableId", table))
@@ -80,34 +77,33 @@ static int claim(struct cloud *c)
 static int release(struct cloud *c)
 {
         const char *table;
-        int r = 0;
 
-        for (size_t i = 0; r == 0 && (table = table_id(c, i)); i++)
-                r = aws_change(c, action_on(c, "DeleteRoute", table));
-        return r;
+        for (size_t i = 0; (table = table_id(c, i)); i++)
+                TRY(aws_change(c, action_on(c, "DeleteRoute", table)));
+        return 0;
 }
 
 static int prove(struct cloud *c)
 {
         json_t *interface = NULL;
-        int r = aws_describe_interface(c, &interface);
         const char *table;
 
+        TRY(aws_describe_interface(c, &interface));
         if (is_at(interface, "sourceDestCheck", "true"))
                 return cloud_say(c, -EACCES,
                                  "%s would drop the packets: turn its source/destination check off",
                                  cloud_fact(c, "instance"));
-        for (size_t i = 0; r == 0 && (table = table_id(c, i)); i++) {
+        for (size_t i = 0; (table = table_id(c, i)); i++) {
                 if (!is_at(find_by(c->seen, "routeTableId", table), "vpcId",
                            text_at(interface, "vpcId")))
                         return cloud_say(c, -EACCES,
                                          "%s belongs to another VPC, not to that of this node",
                                          table);
-                r = aws_dry_run(c, lead_here(c, table));
-                if (r == 0 && c->settings.release && route_in(c, table))
-                        r = aws_dry_run(c, action_on(c, "DeleteRoute", table));
+                TRY(aws_dry_run(c, lead_here(c, table)));
+                if (c->settings.release && route_in(c, table))
+                        TRY(aws_dry_run(c, action_on(c, "DeleteRoute", table)));
         }
-        return r < 0 ? r : cloud_say(c, 0, "a dry run succeeded in each route table");
+        return cloud_say(c, 0, "a dry run succeeded in each route table");
 }
 
 const struct provider provider_aws_route = {

@@ -11,10 +11,8 @@ static int open_metadata(struct cloud *c, const char **ret)
                              .url = "/latest/api/token",
                              .form = "",
                              .headers = { "X-aws-ec2-metadata-token-ttl-seconds: 300" } };
-        int r = call_metadata(c, &call);
 
-        if (r < 0)
-                return r;
+        TRY(call_metadata(c, &call));
         *ret = cloud_text(c, "X-aws-ec2-metadata-token: %.*s", (int)strcspn(call.text, "\r\n"),
                           call.text);
         return 0;
@@ -26,20 +24,14 @@ static int identify(struct cloud *c)
                 either(c->settings.region, credential(c, "AWS_REGION")),
                 either(credential(c, "AWS_DEFAULT_REGION"), credential(c, "REGION")));
         const char *header;
-        int r;
 
         if (region[0])
                 cloud_learn(c, "region", region);
         if (cloud_fact(c, "region")[0] && cloud_fact(c, "instance")[0])
                 return 0;
-        r = open_metadata(c, &header);
-        if (r < 0)
-                return r;
-        r = call_learn(c, "region", METADATA "placement/region", header);
-        if (r == 0)
-                r = call_learn(c, "mac", METADATA "mac", header);
-        if (r < 0)
-                return r;
+        TRY(open_metadata(c, &header));
+        TRY(call_learn(c, "region", METADATA "placement/region", header));
+        TRY(call_learn(c, "mac", METADATA "mac", header));
         return call_learn(c, "instance",
                           cloud_text(c, METADATA "network/interfaces/macs/%s/interface-id",
                                      cloud_fact(c, "mac")),
@@ -126,27 +118,22 @@ static int assume_role(struct cloud *c, struct aws_key key, json_t **ret)
                         call_escape(c, role_to_assume(c)), c->settings.node),
                 .is_harmless = true,
         };
-        int r;
 
         aws_sign(c, &key, "sts", &call);
-        r = call_run(c, &call);
-        if (r == 0)
-                *ret = at(call.answer, "AssumeRoleResult.Credentials");
-        return r;
+        TRY(call_run(c, &call));
+        *ret = at(call.answer, "AssumeRoleResult.Credentials");
+        return 0;
 }
 
 static int fetch_session(struct cloud *c)
 {
         json_t *session = NULL;
-        int r = given_key(c).id[0] ? 0 : ask_instance_role(c, &session);
 
-        if (r == 0 && role_to_assume(c)[0])
-                r = assume_role(c, session ? key_of(session) : given_key(c), &session);
-        if (r == 0)
-                r = token_take(c, key_of(session).token,
-                               seconds_until(c, text_at(session, "Expiration")));
-        if (r < 0)
-                return r;
+        if (!given_key(c).id[0])
+                TRY(ask_instance_role(c, &session));
+        if (role_to_assume(c)[0])
+                TRY(assume_role(c, session ? key_of(session) : given_key(c), &session));
+        TRY(token_take(c, key_of(session).token, seconds_until(c, text_at(session, "Expiration"))));
         cloud_learn(c, "key", key_of(session).id);
         cloud_learn(c, "secret", key_of(session).secret);
         return 0;
@@ -154,9 +141,8 @@ static int fetch_session(struct cloud *c)
 
 int aws_prepare(struct cloud *c)
 {
-        int r = identify(c);
-
-        return r == 0 && needs_session(c) ? token_refresh(c, fetch_session) : r;
+        TRY(identify(c));
+        return needs_session(c) ? token_refresh(c, fetch_session) : 0;
 }
 
 int aws_call(struct cloud *c, const char *action, struct call *call)
@@ -179,11 +165,10 @@ int aws_call(struct cloud *c, const char *action, struct call *call)
 int aws_describe(struct cloud *c, const char *action, json_t **ret)
 {
         struct call call = { .is_harmless = true };
-        int r = aws_call(c, action, &call);
 
-        if (r == 0)
-                *ret = call.answer;
-        return r;
+        TRY(aws_call(c, action, &call));
+        *ret = call.answer;
+        return 0;
 }
 
 int aws_change(struct cloud *c, const char *action)
@@ -205,11 +190,9 @@ int aws_describe_interface(struct cloud *c, json_t **ret)
 {
         const char *id = cloud_fact(c, "instance");
         json_t *found = NULL;
-        int r = aws_describe(
-                c, cloud_text(c, "DescribeNetworkInterfaces&NetworkInterfaceId.1=%s", id), &found);
 
-        if (r < 0)
-                return r;
+        TRY(aws_describe(c, cloud_text(c, "DescribeNetworkInterfaces&NetworkInterfaceId.1=%s", id),
+                         &found));
         found = find_by(at(found, "networkInterfaceSet"), "networkInterfaceId", id);
         if (!found)
                 return provider_misses(c, id);

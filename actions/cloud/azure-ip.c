@@ -16,10 +16,8 @@ static json_t *configuration_of(const struct cloud *c, const json_t *nic)
 static int look(struct cloud *c)
 {
         struct call call = { .url = cloud_text(c, "%s" VERSION, cloud_fact(c, "instance")) };
-        int r = call_api(c, &call);
 
-        if (r < 0)
-                return r;
+        TRY(call_api(c, &call));
         c->seen = call.answer;
         if (!at(c->seen, SUBNET))
                 return provider_misses(c, "IP configuration");
@@ -97,7 +95,6 @@ static int set_address(struct cloud *c, const json_t *nic, json_t *wanted)
                              .url = url,
                              .headers = { cloud_text(c, "If-Match: %s", text_at(nic, "etag")) } };
         json_t *list;
-        int r;
 
         if (json_is_true(at(configuration_of(c, nic), "properties.primary")))
                 return cloud_say(c, -EACCES, "it is the primary address of %s",
@@ -107,18 +104,16 @@ static int set_address(struct cloud *c, const json_t *nic, json_t *wanted)
                 append(list, json_incref(wanted));
         call.json = json_deep_copy(nic);
         put(at(call.json, "properties"), "ipConfigurations", list);
-        r = call_api(c, &call);
-        return r < 0 ? r : await_update(c, url, &call);
+        TRY(call_api(c, &call));
+        return await_update(c, url, &call);
 }
 
 /* The detaching has changed the etag. */
 static int put_back(struct cloud *c, const json_t *owner)
 {
         struct call call = { .url = cloud_text(c, "%s" VERSION, text_at(owner, "id")) };
-        int r = call_api(c, &call);
 
-        if (r < 0)
-                return r;
+        TRY(call_api(c, &call));
         return at(call.answer, SUBNET) ? set_address(c, call.answer, configuration_of(c, owner))
                                        : provider_misses(c, "IP configuration");
 }
@@ -126,12 +121,11 @@ static int put_back(struct cloud *c, const json_t *owner)
 static int claim(struct cloud *c)
 {
         json_t *owner = NULL;
-        int r = find_owner(c, &owner);
+        int r;
 
+        TRY(find_owner(c, &owner));
         if (owner)
-                r = set_address(c, owner, NULL);
-        if (r < 0)
-                return r;
+                TRY(set_address(c, owner, NULL));
         r = set_address(c, c->seen, cloud_keep(c, new_configuration(c)));
         return owner ? provider_undo(c, r, put_back, owner) : r;
 }

@@ -13,7 +13,6 @@ static int fetch_token(struct cloud *c)
         const char *scheme = strstr(c->settings.endpoint, "://") ? "" : "https://";
         const char *resource = call_escape(c, cloud_text(c, "%s%s/", scheme, c->settings.endpoint));
         struct call call = { .is_harmless = true };
-        int r;
 
         if (secret[0]) {
                 call.url = cloud_text(c, "%s/%s/oauth2/v2.0/token",
@@ -24,34 +23,29 @@ static int fetch_token(struct cloud *c)
                         c,
                         "grant_type=client_credentials&client_id=%s&client_secret=%s&scope=%s.default",
                         client, secret, resource);
-                r = call_run(c, &call);
+                TRY(call_run(c, &call));
         } else {
                 call.url = cloud_text(
                         c, "/metadata/identity/oauth2/token?api-version=2018-02-01&resource=%s%s%s",
                         resource, client[0] ? "&client_id=" : "", client);
                 call.headers[0] = METADATA_HEADER;
-                r = call_metadata(c, &call);
+                TRY(call_metadata(c, &call));
         }
-        return r < 0 ? r
-                     : token_take(c, text_at(call.answer, "access_token"),
-                                  number_at(call.answer, "expires_in"));
+        return token_take(c, text_at(call.answer, "access_token"),
+                          number_at(call.answer, "expires_in"));
 }
 
 static int find_interface(struct cloud *c)
 {
-        int r = call_learn(
-                c, "machine",
-                "/metadata/instance/compute/resourceId?api-version=2021-02-01&format=text",
-                METADATA_HEADER);
-        struct call call = { .url = cloud_text(c, "%s?api-version=2024-03-01",
-                                               cloud_fact(c, "machine")) };
+        struct call call = { 0 };
         const json_t *list, *nic;
         size_t i;
 
-        if (r == 0)
-                r = call_api(c, &call);
-        if (r < 0)
-                return r;
+        TRY(call_learn(c, "machine",
+                       "/metadata/instance/compute/resourceId?api-version=2021-02-01&format=text",
+                       METADATA_HEADER));
+        call.url = cloud_text(c, "%s?api-version=2024-03-01", cloud_fact(c, "machine"));
+        TRY(call_api(c, &call));
         list = at(call.answer, "properties.networkProfile.networkInterfaces");
         json_array_foreach(list, i, nic)
                 if (i == 0 || json_is_true(at(nic, "properties.primary")))
@@ -61,9 +55,8 @@ static int find_interface(struct cloud *c)
 
 int azure_prepare(struct cloud *c)
 {
-        int r = token_refresh(c, fetch_token);
-
-        return r < 0 || cloud_fact(c, "instance")[0] ? r : find_interface(c);
+        TRY(token_refresh(c, fetch_token));
+        return cloud_fact(c, "instance")[0] ? 0 : find_interface(c);
 }
 
 int azure_find(struct cloud *c, const char *url,
@@ -75,10 +68,8 @@ int azure_find(struct cloud *c, const char *url,
 
         while (url && !found) {
                 struct call call = { .url = url };
-                int r = call_api(c, &call);
 
-                if (r < 0)
-                        return r;
+                TRY(call_api(c, &call));
                 if (!at(call.answer, "value"))
                         return provider_misses(c, "list");
                 json_array_foreach(at(call.answer, "value"), i, element)
@@ -113,9 +104,9 @@ int azure_test_permission(struct cloud *c, const char *resource, const char *act
                 c, "%s/providers/Microsoft.Authorization/permissions?api-version=2022-04-01",
                 resource);
         json_t *role = NULL;
-        int r = azure_find(c, url, grants, action, &role);
 
-        return r < 0 || role ? r
-                             : cloud_say(c, -EACCES, "refused: %s is not granted on %s", action,
-                                         last_part(resource));
+        TRY(azure_find(c, url, grants, action, &role));
+        return role ? 0
+                    : cloud_say(c, -EACCES, "refused: %s is not granted on %s", action,
+                                last_part(resource));
 }

@@ -132,14 +132,12 @@ static int perform(struct transfer *t)
 {
         struct cloud *c = t->cloud;
         const CURLMsg *end;
-        int n, r;
+        int n;
 
         while (!(end = curl_multi_info_read(c->curl, &n))) {
                 if (!wait_for_news(c))
                         return cloud_say(c, -EAGAIN, "cannot wait for an answer");
-                r = cloud_check(c, false);
-                if (r < 0)
-                        return r;
+                TRY(cloud_check(c, false));
                 if (curl_multi_perform(c->curl, &n) != CURLM_OK)
                         return cloud_say(c, -EAGAIN, "libcurl has failed");
         }
@@ -211,7 +209,6 @@ int call_run(struct cloud *c, struct call *call)
                 .writes = (call->method || call->json || call->form) && !call->is_harmless,
                 .easy = curl_easy_init(),
         };
-        int r;
 
         call->json = cloud_keep(c, call->json);
         call->text = call->code = "";
@@ -221,9 +218,7 @@ int call_run(struct cloud *c, struct call *call)
         if (!t.easy || !set_request(&t) || !set_connection(&t) || !set_callbacks(&t) ||
             curl_multi_add_handle(c->curl, t.easy) != CURLM_OK)
                 return cloud_say(c, -EAGAIN, "libcurl cannot make the request");
-        r = perform(&t);
-        if (r < 0)
-                return r;
+        TRY(perform(&t));
         read_answer(&t);
         return call->status / 100 == 2 ? 0 : errors_judge(c, call);
 }
@@ -250,13 +245,10 @@ int call_learn(struct cloud *c, const char *name, const char *path, const char *
 {
         struct call call = { .url = path, .headers = { header } };
         size_t n;
-        int r;
 
         if (cloud_fact(c, name)[0])
                 return 0;
-        r = call_metadata(c, &call);
-        if (r < 0)
-                return r;
+        TRY(call_metadata(c, &call));
         n = strcspn(call.text, " <{\r\n");
         if (n == 0 || call.text[n + strspn(call.text + n, "\r\n")] != '\0')
                 return provider_misses(c, name);

@@ -19,6 +19,7 @@
 #include "actions/cloud/mandate.h"
 #include "actions/cloud/pace.h"
 #include "election/base/endpoint.h"
+#include "election/base/try.h"
 
 enum { WHY_SIZE = 256 };
 

@@ -158,10 +158,7 @@ static int execute(struct cloud *c, const char *verb, bool writes)
 
 static int look(struct cloud *c)
 {
-        int r = execute(c, "status", false);
-
-        if (r < 0)
-                return r;
+        TRY(execute(c, "status", false));
         if (is_at(c->seen, "state", "held"))
                 return HELD;
         if (is_at(c->seen, "state", "not held"))
@@ -188,15 +185,12 @@ static int release(struct cloud *c)
 /* A script that does not know the argument may fail, succeed, or even take it for "claim". */
 static int prove(struct cloud *c)
 {
-        int r;
-
         if (c->is_proving && !json_is_true(at(c->seen, "preflight")))
                 return -EOPNOTSUPP;
-        r = execute(c, "preflight", false);
-        return r < 0 ? r
-                     : cloud_say(c, 0, "%s",
-                                 either(text_at(c->seen, "reason"),
-                                        "the command's preflight check passed"));
+        TRY(execute(c, "preflight", false));
+        return cloud_say(
+                c, 0, "%s",
+                either(text_at(c->seen, "reason"), "the command's preflight check passed"));
 }
 
 const struct provider provider_command = {

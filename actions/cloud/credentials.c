@@ -111,10 +111,11 @@ int credentials_load(struct cloud *c)
         const char *path = either(c->settings.credentials,
                                   either(text_at(environment, "AWS_SHARED_CREDENTIALS_FILE"),
                                          text_at(environment, "GOOGLE_APPLICATION_CREDENTIALS")));
-        int r = path[0] ? read_file(c, path, values) : 0;
 
-        if (r < 0 || json_equal(values, c->credentials))
-                return r;
+        if (path[0])
+                TRY(read_file(c, path, values));
+        if (json_equal(values, c->credentials))
+                return 0;
         json_decref(c->credentials);
         c->credentials = TAKE_PTR(values);
         token_forget(c);

@@ -3,9 +3,8 @@
 
 static int prepare(struct cloud *c)
 {
-        int r = token_from_credential(c, "DIGITALOCEAN_TOKEN");
-
-        return r < 0 ? r : call_learn(c, "instance", "/metadata/v1/id", NULL);
+        TRY(token_from_credential(c, "DIGITALOCEAN_TOKEN"));
+        return call_learn(c, "instance", "/metadata/v1/id", NULL);
 }
 
 static const char *path(struct cloud *c, const char *rest)
@@ -33,10 +32,8 @@ static int act(struct cloud *c, json_t *body)
                                     .succeeded = "completed",
                                     .failed = "errored" };
         struct call call = { .url = path(c, "/actions"), .json = body };
-        int r = call_api(c, &call);
 
-        if (r < 0)
-                return r;
+        TRY(call_api(c, &call));
         action.url = path(c,
                           cloud_text(c, "/actions/%" PRIu64, number_at(call.answer, "action.id")));
         return provider_await(c, &action, call.answer);
@@ -101,11 +98,8 @@ static int prove(struct cloud *c)
 
         if (r < 0 && call.status != 400 && call.status != 422)
                 return r;
-        r = check_region(c);
-        if (r == 0)
-                r = check_vacancy(c);
-        if (r < 0)
-                return r;
+        TRY(check_region(c));
+        TRY(check_vacancy(c));
         return cloud_say(
                 c, 0,
                 "the token has write access: an empty action was rejected as invalid, not as forbidden");

@@ -12,10 +12,7 @@ static bool has_alias(struct cloud *c, const json_t *instance)
 
 static int look(struct cloud *c)
 {
-        int r = gcp_get_instance(c, &c->seen);
-
-        if (r < 0)
-                return r;
+        TRY(gcp_get_instance(c, &c->seen));
         return has_alias(c, c->seen) ? HELD
                                      : cloud_say(c, NOT_HELD, "it is not assigned to %s",
                                                  text_at(c->seen, "name"));
@@ -43,10 +40,8 @@ static int find_owner(struct cloud *c, const json_t **ret)
 
         for (const char *url = list;;) {
                 struct call call = { .url = url };
-                int r = call_api(c, &call);
 
-                if (r < 0)
-                        return r;
+                TRY(call_api(c, &call));
                 *ret = owner_among(c, at(call.answer, "items"));
                 if (*ret || is_at(call.answer, "nextPageToken", ""))
                         return 0;
@@ -75,10 +70,8 @@ static int set_alias(struct cloud *c, const json_t *instance, bool is_wanted)
 static int put_back(struct cloud *c, const json_t *owner)
 {
         struct call call = { .url = cloud_text(c, "/%s", gcp_name(text_at(owner, "selfLink"))) };
-        int r = call_api(c, &call);
 
-        if (r < 0)
-                return r;
+        TRY(call_api(c, &call));
         return at(call.answer, NIC "fingerprint") ? set_alias(c, call.answer, true)
                                                   : provider_misses(c, "fingerprint");
 }
@@ -94,17 +87,14 @@ static int check_owner(struct cloud *c, const json_t *owner)
 static int claim(struct cloud *c)
 {
         const json_t *owner = NULL;
-        int r = find_owner(c, &owner);
 
+        TRY(find_owner(c, &owner));
         if (!owner)
-                return r < 0 ? r : set_alias(c, c->seen, true);
+                return set_alias(c, c->seen, true);
         if (is_at(owner, "selfLink", text_at(c->seen, "selfLink")))
                 return 0; /* an earlier call has taken effect meanwhile */
-        r = check_owner(c, owner);
-        if (r == 0)
-                r = set_alias(c, owner, false);
-        if (r < 0)
-                return r;
+        TRY(check_owner(c, owner));
+        TRY(set_alias(c, owner, false));
         return provider_undo(c, set_alias(c, c->seen, true), put_back, owner);
 }
 
@@ -119,12 +109,12 @@ static int test_permission(struct cloud *c, const json_t *instance)
                                                gcp_name(text_at(instance, "selfLink"))),
                              .json = json_pack("{s:[s]}", "permissions", PERMISSION),
                              .is_harmless = true };
-        int r = call_api(c, &call);
 
-        if (r == 0 && !find_by(at(call.answer, "permissions"), "", PERMISSION))
+        TRY(call_api(c, &call));
+        if (!find_by(at(call.answer, "permissions"), "", PERMISSION))
                 return cloud_say(c, -EACCES, "refused: " PERMISSION " is not granted on %s",
                                  text_at(instance, "name"));
-        return r;
+        return 0;
 }
 
 static int check_subnet(struct cloud *c)
@@ -143,17 +133,15 @@ static int check_subnet(struct cloud *c)
 static int prove(struct cloud *c)
 {
         const json_t *owner = NULL;
-        int r = find_owner(c, &owner);
 
+        TRY(find_owner(c, &owner));
         if (owner)
-                r = check_owner(c, owner);
-        if (r == 0)
-                r = check_subnet(c);
-        if (r == 0 && owner)
-                r = test_permission(c, owner);
-        if (r == 0)
-                r = test_permission(c, c->seen);
-        return r < 0 ? r : cloud_say(c, 0, PERMISSION " is granted");
+                TRY(check_owner(c, owner));
+        TRY(check_subnet(c));
+        if (owner)
+                TRY(test_permission(c, owner));
+        TRY(test_permission(c, c->seen));
+        return cloud_say(c, 0, PERMISSION " is granted");
 }
 
 const struct provider provider_gcp_alias = {

@@ -30,15 +30,13 @@ static const char *path(struct cloud *c, const char *route)
 static int prepare(struct cloud *c)
 {
         json_t *instance;
-        int r = gcp_prepare(c);
 
-        if (r < 0 || cloud_fact(c, "network")[0])
-                return r;
-        r = gcp_get_instance(c, &instance);
-        if (r == 0)
-                cloud_learn(c, "network",
-                            gcp_name(text_at(instance, "networkInterfaces.0.network")));
-        return r;
+        TRY(gcp_prepare(c));
+        if (cloud_fact(c, "network")[0])
+                return 0;
+        TRY(gcp_get_instance(c, &instance));
+        cloud_learn(c, "network", gcp_name(text_at(instance, "networkInterfaces.0.network")));
+        return 0;
 }
 
 static bool is_in_our_network(const struct cloud *c, const json_t *route)
@@ -73,9 +71,8 @@ static const char *next_hop(const json_t *route)
 
 static int look(struct cloud *c)
 {
-        int r = get_route(c, route_name(c), &c->seen);
-
-        return r < 0 ? r : provider_found_at(c, next_hop(c->seen));
+        TRY(get_route(c, route_name(c), &c->seen));
+        return provider_found_at(c, next_hop(c->seen));
 }
 
 /* By its id: the route of a later master has the same name. */
@@ -108,41 +105,38 @@ static int insert_route(struct cloud *c, int priority)
 static int build_bridge(struct cloud *c)
 {
         json_t *old = NULL;
-        int r = get_route(c, bridge_name(c), &old);
 
+        TRY(get_route(c, bridge_name(c), &old));
         if (old && strcmp(next_hop(old), cloud_fact(c, "instance")) == 0)
                 return 0;
         if (old)
-                r = delete_route(c, old);
-        return r < 0 ? r : insert_route(c, BRIDGE_PRIORITY);
+                TRY(delete_route(c, old));
+        return insert_route(c, BRIDGE_PRIORITY);
 }
 
 static int remove_bridge(struct cloud *c)
 {
         json_t *bridge = NULL;
-        int r = get_route(c, bridge_name(c), &bridge);
 
-        return bridge ? delete_route(c, bridge) : r;
+        TRY(get_route(c, bridge_name(c), &bridge));
+        return bridge ? delete_route(c, bridge) : 0;
 }
 
 static int claim(struct cloud *c)
 {
-        int r = c->seen ? build_bridge(c) : 0;
-
-        if (r == 0 && c->seen)
-                r = delete_route(c, c->seen);
-        if (r == 0)
-                r = insert_route(c, PRIORITY);
-        if (r == 0)
-                (void)remove_bridge(c); /* or the next move does */
-        return r;
+        if (c->seen) {
+                TRY(build_bridge(c));
+                TRY(delete_route(c, c->seen));
+        }
+        TRY(insert_route(c, PRIORITY));
+        (void)remove_bridge(c); /* or the next move does */
+        return 0;
 }
 
 static int release(struct cloud *c)
 {
-        int r = remove_bridge(c);
-
-        return r < 0 ? r : delete_route(c, c->seen);
+        TRY(remove_bridge(c));
+        return delete_route(c, c->seen);
 }
 
 static bool is_rival(struct cloud *c, const json_t *route)
@@ -191,24 +185,19 @@ static int try_in_vain(struct cloud *c, struct call call, long status)
 static int prove(struct cloud *c)
 {
         json_t *instance;
-        int r = gcp_get_instance(c, &instance);
 
-        if (r == 0 && !json_is_true(at(instance, "canIpForward")))
+        TRY(gcp_get_instance(c, &instance));
+        if (!json_is_true(at(instance, "canIpForward")))
                 return cloud_say(c, -EACCES,
                                  "this instance would drop the packets: set its canIpForward");
-        if (r == 0)
-                r = try_in_vain(c,
-                                (struct call){ .method = "DELETE",
-                                               .url = path(c, "failoverd-no-such-route") },
-                                404);
-        if (r == 0)
-                r = try_in_vain(c, insertion(c, PRIORITY, NULL), 400);
-        if (r == 0)
-                r = check_rivals(c);
-        return r < 0 ? r
-                     : cloud_say(
-                               c, 0,
-                               "routes may be created and deleted: test requests were invalid, not forbidden");
+        TRY(try_in_vain(
+                c, (struct call){ .method = "DELETE", .url = path(c, "failoverd-no-such-route") },
+                404));
+        TRY(try_in_vain(c, insertion(c, PRIORITY, NULL), 400));
+        TRY(check_rivals(c));
+        return cloud_say(
+                c, 0,
+                "routes may be created and deleted: test requests were invalid, not forbidden");
 }
 
 const struct provider provider_gcp_route = {

@@ -73,34 +73,28 @@ static int fetch_token(struct cloud *c)
 {
         struct call call = { .url = METADATA "instance/service-accounts/default/token",
                              .headers = { FLAVOR } };
-        int r = credential(c, "type")[0] ? ask_with_key(c, &call) : call_metadata(c, &call);
 
-        return r < 0 ? r
-                     : token_take(c, text_at(call.answer, "access_token"),
-                                  number_at(call.answer, "expires_in"));
+        TRY(credential(c, "type")[0] ? ask_with_key(c, &call) : call_metadata(c, &call));
+        return token_take(c, text_at(call.answer, "access_token"),
+                          number_at(call.answer, "expires_in"));
 }
 
 static int identify(struct cloud *c)
 {
-        int r = call_learn(c, "project", METADATA "project/project-id", FLAVOR);
-
-        if (r == 0)
-                r = call_learn(c, "zone", METADATA "instance/zone", FLAVOR);
-        if (r == 0)
-                r = call_learn(c, "name", METADATA "instance/name", FLAVOR);
-        if (r == 0)
-                cloud_learn(c, "instance",
-                            cloud_text(c, "projects/%s/zones/%s/instances/%s",
-                                       cloud_fact(c, "project"), last_part(cloud_fact(c, "zone")),
-                                       cloud_fact(c, "name")));
-        return r;
+        TRY(call_learn(c, "project", METADATA "project/project-id", FLAVOR));
+        TRY(call_learn(c, "zone", METADATA "instance/zone", FLAVOR));
+        TRY(call_learn(c, "name", METADATA "instance/name", FLAVOR));
+        cloud_learn(c, "instance",
+                    cloud_text(c, "projects/%s/zones/%s/instances/%s", cloud_fact(c, "project"),
+                               last_part(cloud_fact(c, "zone")), cloud_fact(c, "name")));
+        return 0;
 }
 
 int gcp_prepare(struct cloud *c)
 {
-        int r = cloud_fact(c, "instance")[0] ? 0 : identify(c);
-
-        return r < 0 ? r : token_refresh(c, fetch_token);
+        if (!cloud_fact(c, "instance")[0])
+                TRY(identify(c));
+        return token_refresh(c, fetch_token);
 }
 
 const char *gcp_name(const char *link)
@@ -120,10 +114,8 @@ const char *gcp_in_project(struct cloud *c, const char *rest)
 int gcp_get_instance(struct cloud *c, json_t **ret)
 {
         struct call call = { .url = cloud_text(c, "/%s", cloud_fact(c, "instance")) };
-        int r = call_api(c, &call);
 
-        if (r < 0)
-                return r;
+        TRY(call_api(c, &call));
         if (!at(call.answer, "networkInterfaces.0.network"))
                 return provider_misses(c, "network interface");
         *ret = call.answer;
@@ -135,10 +127,8 @@ int gcp_change(struct cloud *c, struct call *call)
         struct operation operation = { .status = "status",
                                        .succeeded = "DONE",
                                        .error = "error.errors.0.message" };
-        int r = call_api(c, call);
 
-        if (r < 0)
-                return r;
+        TRY(call_api(c, call));
         operation.url = cloud_text(c, "/%s", gcp_name(text_at(call->answer, "selfLink")));
         return provider_await(c, &operation, call->answer);
 }

@@ -3,9 +3,8 @@
 
 static int prepare(struct cloud *c)
 {
-        int r = token_from_credential(c, "HCLOUD_TOKEN");
-
-        return r < 0 ? r : call_learn(c, "instance", "/hetzner/v1/metadata/instance-id", NULL);
+        TRY(token_from_credential(c, "HCLOUD_TOKEN"));
+        return call_learn(c, "instance", "/hetzner/v1/metadata/instance-id", NULL);
 }
 
 /* Of IPv6 a whole /64 floats. */
@@ -26,10 +25,8 @@ static int read_page(struct cloud *c, uint64_t page)
 {
         const char *number = cloud_text(c, "%" PRIu64, page);
         struct call call = { .url = cloud_text(c, "/floating_ips?page=%s&per_page=50", number) };
-        int r = call_api(c, &call);
 
-        if (r < 0)
-                return r;
+        TRY(call_api(c, &call));
         if (!at(call.answer, "floating_ips"))
                 return provider_misses(c, "floating_ips");
         c->seen = find_by(at(call.answer, "floating_ips"), "ip", listed_as(c));
@@ -41,16 +38,19 @@ static int read_page(struct cloud *c, uint64_t page)
 static int look(struct cloud *c)
 {
         uint64_t known = number_at(c->facts, "page");
-        int r;
 
         c->seen = NULL;
-        r = known > 1 ? read_page(c, known) : 0;
-        for (uint64_t page = 1; r >= 0 && !c->seen; page++) {
-                r = read_page(c, page);
-                if (r == 0 && !c->seen)
+        if (known > 1)
+                TRY(read_page(c, known));
+        for (uint64_t page = 1; !c->seen; page++) {
+                int has_more = read_page(c, page);
+
+                if (has_more < 0)
+                        return has_more;
+                if (!has_more && !c->seen)
                         return cloud_say(c, -EACCES, "the token's project has no such floating IP");
         }
-        return r < 0 ? r : provider_found_at_number(c, at(c->seen, "server"));
+        return provider_found_at_number(c, at(c->seen, "server"));
 }
 
 static const char *path(struct cloud *c, const char *rest)
@@ -65,10 +65,8 @@ static int act(struct cloud *c, const char *what, json_t *body)
                                     .failed = "error",
                                     .error = "action.error.message" };
         struct call call = { .url = path(c, what), .json = body };
-        int r = call_api(c, &call);
 
-        if (r < 0)
-                return r;
+        TRY(call_api(c, &call));
         action.url = cloud_text(c, "/actions/%" PRIu64, number_at(call.answer, "action.id"));
         return provider_await(c, &action, call.answer);
 }
@@ -92,10 +90,8 @@ static int check_zone(struct cloud *c)
         if (!at(c->facts, "zone")) {
                 struct call call = { .url = cloud_text(c, "/servers/%s",
                                                        cloud_fact(c, "instance")) };
-                int r = call_api(c, &call);
 
-                if (r < 0)
-                        return r;
+                TRY(call_api(c, &call));
                 if (!at(call.answer, "server"))
                         return provider_misses(c, "server");
                 cloud_learn(
@@ -114,15 +110,12 @@ static int check_zone(struct cloud *c)
 /* A token may write everything or nothing. */
 static int prove(struct cloud *c)
 {
-        int r = check_zone(c);
-
-        if (r == 0)
-                r = call_api(c, &(struct call){ .method = "PUT",
-                                                .url = path(c, ""),
-                                                .json = json_object(),
-                                                .is_harmless = true });
-        return r < 0 ? r
-                     : cloud_say(c, 0, "the token has write access: an empty update was accepted");
+        TRY(check_zone(c));
+        TRY(call_api(c, &(struct call){ .method = "PUT",
+                                        .url = path(c, ""),
+                                        .json = json_object(),
+                                        .is_harmless = true }));
+        return cloud_say(c, 0, "the token has write access: an empty update was accepted");
 }
 
 const struct provider provider_hetzner = {

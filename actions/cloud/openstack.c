@@ -63,7 +63,6 @@ static int fetch_token(struct cloud *c)
 {
         const char *url = credential(c, "OS_AUTH_URL");
         struct call call = { .is_harmless = true };
-        int r;
 
         if (!url[0])
                 return cloud_say(
@@ -71,9 +70,7 @@ static int fetch_token(struct cloud *c)
                         "no OS_AUTH_URL: set credentials to a file with the OS_ variables");
         call.url = cloud_text(c, "%s/auth/tokens", with_version(c, url, "v3"));
         call.json = json_pack("{s:o}", "auth", login(c));
-        r = call_run(c, &call);
-        if (r < 0)
-                return r;
+        TRY(call_run(c, &call));
         url = either(c->settings.endpoint, find_neutron(c, at(call.answer, "token.catalog")));
         if (!url[0])
                 return provider_misses(c, "network service for this region and interface");
@@ -97,18 +94,14 @@ static int call_neutron(struct cloud *c, struct call *call)
 static int find_port(struct cloud *c)
 {
         struct call server = { .url = "/openstack/latest/meta_data.json" }, ports = { 0 };
-        int r = call_metadata(c, &server);
         size_t n;
 
-        if (r < 0)
-                return r;
+        TRY(call_metadata(c, &server));
         if (is_at(server.answer, "uuid", ""))
                 return provider_misses(c, "uuid");
         ports.url = cloud_text(c, "/ports?device_id=%s",
                                call_escape(c, text_at(server.answer, "uuid")));
-        r = call_neutron(c, &ports);
-        if (r < 0)
-                return r;
+        TRY(call_neutron(c, &ports));
         n = json_array_size(at(ports.answer, "ports"));
         if (n != 1)
                 return cloud_say(c, -EACCES,
@@ -119,9 +112,8 @@ static int find_port(struct cloud *c)
 
 static int prepare(struct cloud *c)
 {
-        int r = token_refresh(c, fetch_token);
-
-        return r < 0 || cloud_fact(c, "instance")[0] ? r : find_port(c);
+        TRY(token_refresh(c, fetch_token));
+        return cloud_fact(c, "instance")[0] ? 0 : find_port(c);
 }
 
 static int look(struct cloud *c)
@@ -193,12 +185,9 @@ static int check_vacancy(struct cloud *c)
         const json_t *other;
         const char *fixed;
         size_t i;
-        int r = call_neutron(c, &port);
 
-        if (r == 0)
-                r = call_neutron(c, &list);
-        if (r < 0)
-                return r;
+        TRY(call_neutron(c, &port));
+        TRY(call_neutron(c, &list));
         if (!at(port.answer, "port.fixed_ips"))
                 return provider_misses(c, "fixed_ips");
         fixed = fixed_address(c, at(port.answer, "port"));
@@ -232,12 +221,9 @@ static int try_in_vain(struct cloud *c)
 
 static int prove(struct cloud *c)
 {
-        int r = check_vacancy(c);
-
-        if (r == 0)
-                r = try_in_vain(c);
-        return r < 0 ? r
-                     : cloud_say(c, 0, "failoverd may update it: a test request was not refused");
+        TRY(check_vacancy(c));
+        TRY(try_in_vain(c));
+        return cloud_say(c, 0, "failoverd may update it: a test request was not refused");
 }
 
 const struct provider provider_openstack = {

@@ -18,13 +18,11 @@ const struct provider *provider_find(const char *name)
 
 int provider_look_anew(struct cloud *c)
 {
-        int r;
-
         cloud_begin_round(c);
-        r = credentials_load(c);
-        if (r == 0 && c->provider->prepare)
-                r = c->provider->prepare(c);
-        return r < 0 ? r : c->provider->look(c);
+        TRY(credentials_load(c));
+        if (c->provider->prepare)
+                TRY(c->provider->prepare(c));
+        return c->provider->look(c);
 }
 
 int provider_undo(struct cloud *c, int r, int (*put_back)(struct cloud *, const json_t *),

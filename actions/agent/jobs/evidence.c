@@ -12,10 +12,10 @@ enum { EVIDENCE_MAX = 3 };
 void evidence_keep_newest(const struct work *w, const char *name, int n_kept)
 {
         struct dirent **entries = NULL;
-        char dir[PATH_SIZE], path[PATH_SIZE * 2];
+        const char *dir = work_state_file(w, name);
+        char path[PATH_SIZE * 2];
         int n, n_left = 0;
 
-        work_state_path(w, name, dir);
         n = scandir(dir, &entries, NULL, alphasort);
         for (int i = 0; i < n; i++)
                 n_left += entries[i]->d_name[0] != '.';

@@ -132,66 +132,49 @@ static int rename_synced(const char *from, const char *to)
  */
 static int take_in_steps(const struct place *p)
 {
-        int r = 0;
-
         if (p->stays) {
-                r = swap_content(p->data, "");
-                return r < 0 ? r : swap_end(p->data);
+                TRY(swap_content(p->data, ""));
+                return swap_end(p->data);
         }
         if (file_exists(p->data))
-                r = rename_synced(p->data, file_exists(p->replaced) ? p->made : p->replaced);
-        if (r == 0)
-                r = rename_synced(p->arriving, p->data);
-        return r < 0 ? r : dir_remove(p->made);
+                TRY(rename_synced(p->data, file_exists(p->replaced) ? p->made : p->replaced));
+        TRY(rename_synced(p->arriving, p->data));
+        return dir_remove(p->made);
 }
 
 /* Both names exist all the time, so that nobody finds no data directory. */
 static int take(const struct place *p)
 {
-        int r;
-
         if (!p->stays && dir_is_free(p->data) == 1)
                 return rename_synced(p->made, p->data);
         if (!p->stays && renameat2(AT_FDCWD, p->made, AT_FDCWD, p->data, RENAME_EXCHANGE) == 0) {
-                r = file_sync_parent(p->data);
-                if (r == 0 && file_exists(p->replaced))
+                TRY(file_sync_parent(p->data));
+                if (file_exists(p->replaced))
                         return dir_remove(p->made);
-                return r < 0 ? r : rename_synced(p->made, p->replaced);
+                return rename_synced(p->made, p->replaced);
         }
         if (!p->stays && errno != EINVAL)
                 return -errno;
-        r = rename_synced(p->made, p->arriving);
-        return r < 0 ? r : take_in_steps(p);
-}
-
-/* Nothing is where it was any more: only place_finish() may end it. */
-static int begin(struct work *w, const char *mark)
-{
-        int r = file_touch(mark);
-
-        return r < 0 ? work_fail_errno(w, r, "cannot write %s", mark) : 0;
+        TRY(rename_synced(p->made, p->arriving));
+        return take_in_steps(p);
 }
 
 static int end(struct work *w, const struct place *p, place_rest *rest, int error, const char *mark)
 {
-        int r;
-
         if (error < 0)
                 return work_fail_errno(w, error, "cannot replace %s with the clone", p->data);
-        r = rest ? rest(w, p) : 0;
-        if (r == 0 && (r = file_remove(mark)) < 0)
-                r = work_fail_errno(w, r, "cannot remove %s", mark);
-        return r;
+        if (rest)
+                TRY(rest(w, p));
+        return work_remove(w, mark);
 }
 
 int place_take(struct work *w, const struct place *p, place_rest *rest)
 {
-        char mark[PATH_SIZE];
-        int r;
+        const char *mark = work_state_file(w, PLACE_TAKING_MARK);
 
-        work_state_path(w, PLACE_TAKING_MARK, mark);
-        r = begin(w, mark);
-        return r < 0 ? r : end(w, p, rest, take(p), mark);
+        /* If we are cut off after this, only place_finish() may go on. */
+        TRY(work_touch(w, mark));
+        return end(w, p, rest, take(p), mark);
 }
 
 bool place_is_unfinished(const struct work *w)
@@ -204,20 +187,16 @@ bool place_is_unfinished(const struct work *w)
 
 int place_finish(struct work *w, place_rest *rest)
 {
-        char mark[PATH_SIZE];
         struct place p;
-        int r;
+        int r = 0;
 
         if (!place_is_unfinished(w))
                 return 0;
-        r = place_find(w, &p);
-        if (r < 0)
-                return r;
+        TRY(place_find(w, &p));
         work_log("info", "finishing the interrupted replacement of %s with a clone", p.data);
         if (p.stays ? swap_is_due(p.data) : file_exists(p.arriving))
                 r = take_in_steps(&p);
-        work_state_path(w, PLACE_TAKING_MARK, mark);
-        return end(w, &p, rest, r, mark);
+        return end(w, &p, rest, r, work_state_file(w, PLACE_TAKING_MARK));
 }
 
 enum place_kept place_keep(struct work *w, struct place *p)

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "election/base/cleanup.h"
+#include "election/base/try.h"
 #include "system/files.h"
 #include "system/io.h"
 
@@ -81,26 +82,23 @@ static int rename_in(const char *dir, const char *from, const char *to)
 static int put_aside(const char *dir, const char *prefix)
 {
         char leaving[SWAP_PATH_SIZE];
-        int r;
 
         swap_path(dir, LEAVING, leaving);
         if (mkdir(leaving, 0700) < 0 && errno != EEXIST)
                 return -errno;
-        r = move_entries(dir, leaving, prefix);
-        return r < 0 ? r : rename_in(dir, LEAVING, LEFT);
+        TRY(move_entries(dir, leaving, prefix));
+        return rename_in(dir, LEAVING, LEFT);
 }
 
 int swap_content(const char *dir, const char *prefix)
 {
         char new[SWAP_PATH_SIZE];
-        int r = 0;
 
         if (!exists(dir, LEFT))
-                r = put_aside(dir, prefix);
+                TRY(put_aside(dir, prefix));
         swap_path(dir, SWAP_NEW, new);
-        if (r == 0)
-                r = move_entries(new, dir, "");
-        return r < 0 ? r : dir_remove(new);
+        TRY(move_entries(new, dir, ""));
+        return dir_remove(new);
 }
 
 int swap_end(const char *dir)

@@ -29,16 +29,6 @@ struct promotion {
         unsigned long upstream; /* a digest of that option, at the time */
 };
 
-static void clearp(PGresult **r)
-{
-        PQclear(*r);
-}
-
-static void finishp(PGconn **c)
-{
-        PQfinish(*c);
-}
-
 static struct promotion promotion_of(const char *text)
 {
         char *rest;
@@ -55,19 +45,17 @@ static uint32_t upstream_digest(const struct work *w)
 
 static int ask_here(struct work *w, const char *sql, char ret[static TEXT_SIZE])
 {
-        _cleanup_(finishp) PGconn *conn = NULL;
-        int r = work_connect_locally(w, NULL, NULL, &conn);
+        _cleanup_(PQfinishp) PGconn *conn = NULL;
 
-        return r < 0 ? r : work_ask(w, conn, sql, ret);
+        TRY(work_connect_locally(w, NULL, NULL, &conn));
+        return work_ask(w, conn, sql, ret);
 }
 
 int work_count_promotion(struct work *w)
 {
         char text[TEXT_SIZE], sql[256];
-        int r = ask_here(w, "SELECT " PROMOTION_SQL, text);
 
-        if (r < 0)
-                return r;
+        TRY(ask_here(w, "SELECT " PROMOTION_SQL, text));
         (void)snprintf(sql, sizeof(sql),
                        "BEGIN READ WRITE; SET LOCAL synchronous_commit = local;"
                        " ALTER ROLE CURRENT_USER SET " SETTING " = '%09lu %08" PRIx32 "';"
@@ -79,7 +67,7 @@ int work_count_promotion(struct work *w)
 /* Returns whether the server has ended the connection, as it does when it is shut down. */
 static bool show_slot(const struct source *s)
 {
-        _cleanup_(clearp) PGresult *result = PQexec(
+        _cleanup_(PQclearp) PGresult *result = PQexec(
                 s->replication, "CREATE_REPLICATION_SLOT " WORK_DEPOSED_SLOT " TEMPORARY PHYSICAL");
         struct pollfd p = { .fd = PQsocket(s->replication), .events = POLLIN };
 
@@ -89,10 +77,10 @@ static bool show_slot(const struct source *s)
 static int tell(struct work *w)
 {
         _cleanup_(source_done) struct source s = { 0 };
-        int r = source_open_any(w, &s);
 
-        if (r < 0 || s.is_other)
-                return r;
+        TRY(source_open_any(w, &s));
+        if (s.is_other)
+                return 0;
         w->found->has_rival = true;
         (void)snprintf(w->found->doubt, sizeof(w->found->doubt), "%s",
                        show_slot(&s)
@@ -105,21 +93,19 @@ static int tell(struct work *w)
 
 int work_depose(struct work *w)
 {
-        _cleanup_(clearp) PGresult *theirs = NULL;
+        _cleanup_(PQclearp) PGresult *theirs = NULL;
         struct promotion ours;
         char text[TEXT_SIZE];
-        int r = ask_here(w, "SELECT " PROMOTION_SQL, text);
 
-        if (r < 0)
-                return r;
+        TRY(ask_here(w, "SELECT " PROMOTION_SQL, text));
         ours = promotion_of(text);
         /* After a rehearsal the option is set anew, to attach this cluster again. */
         if (ours.count == 0 || ours.upstream != upstream_digest(w))
                 return 0;
-        r = source_ask(w, "SELECT pg_is_in_recovery(), " PROMOTION_SQL, 2, &theirs);
-        if (r < 0 || strcmp(PQgetvalue(theirs, 0, 0), "f") != 0 ||
+        TRY(source_ask(w, "SELECT pg_is_in_recovery(), " PROMOTION_SQL, 2, &theirs));
+        if (strcmp(PQgetvalue(theirs, 0, 0), "f") != 0 ||
             promotion_of(PQgetvalue(theirs, 0, 1)).count >= ours.count)
-                return r;
-        r = work_look(w, w->settings->data_dir);
-        return r < 0 ? r : tell(w);
+                return 0;
+        TRY(work_look(w, w->settings->data_dir));
+        return tell(w);
 }

@@ -110,10 +110,7 @@ static void look_at_units(const struct work *w)
 
 static bool is_ours(const struct work *w)
 {
-        char path[PATH_SIZE];
-
-        work_path(w, WORK_REPLICATION_CONF, path);
-        return file_exists(path);
+        return work_has_file(w, WORK_REPLICATION_CONF);
 }
 
 static void name_unit(struct work *w, const char *dir)

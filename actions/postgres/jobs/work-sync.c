@@ -15,11 +15,6 @@
 #define SETTING "synchronous_standby_names"
 #define NOBODY "\"no standby yet\"" /* is no name of a member */
 
-static void finishp(PGconn **conn)
-{
-        PQfinish(*conn);
-}
-
 static char *value_of(const struct work *w)
 {
         const struct sync_wanted *wanted = w->sync;
@@ -47,14 +42,13 @@ static int write_setting(struct work *w, const char *value)
 {
         static const char *const names[] = { SETTING, NULL };
         _cleanup_(buffer_done) struct buffer b = { 0 };
-        int r;
 
         buffer_put_text(&b, WORK_FILE_HEAD
                         ", by the option `replication` of the service; changes here are lost.\n");
         text_setting_put(&b, SETTING, value);
         buffer_put_u8(&b, '\0');
-        r = work_write_sync_conf(w, (const char *)b.bytes);
-        return r < 0 ? r : work_clean_auto_conf(w, w->settings->data_dir, names);
+        TRY(work_write_sync_conf(w, (const char *)b.bytes));
+        return work_clean_auto_conf(w, w->settings->data_dir, names);
 }
 
 static int reload(struct work *w, PGconn *conn)
@@ -68,13 +62,11 @@ static int reload(struct work *w, PGconn *conn)
 static int connect_and_compare(struct work *w, const char *value, PGconn **conn)
 {
         _cleanup_(freep) char *now = NULL;
-        int r;
 
         PQfinish(TAKE_PTR(*conn));
-        r = work_connect_locally(w, NULL, NULL, conn);
-        if (r == 0)
-                r = work_get_setting(w, *conn, SETTING, &now);
-        return r < 0 ? r : now && strcmp(now, value) == 0;
+        TRY(work_connect_locally(w, NULL, NULL, conn));
+        TRY(work_get_setting(w, *conn, SETTING, &now));
+        return strcmp(now, value) == 0;
 }
 
 static void note_repair(struct work *w, const char *damage)
@@ -95,8 +87,8 @@ static int change(struct work *w, const char *value, PGconn **conn)
         if (r > 0 || w->sync_found.id == w->sync->id)
                 note_repair(w, r > 0 ? "removed failoverd's includes from postgresql.conf"
                                      : "changed " SETTING);
-        r = reload(w, *conn);
-        while (r == 0 && (r = connect_and_compare(w, value, conn)) == 0)
+        TRY(reload(w, *conn));
+        while ((r = connect_and_compare(w, value, conn)) == 0)
                 if (!work_wait(w))
                         return work_fail(
                                 w,
@@ -117,10 +109,7 @@ static int await_checkpointer(struct work *w, PGconn *conn)
         char pid[TEXT_SIZE];
 
         for (unsigned n_seen = 0; n_seen < 2;) {
-                int r = work_ask(w, conn, sql, pid);
-
-                if (r < 0)
-                        return r;
+                TRY(work_ask(w, conn, sql, pid));
                 n_seen = proc_is_asleep((pid_t)strtol(pid, NULL, 10)) ? n_seen + 1 : 0;
                 if (n_seen == 0 && !work_wait(w))
                         return work_fail(w, "the checkpointer has not read " SETTING " yet");
@@ -131,15 +120,13 @@ static int await_checkpointer(struct work *w, PGconn *conn)
 static int read_position(struct work *w, PGconn *conn)
 {
         char lsn[TEXT_SIZE];
-        int r = work_ask(
-                w, conn,
-                "SELECT CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn() END",
-                lsn);
 
+        TRY(work_ask(w, conn,
+                     "SELECT CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn() END",
+                     lsn));
         w->sync_found.lsn = 0;
-        if (r == 0)
-                (void)lsn_parse(lsn, &w->sync_found.lsn); /* a standby has none */
-        return r;
+        (void)lsn_parse(lsn, &w->sync_found.lsn); /* a standby has none */
+        return 0;
 }
 
 /*
@@ -176,46 +163,40 @@ static int find_delay(struct work *w, PGconn *conn)
 /* What the administrator's files say counts again. */
 static int hand_back(struct work *w)
 {
-        _cleanup_(finishp) PGconn *conn = NULL;
-        char path[PATH_SIZE];
-        int r;
+        _cleanup_(PQfinishp) PGconn *conn = NULL;
 
         w->sync_found = (struct sync_found){ 0 };
-        work_state_path(w, WORK_SYNC_CONF, path);
-        r = work_connect_locally(w, NULL, NULL, &conn);
-        if (r < 0)
-                return r;
-        r = file_remove(path);
-        return r < 0 ? work_fail_errno(w, r, "cannot remove %s", path) : reload(w, conn);
+        TRY(work_connect_locally(w, NULL, NULL, &conn));
+        TRY(work_remove(w, work_state_file(w, WORK_SYNC_CONF)));
+        return reload(w, conn);
 }
 
 int work_synchronize(struct work *w)
 {
         _cleanup_(freep) char *value = value_of(w);
-        _cleanup_(finishp) PGconn *conn = NULL;
+        _cleanup_(PQfinishp) PGconn *conn = NULL;
         bool has_waited = w->sync_found.number > 0, is_changed;
         int r;
 
         if (w->sync->id == 0)
                 return hand_back(w);
-        r = write_setting(w, value);
-        if (r == 0)
-                r = connect_and_compare(w, value, &conn);
+        TRY(write_setting(w, value));
+        r = connect_and_compare(w, value, &conn);
         if (r < 0)
                 return r;
         is_changed = r == 0;
         escapes_begin(w, conn);
-        r = is_changed ? change(w, value, &conn) : 0;
-        if (r == 0 && w->sync->number > 0 && !has_waited)
-                r = await_checkpointer(w, conn);
-        if (r == 0)
-                r = read_position(w, conn);
-        if (r == 0 && is_changed && w->sync->number > 0 && w->sync_found.lsn != 0)
-                r = prompt_standbys(w, conn);
+        if (is_changed)
+                TRY(change(w, value, &conn));
+        if (w->sync->number > 0 && !has_waited)
+                TRY(await_checkpointer(w, conn));
+        TRY(read_position(w, conn));
+        if (is_changed && w->sync->number > 0 && w->sync_found.lsn != 0)
+                TRY(prompt_standbys(w, conn));
         w->sync_found.number = w->sync->number;
         /* Clients may wait for the answer to a new order. */
-        if (r < 0 || w->sync_found.id != w->sync->id)
-                return r;
-        r = find_delay(w, conn);
-        return r < 0 ? r : escapes_find(w, conn);
+        if (w->sync_found.id != w->sync->id)
+                return 0;
+        TRY(find_delay(w, conn));
+        return escapes_find(w, conn);
 }

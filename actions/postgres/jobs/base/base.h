@@ -9,6 +9,10 @@
 #include "actions/postgres/jobs/jobs.h"
 #include "actions/postgres/own-settings.h"
 #include "actions/postgres/refusal.h"
+#include "election/base/cleanup.h"
+
+DEFINE_CLEANUP(PGconn *, PQfinish)
+DEFINE_CLEANUP(PGresult *, PQclear)
 
 /* --- work-files.c */
 

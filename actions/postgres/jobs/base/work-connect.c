@@ -11,16 +11,6 @@
 
 #define CONNECT_LIMIT (30 * USEC_PER_SEC) /* where the connection string has none */
 
-static void finishp(PGconn **c)
-{
-        PQfinish(*c);
-}
-
-static void clearp(PGresult **r)
-{
-        PQclear(*r);
-}
-
 static void ignore_notice(void *userdata, const char *message)
 {
         (void)userdata;
@@ -95,7 +85,7 @@ int work_connect(struct work *w, const char *whom, const char *conninfo, const c
                  enum refusal *ret_refusal, PGconn **ret)
 {
         _cleanup_(buffer_done) struct buffer whole = { 0 };
-        _cleanup_(finishp) PGconn *conn = NULL;
+        _cleanup_(PQfinishp) PGconn *conn = NULL;
         enum refusal refusal;
         char why[TEXT_SIZE], flaw[TEXT_SIZE] = "";
 
@@ -124,13 +114,10 @@ int work_connect(struct work *w, const char *whom, const char *conninfo, const c
 static int find_database(struct work *w, const char *whom, const char *conninfo,
                          char ret[static DBNAME_SIZE])
 {
-        _cleanup_(finishp) PGconn *conn = NULL;
-        _cleanup_(clearp) PGresult *result = NULL;
-        int r;
+        _cleanup_(PQfinishp) PGconn *conn = NULL;
+        _cleanup_(PQclearp) PGresult *result = NULL;
 
-        r = work_connect(w, whom, conninfo, "template1", NULL, &conn);
-        if (r < 0)
-                return r;
+        TRY(work_connect(w, whom, conninfo, "template1", NULL, &conn));
         result = PQexec(conn, "SELECT " WORK_DATABASE_SQL);
         if (PQresultStatus(result) != PGRES_TUPLES_OK)
                 return work_fail(w, "cannot list the databases of %s: %s", whom,

@@ -61,11 +61,9 @@ static int put_link(const char *target, const char *path)
 
 bool work_is_guarded(struct work *w)
 {
-        char path[PATH_SIZE];
         struct stat st;
 
-        work_path(w, "standby.signal", path);
-        return lstat(path, &st) == 0 && S_ISLNK(st.st_mode);
+        return lstat(work_file(w, "standby.signal"), &st) == 0 && S_ISLNK(st.st_mode);
 }
 
 /* --- While files are replaced */
@@ -101,12 +99,10 @@ int work_keep_servers_out(struct work *w)
 
 void work_let_servers_in(const struct work *w, const char *dir)
 {
-        char rewind[PATH_SIZE];
         struct stat st;
 
-        work_state_path(w, WORK_REWIND_MARK, rewind);
-        if (!file_exists(rewind) && !place_is_unfinished(w) && stat(dir, &st) == 0 &&
-            (st.st_mode & S_IXOTH))
+        if (!file_exists(work_state_file(w, WORK_REWIND_MARK)) && !place_is_unfinished(w) &&
+            stat(dir, &st) == 0 && (st.st_mode & S_IXOTH))
                 /* the server complains about it if that fails */
                 (void)chmod(dir, st.st_mode & 07776);
 }
@@ -138,10 +134,10 @@ static int make_target(struct work *w, char ret[static PATH_SIZE])
 
 int work_guard(struct work *w)
 {
-        char path[PATH_SIZE], target[PATH_SIZE];
+        const char *path = work_file(w, "standby.signal");
+        char target[PATH_SIZE];
         int r;
 
-        work_path(w, "standby.signal", path);
         r = make_target(w, target);
         if (r < 0)
                 return work_fail_errno(w, r, "cannot write %s", target);
@@ -159,13 +155,12 @@ int work_guard(struct work *w)
 
 int work_guard_plainly(struct work *w)
 {
-        char path[PATH_SIZE], aside[PATH_SIZE + 32];
+        const char *path = work_file(w, "standby.signal");
+        const char *aside = work_text("%s.failoverd-new", path);
         int fd;
 
         if (!work_is_guarded(w))
                 return 0;
-        work_path(w, "standby.signal", path);
-        snprintf(aside, sizeof(aside), "%s.failoverd-new", path);
         fd = open(aside, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
         if (fd < 0)
                 return -errno;
@@ -176,14 +171,12 @@ int work_guard_plainly(struct work *w)
 
 int work_guard_notes(struct work *w)
 {
-        char path[PATH_SIZE];
-        int r;
+        const char *path = work_file(w, "promote");
 
         /* A request that came while the promotion ended would open the server behind the crash of a backend. */
-        work_path(w, "promote", path);
         if (unlink(path) < 0 && errno != ENOENT)
                 return work_fail_errno(w, -errno, "cannot remove %s", path);
         /* As a standby it follows nobody until it is told whom, and its control file will not say what it was. */
-        r = work_write_replication_conf(w, w->settings->data_dir, NULL, ARCHIVE_OFF);
-        return r < 0 ? r : work_note_own_timeline(w);
+        TRY(work_write_replication_conf(w, w->settings->data_dir, NULL, ARCHIVE_OFF));
+        return work_note_own_timeline(w);
 }

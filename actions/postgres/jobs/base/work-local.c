@@ -14,11 +14,6 @@ struct login {
         const char *name, *options, *dbname;
 };
 
-static void clearp(PGresult **r)
-{
-        PQclear(*r);
-}
-
 /* libpq names only the socket that it misses. Returns @error. */
 static int blame_other_port(struct work *w, int error)
 {
@@ -97,7 +92,7 @@ static void keep_last_line(char *output)
 
 int work_ask(struct work *w, PGconn *conn, const char *sql, char ret[static TEXT_SIZE])
 {
-        _cleanup_(clearp) PGresult *result = PQexec(conn, sql);
+        _cleanup_(PQclearp) PGresult *result = PQexec(conn, sql);
 
         snprintf(ret, TEXT_SIZE, "%s", PQntuples(result) > 0 ? PQgetvalue(result, 0, 0) : "");
         return PQresultStatus(result) == PGRES_TUPLES_OK ? 0
@@ -109,8 +104,7 @@ int work_get_setting(struct work *w, PGconn *conn, const char *name, char **ret)
         const struct settings *s = w->settings;
         char sql[64], config[PATH_SIZE + 32];
         const char *args[] = { "-C", name, "-D", s->data_dir, NULL, NULL, NULL };
-        _cleanup_(clearp) PGresult *result = NULL;
-        int r;
+        _cleanup_(PQclearp) PGresult *result = NULL;
 
         if (conn) {
                 snprintf(sql, sizeof(sql), "SHOW %s", name);
@@ -125,10 +119,9 @@ int work_get_setting(struct work *w, PGconn *conn, const char *name, char **ret)
                 args[4] = "-c";
                 args[5] = config;
         }
-        r = work_run(w, "postgres", args, NULL, ret);
-        if (r == 0)
-                keep_last_line(*ret);
-        return r;
+        TRY(work_run(w, "postgres", args, NULL, ret));
+        keep_last_line(*ret);
+        return 0;
 }
 
 /* What is wrong with the files stands in front of the refusal to start with them. */

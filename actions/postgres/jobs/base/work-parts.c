@@ -36,11 +36,6 @@ static const char sql_plain[] = "SELECT '', '', 0 UNION ALL SELECT t.spcname::te
 typedef void on_link(struct work *w, const char *link, char target[static SWAP_PATH_SIZE],
                      const void *userdata);
 
-static void clearp(PGresult **r)
-{
-        PQclear(*r);
-}
-
 /* --- Links */
 
 static bool read_link(const char *path, char ret[static SWAP_PATH_SIZE])
@@ -126,9 +121,8 @@ static int check_writable(struct work *w, const struct part *p)
 static int take_spaces(struct work *w, const PGresult *result, struct parts *ret)
 {
         uint64_t bytes = strtoull(PQgetvalue(result, 0, 2), NULL, 10);
-        int r = 0;
 
-        for (int i = 1; i < PQntuples(result) && r == 0; i++) {
+        for (int i = 1; i < PQntuples(result); i++) {
                 const char *dir = PQgetvalue(result, i, 1);
                 struct part *p = &ret->list[ret->n];
 
@@ -141,19 +135,19 @@ static int take_spaces(struct work *w, const PGresult *result, struct parts *ret
                 snprintf(p->dir, sizeof(p->dir), "%s", dir);
                 bytes -= p->bytes < bytes ? p->bytes : bytes;
                 ret->n++;
-                r = check_writable(w, p);
+                TRY(check_writable(w, p));
         }
         ret->bytes = bytes;
-        return r;
+        return 0;
 }
 
 /* A link there says that WAL has a disk of its own on this machine, whatever the primary has. */
 static int take_wal(struct work *w, struct parts *ret)
 {
         struct part *p = &ret->list[ret->n];
-        char link[PATH_SIZE], target[SWAP_PATH_SIZE];
+        const char *link = work_file(w, "pg_wal");
+        char target[SWAP_PATH_SIZE];
 
-        work_path(w, "pg_wal", link);
         if (!read_link(link, target))
                 return dir_is_mount(link)
                                ? work_fail(
@@ -175,30 +169,25 @@ static int take_wal(struct work *w, struct parts *ret)
 
 int parts_find(struct work *w, struct parts *ret)
 {
-        _cleanup_(clearp) PGresult *result = NULL;
-        int r;
+        _cleanup_(PQclearp) PGresult *result = NULL;
 
         ret->n = 0;
-        r = source_ask(w, sql_measured, 3, &result);
-        if (r < 0)
-                r = source_ask(w, sql_plain, 3, &result);
-        if (r < 0)
-                return r;
+        if (source_ask(w, sql_measured, 3, &result) < 0)
+                TRY(source_ask(w, sql_plain, 3, &result));
         w->error[0] = '\0';
-        r = take_spaces(w, result, ret);
-        return r < 0 ? r : take_wal(w, ret);
+        TRY(take_spaces(w, result, ret));
+        return take_wal(w, ret);
 }
 
 int parts_clear(const struct parts *parts)
 {
         char new[SWAP_PATH_SIZE];
-        int r = 0;
 
-        for (size_t i = 0; i < parts->n && r == 0; i++) {
+        for (size_t i = 0; i < parts->n; i++) {
                 swap_path(parts->list[i].dir, SWAP_NEW, new);
-                r = dir_remove(new);
+                TRY(dir_remove(new));
         }
-        return r;
+        return 0;
 }
 
 /* --- Taking their places */

@@ -15,16 +15,6 @@ enum { CONNINFO_SIZE = 10 * PATH_SIZE }; /* four paths, in which every character
 
 #define WAL_ANSWER (500 * USEC_PER_MSEC)
 
-static void clearp(PGresult **r)
-{
-        PQclear(*r);
-}
-
-static void finishp(PGconn **c)
-{
-        PQfinish(*c);
-}
-
 /* The connection string alone says how; nothing of it is ever on a command line but a file name. */
 static int connect_to(struct work *w, PGconn **ret)
 {
@@ -46,14 +36,14 @@ static int connect_for_replication(struct work *w, PGconn **ret)
 
 int source_try_replication(struct work *w)
 {
-        _cleanup_(finishp) PGconn *conn = NULL;
+        _cleanup_(PQfinishp) PGconn *conn = NULL;
 
         return connect_for_replication(w, &conn);
 }
 
 static int ask(struct work *w, PGconn *conn, const char *sql, int n_fields, PGresult **ret)
 {
-        _cleanup_(clearp)
+        _cleanup_(PQclearp)
         PGresult *result = PQexec(conn, sql);
 
         if (PQresultStatus(result) != PGRES_TUPLES_OK || PQntuples(result) < 1 ||
@@ -66,7 +56,7 @@ static int ask(struct work *w, PGconn *conn, const char *sql, int n_fields, PGre
 
 static int identify(struct work *w, struct source *s)
 {
-        _cleanup_(clearp)
+        _cleanup_(PQclearp)
         PGresult *result = NULL;
         const char *ours = w->found->control.system_id;
         int r;
@@ -93,7 +83,7 @@ int source_check_identity(struct work *w, const struct source *s)
 
 static int fetch_history(struct work *w, struct source *s)
 {
-        _cleanup_(clearp)
+        _cleanup_(PQclearp)
         PGresult *result = NULL;
         char sql[64];
         int r;
@@ -145,7 +135,7 @@ int source_open(struct work *w, struct source *ret)
 
 int source_ask(struct work *w, const char *sql, int n_fields, PGresult **ret)
 {
-        _cleanup_(finishp)
+        _cleanup_(PQfinishp)
         PGconn *conn = NULL;
         int r;
 
@@ -163,7 +153,7 @@ void source_done(struct source *s)
 /* One whose WAL is gone is refused to whoever would use it. That it is in use or cannot be asked for shows later. */
 static void drop_lost_slot(struct work *w, const char *slot)
 {
-        _cleanup_(finishp)
+        _cleanup_(PQfinishp)
         PGconn *conn = NULL;
         char sql[SLOT_NAME_SIZE + 192];
 
@@ -177,7 +167,7 @@ static void drop_lost_slot(struct work *w, const char *slot)
 
 static int make_slot(struct work *w, struct source *s, const char *slot)
 {
-        _cleanup_(clearp)
+        _cleanup_(PQclearp)
         PGresult *result = NULL;
         char sql[SLOT_NAME_SIZE + 64];
         const char *state;
@@ -232,7 +222,7 @@ static bool is_refused(struct work *w, PGconn *conn)
 bool source_has_wal(struct work *w, struct source *s, uint32_t timeline, uint64_t lsn)
 {
         uint32_t segment = w->found->control.segment_size;
-        _cleanup_(clearp)
+        _cleanup_(PQclearp)
         PGresult *result = NULL;
         char begin[LSN_SIZE], sql[LSN_SIZE + 64];
         const char *state;
@@ -253,7 +243,7 @@ bool source_has_wal(struct work *w, struct source *s, uint32_t timeline, uint64_
 
 int source_wait_for_checkpoint(struct work *w, const struct source *s)
 {
-        _cleanup_(finishp)
+        _cleanup_(PQfinishp)
         PGconn *conn = NULL;
         int r;
 
@@ -263,7 +253,7 @@ int source_wait_for_checkpoint(struct work *w, const struct source *s)
         if (r < 0)
                 return r;
         for (;;) {
-                _cleanup_(clearp)
+                _cleanup_(PQclearp)
                 PGresult *result = NULL;
 
                 r = ask(w, conn, "SELECT timeline_id FROM pg_catalog.pg_control_checkpoint()", 1,
@@ -280,9 +270,9 @@ int source_wait_for_checkpoint(struct work *w, const struct source *s)
 
 void source_nudge(struct work *w)
 {
-        _cleanup_(finishp)
+        _cleanup_(PQfinishp)
         PGconn *conn = NULL;
-        _cleanup_(clearp)
+        _cleanup_(PQclearp)
         PGresult *result = NULL;
 
         if (connect_to(w, &conn) < 0 ||

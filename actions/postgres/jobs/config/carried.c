@@ -6,25 +6,15 @@
 #include "actions/postgres/jobs/config/config.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
-#include "election/base/words.h"
 #include "system/files.h"
-
-enum {
-        FILE_PATH_SIZE = PATH_SIZE + 96,
-};
 
 static const char *const settings[] = { DELAY_SETTING, "archive_mode", "archive_command",
                                         "archive_library", NULL };
 static const char *const *const archive_settings = settings + 1;
 
-static void clearp(PGresult **r)
+static const char *note_path(const struct work *w, const char *setting)
 {
-        PQclear(*r);
-}
-
-static void note_path(const struct work *w, const char *setting, char ret[static PATH_SIZE])
-{
-        work_state_path(w, strcmp(setting, DELAY_SETTING) == 0 ? "apply-delay" : setting, ret);
+        return work_state_file(w, strcmp(setting, DELAY_SETTING) == 0 ? "apply-delay" : setting);
 }
 
 char *carried_without_pause(const char *text)
@@ -37,9 +27,8 @@ static char *find_in(const char *dir, const char *name, const char *setting)
 {
         _cleanup_(freep) char *text = NULL;
         _cleanup_(freep) char *plain = NULL;
-        char path[FILE_PATH_SIZE];
+        const char *path = work_text("%s/%s", dir, name);
 
-        words_print(path, sizeof(path), "%s/%s", dir, name);
         if (file_read(path, &text) < 0)
                 return NULL;
         plain = carried_without_pause(text);
@@ -66,10 +55,9 @@ static int note(struct work *w, const char *setting)
         _cleanup_(freep) char *value = find(w, dir, setting);
         _cleanup_(freep) char *shared = find_in(dir, WORK_SHARED_CONF, setting);
         _cleanup_(freep) char *before = NULL;
-        char path[PATH_SIZE];
+        const char *path = note_path(w, setting);
         int r;
 
-        note_path(w, setting, path);
         /* The service's settings come with every copy, and may be withdrawn. */
         if (!value || is_same(value, shared))
                 r = file_exists(path) ? file_remove(path) : 0;
@@ -82,16 +70,11 @@ static int note(struct work *w, const char *setting)
 
 int carried_note(struct work *w)
 {
-        char mark[PATH_SIZE], version[PATH_SIZE];
-        int r = 0;
-
-        work_state_path(w, WORK_REWIND_MARK, mark);
-        work_path(w, "PG_VERSION", version);
-        if (file_exists(mark) || !file_exists(version))
+        if (file_exists(work_state_file(w, WORK_REWIND_MARK)) || !work_has_file(w, "PG_VERSION"))
                 return 0; /* the files are the primary's by now, or gone */
-        for (const char *const *setting = settings; *setting && r == 0; setting++)
-                r = note(w, *setting);
-        return r;
+        for (const char *const *setting = settings; *setting; setting++)
+                TRY(note(w, *setting));
+        return 0;
 }
 
 /* The @lines replace those with @names in the file @name. They come first, before failoverd's includes. */
@@ -102,24 +85,19 @@ static int replace(struct work *w, const char *dir, const char *name, const char
         _cleanup_(freep) char *text = NULL;
         _cleanup_(freep) char *before = NULL;
         _cleanup_(freep) char *rest = NULL;
-        char path[FILE_PATH_SIZE];
-        int r;
+        const char *path = work_text("%s/%s", dir, name);
 
-        words_print(path, sizeof(path), "%s/%s", dir, name);
-        r = file_read(path, &text);
-        if (r < 0 && r != -ENOENT)
-                return work_fail_errno(w, r, "cannot read %s", path);
-        before = text_settings(text ? text : "", names);
+        TRY(work_read_or_empty(w, path, &text));
+        before = text_settings(text, names);
         if (strcmp(before, lines) == 0)
                 return 0;
-        rest = text_without_settings(text ? text : "", names);
+        rest = text_without_settings(text, names);
         buffer_put_text(&b, lines);
         if (b.n > 0 && b.bytes[b.n - 1] != '\n')
                 buffer_put_text(&b, "\n");
         buffer_put_text(&b, rest);
         buffer_put_u8(&b, '\0');
-        r = file_write(path, (const char *)b.bytes, 0600);
-        return r < 0 ? work_fail_errno(w, r, "cannot write %s", path) : 0;
+        return work_write(w, path, (const char *)b.bytes);
 }
 
 static int restore(struct work *w, const char *dir, const char *setting)
@@ -127,10 +105,9 @@ static int restore(struct work *w, const char *dir, const char *setting)
         _cleanup_(buffer_done) struct buffer line = { 0 };
         _cleanup_(freep) char *found = find(w, dir, setting);
         _cleanup_(freep) char *value = NULL;
-        char path[PATH_SIZE];
+        const char *path = note_path(w, setting);
         int r;
 
-        note_path(w, setting, path);
         r = file_read(path, &value);
         if (r == -ENOENT || is_same(found, value))
                 return 0;
@@ -150,37 +127,34 @@ int carried_restore(struct work *w, const char *dir)
 {
         _cleanup_(freep) char *command = find(w, dir, "archive_command");
         _cleanup_(freep) char *library = find(w, dir, "archive_library");
-        int r;
 
         /* ALTER SYSTEM on the primary was meant for that node. */
-        r = replace(w, dir, AUTO_CONF, (const char *const[]){ DELAY_SETTING, NULL }, "");
-        if (r == 0)
-                r = restore(w, dir, DELAY_SETTING);
+        TRY(replace(w, dir, AUTO_CONF, (const char *const[]){ DELAY_SETTING, NULL }, ""));
+        TRY(restore(w, dir, DELAY_SETTING));
         if (command || library)
-                return r;
-        for (const char *const *setting = archive_settings; *setting && r == 0; setting++)
-                r = restore(w, dir, *setting);
-        return r;
+                return 0;
+        for (const char *const *setting = archive_settings; *setting; setting++)
+                TRY(restore(w, dir, *setting));
+        return 0;
 }
 
 static int take_file(struct work *w, const char *dir, const char *name)
 {
-        _cleanup_(clearp) PGresult *result = NULL;
+        _cleanup_(PQclearp) PGresult *result = NULL;
         _cleanup_(freep) char *command = find_in(dir, name, "archive_command");
         _cleanup_(freep) char *text = NULL;
         _cleanup_(freep) char *lines = NULL;
-        char sql[TEXT_SIZE], path[FILE_PATH_SIZE];
+        const char *sql = work_text(
+                "SELECT pg_catalog.pg_read_binary_file('%s', 0, 16777216, true)", name);
+        const char *path = work_text("%s/%s", dir, name);
         unsigned char *bytes;
         size_t n;
         int r;
 
-        words_print(sql, sizeof(sql),
-                    "SELECT pg_catalog.pg_read_binary_file('%s', 0, 16777216, true)", name);
         r = source_ask(w, sql, 1, &result);
         if (r < 0 && is_same(command, "false"))
                 return work_fail(w, "clone_command has set archive_command to false");
         w->error[0] = '\0';
-        words_print(path, sizeof(path), "%s/%s", dir, name);
         /* A replication user that may not rewind may not read files. */
         if (r < 0 || PQgetisnull(result, 0, 0) || !file_exists(path))
                 return 0;
@@ -195,7 +169,6 @@ static int take_file(struct work *w, const char *dir, const char *name)
 
 int carried_take_from_primary(struct work *w, const char *dir)
 {
-        int r = take_file(w, dir, "postgresql.conf");
-
-        return r < 0 ? r : take_file(w, dir, AUTO_CONF);
+        TRY(take_file(w, dir, "postgresql.conf"));
+        return take_file(w, dir, AUTO_CONF);
 }

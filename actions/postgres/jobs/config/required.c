@@ -60,11 +60,10 @@ static int put_missing(struct work *w, PGconn *conn, const struct demand *d, str
         size_t n = strlen(ret_missing);
         _cleanup_(freep) char *value = NULL;
         char number[24];
-        int r;
 
-        r = work_get_setting(w, conn, d->name, &value);
-        if (r < 0 || d->is_met(w, value))
-                return r;
+        TRY(work_get_setting(w, conn, d->name, &value));
+        if (d->is_met(w, value))
+                return 0;
         snprintf(number, sizeof(number), "%zu", work_senders_wanted(w));
         text_setting_put(b, d->name, d->value ? d->value : number);
         snprintf(ret_missing + n, TEXT_SIZE - n, "%s%s is %s", n > 0 ? ", " : "", d->name, value);

@@ -25,16 +25,6 @@ static const char *const functions[] = {
         "pg_catalog.pg_read_binary_file(text, bigint, bigint, boolean)",
 };
 
-static void finishp(PGconn **c)
-{
-        PQfinish(*c);
-}
-
-static void clearp(PGresult **r)
-{
-        PQclear(*r);
-}
-
 /* --- Rights */
 
 /* What stands in template1 would be in each new database, so there is no schema of ours in it. */
@@ -111,7 +101,7 @@ void work_put_rights(struct buffer *b, const struct settings *s)
 static int give_rights(struct work *w, PGconn *conn)
 {
         _cleanup_(buffer_done) struct buffer b = { 0 };
-        _cleanup_(clearp) PGresult *result = NULL;
+        _cleanup_(PQclearp) PGresult *result = NULL;
 
         buffer_put_text(&b, "SET client_min_messages = warning;\n");
         work_put_rights(&b, w->settings);
@@ -144,38 +134,33 @@ static int ask(struct work *w, PGconn *conn, PGresult **ret)
 /* In the database that is to be used from now on, which may be another one than until now. */
 static int look_after_rights(struct work *w, PGconn *conn)
 {
-        _cleanup_(finishp) PGconn *other = NULL;
-        _cleanup_(clearp) PGresult *result = NULL;
-        int r;
+        _cleanup_(PQfinishp) PGconn *other = NULL;
+        _cleanup_(PQclearp) PGresult *result = NULL;
 
-        r = ask(w, conn, &result);
-        if (r == 0 && strcmp(PQgetvalue(result, 0, 0), PQdb(conn)) != 0) {
+        TRY(ask(w, conn, &result));
+        if (strcmp(PQgetvalue(result, 0, 0), PQdb(conn)) != 0) {
                 snprintf(w->settings->own->dbname, sizeof(w->settings->own->dbname), "%s",
                          PQgetvalue(result, 0, 0));
-                r = work_connect_locally(w, NULL, NULL, &other);
-                if (r == 0)
-                        r = ask(w, other, &result);
+                TRY(work_connect_locally(w, NULL, NULL, &other));
+                TRY(ask(w, other, &result));
         }
-        if (r == 0 && (strcmp(PQgetvalue(result, 0, 1), "t") == 0 ||
-                       strcmp(PQgetvalue(result, 0, 2), "t") == 0))
-                r = give_rights(w, other ? other : conn);
-        if (r == 0)
-                snprintf(w->found->dbname, sizeof(w->found->dbname), "%s",
-                         w->settings->own->dbname);
-        return r;
+        if (strcmp(PQgetvalue(result, 0, 1), "t") == 0 ||
+            strcmp(PQgetvalue(result, 0, 2), "t") == 0)
+                TRY(give_rights(w, other ? other : conn));
+        snprintf(w->found->dbname, sizeof(w->found->dbname), "%s", w->settings->own->dbname);
+        return 0;
 }
 
 /* --- pg_hba.conf */
 
 static int renew_hba(struct work *w, PGconn *conn)
 {
-        _cleanup_(clearp) PGresult *result = NULL;
+        _cleanup_(PQclearp) PGresult *result = NULL;
         _cleanup_(freep) char *hba = NULL;
         int r;
 
-        r = work_get_setting(w, conn, "hba_file", &hba);
-        if (r == 0)
-                r = work_renew_hba(w, hba);
+        TRY(work_get_setting(w, conn, "hba_file", &hba));
+        r = work_renew_hba(w, hba);
         if (r <= 0)
                 return r;
         work_log("info", "%s now lets the current members connect", hba);
@@ -190,15 +175,12 @@ static int return_to_hba(struct work *w, PGconn **ret)
 {
         const char *const args[] = { "reload", "-D", w->settings->data_dir, NULL };
         _cleanup_(freep) char *hba = NULL;
-        char ours[PATH_SIZE];
         int r;
 
-        work_path(w, WORK_REPLICATION_CONF, ours);
-        if (!file_exists(ours))
+        if (!work_has_file(w, WORK_REPLICATION_CONF))
                 return -EIO; /* nobody has given us this server, and why we are refused is noted */
-        r = work_get_setting(w, NULL, "hba_file", &hba);
-        if (r == 0)
-                r = work_return_to_hba(w, hba);
+        TRY(work_get_setting(w, NULL, "hba_file", &hba));
+        r = work_return_to_hba(w, hba);
         if (r <= 0)
                 return r < 0 ? r : -EIO;
         work_log("warning", "%s refused user %s, which failoverd needs: its lines were restored",
@@ -213,13 +195,14 @@ static int return_to_hba(struct work *w, PGconn **ret)
 int work_access(struct work *w)
 {
         enum refusal refusal = REFUSAL_NONE;
-        _cleanup_(finishp) PGconn *conn = NULL;
+        _cleanup_(PQfinishp) PGconn *conn = NULL;
         int r;
 
         r = work_connect_locally(w, NULL, &refusal, &conn);
         if (r < 0 && refusal == REFUSAL_ACCESS)
                 r = return_to_hba(w, &conn);
-        if (r == 0)
-                r = renew_hba(w, conn);
-        return r < 0 ? r : look_after_rights(w, conn);
+        if (r < 0)
+                return r;
+        TRY(renew_hba(w, conn));
+        return look_after_rights(w, conn);
 }

@@ -47,11 +47,6 @@ static const char question[] = "SET LOCAL default_transaction_isolation TO DEFAU
                                " SET LOCAL standard_conforming_strings TO DEFAULT;"
                                " SELECT name, value, address FROM " DIFFERENCES_FUNCTION;
 
-static void clearp(PGresult **r)
-{
-        PQclear(*r);
-}
-
 static bool is(const PGresult *rows, int i, enum column column, const char *text)
 {
         return strcmp(PQgetvalue(rows, i, (int)column), text) == 0;
@@ -89,7 +84,7 @@ static const char same_words_sql[] =
 
 static bool means_the_same(PGconn *conn, const char *name, const char *const values[static 2])
 {
-        _cleanup_(clearp) PGresult *rows = PQexecParams(
+        _cleanup_(PQclearp) PGresult *rows = PQexecParams(
                 conn, strcmp(name, "TimeZone") == 0 ? same_zone_sql : same_words_sql, 2, NULL,
                 values, NULL, NULL, 0);
 
@@ -132,8 +127,8 @@ void differences_find(struct work *w, PGconn *conn, void (*tell)(const char *tex
                       void *userdata)
 {
         struct own_settings *own = w->settings->own;
-        _cleanup_(clearp) PGresult *here = NULL;
-        _cleanup_(clearp) PGresult *there = NULL;
+        _cleanup_(PQclearp) PGresult *here = NULL;
+        _cleanup_(PQclearp) PGresult *there = NULL;
         char text[TEXT_SIZE];
 
         /* Asking for a missing function would fill the server's log. A delayed standby may have an older one. */

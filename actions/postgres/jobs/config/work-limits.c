@@ -14,11 +14,6 @@
 /* Behind a raised value in our file: what the administrator's files said then. */
 #define INSTEAD "# instead of "
 
-static void clearp(PGresult **r)
-{
-        PQclear(*r);
-}
-
 static void put_limit(struct buffer *b, const char *name, unsigned value, unsigned instead_of)
 {
         char line[128];
@@ -52,13 +47,6 @@ static bool is_overruled(const struct raised *raised, unsigned own)
         return own >= raised->value || (raised->instead_of != 0 && own != raised->instead_of);
 }
 
-static int write_conf(struct work *w, const char *path, const char *text)
-{
-        int r = file_write(path, text, 0600);
-
-        return r < 0 ? work_fail_errno(w, r, "cannot write %s", path) : 0;
-}
-
 /* Appends the line for one limit, of which the administrator's files say @own; false if it needs none. */
 typedef bool choose(struct work *w, size_t limit, const struct raised *before, unsigned own,
                     struct buffer *b);
@@ -73,11 +61,8 @@ static int put_limits(struct work *w, const char *before, choose *choice, struct
                 const char *name = controldata_limits[i].setting;
                 struct raised raised = find_raised(before, name);
                 _cleanup_(freep) char *value = NULL;
-                int r;
 
-                r = work_get_setting(w, NULL, name, &value);
-                if (r < 0)
-                        return r;
+                TRY(work_get_setting(w, NULL, name, &value));
                 if (choice(w, i, &raised, (unsigned)strtoul(value, NULL, 10), b))
                         ret[n++] = name;
         }
@@ -90,32 +75,20 @@ static int rewrite_limits(struct work *w, const char *path, const char *before, 
         const char *names[CONTROL_LIMITS + 1];
         _cleanup_(buffer_done) struct buffer b = { 0 };
         _cleanup_(freep) char *plain = NULL;
-        int r = 0;
 
         controldata_limit_names(names);
         plain = text_without_settings(before, names);
         if (strcmp(plain, before) != 0)
-                r = write_conf(w, path, plain);
-        if (r < 0)
-                return r;
+                TRY(work_write(w, path, plain));
         buffer_put_text(&b, plain);
         /* What is wrong with the files is told by the server that does not start with them. */
         if (put_limits(w, before, choice, &b, ret) < 0) {
                 w->error[0] = '\0';
                 ret[0] = NULL;
-                return write_conf(w, path, before);
+                return work_write(w, path, before);
         }
         buffer_put_u8(&b, '\0');
-        return ret[0] ? write_conf(w, path, (const char *)b.bytes) : 0;
-}
-
-static int read_conf(struct work *w, const char *dir, char path[static PATH_SIZE + 64], char **ret)
-{
-        int r;
-
-        snprintf(path, PATH_SIZE + 64, "%s/" WORK_REPLICATION_CONF, dir);
-        r = file_read(path, ret);
-        return r < 0 ? work_fail_errno(w, r, "cannot read %s", path) : 0;
+        return ret[0] ? work_write(w, path, (const char *)b.bytes) : 0;
 }
 
 static bool raise_for_standby(struct work *w, size_t limit, const struct raised *before,
@@ -136,14 +109,12 @@ static bool raise_for_standby(struct work *w, size_t limit, const struct raised 
 int work_raise_limits(struct work *w, const char *dir)
 {
         const char *raised[CONTROL_LIMITS + 1] = { NULL };
-        char path[PATH_SIZE + 64];
+        const char *path = work_text("%s/" WORK_REPLICATION_CONF, dir);
         _cleanup_(freep) char *before = NULL;
-        int r;
 
-        r = read_conf(w, dir, path, &before);
-        if (r == 0)
-                r = rewrite_limits(w, path, before, raise_for_standby, raised);
-        return r < 0 || !raised[0] ? r : work_clean_auto_conf(w, dir, raised);
+        TRY(work_read(w, path, &before));
+        TRY(rewrite_limits(w, path, before, raise_for_standby, raised));
+        return raised[0] ? work_clean_auto_conf(w, dir, raised) : 0;
 }
 
 /* The value that the service's lines in this node's files give @name, or NULL; free() it. */
@@ -151,10 +122,8 @@ static char *service_value(const struct work *w, const char *name)
 {
         _cleanup_(freep) char *text = NULL;
         _cleanup_(freep) char *block = NULL;
-        char path[PATH_SIZE];
 
-        work_path(w, WORK_SHARED_CONF, path);
-        if (file_read(path, &text) < 0)
+        if (file_read(work_file(w, WORK_SHARED_CONF), &text) < 0)
                 return NULL;
         block = text_block(text, SERVICE_BEGIN, SERVICE_END);
         return text_setting_value(block, name);
@@ -180,14 +149,11 @@ static bool keep_for_primary(struct work *w, size_t limit, const struct raised *
 int work_review_limits(struct work *w, const char *dir)
 {
         const char *kept[CONTROL_LIMITS + 1] = { NULL }, *names[CONTROL_LIMITS + 1];
-        char path[PATH_SIZE + 64];
+        const char *path = work_text("%s/" WORK_REPLICATION_CONF, dir);
         _cleanup_(freep) char *before = NULL;
         _cleanup_(freep) char *lines = NULL;
-        int r;
 
-        r = read_conf(w, dir, path, &before);
-        if (r < 0)
-                return r;
+        TRY(work_read(w, path, &before));
         controldata_limit_names(names);
         lines = text_settings(before, names);
         return *lines == '\0' ? 0 : rewrite_limits(w, path, before, keep_for_primary, kept);
@@ -215,7 +181,8 @@ static int ask_own(struct work *w, PGconn *conn, const char *name, unsigned *ret
                 "  AND sourcefile NOT LIKE '%/" WORK_REPLICATION_CONF
                 "' ORDER BY seqno DESC LIMIT 1) AS f"
                 " WHERE setting <> current_setting($1)";
-        _cleanup_(clearp) PGresult *result = PQexecParams(conn, sql, 1, NULL, &name, NULL, NULL, 0);
+        _cleanup_(PQclearp)
+        PGresult *result = PQexecParams(conn, sql, 1, NULL, &name, NULL, NULL, 0);
 
         if (PQresultStatus(result) != PGRES_TUPLES_OK)
                 return work_fail(w, "the server reports: %s", PQresultErrorMessage(result));
@@ -230,26 +197,23 @@ static int ask_own(struct work *w, PGconn *conn, const char *name, unsigned *ret
 int work_find_hidden_limit(struct work *w, PGconn *conn, bool is_standby,
                            char ret[static TEXT_SIZE])
 {
-        char path[PATH_SIZE + 64];
         _cleanup_(freep) char *conf = NULL;
-        int r;
 
         ret[0] = '\0';
-        r = read_conf(w, w->settings->data_dir, path, &conf);
-        for (size_t i = 0; r == 0 && i < CONTROL_LIMITS && ret[0] == '\0'; i++) {
+        TRY(work_read(w, work_file(w, WORK_REPLICATION_CONF), &conf));
+        for (size_t i = 0; i < CONTROL_LIMITS && ret[0] == '\0'; i++) {
                 const char *name = controldata_limits[i].setting;
                 struct raised raised = find_raised(conf, name);
                 unsigned own = 0;
 
                 if (raised.value != 0)
-                        r = ask_own(w, conn, name, &own);
-                if (r == 0 && own != 0 &&
-                    (is_standby ? own > raised.value : is_overruled(&raised, own)))
+                        TRY(ask_own(w, conn, name, &own));
+                if (own != 0 && (is_standby ? own > raised.value : is_overruled(&raised, own)))
                         snprintf(ret, TEXT_SIZE,
                                  "%s is %u here, but the configuration files set %u", name,
                                  raised.value, own);
         }
-        return r;
+        return 0;
 }
 
 int work_compare_limits(struct work *w, PGconn *conn, char ret[static TEXT_SIZE])
@@ -259,11 +223,8 @@ int work_compare_limits(struct work *w, PGconn *conn, char ret[static TEXT_SIZE]
                 const char *name = controldata_limits[i].setting;
                 unsigned needed = w->found->control.limits[i];
                 _cleanup_(freep) char *value = NULL;
-                int r;
 
-                r = work_get_setting(w, conn, name, &value);
-                if (r < 0)
-                        return r;
+                TRY(work_get_setting(w, conn, name, &value));
                 if (strtoul(value, NULL, 10) < needed)
                         snprintf(ret, TEXT_SIZE, "%s is %s here, and %u on the primary", name,
                                  value, needed);
@@ -284,11 +245,10 @@ int work_list_pending_restart(struct work *w, PGconn *conn)
 {
         _cleanup_(buffer_done) struct buffer sql = { 0 };
         _cleanup_(freep) char *conf = NULL;
-        char path[PATH_SIZE];
+        const char *path = work_file(w, WORK_REPLICATION_CONF);
 
         buffer_put_text(&sql, "SELECT string_agg(name, ', ' ORDER BY name) FROM pg_settings"
                               " WHERE pending_restart AND name !~ '^recovery_target'");
-        work_path(w, WORK_REPLICATION_CONF, path);
         (void)file_read(path, &conf); /* without the file, nothing is raised */
         for (size_t i = 0; conf && i < CONTROL_LIMITS; i++) {
                 if (!hides_service_value(w, conf, controldata_limits[i].setting))

@@ -29,20 +29,13 @@ const char *const work_outside_sql[] = {
         NULL,
 };
 
-static void clearp(PGresult **r)
-{
-        PQclear(*r);
-}
-
 static int ask_truth(struct work *w, const char *sql, bool *ret)
 {
-        _cleanup_(clearp) PGresult *result = NULL;
-        int r;
+        _cleanup_(PQclearp) PGresult *result = NULL;
 
-        r = source_ask(w, sql, 1, &result);
-        if (r == 0)
-                *ret = strcmp(PQgetvalue(result, 0, 0), "t") == 0;
-        return r;
+        TRY(source_ask(w, sql, 1, &result));
+        *ret = strcmp(PQgetvalue(result, 0, 0), "t") == 0;
+        return 0;
 }
 
 static int make_directories(const char *path)
@@ -74,11 +67,10 @@ static char *content_of(const PGresult *files, int i)
 static int check_fit(struct work *w)
 {
         const struct settings *s = w->settings;
-        _cleanup_(clearp) PGresult *files = NULL;
-        int r;
+        _cleanup_(PQclearp) PGresult *files = NULL;
 
-        r = source_ask(w, "SELECT path, content FROM " FUNCTION, 2, &files);
-        for (int i = 0; r == 0 && i < PQntuples(files); i++) {
+        TRY(source_ask(w, "SELECT path, content FROM " FUNCTION, 2, &files));
+        for (int i = 0; i < PQntuples(files); i++) {
                 const char *path = PQgetvalue(files, i, 0);
                 _cleanup_(freep) char *text = content_of(files, i);
                 _cleanup_(freep) char *data_dir = text_setting_value(text, "data_directory");
@@ -93,9 +85,8 @@ static int check_fit(struct work *w)
                                  "create one for this node first",
                                  w->order.primary.name, path, data_dir);
         }
-        return r < 0 ? r
-                     : work_fail(w, "the configuration of %s names no data_directory",
-                                 w->order.primary.name);
+        return work_fail(w, "the configuration of %s names no data_directory",
+                         w->order.primary.name);
 }
 
 /* What a database has left that was never a member: whoever emptied its directory wants nothing of it. */
@@ -182,7 +173,7 @@ static void make_include_dir(const char *path, const char *text)
 
 int work_outside_bring(struct work *w, const struct outside *o)
 {
-        _cleanup_(clearp) PGresult *files = NULL;
+        _cleanup_(PQclearp) PGresult *files = NULL;
         int r;
 
         if (!o->is_wanted)
@@ -206,13 +197,10 @@ int work_outside_admit(struct work *w, const struct outside *o)
 {
         _cleanup_(freep) char *text = NULL;
         _cleanup_(freep) char *hba = NULL;
-        int r;
 
         if (!o->is_outside)
                 return 0;
-        r = file_read(w->settings->own->config_file, &text);
-        if (r < 0)
-                return work_fail_errno(w, r, "cannot read %s", w->settings->own->config_file);
+        TRY(work_read(w, w->settings->own->config_file, &text));
         hba = text_setting_value(text, "hba_file");
         return hba && hba[0] == '/' && file_exists(hba) ? work_write_hba(w, hba) : 0;
 }

@@ -38,36 +38,12 @@ static void changes_done(struct changes *c)
         free(c->hba.text);
 }
 
-static void finishp(PGconn **c)
-{
-        PQfinish(*c);
-}
-
-static void clearp(PGresult **r)
-{
-        PQclear(*r);
-}
-
-/* A file that is missing counts as empty. */
-static int read_file(struct work *w, const char *path, char **ret)
-{
-        int r = file_read(path, ret);
-
-        if (r == -ENOENT)
-                *ret = must_copy("", 0);
-        else if (r < 0)
-                return work_fail_errno(w, r, "cannot read %s", path);
-        return 0;
-}
-
 int service_read_hba(struct work *w, const char *path, const char *lines, char **ret)
 {
         _cleanup_(freep) char *text = NULL;
         _cleanup_(freep) char *with_lines = NULL;
-        int r = file_read(path, &text);
 
-        if (r < 0)
-                return work_fail_errno(w, r, "cannot read %s", path);
+        TRY(work_read(w, path, &text));
         with_lines = service_files_put_hba(text, lines);
         /* The new lines may demand TLS of the members, too. */
         *ret = *lines ? work_hba_with_members(w->settings, with_lines) : TAKE_PTR(with_lines);
@@ -77,22 +53,19 @@ int service_read_hba(struct work *w, const char *path, const char *lines, char *
 static int drop_if_in_place(struct work *w, struct change *c)
 {
         _cleanup_(freep) char *now = NULL;
-        int r = read_file(w, c->path, &now);
 
-        if (r == 0 && strcmp(now, c->text) == 0)
+        TRY(work_read_or_empty(w, c->path, &now));
+        if (strcmp(now, c->text) == 0)
                 free(TAKE_PTR(c->text));
-        return r;
+        return 0;
 }
 
 static int plan_conf(struct work *w, const char *lines, struct change *ret)
 {
         _cleanup_(freep) char *now = NULL;
-        int r;
 
         work_path(w, WORK_SHARED_CONF, ret->path);
-        r = read_file(w, ret->path, &now);
-        if (r < 0)
-                return r;
+        TRY(work_read_or_empty(w, ret->path, &now));
         ret->text = service_files_put_conf(now, lines);
         return drop_if_in_place(w, ret);
 }
@@ -100,23 +73,19 @@ static int plan_conf(struct work *w, const char *lines, struct change *ret)
 static int plan_hba(struct work *w, PGconn *conn, const char *lines, struct change *ret)
 {
         _cleanup_(freep) char *path = NULL;
-        int r = work_get_setting(w, conn, "hba_file", &path);
 
-        if (r < 0)
-                return r;
+        TRY(work_get_setting(w, conn, "hba_file", &path));
         snprintf(ret->path, sizeof(ret->path), "%s", path);
-        r = service_read_hba(w, path, lines, &ret->text);
-        return r < 0 ? r : drop_if_in_place(w, ret);
+        TRY(service_read_hba(w, path, lines, &ret->text));
+        return drop_if_in_place(w, ret);
 }
 
 static int carry_out(struct work *w, const struct change *c)
 {
-        int r = c->text ? file_write(c->path, c->text, 0600) : 0;
-
-        if (r < 0)
-                return work_fail_errno(w, r, "cannot write %s", c->path);
-        if (c->text)
-                work_log("info", "%s now has the current settings of the service", c->path);
+        if (!c->text)
+                return 0;
+        TRY(work_write(w, c->path, c->text));
+        work_log("info", "%s now has the current settings of the service", c->path);
         return 0;
 }
 
@@ -143,52 +112,41 @@ void service_write_before_start(struct work *w)
 static int reload(struct work *w, PGconn *conn)
 {
         char before[TEXT_SIZE], now[TEXT_SIZE];
-        int r = work_ask(w, conn,
-                         "SELECT extract(epoch FROM pg_conf_load_time()), pg_reload_conf()",
-                         before);
 
-        while (r == 0) {
-                r = work_ask(w, conn, "SELECT extract(epoch FROM pg_conf_load_time())", now);
-                if (r == 0 && strcmp(now, before) != 0)
+        TRY(work_ask(w, conn, "SELECT extract(epoch FROM pg_conf_load_time()), pg_reload_conf()",
+                     before));
+        for (;;) {
+                TRY(work_ask(w, conn, "SELECT extract(epoch FROM pg_conf_load_time())", now));
+                if (strcmp(now, before) != 0)
                         return 0;
-                if (r == 0 && !work_wait(w))
+                if (!work_wait(w))
                         return work_fail(
                                 w, "the server has not reloaded its configuration; see its log");
         }
-        return r;
 }
 
 static int write_and_reload(struct work *w, PGconn *conn, const struct changes *c)
 {
-        char mark[PATH_SIZE];
-        int r = 0;
+        const char *mark = work_state_file(w, RELOAD_MARK);
 
-        work_state_path(w, RELOAD_MARK, mark);
         if (c->conf.text || c->hba.text)
-                r = file_touch(mark);
-        if (r < 0)
-                return work_fail_errno(w, r, "cannot write %s", mark);
+                TRY(work_touch(w, mark));
         if (!file_exists(mark))
                 return 0;
-        r = work_include_conf(w, w->settings->data_dir);
-        if (r == 0)
-                r = carry_out(w, &c->conf);
-        if (r == 0)
-                r = carry_out(w, &c->hba);
-        if (r == 0)
-                r = work_check_conf(
-                        w); /* one mistake anywhere, and the server ignores all changes */
-        if (r == 0)
-                r = reload(w, conn);
-        if (r == 0)
-                (void)file_remove(mark); /* or it reloads once more */
-        return r;
+        TRY(work_include_conf(w, w->settings->data_dir));
+        TRY(carry_out(w, &c->conf));
+        TRY(carry_out(w, &c->hba));
+        /* One mistake anywhere, and the server ignores all changes. */
+        TRY(work_check_conf(w));
+        TRY(reload(w, conn));
+        (void)file_remove(mark); /* or it reloads once more */
+        return 0;
 }
 
 static int check_overrides(struct work *w, PGconn *conn, const char *lines)
 {
         const char *state_dir = w->settings->state_dir;
-        _cleanup_(clearp)
+        _cleanup_(PQclearp)
         PGresult *rows = PQexecParams(conn, sources_sql, 1, NULL, &state_dir, NULL, NULL, 0);
 
         if (PQresultStatus(rows) != PGRES_TUPLES_OK)
@@ -214,10 +172,7 @@ static int check_overrides(struct work *w, PGconn *conn, const char *lines)
 
 int service_refuse_stranger(struct work *w)
 {
-        char ours[PATH_SIZE];
-
-        work_path(w, WORK_REPLICATION_CONF, ours);
-        return file_exists(ours)
+        return work_has_file(w, WORK_REPLICATION_CONF)
                        ? 0
                        : work_fail(w, "its database is not part of the service yet; clone it");
 }
@@ -226,21 +181,16 @@ int work_service_apply(struct work *w)
 {
         const struct service_files *files = w->settings->own->service_files;
         _cleanup_(changes_done) struct changes c = { 0 };
-        _cleanup_(finishp) PGconn *conn = NULL;
-        int r = service_refuse_stranger(w);
+        _cleanup_(PQfinishp) PGconn *conn = NULL;
 
-        if (r < 0)
-                return r;
-        r = work_connect_locally(w, NULL, NULL, &conn);
-        w->found->is_unreachable = r < 0;
-        if (r == 0)
-                r = plan_conf(w, files->conf, &c.conf);
-        if (r == 0)
-                r = plan_hba(w, conn, files->hba, &c.hba);
-        if (r == 0)
-                r = write_and_reload(w, conn, &c);
-        if (r == 0)
-                r = work_list_pending_restart(w, conn);
-        w->found->is_reloaded = r == 0;
-        return r < 0 ? r : check_overrides(w, conn, files->conf);
+        TRY(service_refuse_stranger(w));
+        w->found->is_unreachable = true;
+        TRY(work_connect_locally(w, NULL, NULL, &conn));
+        w->found->is_unreachable = false;
+        TRY(plan_conf(w, files->conf, &c.conf));
+        TRY(plan_hba(w, conn, files->hba, &c.hba));
+        TRY(write_and_reload(w, conn, &c));
+        TRY(work_list_pending_restart(w, conn));
+        w->found->is_reloaded = true;
+        return check_overrides(w, conn, files->conf);
 }

@@ -63,11 +63,6 @@ struct trial {
         size_t n_arguments;
 };
 
-static void finishp(PGconn **c)
-{
-        PQfinish(*c);
-}
-
 static void path_in(const struct trial *t, const char *name, char ret[static PATH_SIZE])
 {
         snprintf(ret, PATH_SIZE, "%.*s/%.63s", PATH_SIZE - 66, t->dir, name);
@@ -104,13 +99,6 @@ static int ask(struct trial *t, const char *name, char **ret)
 
 /* The files. */
 
-static int write_file(struct trial *t, const char *path, const char *text)
-{
-        int r = file_write(path, text, 0600);
-
-        return r < 0 ? work_fail_errno(t->work, r, "cannot write %s", path) : 0;
-}
-
 /* Writes @text as a stand-in for @real, among links to the neighbors that it may include. Its path goes to @ret. */
 static int write_stand_in(struct trial *t, const char *real, const char *name, const char *text,
                           char ret[static PATH_SIZE])
@@ -134,7 +122,7 @@ static int write_stand_in(struct trial *t, const char *real, const char *name, c
         }
         (void)closedir(neighbors); /* only read from */
         snprintf(ret, PATH_SIZE, "%.*s/failoverd-trial", PATH_SIZE - 20, dir);
-        return write_file(t, ret, text);
+        return work_write(t->work, ret, text);
 }
 
 /* The new lines have a file of their own, so that complaints count them as the operator does. */
@@ -146,15 +134,12 @@ static int write_conf(struct trial *t, const char *lines)
         _cleanup_(freep) char *theirs = NULL;
         _cleanup_(freep) char *shared = NULL;
         char real[PATH_SIZE], path[PATH_SIZE];
-        int r;
 
         if (t->own.config_file[0] != '\0')
                 memcpy(real, t->own.config_file, sizeof(real));
         else
                 work_path(t->work, "postgresql.conf", real);
-        r = file_read(real, &text);
-        if (r < 0)
-                return work_fail_errno(t->work, r, "cannot read %s", real);
+        TRY(work_read(t->work, real, &text));
         theirs = text_without_lines(text, ours);
         buffer_put_text(&b, theirs);
         buffer_put_text(&b, "\n");
@@ -171,25 +156,20 @@ static int write_conf(struct trial *t, const char *lines)
         path_in(t, "postgresql.conf", path);
         text_setting_put(&b, "include", path);
         buffer_put_u8(&b, '\0');
-        r = write_file(t, path, lines);
-        return r < 0 ? r
-                     : write_stand_in(t, real, "node", (const char *)b.bytes, t->own.config_file);
+        TRY(work_write(t->work, path, lines));
+        return write_stand_in(t, real, "node", (const char *)b.bytes, t->own.config_file);
 }
 
 static int write_hba(struct trial *t, const char *lines)
 {
         _cleanup_(freep) char *real = NULL;
         char path[PATH_SIZE];
-        int r;
 
-        r = ask(t, "hba_file", &real);
-        if (r == 0)
-                r = service_read_hba(t->work, real, lines, &t->hba);
-        if (r == 0)
-                r = write_stand_in(t, real, "hba", t->hba, path);
-        if (r == 0)
-                override(t, "hba_file", path);
-        return r;
+        TRY(ask(t, "hba_file", &real));
+        TRY(service_read_hba(t->work, real, lines, &t->hba));
+        TRY(write_stand_in(t, real, "hba", t->hba, path));
+        override(t, "hba_file", path);
+        return 0;
 }
 
 /* What the trial's server cannot show. */
@@ -199,7 +179,6 @@ static int check_replication(struct trial *t, bool has_tls)
         _cleanup_(freep) char *members = text_block(t->hba, HBA_BEGIN, HBA_END);
         const char *mode = t->own.tls.mode;
         char missing[TEXT_SIZE] = "";
-        int r;
 
         if (!has_tls && (strstr(members, "hostssl ") || work_needs_tls(&t->settings)))
                 return work_fail(t->work,
@@ -208,11 +187,10 @@ static int check_replication(struct trial *t, bool has_tls)
                 return work_fail(
                         t->work,
                         "pg_hba.conf would demand TLS of the members, but sslmode is disable");
-        r = work_look(t->work, t->settings.data_dir);
-        if (r == 0)
-                r = work_list_missing_settings(t->work, NULL, missing);
-        return r < 0 || missing[0] == '\0'
-                       ? r
+        TRY(work_look(t->work, t->settings.data_dir));
+        TRY(work_list_missing_settings(t->work, NULL, missing));
+        return missing[0] == '\0'
+                       ? 0
                        : work_fail(t->work, "replication or rewinds would fail: %s", missing);
 }
 
@@ -220,13 +198,13 @@ static int check_memory(struct trial *t)
 {
         uint64_t memory = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
         _cleanup_(freep) char *blocks = NULL;
-        int r = ask(t, "shared_buffers", &blocks);
 
-        if (r == 0 && strtoull(blocks, NULL, 10) * BLOCK_SIZE > memory)
+        TRY(ask(t, "shared_buffers", &blocks));
+        if (strtoull(blocks, NULL, 10) * BLOCK_SIZE > memory)
                 return work_fail(t->work,
                                  "shared_buffers is more than the machine's %llu MB of memory",
                                  (unsigned long long)(memory >> 20));
-        return r;
+        return 0;
 }
 
 /* The server. */
@@ -236,10 +214,10 @@ static int keep_path(struct trial *t, const char *name)
 {
         _cleanup_(freep) char *value = NULL;
         char path[PATH_SIZE];
-        int r = ask(t, name, &value);
 
-        if (r < 0 || value[0] == '\0')
-                return r;
+        TRY(ask(t, name, &value));
+        if (value[0] == '\0')
+                return 0;
         work_path(t->work, value, path);
         override(t, name, value[0] == '/' ? value : path);
         return 0;
@@ -249,11 +227,10 @@ static int keep_tls_paths(struct trial *t)
 {
         static const char *const names[] = { "ssl_cert_file", "ssl_key_file", "ssl_ca_file",
                                              "ssl_crl_file", "ssl_dh_params_file" };
-        int r = 0;
 
-        for (size_t i = 0; r == 0 && i < sizeof(names) / sizeof(names[0]); i++)
-                r = keep_path(t, names[i]);
-        return r;
+        for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+                TRY(keep_path(t, names[i]));
+        return 0;
 }
 
 /* From here on, the trial's settings name its own data directory. */
@@ -264,7 +241,6 @@ static int make_database(struct trial *t)
                 "--no-sync", "--no-locale", "--encoding=UTF8", "-U", t->settings.user, "-D",
                 data,        NULL
         };
-        int r;
 
         path_in(t, "data", data);
         snprintf(t->own.socket_dir, sizeof(t->own.socket_dir), SOCKET_DIR);
@@ -276,10 +252,10 @@ static int make_database(struct trial *t)
         override(t, "config_file", t->own.config_file);
         if (t->own.facts->major < 15) /* it would delete the real server's statistics */
                 override(t, "stats_temp_directory", "pg_stat_tmp");
-        r = work_run(t->work, "initdb", args, NULL, NULL);
-        if (r == 0 && chdir(data) < 0)
+        TRY(work_run(t->work, "initdb", args, NULL, NULL));
+        if (chdir(data) < 0)
                 return work_fail_errno(t->work, -errno, "cannot enter %s", data);
-        return r;
+        return 0;
 }
 
 static int launch(struct trial *t, const char *log, pid_t *ret)
@@ -317,7 +293,7 @@ static bool is_ready(void)
 
 static int log_in(struct trial *t)
 {
-        _cleanup_(finishp) PGconn *conn = NULL;
+        _cleanup_(PQfinishp) PGconn *conn = NULL;
         char text[TEXT_SIZE];
         int r = work_connect_locally(t->work, NULL, NULL, &conn);
 
@@ -329,8 +305,8 @@ static int log_in(struct trial *t)
                 return work_fail(t->work, "failoverd could not log in as %s over the socket: %s",
                                  t->settings.user, text);
         }
-        r = work_ask(t->work, conn, flaws_sql, text);
-        return r < 0 || text[0] == '\0' ? r : work_fail(t->work, "%s", text);
+        TRY(work_ask(t->work, conn, flaws_sql, text));
+        return text[0] == '\0' ? 0 : work_fail(t->work, "%s", text);
 }
 
 static int run_server(struct trial *t)
@@ -362,24 +338,17 @@ static int run_server(struct trial *t)
 static int try_files(struct trial *t, const struct service_files *files)
 {
         _cleanup_(freep) char *ssl = NULL;
-        int r;
 
-        r = write_conf(t, files->conf);
-        if (r == 0)
-                r = write_hba(t, files->hba);
-        if (r == 0)
-                r = ask(t, "ssl", &ssl);
-        if (r == 0)
-                r = check_replication(t, strcmp(ssl, "on") == 0);
-        if (r == 0)
-                r = check_memory(t);
-        if (r == 0 && strcmp(ssl, "on") == 0)
-                r = keep_tls_paths(t);
-        if (r == 0)
-                r = keep_path(t, "ident_file");
-        if (r == 0)
-                r = make_database(t);
-        return r < 0 ? r : run_server(t);
+        TRY(write_conf(t, files->conf));
+        TRY(write_hba(t, files->hba));
+        TRY(ask(t, "ssl", &ssl));
+        TRY(check_replication(t, strcmp(ssl, "on") == 0));
+        TRY(check_memory(t));
+        if (strcmp(ssl, "on") == 0)
+                TRY(keep_tls_paths(t));
+        TRY(keep_path(t, "ident_file"));
+        TRY(make_database(t));
+        return run_server(t);
 }
 
 int work_service_trial(struct work *w)

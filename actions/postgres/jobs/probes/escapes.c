@@ -46,21 +46,17 @@ static const char sessions_sql[] =
 
 void escapes_note(struct work *w, const char *text)
 {
-        char path[PATH_SIZE];
-
-        work_state_path(w, NOTE, path);
-        if (file_write(path, text, 0600) < 0)
+        if (file_write(work_state_file(w, NOTE), text, 0600) < 0)
                 work_log("warning", "%s", text);
 }
 
 static void add_note(const struct work *w, char escape[static TEXT_SIZE])
 {
         _cleanup_(freep) char *text = NULL;
-        char path[PATH_SIZE];
+        const char *path = work_state_file(w, NOTE);
         size_t n = strlen(escape);
         struct stat st;
 
-        work_state_path(w, NOTE, path);
         if (stat(path, &st) == 0 &&
             (time_t)(clock_wall() / USEC_PER_SEC) < st.st_mtime + NOTE_SECONDS &&
             file_read(path, &text) == 0)
@@ -72,10 +68,10 @@ static void add_note(const struct work *w, char escape[static TEXT_SIZE])
 static off_t move_mark(const struct work *w, const struct stat *log)
 {
         _cleanup_(freep) char *before = NULL;
-        char path[PATH_SIZE], now[48], *rest;
+        const char *path = work_state_file(w, LOG_MARK);
+        char now[48], *rest;
         off_t from = log->st_size;
 
-        work_state_path(w, LOG_MARK, path);
         snprintf(now, sizeof(now), "%ju %jd", (uintmax_t)log->st_ino, (intmax_t)log->st_size);
         if (file_read(path, &before) == 0)
                 from = strtoumax(before, &rest, 10) == log->st_ino
@@ -109,13 +105,11 @@ static bool tells_of_cancel(const struct work *w, const char *path)
 static int look_at_log(struct work *w, PGconn *conn)
 {
         char name[TEXT_SIZE], path[PATH_SIZE + TEXT_SIZE];
-        int r = work_ask(
+
+        TRY(work_ask(
                 w, conn,
                 "SELECT coalesce(pg_current_logfile(), '/proc/' || pg_backend_pid() || '/fd/2')",
-                name);
-
-        if (r < 0)
-                return r;
+                name));
         snprintf(path, sizeof(path), "%s/%s", name[0] == '/' ? "" : w->settings->data_dir, name);
         if (tells_of_cancel(w, path))
                 escapes_note(w, "a client cancelled a commit's wait for a standby");
@@ -124,27 +118,21 @@ static int look_at_log(struct work *w, PGconn *conn)
 
 void escapes_begin(struct work *w, PGconn *conn)
 {
-        char path[PATH_SIZE];
         struct stat st;
 
-        work_state_path(w, LOG_MARK, path);
-        if (stat(path, &st) < 0)
+        if (stat(work_state_file(w, LOG_MARK), &st) < 0)
                 (void)look_at_log(w, conn); /* on failure, the first search sets the mark */
 }
 
 int escapes_find(struct work *w, PGconn *conn)
 {
         char *escape = w->sync_found.escape;
-        int r = work_ask(w, conn, sessions_sql, escape);
 
-        if (r == 0 && escape[0] != '\0')
+        TRY(work_ask(w, conn, sessions_sql, escape));
+        if (escape[0] != '\0')
                 escapes_note(w, escape);
-        if (r == 0)
-                r = look_at_log(w, conn);
-        if (r == 0)
-                r = work_ask(w, conn, settings_sql, escape);
-        if (r < 0)
-                return r;
+        TRY(look_at_log(w, conn));
+        TRY(work_ask(w, conn, settings_sql, escape));
         add_note(w, escape);
         charset_make_plain(escape);
         return 0;

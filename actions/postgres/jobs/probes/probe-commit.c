@@ -59,20 +59,10 @@ static const char state_sql[] =
         "  FROM pg_stat_replication WHERE state = 'streaming'"
         "  AND reply_time > now() - interval '12 s') standbys";
 
-static void clearp(PGresult **r)
-{
-        PQclear(*r);
-}
-
-static void finishp(PGconn **c)
-{
-        PQfinish(*c);
-}
-
 /* Fails the job if a test commit is under way, and notes what it waits for. */
 static int find_waiting(struct work *w, PGconn *conn)
 {
-        _cleanup_(clearp) PGresult *result = PQexec(conn, waiting_sql);
+        _cleanup_(PQclearp) PGresult *result = PQexec(conn, waiting_sql);
         enum commit_wait *wait = &w->proofs[PROOF_COMMIT].wait;
         const char *type, *event;
 
@@ -133,16 +123,13 @@ static int commit(struct work *w, PGconn *conn)
         if (!PQsendQuery(conn, commit_sql))
                 return work_fail(w, "%s", PQerrorMessage(conn));
         for (;;) {
-                _cleanup_(clearp) PGresult *result = NULL;
+                _cleanup_(PQclearp) PGresult *result = NULL;
 
                 if (!await_result(conn, late)) {
-                        _cleanup_(finishp) PGconn *other = NULL;
-                        int r = work_connect_locally(w, NULL, NULL, &other);
+                        _cleanup_(PQfinishp) PGconn *other = NULL;
 
-                        if (r == 0)
-                                r = find_waiting(w, other);
-                        if (r < 0)
-                                return r;
+                        TRY(work_connect_locally(w, NULL, NULL, &other));
+                        TRY(find_waiting(w, other));
                 }
                 result = PQgetResult(conn);
                 if (proof->wait == COMMIT_WAIT_STANDBY)
@@ -170,10 +157,8 @@ static int mark_idle(struct work *w, PGconn *conn, const PGresult *state)
 {
         struct idle_mark *mark = &w->found->idle;
         char next_xid[TEXT_SIZE];
-        int r = work_ask(w, conn, "SELECT " NEXT_XID, next_xid);
 
-        if (r < 0)
-                return r;
+        TRY(work_ask(w, conn, "SELECT " NEXT_XID, next_xid));
         snprintf(mark->next_xid, sizeof(mark->next_xid), "%.20s", next_xid);
         snprintf(mark->conditions, sizeof(mark->conditions), "%s",
                  PQgetvalue(state, 0, COLUMN_CONDITIONS));
@@ -187,16 +172,12 @@ static bool may_write(const struct work *w)
 
 static int probe(struct work *w, const char **ret_text)
 {
-        _cleanup_(finishp) PGconn *conn = NULL;
-        _cleanup_(clearp) PGresult *state = NULL;
+        _cleanup_(PQfinishp) PGconn *conn = NULL;
+        _cleanup_(PQclearp) PGresult *state = NULL;
         char sql[sizeof(state_sql) + 24];
-        int r;
 
-        r = work_connect_as_probe(w, &conn);
-        if (r == 0)
-                r = find_waiting(w, conn);
-        if (r < 0)
-                return r;
+        TRY(work_connect_as_probe(w, &conn));
+        TRY(find_waiting(w, conn));
         snprintf(sql, sizeof(sql), state_sql, w->settings->n_members);
         state = PQexec(conn, sql);
         if (PQresultStatus(state) != PGRES_TUPLES_OK)
@@ -213,9 +194,9 @@ static int probe(struct work *w, const char **ret_text)
                 *ret_text = "the database has been idle since the last test commit completed";
                 return 0;
         }
-        r = commit(w, conn);
+        TRY(commit(w, conn));
         *ret_text = "a test commit completed";
-        return r < 0 ? r : mark_idle(w, conn, state);
+        return mark_idle(w, conn, state);
 }
 
 int work_probe_commit(struct work *w)

@@ -66,25 +66,15 @@ static const char read_only_sql[] =
 static const char streaming_sql[] =
         "SELECT application_name FROM pg_stat_replication WHERE state = 'streaming'";
 
-static void clearp(PGresult **r)
-{
-        PQclear(*r);
-}
-
-static void finishp(PGconn **c)
-{
-        PQfinish(*c);
-}
-
 /* PostgreSQL refuses a TLS key that others can access, except that root's key may be readable by its group. */
 static int find_open_key(struct work *w, PGconn *conn, char ret[static TEXT_SIZE])
 {
         char name[TEXT_SIZE], path[PATH_SIZE + TEXT_SIZE];
         struct stat st;
-        int r = work_ask(w, conn, key_sql, name);
 
-        if (r < 0 || name[0] == '\0')
-                return r;
+        TRY(work_ask(w, conn, key_sql, name));
+        if (name[0] == '\0')
+                return 0;
         snprintf(path, sizeof(path), "%s/%s", name[0] == '/' ? "" : w->settings->data_dir, name);
         if (stat(path, &st) == 0 && (st.st_mode & (st.st_uid == 0 ? 0037 : 0077)))
                 words_print(ret, TEXT_SIZE,
@@ -96,34 +86,29 @@ static int find_open_key(struct work *w, PGconn *conn, char ret[static TEXT_SIZE
 /* @ret is empty if there is none. */
 static int find_flaw(struct work *w, PGconn *conn, char ret[static TEXT_SIZE])
 {
-        int r = work_ask(w, conn, flaws_sql, ret);
-
-        return r < 0 || ret[0] != '\0' ? r : find_open_key(w, conn, ret);
+        TRY(work_ask(w, conn, flaws_sql, ret));
+        return ret[0] != '\0' ? 0 : find_open_key(w, conn, ret);
 }
 
 /* The view also has an error for a change that merely needs a restart, so the program decides. */
 static int check_settings(struct work *w, PGconn *conn)
 {
         char text[TEXT_SIZE];
-        int r;
 
-        r = work_ask(w, conn, "SELECT 1 FROM pg_file_settings WHERE error IS NOT NULL", text);
-        if (r == 0 && text[0] != '\0')
-                r = work_check_conf(w);
-        if (r == 0)
-                r = find_flaw(w, conn, text);
-        return r < 0 || text[0] == '\0' ? r : work_fail(w, "%s", text);
+        TRY(work_ask(w, conn, "SELECT 1 FROM pg_file_settings WHERE error IS NOT NULL", text));
+        if (text[0] != '\0')
+                TRY(work_check_conf(w));
+        TRY(find_flaw(w, conn, text));
+        return text[0] == '\0' ? 0 : work_fail(w, "%s", text);
 }
 
 /* A server that does not answer our questions may need the restart for just that reason. */
 int work_check_restart(struct work *w)
 {
-        _cleanup_(finishp) PGconn *conn = NULL;
+        _cleanup_(PQfinishp) PGconn *conn = NULL;
         char flaw[TEXT_SIZE];
-        int r = work_check_conf(w);
 
-        if (r < 0)
-                return r;
+        TRY(work_check_conf(w));
         if (work_connect_locally(w, NULL, NULL, &conn) == 0 && find_flaw(w, conn, flaw) == 0 &&
             flaw[0] != '\0')
                 return work_fail(w, WORK_WOULD_NOT_START "%s", flaw);
@@ -135,14 +120,13 @@ static int check_admission(struct work *w, PGconn *conn, const struct member *m)
 {
         _cleanup_(freep) char *user = text_sql_quote(w->settings->replication_user);
         char sql[SQL_SIZE], address[ADDRESS_SIZE], method[TEXT_SIZE];
-        int r;
 
         /* Without the zone of a link-local address. */
         snprintf(address, sizeof(address), "%.*s", (int)strcspn(m->address, "%"), m->address);
         snprintf(sql, sizeof(sql), admission_sql, address, user);
-        r = work_ask(w, conn, sql, method);
-        if (r < 0 || (method[0] != '\0' && strcmp(method, "reject") != 0))
-                return r;
+        TRY(work_ask(w, conn, sql, method));
+        if (method[0] != '\0' && strcmp(method, "reject") != 0)
+                return 0;
         return work_fail(w, "its pg_hba.conf would not let %s replicate from it", m->name);
 }
 
@@ -158,17 +142,15 @@ static int check_promotion(struct work *w, PGconn *conn)
 {
         const struct settings *s = w->settings;
         char found[TEXT_SIZE];
-        int r;
 
-        r = work_ask(w, conn, read_only_sql, found);
-        if (r == 0 && found[0] != '\0')
+        TRY(work_ask(w, conn, read_only_sql, found));
+        if (found[0] != '\0')
                 return work_fail(w, "default_transaction_read_only is on in its configuration");
-        for (size_t i = 0; r == 0 && i < s->n_members; i++)
+        for (size_t i = 0; i < s->n_members; i++)
                 if (&s->members[i] != settings_self(s))
-                        r = check_admission(w, conn, &s->members[i]);
-        if (r == 0)
-                differences_find(w, conn, keep_first, found);
-        return r < 0 || found[0] == '\0' ? r : work_fail(w, "%s", found);
+                        TRY(check_admission(w, conn, &s->members[i]));
+        differences_find(w, conn, keep_first, found);
+        return found[0] == '\0' ? 0 : work_fail(w, "%s", found);
 }
 
 static void check_program(struct work *w, const char *program)
@@ -183,7 +165,7 @@ static void check_program(struct work *w, const char *program)
 
 int work_probe_server(struct work *w)
 {
-        _cleanup_(finishp) PGconn *conn = NULL;
+        _cleanup_(PQfinishp) PGconn *conn = NULL;
         int r = work_connect_locally(w, NULL, NULL, &conn);
 
         if (r == 0) {
@@ -205,26 +187,24 @@ int work_probe_server(struct work *w)
 static int check_rewind_rights(struct work *w)
 {
         _cleanup_(buffer_done) struct buffer sql = { 0 };
-        _cleanup_(clearp) PGresult *result = NULL;
+        _cleanup_(PQclearp) PGresult *result = NULL;
         struct own_settings *own = w->settings->own;
-        int r;
 
         /* A standby has the same databases, so this spares the primary a refused login. */
         snprintf(own->primary_dbname, sizeof(own->primary_dbname), "%s", own->dbname);
         work_put_access_question(&sql, w->settings);
         buffer_put_u8(&sql, '\0');
-        r = source_ask(w, (const char *)sql.bytes, 2, &result);
-        if (r < 0 || strcmp(PQgetvalue(result, 0, 1), "t") != 0)
-                return r;
+        TRY(source_ask(w, (const char *)sql.bytes, 2, &result));
+        if (strcmp(PQgetvalue(result, 0, 1), "t") != 0)
+                return 0;
         return work_fail(w, "%s lacks privileges for pg_rewind on %s",
                          w->settings->replication_user, w->order.primary.name);
 }
 
 int work_try_login(struct work *w)
 {
-        int r = source_try_replication(w);
-
-        return r < 0 ? r : check_rewind_rights(w);
+        TRY(source_try_replication(w));
+        return check_rewind_rights(w);
 }
 
 static bool lists(const PGresult *names, const char *name)
@@ -237,12 +217,10 @@ static bool lists(const PGresult *names, const char *name)
 
 int work_find_streaming(struct work *w, bool *ret)
 {
-        _cleanup_(finishp) PGconn *conn = NULL;
-        _cleanup_(clearp) PGresult *streaming = NULL;
-        int r = work_connect_locally(w, NULL, NULL, &conn);
+        _cleanup_(PQfinishp) PGconn *conn = NULL;
+        _cleanup_(PQclearp) PGresult *streaming = NULL;
 
-        if (r < 0)
-                return r;
+        TRY(work_connect_locally(w, NULL, NULL, &conn));
         streaming = PQexec(conn, streaming_sql);
         if (PQresultStatus(streaming) != PGRES_TUPLES_OK)
                 return work_fail(w, "%s", PQerrorMessage(conn));

@@ -60,16 +60,6 @@ struct uses {
         char missing[TEXT_SIZE / 2];
 };
 
-static void clearp(PGresult **r)
-{
-        PQclear(*r);
-}
-
-static void finishp(PGconn **c)
-{
-        PQfinish(*c);
-}
-
 static void add_doubt(struct work *w, const char *text)
 {
         size_t n = strlen(w->found->doubt);
@@ -90,37 +80,31 @@ static int ask(struct work *w, PGconn *conn, const char *sql, PGresult **ret)
 static int look_at_database(struct work *w, const char *name, struct uses *uses)
 {
         bool old = w->settings->own->facts->major < VERSION_WITH_PROVIDERS;
-        _cleanup_(finishp) PGconn *conn = NULL;
-        _cleanup_(clearp) PGresult *result = NULL;
+        _cleanup_(PQfinishp) PGconn *conn = NULL;
+        _cleanup_(PQclearp) PGresult *result = NULL;
         char sql[sizeof(used_sql) + sizeof(own_old_sql) + sizeof(own_sql)];
-        int r;
 
-        r = work_connect_locally(w, name, NULL, &conn);
-        if (r < 0)
-                return r;
+        TRY(work_connect_locally(w, name, NULL, &conn));
         snprintf(sql, sizeof(sql), used_sql, old ? own_old_sql : own_sql);
-        r = ask(w, conn, sql, &result);
-        if (r < 0)
-                return r;
+        TRY(ask(w, conn, sql, &result));
         uses->libc |= strcmp(PQgetvalue(result, 0, 0), "t") == 0;
         uses->icu |= strcmp(PQgetvalue(result, 0, 1), "t") == 0;
-        r = ask(w, conn, missing_sql, &result);
-        if (r == 0 && uses->missing[0] == '\0')
+        TRY(ask(w, conn, missing_sql, &result));
+        if (uses->missing[0] == '\0')
                 snprintf(uses->missing, sizeof(uses->missing), "%s", PQgetvalue(result, 0, 0));
-        return r;
+        return 0;
 }
 
 static int look_at_databases(struct work *w, PGconn *conn, struct uses *uses)
 {
-        _cleanup_(clearp) PGresult *result = NULL;
+        _cleanup_(PQclearp) PGresult *result = NULL;
         char sql[sizeof(databases_sql) + 16];
-        int r;
 
         snprintf(sql, sizeof(sql), databases_sql, DATABASES_MAX);
-        r = ask(w, conn, sql, &result);
-        for (int i = 0; r == 0 && i < PQntuples(result); i++)
-                r = look_at_database(w, PQgetvalue(result, i, 0), uses);
-        return r;
+        TRY(ask(w, conn, sql, &result));
+        for (int i = 0; i < PQntuples(result); i++)
+                TRY(look_at_database(w, PQgetvalue(result, i, 0), uses));
+        return 0;
 }
 
 static void compare_version(struct work *w, const char *library, const char *here,
@@ -140,37 +124,34 @@ static int compare_libraries(struct work *w, PGconn *conn)
 {
         const char *sql = w->settings->own->facts->major < VERSION_WITH_PROVIDERS ? versions_old_sql
                                                                                   : versions_sql;
-        _cleanup_(clearp) PGresult *here = NULL;
-        _cleanup_(clearp) PGresult *there = NULL;
+        _cleanup_(PQclearp) PGresult *here = NULL;
+        _cleanup_(PQclearp) PGresult *there = NULL;
         char text[TEXT_SIZE];
         struct uses uses = { 0 };
-        int r;
 
-        r = look_at_databases(w, conn, &uses);
-        if (r == 0 && uses.missing[0] != '\0') {
+        TRY(look_at_databases(w, conn, &uses));
+        if (uses.missing[0] != '\0') {
                 snprintf(text, sizeof(text), "not installed here: library %s", uses.missing);
                 add_doubt(w, text);
         }
-        if (r < 0 || !w->order.has_primary || (!uses.libc && !uses.icu))
-                return r;
-        r = ask(w, conn, sql, &here);
-        if (r == 0)
-                r = source_ask(w, sql, 2, &there);
-        if (r == 0 && uses.libc)
+        if (!w->order.has_primary || (!uses.libc && !uses.icu))
+                return 0;
+        TRY(ask(w, conn, sql, &here));
+        TRY(source_ask(w, sql, 2, &there));
+        if (uses.libc)
                 compare_version(w, "glibc", PQgetvalue(here, 0, 0), PQgetvalue(there, 0, 0));
-        if (r == 0 && uses.icu)
+        if (uses.icu)
                 compare_version(w, "ICU", PQgetvalue(here, 0, 1), PQgetvalue(there, 0, 1));
-        return r;
+        return 0;
 }
 
 static int find_hidden_limit(struct work *w, PGconn *conn, bool is_standby)
 {
         char text[TEXT_SIZE];
-        int r;
 
-        r = work_find_hidden_limit(w, conn, is_standby, text);
-        if (r < 0 || text[0] == '\0')
-                return r;
+        TRY(work_find_hidden_limit(w, conn, is_standby, text));
+        if (text[0] == '\0')
+                return 0;
         w->found->limits_hidden = true;
         add_doubt(w, text);
         return 0;
@@ -179,60 +160,44 @@ static int find_hidden_limit(struct work *w, PGconn *conn, bool is_standby)
 static int compare_limits(struct work *w, PGconn *conn)
 {
         char too_low[TEXT_SIZE] = "", text[TEXT_SIZE * 2];
-        int r;
 
-        r = work_look(w, w->settings->data_dir);
-        if (r == 0)
-                r = work_compare_limits(w, conn, too_low);
-        if (r == 0 && too_low[0] == '\0')
+        TRY(work_look(w, w->settings->data_dir));
+        TRY(work_compare_limits(w, conn, too_low));
+        if (too_low[0] == '\0')
                 return find_hidden_limit(w, conn, true);
-        if (r < 0)
-                return r;
         w->found->limits_low = true;
         snprintf(text, sizeof(text), "replay has stopped: %s", too_low);
         add_doubt(w, text);
         return 0;
 }
 
-static int look_whether_paused(struct work *w, PGconn *conn)
-{
-        _cleanup_(clearp) PGresult *result = NULL;
-        int r;
-
-        r = ask(w, conn, "SELECT pg_is_wal_replay_paused()", &result);
-        if (r == 0 && strcmp(PQgetvalue(result, 0, 0), "t") == 0)
-                add_doubt(w, WORK_REPLAY_PAUSED);
-        return r;
-}
-
 int work_fitness(struct work *w)
 {
-        _cleanup_(finishp) PGconn *conn = NULL;
-        int r;
+        _cleanup_(PQfinishp) PGconn *conn = NULL;
+        _cleanup_(PQclearp) PGresult *paused = NULL;
 
-        r = work_connect_locally(w, NULL, NULL, &conn);
-        if (r == 0)
-                r = compare_limits(w, conn);
-        if (r < 0 || w->found->limits_low)
-                return r;
-        r = look_whether_paused(w, conn);
-        return r < 0 ? r : compare_libraries(w, conn);
+        TRY(work_connect_locally(w, NULL, NULL, &conn));
+        TRY(compare_limits(w, conn));
+        if (w->found->limits_low)
+                return 0;
+        TRY(ask(w, conn, "SELECT pg_is_wal_replay_paused()", &paused));
+        if (strcmp(PQgetvalue(paused, 0, 0), "t") == 0)
+                add_doubt(w, WORK_REPLAY_PAUSED);
+        return compare_libraries(w, conn);
 }
 
 int work_limits(struct work *w)
 {
-        _cleanup_(finishp) PGconn *conn = NULL;
-        int r;
+        _cleanup_(PQfinishp) PGconn *conn = NULL;
 
-        r = work_connect_locally(w, NULL, NULL, &conn);
-        return r < 0 ? r : compare_limits(w, conn);
+        TRY(work_connect_locally(w, NULL, NULL, &conn));
+        return compare_limits(w, conn);
 }
 
 int work_hidden_limits(struct work *w)
 {
-        _cleanup_(finishp) PGconn *conn = NULL;
-        int r;
+        _cleanup_(PQfinishp) PGconn *conn = NULL;
 
-        r = work_connect_locally(w, NULL, NULL, &conn);
-        return r < 0 ? r : find_hidden_limit(w, conn, false);
+        TRY(work_connect_locally(w, NULL, NULL, &conn));
+        return find_hidden_limit(w, conn, false);
 }

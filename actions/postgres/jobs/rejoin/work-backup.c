@@ -13,14 +13,13 @@
 
 static int run_command(struct work *w, const char *dir)
 {
-        char variable[sizeof("PGDATA=") + SWAP_PATH_SIZE];
+        const char *variable = work_text("PGDATA=%s", dir);
         const char *const args[] = { variable, "/bin/sh", "-c", w->settings->own->clone_command,
                                      NULL };
         char why[TEXT_SIZE];
 
         if (mkdir(dir, 0700) < 0)
                 return work_fail_errno(w, -errno, "cannot create %s", dir);
-        snprintf(variable, sizeof(variable), "PGDATA=%s", dir);
         if (work_run_path(w, "/usr/bin/env", args, NULL, NULL) == 0)
                 return 0;
         memcpy(why, w->error, sizeof(why));
@@ -63,44 +62,38 @@ static int move_wal(struct work *w, const char *dir, const struct part *part)
 {
         char from[SWAP_PATH_SIZE], to[SWAP_PATH_SIZE];
         const char *const args[] = { "-T", from, to, NULL };
-        int r;
 
         swap_path(dir, "pg_wal", from);
         swap_path(part->dir, SWAP_NEW, to);
-        r = work_run_path(w, "/bin/mv", args, NULL, NULL);
-        if (r == 0 && symlink(to, from) < 0)
+        TRY(work_run_path(w, "/bin/mv", args, NULL, NULL));
+        if (symlink(to, from) < 0)
                 return work_fail_errno(w, -errno, "cannot create %s", from);
-        return r;
+        return 0;
 }
 
 static int restore(struct work *w, const struct source *source, const struct place *p,
                    const struct parts *parts)
 {
         const char *const sync[] = { "--sync-only", "-D", p->made, NULL };
-        char mark[PATH_SIZE], wal[SWAP_PATH_SIZE];
+        char wal[SWAP_PATH_SIZE];
         struct stat st;
-        int r;
 
-        work_state_path(w, WORK_COPY_MARK, mark);
-        if (file_exists(mark))
+        if (file_exists(work_state_file(w, WORK_COPY_MARK)))
                 return work_fail(w, "the last clone has never streamed");
         if (parts->n > 0 && !parts->list[0].is_wal)
                 return work_fail(
                         w, "clone_command cannot restore tablespaces alongside the existing ones");
         work_log("info", "restoring a backup into %s with clone_command", p->made);
-        r = run_command(w, p->made);
-        if (r == 0)
-                r = check_identity(w, source, p->made);
+        TRY(run_command(w, p->made));
+        TRY(check_identity(w, source, p->made));
         swap_path(p->made, "pg_wal", wal);
-        if (r == 0 && (lstat(wal, &st) < 0 || !S_ISDIR(st.st_mode)))
-                r = work_fail(w, "clone_command must create pg_wal as a directory");
-        if (r == 0)
-                r = clear_signals(w, p->made);
-        if (r == 0)
-                r = carried_take_from_primary(w, p->made);
-        if (r == 0 && parts->n > 0)
-                r = move_wal(w, p->made, &parts->list[0]);
-        return r < 0 ? r : work_run(w, "initdb", sync, NULL, NULL);
+        if (lstat(wal, &st) < 0 || !S_ISDIR(st.st_mode))
+                return work_fail(w, "clone_command must create pg_wal as a directory");
+        TRY(clear_signals(w, p->made));
+        TRY(carried_take_from_primary(w, p->made));
+        if (parts->n > 0)
+                TRY(move_wal(w, p->made, &parts->list[0]));
+        return work_run(w, "initdb", sync, NULL, NULL);
 }
 
 bool backup_restore(struct work *w, const struct source *source, const struct place *p,

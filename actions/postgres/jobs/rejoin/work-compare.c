@@ -18,16 +18,6 @@
         " FROM pg_catalog.pg_control_system()) END || oid || '/pg_filenode.map', 0, 512, true),"   \
         " pg_catalog.decode('00', 'hex')), '') <> ''"
 
-static void finishp(PGconn **conn)
-{
-        PQfinish(*conn);
-}
-
-static void clearp(PGresult **result)
-{
-        PQclear(*result);
-}
-
 /* Which of the @suspects the primary has. One that was dropped or moved meanwhile is not missed. */
 static int ask_primary(struct work *w, const char *suspects, const char *condition, PGresult **ret)
 {
@@ -49,26 +39,21 @@ int work_compare_copy(struct work *w)
         static const char sql[] =
                 "SELECT string_agg(format('(%s,%s)', oid, dattablespace), ',') FROM"
                 " (SELECT oid, dattablespace" IS_LISTED " AND NOT" HAS_FILES " LIMIT 8) missing";
-        _cleanup_(finishp) PGconn *conn = NULL;
-        _cleanup_(clearp) PGresult *missing = NULL;
-        char suspects[TEXT_SIZE] = "", mark[PATH_SIZE];
-        int r;
+        _cleanup_(PQfinishp) PGconn *conn = NULL;
+        _cleanup_(PQclearp) PGresult *missing = NULL;
+        const char *mark = work_state_file(w, WORK_UNCHECKED_MARK);
+        char suspects[TEXT_SIZE] = "";
 
-        work_state_path(w, WORK_UNCHECKED_MARK, mark);
-        r = work_connect_locally(w, NULL, NULL, &conn);
-        if (r == 0)
-                r = work_ask(w, conn, sql, suspects);
+        TRY(work_connect_locally(w, NULL, NULL, &conn));
+        TRY(work_ask(w, conn, sql, suspects));
         /* A replication user that may not rewind sees only the primary's catalog. */
-        if (r == 0 && suspects[0] != '\0' && ask_primary(w, suspects, HAS_FILES, &missing) < 0)
-                r = ask_primary(w, suspects, "true", &missing);
-        if (r < 0)
-                return r;
+        if (suspects[0] != '\0' && ask_primary(w, suspects, HAS_FILES, &missing) < 0)
+                TRY(ask_primary(w, suspects, "true", &missing));
         if (missing && !PQgetisnull(missing, 0, 0)) {
                 w->found->is_incomplete = true;
                 (void)file_touch(mark); /* this agent remembers it anyway */
                 return work_fail(w, "the clone lacks databases that %s has: %s",
                                  w->order.primary.name, PQgetvalue(missing, 0, 0));
         }
-        r = file_remove(mark);
-        return r < 0 ? work_fail_errno(w, r, "cannot remove %s", mark) : 0;
+        return work_remove(w, mark);
 }

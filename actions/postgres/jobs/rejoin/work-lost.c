@@ -158,12 +158,9 @@ static uint64_t find_fork_by_source(const struct search *s, const struct source 
 /* The WAL of a directory that a rewind or copy has made, or begun to make, is the primary's. */
 static bool has_own_wal(const struct work *w, const struct source *source)
 {
-        char mark[PATH_SIZE], label[PATH_SIZE];
-
-        work_state_path(w, WORK_REWIND_MARK, mark);
-        work_path(w, "backup_label", label);
         return w->found->has_control && w->found->control.segment_size > 0 && !source->is_other &&
-               !file_exists(mark) && !file_exists(label);
+               !file_exists(work_state_file(w, WORK_REWIND_MARK)) &&
+               !work_has_file(w, "backup_label");
 }
 
 static bool ends_before_fork(const struct search *s)
@@ -398,12 +395,9 @@ bool lost_tell_if_named(struct work *w, const struct source *s)
 int work_lost(struct work *w)
 {
         _cleanup_(source_done) struct source s = { 0 };
-        int r;
 
-        r = work_look(w, w->settings->data_dir);
-        if (r == 0)
-                r = source_open_any(w, &s);
-        if (r == 0)
-                (void)tell(w, &s, NAMES_OF_BOTH); /* is never put off */
-        return r;
+        TRY(work_look(w, w->settings->data_dir));
+        TRY(source_open_any(w, &s));
+        (void)tell(w, &s, NAMES_OF_BOTH); /* is never put off */
+        return 0;
 }

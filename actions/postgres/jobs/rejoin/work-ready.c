@@ -67,15 +67,13 @@ static bool has_nothing_made(struct work *w, const char *database)
 /* Whether all that a copy would replace is what initdb makes. */
 static bool is_fresh(struct work *w)
 {
-        char signal[PATH_SIZE];
         bool fresh;
 
         if (!controldata_may_be_untouched(&w->found->control) || work_finds_server(w))
                 return false;
         work_let_servers_in(w, w->settings->data_dir); /* a rejoin was cut off */
-        work_path(w, "standby.signal", signal);
-        fresh = file_remove(signal) == 0 && has_nothing_made(w, "postgres") &&
-                has_nothing_made(w, "template1");
+        fresh = file_remove(work_file(w, "standby.signal")) == 0 &&
+                has_nothing_made(w, "postgres") && has_nothing_made(w, "template1");
         w->error[0] = '\0';
         return work_after_close(w) == 0 && fresh;
 }
@@ -145,40 +143,29 @@ static int check_room(struct work *w, const struct parts *parts, bool tell)
         struct target targets[1 + PARTS_MAX] = { 0 };
         struct place p = { 0 };
         size_t n = 1;
-        int r;
 
-        r = place_find(w, &p);
-        if (r == 0)
-                r = look_at(w, p.made, parts->bytes, &targets[0]);
-        for (size_t i = 0; i < parts->n && r == 0; i++)
-                r = look_at(w, parts->list[i].dir, parts->list[i].bytes, &targets[n++]);
-        for (size_t i = 0; i < n && r == 0; i++)
-                r = check_target(w, &targets[i], targets, n, tell && i == 0);
-        return r;
+        TRY(place_find(w, &p));
+        TRY(look_at(w, p.made, parts->bytes, &targets[0]));
+        for (size_t i = 0; i < parts->n; i++)
+                TRY(look_at(w, parts->list[i].dir, parts->list[i].bytes, &targets[n++]));
+        for (size_t i = 0; i < n; i++)
+                TRY(check_target(w, &targets[i], targets, n, tell && i == 0));
+        return 0;
 }
 
 int work_ready_to_clone(struct work *w, bool tell, struct source *ret_source,
                         struct outside *ret_outside, struct parts *ret_parts)
 {
         bool fresh = false;
-        int r;
 
-        r = check_programs(w);
-        if (r == 0)
-                r = work_look(w, w->settings->data_dir);
-        if (r == 0)
-                r = source_open_any(w, ret_source);
-        if (r == 0)
-                r = check_version(w, ret_source);
-        if (r == 0)
-                r = check_what_is_here(w, ret_source, tell, &fresh);
-        if (r == 0)
-                r = work_outside_look(w, fresh, ret_outside);
-        if (r == 0)
-                r = parts_find(w, ret_parts);
-        if (r == 0)
-                r = check_room(w, ret_parts, tell);
-        return r;
+        TRY(check_programs(w));
+        TRY(work_look(w, w->settings->data_dir));
+        TRY(source_open_any(w, ret_source));
+        TRY(check_version(w, ret_source));
+        TRY(check_what_is_here(w, ret_source, tell, &fresh));
+        TRY(work_outside_look(w, fresh, ret_outside));
+        TRY(parts_find(w, ret_parts));
+        return check_room(w, ret_parts, tell);
 }
 
 int work_check_clone(struct work *w)

@@ -102,15 +102,14 @@ void wal_evidence_path(const struct work *w, uint32_t timeline, char ret[static 
 
 bool wal_keep(struct work *w, const struct wal_span *span, const char *dir)
 {
-        char evidence[PATH_SIZE], wal[PATH_SIZE];
+        const char *evidence = work_state_file(w, EVIDENCE_DIR);
+        const char *wal = work_file(w, "pg_wal");
         struct dirent **entries = NULL;
         struct segments s = { 0 };
         unsigned n_copied;
         int n;
 
         segment_name(span->timeline, span->begin, w->found->control.segment_size, s.first);
-        work_state_path(w, EVIDENCE_DIR, evidence);
-        work_path(w, "pg_wal", wal);
         (void)mkdir(evidence, 0700); /* copying tells if it is not there */
         (void)mkdir(dir, 0700);
         n = scandir(wal, &entries, NULL, alphasort);
@@ -138,12 +137,12 @@ bool wal_has_begin(const struct work *w, const struct wal_span *span)
 
 void wal_remove_later(const struct work *w, uint32_t timeline)
 {
-        char wal[PATH_SIZE], path[PATH_SIZE * 2], first[SEGMENT_NAME + 1];
+        const char *wal = work_file(w, "pg_wal");
+        char path[PATH_SIZE * 2], first[SEGMENT_NAME + 1];
         struct dirent **entries = NULL;
         int n;
 
         segment_name(timeline + 1, 0, w->found->control.segment_size, first);
-        work_path(w, "pg_wal", wal);
         n = scandir(wal, &entries, NULL, NULL);
         for (int i = 0; i < n; i++) {
                 const char *name = entries[i]->d_name;

@@ -12,16 +12,6 @@
 #include "actions/postgres/jobs/setup/setup.h"
 #include "election/base/cleanup.h"
 
-static void finishp(PGconn **c)
-{
-        PQfinish(*c);
-}
-
-static void clearp(PGresult **r)
-{
-        PQclear(*r);
-}
-
 /* The command that makes our roles, and where. Returns @ret of @size bytes. */
 static const char *print_grants(const struct work *w, char *ret, size_t size)
 {
@@ -39,16 +29,15 @@ static int log_in(struct work *w, const struct member *m, enum refusal *ret_refu
 {
         _cleanup_(freep) char *plain = work_conninfo(w, m, NULL);
         _cleanup_(buffer_done) struct buffer walsender = { 0 };
-        _cleanup_(finishp) PGconn *conn = NULL;
+        _cleanup_(PQfinishp) PGconn *conn = NULL;
         char dbname[DBNAME_SIZE] = "postgres";
-        int r;
 
         buffer_put_text(&walsender, plain);
         text_conninfo_put(&walsender, "replication", "true");
         buffer_put_u8(&walsender, '\0');
-        r = work_connect(w, m->name, (const char *)walsender.bytes, "replication", ret_refusal,
-                         &conn);
-        return r < 0 ? r : work_connect_any(w, m->name, plain, dbname, ret_refusal, ret);
+        TRY(work_connect(w, m->name, (const char *)walsender.bytes, "replication", ret_refusal,
+                         &conn));
+        return work_connect_any(w, m->name, plain, dbname, ret_refusal, ret);
 }
 
 /* What keeps only from following the present primary is missing; the others get their roles with its data. */
@@ -77,7 +66,7 @@ static void tell_rights(struct work *w, const struct member *m, PGconn *there)
 {
         const char *user = w->settings->replication_user;
         _cleanup_(buffer_done) struct buffer question = { 0 };
-        _cleanup_(clearp) PGresult *result = NULL;
+        _cleanup_(PQclearp) PGresult *result = NULL;
         char command[2 * TEXT_SIZE];
 
         work_put_access_question(&question, w->settings);
@@ -102,7 +91,7 @@ void preflight_members(struct work *w, bool runs_here)
         for (size_t i = 0; i < s->n_members; i++) {
                 const struct member *m = &s->members[i];
                 enum refusal refusal = REFUSAL_NONE;
-                _cleanup_(finishp) PGconn *there = NULL;
+                _cleanup_(PQfinishp) PGconn *there = NULL;
 
                 if (!runs_here && strcmp(m->name, s->node) == 0)
                         continue;

@@ -20,16 +20,6 @@ enum {
         SLOTS_KEEP_MIN = 1024, /* MiB */
 };
 
-static void finishp(PGconn **c)
-{
-        PQfinish(*c);
-}
-
-static void clearp(PGresult **r)
-{
-        PQclear(*r);
-}
-
 /* --- The role; each statement is one line, as a single-user server wants it */
 
 /* A single-user server succeeds whatever its statements do, so its output is read. */
@@ -64,7 +54,7 @@ static int run_sql_stopped(struct work *w, const char *sql)
 
 static int run_sql_running(struct work *w, PGconn *conn, const char *sql)
 {
-        _cleanup_(clearp)
+        _cleanup_(PQclearp)
         PGresult *result = PQexec(conn, sql);
 
         if (PQresultStatus(result) != PGRES_COMMAND_OK)
@@ -278,7 +268,7 @@ static int ask_for_restart(struct work *w, const char *missing)
 
 static int adopt_running(struct work *w, const char *sql)
 {
-        _cleanup_(finishp)
+        _cleanup_(PQfinishp)
         PGconn *conn = NULL;
         char missing[TEXT_SIZE] = "";
         int r;

@@ -42,11 +42,8 @@ int work_grants(struct work *w)
 {
         _cleanup_(buffer_done) struct buffer agent = { 0 };
         _cleanup_(freep) char *members = NULL;
-        int r;
 
-        r = work_make_role_sql(w, &members);
-        if (r < 0)
-                return r;
+        TRY(work_make_role_sql(w, &members));
         put_agent(&agent, w->settings);
         state_lines((char *)agent.bytes);
         state_lines(members);

@@ -16,16 +16,6 @@ enum {
         COMMAND_SIZE = 2 * PATH_SIZE,
 };
 
-static void finishp(PGconn **c)
-{
-        PQfinish(*c);
-}
-
-static void clearp(PGresult **r)
-{
-        PQclear(*r);
-}
-
 static bool look_at_programs(const struct work *w)
 {
         static const char *const programs[] = { "postgres", "pg_ctl", "pg_basebackup",
@@ -70,7 +60,7 @@ static void look_at_password(struct work *w)
 static void look_at_settings(struct work *w, PGconn *conn)
 {
         const char *service = w->settings->service;
-        char missing[TEXT_SIZE], ours[PATH_SIZE], command[COMMAND_SIZE];
+        char missing[TEXT_SIZE], command[COMMAND_SIZE];
 
         if (work_list_missing_settings(w, conn, missing) < 0) {
                 advice_find_failure(w, VERDICT_MISSING, NULL);
@@ -81,8 +71,7 @@ static void look_at_settings(struct work *w, PGconn *conn)
                             "the settings allow streaming replication and pg_rewind");
                 return;
         }
-        work_path(w, WORK_REPLICATION_CONF, ours);
-        if (file_exists(ours))
+        if (work_has_file(w, WORK_REPLICATION_CONF))
                 snprintf(command, sizeof(command), "failoverctl restart %s", service);
         else
                 snprintf(command, sizeof(command), "failoverctl bootstrap %s --adopt --restart",
@@ -94,7 +83,7 @@ static void look_at_settings(struct work *w, PGconn *conn)
 
 static bool is_true(PGconn *conn, const char *sql)
 {
-        _cleanup_(clearp) PGresult *result = PQexec(conn, sql);
+        _cleanup_(PQclearp) PGresult *result = PQexec(conn, sql);
 
         return PQresultStatus(result) == PGRES_TUPLES_OK &&
                strcmp(PQgetvalue(result, 0, 0), "t") == 0;
@@ -146,7 +135,7 @@ static void look_at_rights(struct work *w, PGconn *conn)
 
 static bool look_at_server(struct work *w)
 {
-        _cleanup_(finishp) PGconn *conn = NULL;
+        _cleanup_(PQfinishp) PGconn *conn = NULL;
         enum refusal refusal = REFUSAL_NONE;
 
         if (work_look(w, w->settings->data_dir) < 0) {

@@ -39,22 +39,20 @@ static int find_password(struct work *w, char **ret)
         const struct settings *s = w->settings;
         _cleanup_(freep) char *found = NULL;
         char flaw[TEXT_SIZE];
-        int r = 0;
 
         if (s->passfile[0] == '\0')
                 return 0;
         passfile_describe_flaw(s, flaw);
         if (flaw[0] != '\0')
                 return work_fail(w, "%s", flaw);
-        for (size_t i = 0; r == 0 && i < s->n_members; i++) {
-                r = take_password(w, &s->members[i], "replication", &found);
-                if (r == 0)
-                        r = take_password(w, &s->members[i], "postgres", &found);
+        for (size_t i = 0; i < s->n_members; i++) {
+                TRY(take_password(w, &s->members[i], "replication", &found));
+                TRY(take_password(w, &s->members[i], "postgres", &found));
         }
-        if (r == 0 && !found)
+        if (!found)
                 return work_fail(w, "%s has no line for %s", s->passfile, s->replication_user);
         *ret = TAKE_PTR(found);
-        return r;
+        return 0;
 }
 
 int work_make_role_sql(struct work *w, char **ret)
@@ -64,11 +62,8 @@ int work_make_role_sql(struct work *w, char **ret)
         _cleanup_(freep) char *password = NULL;
         _cleanup_(freep) char *quoted = NULL;
         _cleanup_(buffer_done) struct buffer b = { 0 };
-        int r;
 
-        r = find_password(w, &password);
-        if (r < 0)
-                return r;
+        TRY(find_password(w, &password));
         quoted = text_sql_quote(password ? password : "");
         buffer_put_text(&b, "SET client_min_messages = warning;\n");
         /* As our lines of pg_hba.conf want it; until 13 the default is another. */

@@ -51,7 +51,8 @@ static void path_in(const struct library *l, const char *name, char ret[static F
 
 static int make_database(struct work *w, const struct library *l)
 {
-        char size[32], from[PATH_SIZE], to[FILE_PATH_SIZE];
+        const char *from = work_file(w, AUTO_CONF);
+        char size[32], to[FILE_PATH_SIZE];
         const char *const make[] = { "--no-sync", "--no-locale", size, "-D", l->dir, NULL };
         const char *const rename_wal[] = { "-l", OWN_WAL, l->dir, NULL };
         int r = dir_remove(l->dir);
@@ -60,12 +61,8 @@ static int make_database(struct work *w, const struct library *l)
                 return work_fail_errno(w, r, "cannot remove %s", l->dir);
         words_print(size, sizeof(size), "--wal-segsize=%u",
                     (unsigned)(w->found->control.segment_size >> 20));
-        r = work_run(w, "initdb", make, NULL, NULL);
-        if (r == 0)
-                r = work_run(w, "pg_resetwal", rename_wal, NULL, NULL);
-        if (r < 0)
-                return r;
-        work_path(w, AUTO_CONF, from);
+        TRY(work_run(w, "initdb", make, NULL, NULL));
+        TRY(work_run(w, "pg_resetwal", rename_wal, NULL, NULL));
         path_in(l, AUTO_CONF, to);
         r = file_exists(from) ? file_copy(from, to) : 0;
         return r < 0 ? work_fail_errno(w, r, "cannot copy %s", from) : 0;
@@ -73,19 +70,20 @@ static int make_database(struct work *w, const struct library *l)
 
 static int launch(struct work *w, struct library *l)
 {
-        char data[FILE_PATH_SIZE], hba[FILE_PATH_SIZE], config[FILE_PATH_SIZE];
-        char program[FILE_PATH_SIZE], log[FILE_PATH_SIZE], inside[PATH_SIZE];
-        const char *args[5 + ISOLATION + 1] = { "-D", l->dir, data, hba, config };
         const char *outside = w->settings->own->config_file;
+        const char *config = outside[0] ? outside : work_file(w, "postgresql.conf");
+        const char *program = work_text("%s/postgres", w->settings->bin_dir);
+        const char *log = work_text("%s/server.log", l->dir);
+        const char *args[5 + ISOLATION + 1] = {
+                "-D",
+                l->dir,
+                work_text("--data_directory=%s", l->dir),
+                work_text("--hba_file=%s/pg_hba.conf", l->dir),
+                work_text("--config_file=%s", config),
+        };
         _cleanup_(closep) int fd = -1;
 
         memcpy(args + 5, isolation, sizeof(isolation));
-        work_path(w, "postgresql.conf", inside);
-        words_print(data, sizeof(data), "--data_directory=%s", l->dir);
-        words_print(hba, sizeof(hba), "--hba_file=%s/pg_hba.conf", l->dir);
-        words_print(config, sizeof(config), "--config_file=%s", outside[0] ? outside : inside);
-        words_print(program, sizeof(program), "%s/postgres", w->settings->bin_dir);
-        path_in(l, "server.log", log);
         fd = open(log, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
         if (fd < 0)
                 return work_fail_errno(w, -errno, "cannot write %s", log);
@@ -131,15 +129,12 @@ static bool is_ready(const struct library *l)
 
 int library_start(struct work *w, const char *name, struct library *l)
 {
-        int r;
-
         work_state_path(w, name, l->dir);
-        r = make_database(w, l);
-        if (r == 0)
-                r = launch(w, l);
-        while (r == 0 && !is_ready(l))
-                r = wait_for_server(w, l);
-        return r;
+        TRY(make_database(w, l));
+        TRY(launch(w, l));
+        while (!is_ready(l))
+                TRY(wait_for_server(w, l));
+        return 0;
 }
 
 int library_archive(struct work *w, struct library *l, const char *path, const char *name)
@@ -156,9 +151,9 @@ int library_archive(struct work *w, struct library *l, const char *path, const c
                 return work_fail_errno(w, r, "cannot create %s", link);
         assert(l->pid > 0);
         (void)kill(l->pid, SIGHUP); /* wakes the archiver; the server is our child */
-        while (r == 0 && !file_exists(done))
-                r = wait_for_server(w, l);
-        return r;
+        while (!file_exists(done))
+                TRY(wait_for_server(w, l));
+        return 0;
 }
 
 void library_done(struct library *l)

@@ -149,21 +149,18 @@ static bool is_left_to_us(struct work *w)
 static int archiver_open(struct work *w, struct archiver *x)
 {
         _cleanup_(freep) char *library = NULL;
-        int r;
 
         if (is_setting(w, "archive_mode", "off"))
                 return work_fail(w, "archive_mode is off");
         if (w->settings->own->facts->archive_library) {
-                r = work_get_setting(w, NULL, "archive_library", &library);
-                if (r < 0)
-                        return r;
+                TRY(work_get_setting(w, NULL, "archive_library", &library));
                 if (library[0] != '\0')
                         return library_start(w, x->scratch, &x->library);
         }
-        r = work_get_setting(w, NULL, "archive_command", &x->command);
-        if (r == 0 && x->command[0] == '\0')
+        TRY(work_get_setting(w, NULL, "archive_command", &x->command));
+        if (x->command[0] == '\0')
                 return work_fail(w, "archive_command is empty");
-        return r;
+        return 0;
 }
 
 /* --- Keeping */
@@ -243,11 +240,13 @@ static void finish_keeping(const struct places *p)
 static int send_at_once(struct work *w, struct archiver *x, const struct places *p,
                         const char *name)
 {
-        int r = archiver_send(w, x, p->wal, name);
+        int r;
 
-        if (r == 0 && (r = mark_done(p, name)) < 0)
+        TRY(archiver_send(w, x, p->wal, name));
+        r = mark_done(p, name);
+        if (r < 0)
                 return work_fail_errno(w, r, "cannot mark %s as archived", name);
-        return r;
+        return 0;
 }
 
 /*
@@ -294,13 +293,11 @@ static unsigned keep_all(struct work *w, const struct places *p, const struct hi
 
 static unsigned save(struct work *w, const struct source *s, struct instant end, struct archiver *x)
 {
-        char mark[PATH_SIZE];
         struct places p;
 
-        work_state_path(w, WORK_REWIND_MARK, mark);
         /* What a rewind has left that was cut off belongs to its source. */
         if (!w->found->has_control || w->found->control.segment_size == 0 || s->is_other ||
-            file_exists(mark))
+            file_exists(work_state_file(w, WORK_REWIND_MARK)))
                 return 0;
         find_places(w, &p);
         return keep_all(w, &p, &s->history, end, x);
@@ -376,12 +373,11 @@ static int read_history(struct work *w, uint32_t timeline, struct history *ret)
 {
         _cleanup_(freep) char *text = NULL;
         char name[32], path[PATH_SIZE];
-        int r;
 
         snprintf(name, sizeof(name), "pg_wal/%08" PRIX32 ".history", timeline);
         work_path(w, name, path);
-        r = file_read(path, &text);
-        return r < 0 ? r : history_parse(text, ret);
+        TRY(file_read(path, &text));
+        return history_parse(text, ret);
 }
 
 int work_keep_unarchived(struct work *w)
@@ -396,9 +392,7 @@ int work_keep_unarchived(struct work *w)
         if (r < 0)
                 return work_fail_errno(w, r, "unknown history of timeline %" PRIu32,
                                        w->order.details->timeline);
-        r = work_look(w, w->settings->data_dir);
-        if (r < 0)
-                return r;
+        TRY(work_look(w, w->settings->data_dir));
         find_places(w, &p);
         if (keep_all(w, &p, &h, INSTANT_FOREVER, NULL) > 0)
                 return -EIO;
@@ -497,13 +491,11 @@ static int archiver_send(struct work *w, struct archiver *x, const char *dir, co
         _cleanup_(freep) char *real = realpath(w->settings->data_dir, NULL);
         _cleanup_(freep) char *command = NULL;
         char path[FILE_PATH_SIZE];
-        int r;
 
         if (!real)
                 return work_fail_errno(w, -errno, "cannot enter %s", w->settings->data_dir);
-        r = x->command || x->library.pid > 0 ? 0 : archiver_open(w, x);
-        if (r < 0)
-                return r;
+        if (!x->command && x->library.pid <= 0)
+                TRY(archiver_open(w, x));
         path_of(dir, name, "", path);
         if (!x->command)
                 return library_archive(w, &x->library, path, name);
@@ -514,12 +506,11 @@ static int archiver_send(struct work *w, struct archiver *x, const char *dir, co
 static int forget(const struct places *p, const char *name)
 {
         char path[FILE_PATH_SIZE], mark[FILE_PATH_SIZE];
-        int r;
 
         path_of(p->kept, name, "", path);
         mark_of(p->kept, name, ".ready", mark);
-        r = file_remove(path);
-        return r < 0 ? r : file_remove(mark);
+        TRY(file_remove(path));
+        return file_remove(mark);
 }
 
 static bool is_kept(const char *name)
@@ -539,9 +530,9 @@ static unsigned count_kept(const struct names *l)
 static int hand_over(struct work *w, const struct places *p, const struct names *l)
 {
         _cleanup_(archiver_done) struct archiver x = { .scratch = "archiver" };
-        int r = 0;
+        int r;
 
-        for (int i = 0; i < l->n && r == 0; i++) {
+        for (int i = 0; i < l->n; i++) {
                 const char *name = l->entries[i]->d_name;
 
                 if (!is_kept(name))
@@ -549,22 +540,21 @@ static int hand_over(struct work *w, const struct places *p, const struct names 
                 w->found->wal_waits = instant_reached(w->order.deadline, clock_now());
                 if (w->found->wal_waits)
                         return 0;
-                r = archiver_send(w, &x, p->kept, name);
-                if (r == 0 && (r = forget(p, name)) < 0)
-                        (void)work_fail_errno(w, r, "cannot remove %s", name);
+                TRY(archiver_send(w, &x, p->kept, name));
+                r = forget(p, name);
+                if (r < 0)
+                        return work_fail_errno(w, r, "cannot remove %s", name);
         }
-        return r;
+        return 0;
 }
 
 /* Of whatever database; a cheap look, which is all that there is to do most of the time. */
 static bool is_any_kept(const struct work *w)
 {
-        char pattern[PATH_SIZE];
         glob_t found = { 0 };
         bool any;
 
-        work_state_path(w, KEPT "/*/0*", pattern);
-        any = glob(pattern, GLOB_NOSORT, NULL, &found) == 0;
+        any = glob(work_state_file(w, KEPT "/*/0*"), GLOB_NOSORT, NULL, &found) == 0;
         globfree(&found);
         return any;
 }
@@ -572,7 +562,7 @@ static bool is_any_kept(const struct work *w)
 int work_archive(struct work *w)
 {
         _cleanup_(names_done) struct names l = { 0 };
-        char why[TEXT_SIZE], top[PATH_SIZE];
+        char why[TEXT_SIZE];
         struct places p;
         unsigned n;
         int r;
@@ -583,9 +573,9 @@ int work_archive(struct work *w)
                 w->found->wal_waits = true;
                 return 0;
         }
-        r = work_look(w, w->settings->data_dir);
-        if (r < 0 || !w->found->has_control)
-                return r;
+        TRY(work_look(w, w->settings->data_dir));
+        if (!w->found->has_control)
+                return 0;
         find_places(w, &p);
         finish_keeping(&p);
         names_read(p.kept, &l);
@@ -600,7 +590,6 @@ int work_archive(struct work *w)
         names_read(p.kept, &l);
         n = count_kept(&l);
         memcpy(why, w->error, sizeof(why));
-        work_state_path(w, KEPT, top);
         return work_fail(w, "%u WAL %s waiting for the archive in %.100s: %s", n,
-                         n == 1 ? "file is" : "files are", top, why);
+                         n == 1 ? "file is" : "files are", work_state_file(w, KEPT), why);
 }

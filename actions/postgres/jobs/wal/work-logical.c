@@ -30,16 +30,6 @@ enum { SURVEY_SLOTS, SURVEY_AWAITED, SURVEY_IS_POSSIBLE, SURVEY_COUNT, SURVEY_FI
 #define THEIRS_SQL                                                                                 \
         "json_to_recordset($1) AS theirs (slot_name name, active bool, confirmed_flush_lsn pg_lsn)"
 
-static void clearp(PGresult **r)
-{
-        PQclear(*r);
-}
-
-static void finishp(PGconn **c)
-{
-        PQfinish(*c);
-}
-
 static bool is_true(const PGresult *result, int row, int field)
 {
         return strcmp(PQgetvalue(result, row, field), "t") == 0;
@@ -49,7 +39,7 @@ static bool is_true(const PGresult *result, int row, int field)
 static int ask(struct work *w, PGconn *conn, const char *sql, const char *const *values,
                PGresult **ret)
 {
-        _cleanup_(clearp) PGresult *result = NULL;
+        _cleanup_(PQclearp) PGresult *result = NULL;
         int n = 0;
 
         while (values && values[n])
@@ -68,9 +58,8 @@ static int include_settings(struct work *w, const char *settings_path)
         _cleanup_(buffer_done) struct buffer line = { 0 };
         _cleanup_(freep) char *text = NULL;
         _cleanup_(closep) int fd = -1;
-        char path[PATH_SIZE];
+        const char *path = work_file(w, WORK_REPLICATION_CONF);
 
-        work_path(w, WORK_REPLICATION_CONF, path);
         if (file_read(path, &text) < 0 || strstr(text, WORK_LOGICAL_CONF))
                 return 0;
         text_setting_put(&line, "include_if_exists", settings_path);
@@ -84,14 +73,10 @@ static int include_settings(struct work *w, const char *settings_path)
 static int write_settings(struct work *w, const char *settings)
 {
         _cleanup_(freep) char *old = NULL;
-        char path[PATH_SIZE];
-        int r;
+        const char *path = work_state_file(w, WORK_LOGICAL_CONF);
 
-        work_state_path(w, WORK_LOGICAL_CONF, path);
         if (strcmp(file_read(path, &old) == 0 ? old : "", settings) != 0) {
-                r = file_write(path, settings, 0600);
-                if (r < 0)
-                        return work_fail_errno(w, r, "cannot write %s", path);
+                TRY(work_write(w, path, settings));
                 w->found->logical.needs_reload = true;
         }
         return settings[0] ? include_settings(w, path) : 0;
@@ -130,16 +115,14 @@ static int find_awaited(struct work *w, PGconn *conn, PGresult **ret)
 
 static int hold_subscribers_back(struct work *w, PGconn *conn)
 {
-        _cleanup_(clearp) PGresult *result = NULL;
+        _cleanup_(PQclearp) PGresult *result = NULL;
         char setting[(MEMBERS_MAX + 1) * SLOT_NAME_SIZE];
         const char *slots;
         int r;
 
         if (!w->found->logical.is_in_use)
                 return write_settings(w, "");
-        r = find_awaited(w, conn, &result);
-        if (r < 0)
-                return r;
+        TRY(find_awaited(w, conn, &result));
         if (PQntuples(result) == 0)
                 return write_settings(w, "");
         slots = PQgetvalue(result, 0, 0);
@@ -163,15 +146,14 @@ static int drop_originals(struct work *w, PGconn *conn, const PGresult *survey)
                 "SELECT slot_name, pg_drop_replication_slot(slot_name) FROM (SELECT slot_name"
                 " FROM pg_replication_slots ours JOIN " THEIRS_SQL " USING (slot_name)"
                 " WHERE pg_is_in_recovery() AND failover AND NOT synced AND NOT ours.active OFFSET 0) s";
-        _cleanup_(clearp) PGresult *result = NULL;
-        int r;
+        _cleanup_(PQclearp) PGresult *result = NULL;
 
-        r = ask(w, conn, sql, (const char *const[]){ PQgetvalue(survey, 0, SURVEY_SLOTS), NULL },
-                &result);
+        TRY(ask(w, conn, sql, (const char *const[]){ PQgetvalue(survey, 0, SURVEY_SLOTS), NULL },
+                &result));
         for (int i = 0; i < PQntuples(result); i++)
                 work_log("info", "dropped slot %s, to copy it from %s", PQgetvalue(result, i, 0),
                          w->order.primary.name);
-        return r;
+        return 0;
 }
 
 /* It goes on until the last copy is gone: only the server's own worker can drop one. */
@@ -182,12 +164,9 @@ static int copy_slots(struct work *w, PGconn *conn)
                 " EXISTS (SELECT FROM pg_replication_slots WHERE synced),"
                 " (SELECT source = 'default' FROM pg_settings WHERE name = 'sync_replication_slots')";
         enum { CAN_COPY, HAS_COPIES, IS_UNSET };
-        _cleanup_(clearp) PGresult *result = NULL;
-        int r;
+        _cleanup_(PQclearp) PGresult *result = NULL;
 
-        r = ask(w, conn, sql, NULL, &result);
-        if (r < 0)
-                return r;
+        TRY(ask(w, conn, sql, NULL, &result));
         if (!is_true(result, 0, CAN_COPY) ||
             !(w->found->logical.is_in_use || is_true(result, 0, HAS_COPIES)))
                 return write_settings(w, "");
@@ -215,11 +194,10 @@ static int judge_copies(struct work *w, PGconn *conn, const PGresult *survey)
         const char *const values[] = { PQgetvalue(survey, 0, SURVEY_SLOTS),
                                        PQgetvalue(survey, 0, SURVEY_AWAITED), NULL };
         struct findings *found = w->found;
-        _cleanup_(clearp) PGresult *result = NULL;
+        _cleanup_(PQclearp) PGresult *result = NULL;
         bool needs_wal = false;
-        int r;
 
-        r = ask(w, conn, sql, values, &result);
+        TRY(ask(w, conn, sql, values, &result));
         for (int i = 0; i < PQntuples(result); i++) {
                 needs_wal = needs_wal || is_true(result, i, NEEDS_WAL);
                 if (PQgetisnull(result, i, OBSTACLE))
@@ -233,21 +211,17 @@ static int judge_copies(struct work *w, PGconn *conn, const PGresult *survey)
         /* A copy lasts only once the original has passed it, which never happens on a primary that is idle. */
         if (needs_wal)
                 source_nudge(w);
-        return r;
+        return 0;
 }
 
 int work_logical(struct work *w)
 {
-        _cleanup_(finishp) PGconn *conn = NULL;
-        _cleanup_(clearp) PGresult *survey = NULL;
-        int r;
+        _cleanup_(PQfinishp) PGconn *conn = NULL;
+        _cleanup_(PQclearp) PGresult *survey = NULL;
 
-        r = work_connect_locally(w, NULL, NULL, &conn);
-        if (r == 0)
-                r = w->order.has_primary ? source_ask(w, survey_sql, SURVEY_FIELDS, &survey)
-                                         : ask(w, conn, survey_sql, NULL, &survey);
-        if (r < 0)
-                return r;
+        TRY(work_connect_locally(w, NULL, NULL, &conn));
+        TRY(w->order.has_primary ? source_ask(w, survey_sql, SURVEY_FIELDS, &survey)
+                                 : ask(w, conn, survey_sql, NULL, &survey));
         w->found->logical.is_possible = is_true(survey, 0, SURVEY_IS_POSSIBLE);
         w->found->logical.is_in_use = strcmp(PQgetvalue(survey, 0, SURVEY_COUNT), "0") != 0;
         if (!w->order.has_primary) {
@@ -255,8 +229,7 @@ int work_logical(struct work *w)
                                                             NULL, 10);
                 return hold_subscribers_back(w, conn);
         }
-        r = drop_originals(w, conn, survey);
-        if (r == 0)
-                r = copy_slots(w, conn);
-        return r < 0 ? r : judge_copies(w, conn, survey);
+        TRY(drop_originals(w, conn, survey));
+        TRY(copy_slots(w, conn));
+        return judge_copies(w, conn, survey);
 }

@@ -5,24 +5,10 @@
 
 #include "actions/postgres/formats/formats.h"
 #include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/config/config.h"
 #include "actions/postgres/jobs/wal/wal.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
-
-static void finishp(PGconn **c)
-{
-        PQfinish(*c);
-}
-
-static int remove_file(struct work *w, const char *name)
-{
-        char path[PATH_SIZE];
-        int r;
-
-        work_path(w, name, path);
-        r = file_remove(path);
-        return r < 0 ? work_fail_errno(w, r, "cannot remove %s", path) : 0;
-}
 
 int restore_move_command(struct work *w)
 {
@@ -32,74 +18,61 @@ int restore_move_command(struct work *w)
         _cleanup_(freep) char *shared = NULL;
         _cleanup_(freep) char *lines = NULL;
         _cleanup_(freep) char *rest = NULL;
-        char path[PATH_SIZE];
-        int r;
+        const char *path = work_file(w, WORK_SHARED_CONF);
 
-        work_path(w, "postgresql.auto.conf", path);
-        if (file_read(path, &automatic) < 0)
+        if (file_read(work_file(w, AUTO_CONF), &automatic) < 0)
                 return 0;
         lines = text_settings(automatic, names);
         if (lines[0] == '\0')
                 return 0;
-        work_path(w, WORK_SHARED_CONF, path);
-        r = file_read(path, &shared);
-        if (r < 0 && r != -ENOENT)
-                return work_fail_errno(w, r, "cannot read %s", path);
-        rest = text_without_settings(shared ? shared : "", names);
+        TRY(work_read_or_empty(w, path, &shared));
+        rest = text_without_settings(shared, names);
         buffer_put_text(&b, rest);
         buffer_put_text(&b, lines);
         buffer_put_text(&b, lines[strlen(lines) - 1] == '\n' ? "" : "\n");
         buffer_put_u8(&b, '\0');
-        r = file_write(path, (const char *)b.bytes, 0600);
-        if (r < 0)
-                return work_fail_errno(w, r, "cannot write %s", path);
+        TRY(work_write(w, path, (const char *)b.bytes));
         work_log("info", "moved restore_command from postgresql.auto.conf to %s", path);
         return work_clean_auto_conf(w, w->settings->data_dir, names);
 }
 
 int restore_prepare(struct work *w)
 {
-        int r;
-
         if (!work_has_file(w, "recovery.signal"))
                 return work_fail(w, "%s has no recovery.signal: restore a backup there first",
                                  w->settings->data_dir);
-        r = work_write_restore_conf(w);
-        if (r == 0)
-                r = work_check_conf(w);
-        for (const char *const *name = restore_targets; r == 0 && *name; name++) {
+        TRY(work_write_restore_conf(w));
+        TRY(work_check_conf(w));
+        for (const char *const *name = restore_targets; *name; name++) {
                 _cleanup_(freep) char *value = NULL;
 
-                r = work_get_setting(w, NULL, *name, &value);
-                if (r < 0 || value[0] == '\0')
+                TRY(work_get_setting(w, NULL, *name, &value));
+                if (value[0] == '\0')
                         continue;
                 w->found->has_target = true;
                 work_log("info", "recovering to %s = '%s'", *name, value);
         }
-        if (r == 0 && !w->found->has_target)
+        if (!w->found->has_target)
                 work_log("info",
                          "no recovery target is set, so recovery replays all WAL in the archive");
-        return r;
+        return 0;
 }
 
 int work_tell_recovered(struct work *w)
 {
-        _cleanup_(finishp) PGconn *conn = NULL;
+        _cleanup_(PQfinishp) PGconn *conn = NULL;
         char place[TEXT_SIZE];
-        int r;
 
-        r = work_connect_locally(w, NULL, NULL, &conn);
-        if (r == 0)
-                r = work_ask(
-                        w, conn,
-                        "SELECT concat(pg_last_wal_replay_lsn(), ', after the commit of ' || pg_last_xact_replay_timestamp())",
-                        place);
-        if (r == 0)
-                work_log(
-                        "info",
-                        "recovery has paused at %s; the database is read-only, and you can inspect it on port %u",
-                        place, w->settings->port);
-        return r;
+        TRY(work_connect_locally(w, NULL, NULL, &conn));
+        TRY(work_ask(
+                w, conn,
+                "SELECT concat(pg_last_wal_replay_lsn(), ', after the commit of ' || pg_last_xact_replay_timestamp())",
+                place));
+        work_log(
+                "info",
+                "recovery has paused at %s; the database is read-only, and you can inspect it on port %u",
+                place, w->settings->port);
+        return 0;
 }
 
 /* A single-user server lets no client in, so it may write the new timeline without the lease. */
@@ -107,7 +80,7 @@ int work_end_recovery(struct work *w)
 {
         const struct settings *s = w->settings;
         const bool has_config = s->own->config_file[0] != '\0';
-        char config[PATH_SIZE + 32];
+        const char *config = work_text("config_file=%s", s->own->config_file);
         const char *args[] = { "--single",
                                "-D",
                                s->data_dir,
@@ -130,14 +103,9 @@ int work_end_recovery(struct work *w)
                         s->service);
         if (!work_has_file(w, "recovery.signal"))
                 return 0; /* an earlier attempt has come so far */
-        r = work_renew_includes(w);
-        if (r == 0)
-                r = restore_prepare(w);
-        if (r == 0)
-                r = remove_file(w, "standby.signal");
-        if (r < 0)
-                return r;
-        snprintf(config, sizeof(config), "config_file=%s", s->own->config_file);
+        TRY(work_renew_includes(w));
+        TRY(restore_prepare(w));
+        TRY(work_remove(w, work_file(w, "standby.signal")));
         work_log("info", "ending the recovery, and starting a new timeline");
         work_release_stale_locks(w);
         r = work_run(w, "postgres", args, "", NULL);
