@@ -1,46 +1,18 @@
-/* Running one step at a time: beginning, stages, deadline, end. */
+/* Begins one step at a time, by the rules of the protocol. step-poll.c advances and ends it. */
 #include "actions/agent/step.h"
 
 #include <assert.h>
 #include <errno.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "actions/agent/agent.h"
-#include "election/base/charset.h"
-#include "election/base/words.h"
+#include "election/base/memory.h"
 
 #define POLL_INTERVAL (10 * USEC_PER_MSEC)
 #define POLL_HURRIED (2 * USEC_PER_MSEC) /* clients wait for a promotion, */
 #define HURRY_MAX (200 * USEC_PER_MSEC) /* which takes less than this if it is quick */
-
-struct instant step_deadline(const struct agent *a, const struct step *s)
-{
-        struct instant since = instant_later(s->begun, a->moved);
-
-        return s->kind->is_patient ? instant_earlier(s->deadline, instant_after(since, s->kind->limit)) : s->deadline;
-}
-
-enum progress step_fail(struct step *s, const char *format, ...)
-{
-        va_list args;
-
-        va_start(args, format);
-        words_vprint(s->error, sizeof(s->error), format, args);
-        va_end(args);
-        return STEP_FAILED;
-}
-
-enum progress step_goto(struct step *s, step_stage *stage)
-{
-        for (unsigned i = 0; s->kind->stages[i]; i++)
-                if (s->kind->stages[i] == stage)
-                        s->stage = i;
-        s->fresh = true;
-        return STEP_WAIT;
-}
 
 /* --- What stages use */
 
@@ -99,171 +71,32 @@ enum progress step_close(struct agent *a, struct step *s, enum close_mode mode)
         return STEP_WAIT;
 }
 
-/* --- Beginning and end */
-
-static void send_done(struct agent *a, json_int_t id, uint64_t epoch, const struct step *s,
-                      const char *error)
-{
-        usec_t took = s ? instant_until(clock_now(), s->begun) : 0;
-        struct position here = { 0 };
-        char gtids[GTID_TEXT_SIZE];
-
-        /* What a killed server has written last, it has told nobody. */
-        if (!a->watch.stuck)
-                a->database->position(a, &here);
-        gtid_print(&here.gtids, gtids, sizeof(gtids));
-        (void)link_send(a->link,
-                        json_pack("{s:s, s:I, s:I, s:b, s:s, s:I, s:I, s:I, s:s*, s:b}", "type", "done",
-                                  "id", id, "epoch", (json_int_t)epoch, "ok", error == NULL,
-                                  "error", error ? error : "", "took_usec", (json_int_t)took,
-                                  "timeline", (json_int_t)here.timeline, "lsn",
-                                  (json_int_t)here.lsn, "gtid", gtids[0] ? gtids : NULL, "diverged",
-                                  s && s->result.diverged));
-}
-
-static void step_free(struct step *s)
-{
-        if (!s)
-                return;
-        free(s->found);
-        free(s->notes);
-        free(s);
-}
-DEFINE_CLEANUP(struct step *, step_free)
+/* --- Beginning */
 
 static struct step *step_new(const struct agent *a)
 {
-        struct step *s = calloc(1, sizeof(*s));
+        struct step *s = must_alloc(1, sizeof(*s));
 
-        if (!s)
-                return NULL;
         /* One more byte, so that a database without any gets memory, too. */
-        s->found = calloc(1, a->database->findings_size + 1);
-        s->notes = calloc(1, a->database->notes_size + 1);
-        if (s->found && s->notes)
-                return s;
-        step_free(s);
-        return NULL;
-}
-
-/* Takes the step away first, so that whatever is called from here finds none. */
-static void end(struct agent *a, const char *error)
-{
-        struct step *s = a->step;
-        char plain[TEXT_SIZE] = "";
-
-        if (error)
-                snprintf(plain, sizeof(plain), "%s", *error ? error : "failed");
-        charset_make_plain(plain);
-        a->step = NULL;
-        a->starts_standby = false;
-        process_cancel(s->worker);
-        if (a->database->end_step)
-                a->database->end_step(a, s);
-        status_send(a, false);
-        if (s->type != TYPE_OWN)
-                send_done(a, s->id, s->epoch, s, error ? plain : NULL);
-        else if (error && !s->is_taken_over)
-                agent_log(a, "warning", "%s was cancelled: %s", s->name, plain);
-        event_free(s->timer);
-        step_free(s);
-        if (!error)
-                sync_look(a);
-}
-
-void step_cancel(struct agent *a, const char *why)
-{
-        if (a->step)
-                end(a, why);
+        s->found = must_alloc(1, a->database->findings_size + 1);
+        s->notes = must_alloc(1, a->database->notes_size + 1);
+        return s;
 }
 
 void step_hold_lost(struct agent *a)
 {
         if (a->step && step_specs[a->step->type].needs_hold)
-                end(a, "the hold was not renewed in time");
+                step_cancel(a, "the hold was not renewed in time");
 }
 
-void step_interrupt(struct agent *a, const char *why)
+static void on_timer(void *userdata)
 {
-        if (a->step && a->step->type != FAILOVER_STEP_DEMOTE)
-                end(a, why);
-}
-
-static enum progress run_stage(struct agent *a, struct step *s)
-{
-        step_stage *stage = s->kind->stages[s->stage];
-        unsigned before = s->stage;
-        enum progress progress;
-
-        if (!stage)
-                return STEP_DONE;
-        progress = stage(a, s);
-        if (progress == STEP_NEXT) {
-                s->stage++;
-                s->fresh = true;
-        } else if (progress == STEP_AGAIN) {
-                s->fresh = true;
-        } else if (progress == STEP_WAIT && s->stage == before) {
-                s->fresh = false;
-        }
-        return progress;
-}
-
-static bool may_begin(struct agent *a, struct step *s)
-{
-        if (s->type == FAILOVER_STEP_DEMOTE)
-                return true;
-        /*
-         * A later process must not obey an older epoch, so the disk knows this one first. And what
-         * is written behind a close (standby.signal) must not meet what a step writes.
-         */
-        return a->locked && epoch_is_durable(a) && !a->closing.active;
-}
-
-static enum progress fail_late(const struct agent *a, struct step *s)
-{
-        const char *why = a->database->trouble(a);
-
-        return step_fail(s, "timed out%s%s", *why ? ": " : "", why);
-}
-
-void step_poll(struct agent *a)
-{
-        struct step *s = a->step;
-        enum progress progress;
-        unsigned stage;
-
-        if (!s || s->polling)
-                return;
-        s->polling = true;
-        do {
-                if (instant_reached(step_deadline(a, s), clock_now())) {
-                        progress = s->error[0] ? STEP_FAILED : fail_late(a, s);
-                        break;
-                }
-                stage = s->stage;
-                progress = may_begin(a, s) ? run_stage(a, s) : STEP_WAIT;
-                /* A stage may have closed the database, and with it ended this step. */
-                if (a->step != s)
-                        return;
-        } while (progress == STEP_NEXT || (progress == STEP_WAIT && s->stage != stage));
-        s->polling = false;
-        if (progress == STEP_DONE)
-                end(a, NULL);
-        else if (progress == STEP_FAILED)
-                end(a, s->error);
-}
-
-static void on_timer(evutil_socket_t fd, short what, void *userdata)
-{
-        const struct timeval tv = { .tv_usec = POLL_INTERVAL };
         struct agent *a = userdata;
         struct step *s = a->step;
+        bool is_hurried = s->type == FAILOVER_STEP_PROMOTE &&
+                          !instant_reached(instant_after(s->begun, HURRY_MAX), clock_now());
 
-        (void)fd;
-        (void)what;
-        if (s && s->type == FAILOVER_STEP_PROMOTE && instant_reached(instant_after(s->begun, HURRY_MAX), clock_now()))
-                (void)event_add(s->timer, &tv); /* or it goes on as it is */
+        loop_timer_start(&s->timer, is_hurried ? POLL_HURRIED : POLL_INTERVAL);
         step_poll(a);
 }
 
@@ -393,14 +226,11 @@ static void read_step(const struct agent *a, const json_t *message, struct step 
                 s->deadline = instant_after(s->begun, s->kind ? s->kind->limit : 0);
 }
 
-/* Takes @s, which nothing is in the way of any more; on failure only its memory is still the caller's. */
-static int begin(struct agent *a, struct step *s)
+/* Takes @s, which nothing is in the way of any more. It may be over on return. */
+static void begin(struct agent *a, struct step *s)
 {
-        const struct timeval tv = { .tv_usec = s->type == FAILOVER_STEP_PROMOTE ? POLL_HURRIED : POLL_INTERVAL };
-
-        s->timer = event_new(a->base, -1, EV_PERSIST, on_timer, a);
-        if (!s->timer || event_add(s->timer, &tv) < 0)
-                return -ENOMEM;
+        loop_timer_init(&s->timer, a->base, on_timer, a);
+        loop_timer_start(&s->timer, s->type == FAILOVER_STEP_PROMOTE ? POLL_HURRIED : POLL_INTERVAL);
         assert(!step_specs[s->type].needs_hold || (a->hold.armed && a->hold.epoch == s->epoch)); /* L11 */
         a->step = s;
         s->order.is_repair = s->type == FAILOVER_STEP_REJOIN;
@@ -408,15 +238,12 @@ static int begin(struct agent *a, struct step *s)
                 attempts_begin(&a->attempts, s->epoch, clock_now());
         sync_yield(a);
         step_poll(a);
-        return 0;
 }
 
 void step_begin_own(struct agent *a, const struct step_kind *kind, const struct member *primary)
 {
         struct step *s = step_new(a);
 
-        if (!s)
-                return;
         s->kind = kind;
         s->name = kind->name;
         s->epoch = a->epoch.highest;
@@ -426,34 +253,26 @@ void step_begin_own(struct agent *a, const struct step_kind *kind, const struct 
         s->order.has_primary = primary != NULL;
         if (primary)
                 s->order.primary = *primary;
-        if (begin(a, s) < 0)
-                step_free(s);
+        begin(a, s);
 }
 
 void step_run(struct agent *a, const json_t *message)
 {
-        _cleanup_(step_freep)
+        const json_t *args = json_object_get(message, "args");
         struct step *s = step_new(a);
-        const char *why = "out of memory";
+        const char *why;
 
-        if (s) {
-                read_step(a, message, s);
-                why = s->kind ? take_args(a, s, json_object_get(message, "args"))
-                              : "unknown step";
-        }
+        read_step(a, message, s);
+        why = s->kind ? take_args(a, s, args) : "unknown step";
         if (!why)
                 why = make_room(a, s);
-        if (!why) {
-                (void)epoch_accept(a, s->epoch); /* compared above */
-                if (s->type != FAILOVER_STEP_DEMOTE) /* which the executor may have ordered itself */
-                        sync_take(a, json_object_get(json_object_get(message, "args"), "sync"));
-                if (begin(a, s) < 0)
-                        why = "out of memory";
-        }
         if (why) {
-                send_done(a, json_integer_value(json_object_get(message, "id")), s ? s->epoch : 0,
-                          s, why);
+                step_send_done(a, s, why);
+                step_free(s);
                 return;
         }
-        (void)TAKE_PTR(s); /* it may even be over */
+        (void)epoch_accept(a, s->epoch); /* compared above */
+        if (s->type != FAILOVER_STEP_DEMOTE) /* which the executor may have ordered itself */
+                sync_take(a, json_object_get(args, "sync"));
+        begin(a, s);
 }

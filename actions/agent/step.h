@@ -10,11 +10,12 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "actions/agent/hold/closing.h"
 #include "actions/agent/settings.h"
+#include "actions/agent/watch.h"
 #include "actions/agent/work.h"
 #include "election/base/steps.h"
 #include "election/base/time.h"
+#include "system/loop.h"
 
 struct agent;
 struct step;
@@ -54,7 +55,7 @@ struct step {
         unsigned stage;
         bool fresh; /* the stage is called for the first time */
         bool polling; /* a stage is running; it may call what calls us */
-        struct event *timer;
+        struct loop_timer timer;
         struct work_order order;
         enum close_mode mode;
         char target[NAME_SIZE]; /* of the hand-over for which the database is closed */
@@ -79,6 +80,10 @@ void step_cancel(struct agent *a, const char *why);
 void step_hold_lost(struct agent *a);
 /* The same, unless the step is what closes the database. */
 void step_interrupt(struct agent *a, const char *why);
+
+/* Tells the executor that @s has ended or was refused. @error is NULL for a success. */
+void step_send_done(struct agent *a, const struct step *s, const char *error);
+void step_free(struct step *s);
 
 /* --- For stages */
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "actions/agent/agent.h"
+#include "election/base/memory.h"
 
 void tasks_init(struct agent *a)
 {
@@ -28,11 +29,11 @@ struct task *task_of(struct agent *a, const struct task_kind *kind)
         return &a->tasks[i];
 }
 
-bool task_is_running(const struct agent *a, const struct task_kind *kind)
+static bool exclusive_task_runs(const struct agent *a)
 {
         for (size_t i = 0; i < TASKS_MAX; i++)
-                if (a->tasks[i].kind == kind)
-                        return a->tasks[i].worker != NULL;
+                if (a->tasks[i].worker && a->tasks[i].kind->is_exclusive)
+                        return true;
         return false;
 }
 
@@ -49,11 +50,13 @@ static void on_done(struct agent *a, const struct work_result *result)
 void task_start(struct agent *a, const struct task_kind *kind)
 {
         struct task *t = task_of(a, kind);
-        void *details = t->worker ? NULL : calloc(1, a->database->details_size);
-        struct work_order order = { .epoch = a->epoch.highest, .details = details, .task = t };
+        struct work_order order = { .epoch = a->epoch.highest, .task = t };
+        struct details *details;
 
-        if (!details)
+        if (t->worker)
                 return;
+        details = must_alloc(1, a->database->details_size);
+        order.details = details;
         t->begun = clock_now();
         order.deadline = instant_after(t->begun, kind->limit);
         if (kind->prepare)
@@ -69,6 +72,8 @@ void task_look(struct agent *a, const struct task_kind *kind)
 
         if (kind->watch)
                 kind->watch(a, t);
+        if (kind->is_exclusive && exclusive_task_runs(a))
+                return;
         if (kind->is_due && instant_reached(t->again, clock_now()) && kind->is_due(a))
                 task_start(a, kind);
 }

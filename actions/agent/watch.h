@@ -12,11 +12,19 @@
 #include "actions/agent/settings.h"
 #include "actions/agent/work.h"
 #include "election/base/time.h"
+#include "system/loop.h"
 
 enum watch_state {
         WATCH_NONE, /* no process of the cluster is left */
         WATCH_ALIVE, /* a server is known */
         WATCH_REAPING, /* it is gone, and what has served it is being killed */
+};
+
+/* The ways to end a server, from the gentlest on. */
+enum close_mode {
+        CLOSE_FAST, /* clients are sent away, and nothing is left to recover */
+        CLOSE_IMMEDIATE, /* as a crash, but by the server itself */
+        CLOSE_KILL,
 };
 
 /* What a server's pid file says, or whatever else tells that there is one. */
@@ -29,13 +37,14 @@ struct sighting {
 };
 
 struct watch {
+        void (*on_gone)(struct agent *a, bool crashed);
         enum watch_state state;
         char data_dir[PATH_SIZE]; /* real path */
         pid_t pid;
         uint64_t start;
         int pidfd;
         struct event *ended;
-        struct event *reaper;
+        struct loop_timer reaper;
         int phase; /* of the sighting */
         uint16_t port; /* of the sighting */
         bool is_stopping;
@@ -51,7 +60,8 @@ struct watch {
         struct process *inspector;
 };
 
-int watch_init(struct agent *a);
+/* @on_gone is called when all of a server is gone. @crashed: without having been closed. */
+void watch_init(struct agent *a, void (*on_gone)(struct agent *a, bool crashed));
 /* Looks at the pid file and the process; finds a new server, and notices what has changed. */
 void watch_look(struct agent *a);
 /* Looks at the data directory of a stopped server again. */

@@ -2,15 +2,13 @@
  * Asking the server how it is, in layers: its process (watch.c), a new connection (probe.c), and a query on a kept
  * connection.
  */
-#include "actions/postgres/view.h"
-
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "actions/postgres/formats/lsn.h"
-#include "actions/postgres/jobs/work-files.h"
+#include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/server.h"
 
 enum {
@@ -224,7 +222,7 @@ bool view_take(struct agent *a, const PGresult *result, struct instant asked)
         v->deposed = !v->in_recovery && is_true(result, COLUMN_DEPOSED);
         v->known = true;
         if (a->server->is_unchecked && !v->in_recovery)
-                step_look_at_copy(a);
+                server_check_copy(a);
         v->asked = asked;
         v->taken = clock_now();
         promotion_heard(a, v->in_recovery);
@@ -281,8 +279,6 @@ static void keep_acting(struct agent *a)
 
 void view_hurry(struct agent *a)
 {
-        const struct timeval tv = { .tv_usec = CONNECT_RETRY };
-
         a->server->pulse.hurry = false;
         if (a->watch.state != WATCH_ALIVE || a->watch.foreign)
                 return;
@@ -297,58 +293,17 @@ void view_hurry(struct agent *a)
         }
         a->server->pulse.hurry = true;
         if (!session_is_connected(a->server->watching))
-                (void)event_add(a->server->pulse.retry, &tv);
+                loop_timer_start(&a->server->retry, CONNECT_RETRY);
 }
 
-static void on_retry(evutil_socket_t fd, short what, void *userdata)
+static void on_retry(void *userdata)
 {
         struct agent *a = userdata;
 
-        (void)fd;
-        (void)what;
         if (!a->server->pulse.hurry || a->server->view.known)
                 return;
         watch_look(a); /* its file says when it lets somebody in */
         view_hurry(a);
-}
-
-static void on_ready(void *userdata)
-{
-        struct agent *a = userdata;
-
-        a->server->pulse.probe_bad = false; /* this new connection has got an answer */
-        if (session_is_free(a->server->watching))
-                view_hurry(a);
-        step_poll(a);
-}
-
-static void on_background_ready(void *userdata)
-{
-        struct agent *a = userdata;
-
-        step_background_ready(a);
-        round_ready(a);
-        /* It was to show only whether the server lets us in. */
-        if (!a->step && session_is_free(a->server->background))
-                session_reset(a->server->background);
-}
-
-/* A lost connection often is the first sign of a crash, but the pidfd is the proof. */
-static void on_lost(void *userdata)
-{
-        struct agent *a = userdata;
-
-        watch_look(a);
-        step_poll(a);
-}
-
-/* The server lives, and what it complains about may be mended. */
-static void on_refused(void *userdata)
-{
-        struct agent *a = userdata;
-
-        task_look(a, &access_task);
-        status_send(a, false);
 }
 
 /*
@@ -428,38 +383,17 @@ void view_forget(struct agent *a)
         probe_reset(s->probe);
         s->view = (struct view){ 0 };
         s->senders = (struct senders){ 0 };
-        s->pulse = (struct pulse){ .retry = s->pulse.retry };
+        s->pulse = (struct pulse){ 0 };
 }
 
-int view_init(struct agent *a)
+void view_init(struct agent *a)
 {
-        const struct session_events events = { .on_ready = on_ready, .on_lost = on_lost, .on_refused = on_refused };
-        const struct session_events background = { .on_ready = on_background_ready, .on_refused = on_refused };
-        const struct settings *settings = &a->settings;
-        struct server *s = a->server;
-        int r;
-
-        r = session_new(a->base, settings, settings->health_timeout, &events, a, &s->watching);
-        if (r == 0)
-                r = session_new(a->base, settings, 0, &events, a, &s->acting);
-        if (r == 0)
-                r = session_new(a->base, settings, 0, &background, a, &s->background);
-        if (r == 0)
-                r = probe_new(a->base, settings, on_probe, a, &s->probe);
-        if (r < 0)
-                return r;
-        s->pulse.retry = event_new(a->base, -1, 0, on_retry, a);
-        return s->pulse.retry ? 0 : -ENOMEM;
+        a->server->probe = probe_new(a->base, &a->settings, on_probe, a);
+        loop_timer_init(&a->server->retry, a->base, on_retry, a);
 }
 
 void view_done(struct agent *a)
 {
-        struct server *s = a->server;
-
-        session_free(s->watching);
-        session_free(s->acting);
-        session_free(s->background);
-        probe_free(s->probe);
-        if (s->pulse.retry)
-                event_free(s->pulse.retry);
+        probe_free(a->server->probe);
+        loop_timer_done(&a->server->retry);
 }

@@ -1,12 +1,10 @@
 /* Reading the output of pg_controldata. */
-#include "actions/postgres/formats/controldata.h"
-
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "actions/postgres/formats/lsn.h"
+#include "actions/postgres/formats/formats.h"
 
 enum { OID_OF_MANY = 8 * 16384 }; /* a server begins with FirstNormalObjectId, 16384, and skips 8192 behind a crash */
 
@@ -118,4 +116,11 @@ bool controldata_is_clean(const struct controldata *c)
 bool controldata_was_primary(const struct controldata *c)
 {
         return c->state == CONTROL_SHUT_DOWN || c->state == CONTROL_IN_PRODUCTION;
+}
+
+void controldata_limit_names(const char *ret[static CONTROL_LIMITS + 1])
+{
+        for (size_t i = 0; i < CONTROL_LIMITS; i++)
+                ret[i] = controldata_limits[i].setting;
+        ret[CONTROL_LIMITS] = NULL;
 }

@@ -4,12 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "actions/postgres/formats/lsn.h"
-#include "actions/postgres/jobs/wal/work-restore.h"
-#include "actions/postgres/jobs/wal/work-timeline.h"
-#include "actions/postgres/jobs/work-files.h"
-#include "actions/postgres/jobs/work-local.h"
-#include "actions/postgres/jobs/work-source.h"
+#include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/base/base.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 

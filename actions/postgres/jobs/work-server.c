@@ -9,15 +9,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "actions/postgres/formats/pidfile.h"
-#include "actions/postgres/jobs/config/server-log.h"
-#include "actions/postgres/jobs/config/work-limits.h"
-#include "actions/postgres/jobs/config/work-service.h"
-#include "actions/postgres/jobs/wal/work-restore.h"
-#include "actions/postgres/jobs/wal/work-timeline.h"
-#include "actions/postgres/jobs/work-files.h"
-#include "actions/postgres/jobs/work-local.h"
-#include "actions/postgres/jobs/work-parts.h"
+#include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/config/config.h"
+#include "actions/postgres/jobs/wal/wal.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 #include "system/oom.h"
@@ -163,21 +158,6 @@ int work_explain(struct work *w)
                                  log);
         server_log_reason(log, 0, reason);
         return explain_room(w, work_fail(w, "the server exited during startup: %s", reason));
-}
-
-/* What is wrong with the files stands in front of the refusal to start with them. */
-int work_check_conf(struct work *w)
-{
-        _cleanup_(freep)
-        char *output = NULL;
-        int r = work_get_setting(w, NULL, "data_directory", &output);
-        const char *why = r < 0 && output ? strstr(output, "LOG:  ") : NULL;
-
-        if (!why)
-                return r;
-        why += strlen("LOG:  ");
-        return work_fail(w, WORK_WOULD_NOT_START "%.*s",
-                         (int)strcspn(why, "\n"), why);
 }
 
 static bool server_is_up(struct work *w, pid_t pid)

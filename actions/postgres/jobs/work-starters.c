@@ -11,9 +11,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "actions/postgres/formats/startconf.h"
-#include "actions/postgres/formats/text.h"
-#include "actions/postgres/jobs/work-files.h"
+#include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/base/base.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 
@@ -111,10 +110,7 @@ static void look_at_units(const struct work *w)
 
 static bool is_ours(const struct work *w)
 {
-        char path[PATH_SIZE];
-
-        work_path(w, WORK_REPLICATION_CONF, path);
-        return file_exists(path);
+        return work_has_file(w, WORK_REPLICATION_CONF);
 }
 
 static void name_unit(struct work *w, const char *dir)

@@ -2,13 +2,12 @@
  * That the server lets in who must get in: members that come and go, and our own sessions. What was there once can go
  * while all sessions live on: a line of pg_hba.conf, a right, the database itself.
  */
-#include "actions/postgres/tasks/access.h"
-
 #include <stdio.h>
 #include <string.h>
 
-#include "actions/postgres/jobs/config/work-access.h"
+#include "actions/postgres/jobs/config/config.h"
 #include "actions/postgres/server.h"
+#include "actions/postgres/tasks/tasks.h"
 
 #define ACCESS_PAUSE (500 * USEC_PER_MSEC)
 #define ACCESS_PAUSE_FAILED (10 * USEC_PER_SEC)
@@ -71,8 +70,7 @@ static bool is_due(const struct agent *a)
 {
         const struct session *refused = find_refused(a);
 
-        if (a->closing.active || a->watch.state != WATCH_ALIVE || a->watch.foreign ||
-            task_is_running(a, &service_apply_task))
+        if (a->closing.active || a->watch.state != WATCH_ALIVE || a->watch.foreign)
                 return false;
         return (refused && session_refusal(refused) != REFUSAL_OTHER &&
                 session_refusal(refused) != REFUSAL_FULL) ||
@@ -91,6 +89,7 @@ const struct task_kind access_task = {
         .interval = ACCESS_PAUSE,
         .limit = 10 * USEC_PER_SEC,
         .outlives_server = true,
+        .is_exclusive = true, /* it writes pg_hba.conf */
         .is_due = is_due,
         .prepare = prepare,
         .on_done = on_done,

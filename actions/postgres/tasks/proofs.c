@@ -1,9 +1,8 @@
 /* When the probes run, and the proofs that need no job. */
-#include "actions/postgres/tasks/proofs.h"
-
 #include <string.h>
 
 #include "actions/postgres/server.h"
+#include "actions/postgres/tasks/tasks.h"
 
 /*
  * While WAL is written, a disk that does not answer counts only as slow. If pg_wal is on another
@@ -62,7 +61,7 @@ static void on_server(struct agent *a, struct task *t, const struct work_result 
 static void prepare_server(struct agent *a, struct work_order *order, struct details *details)
 {
         (void)details;
-        order->has_primary = fitness_find_upstream(a, &order->primary);
+        order->has_primary = server_find_upstream(a, &order->primary);
 }
 
 static void forget_server(struct agent *a)

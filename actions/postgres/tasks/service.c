@@ -1,10 +1,9 @@
 /* No version reaches this node's files before it has passed a trial here, whatever other members have found. */
-#include "actions/postgres/tasks/service.h"
-
 #include <stdlib.h>
 #include <string.h>
 
 #include "actions/postgres/server.h"
+#include "actions/postgres/tasks/tasks.h"
 #include "election/base/memory.h"
 
 #define TRIAL_AGAIN (60 * USEC_PER_SEC) /* what the node lacks may be installed meanwhile */
@@ -155,12 +154,10 @@ const struct task_kind service_trial_task = {
 
 /* Applying. */
 
-/* The access task writes pg_hba.conf, too. */
 static bool is_apply_due(const struct agent *a)
 {
         return a->server->service.current.has_passed && a->watch.state == WATCH_ALIVE &&
-               !a->watch.foreign && a->server->view.known && !a->step && !a->closing.active &&
-               !task_is_running(a, &access_task);
+               !a->watch.foreign && a->server->view.known && !a->step && !a->closing.active;
 }
 
 static void on_applied(struct agent *a, struct task *t, const struct work_result *result)
@@ -189,6 +186,7 @@ const struct task_kind service_apply_task = {
         .job = work_service_apply,
         .interval = 30 * USEC_PER_SEC,
         .limit = 10 * USEC_PER_SEC,
+        .is_exclusive = true, /* it writes pg_hba.conf */
         .is_due = is_apply_due,
         .on_done = on_applied,
         .forget = forget_failure,

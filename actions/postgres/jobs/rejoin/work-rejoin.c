@@ -12,15 +12,10 @@
 #include <unistd.h>
 
 #include "actions/agent/jobs/evidence.h"
-#include "actions/postgres/jobs/rejoin/carried.h"
-#include "actions/postgres/jobs/rejoin/work-lost.h"
-#include "actions/postgres/jobs/rejoin/work-wal.h"
-#include "actions/postgres/jobs/wal/work-archive.h"
-#include "actions/postgres/jobs/wal/work-restore.h"
-#include "actions/postgres/jobs/wal/work-timeline.h"
-#include "actions/postgres/jobs/work-files.h"
-#include "actions/postgres/jobs/work-parts.h"
-#include "actions/postgres/jobs/work-source.h"
+#include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/config/config.h"
+#include "actions/postgres/jobs/rejoin/rejoin.h"
+#include "actions/postgres/jobs/wal/wal.h"
 #include "election/base/cleanup.h"
 #include "election/base/units.h"
 #include "system/clock.h"
@@ -83,18 +78,12 @@ static int run_rewind(struct work *w, bool dry_run, bool *ret)
         char target[PATH_SIZE + 32], config[PATH_SIZE + 32];
         _cleanup_(freep)
         char *output = NULL;
-        _cleanup_(freep)
-        char *source = NULL;
         const char *args[] = { target, NULL, NULL, NULL, NULL };
-        size_t n = strlen(conninfo) + 32, n_args = 1;
+        size_t n_args = 1;
         int r;
 
-        source = malloc(n);
-        if (!source)
-                return -ENOMEM;
-        snprintf(source, n, "--source-server=%s", conninfo);
         snprintf(target, sizeof(target), "--target-pgdata=%s", s->data_dir);
-        args[n_args++] = source;
+        args[n_args++] = work_text("--source-server=%s", conninfo);
         if (dry_run)
                 args[n_args++] = "--dry-run";
         if (s->own->config_file[0] != '\0' && s->own->facts->rewind_config_file) {

@@ -5,13 +5,9 @@
 #include <unistd.h>
 
 #include "actions/agent/jobs/advice.h"
-#include "actions/postgres/jobs/config/work-differences.h"
-#include "actions/postgres/jobs/config/work-limits.h"
-#include "actions/postgres/jobs/setup/preflight-members.h"
-#include "actions/postgres/jobs/setup/work-role.h"
-#include "actions/postgres/jobs/setup/work-settings.h"
-#include "actions/postgres/jobs/work-files.h"
-#include "actions/postgres/jobs/work-local.h"
+#include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/config/config.h"
+#include "actions/postgres/jobs/setup/setup.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 #include "system/postgres-paths.h"
@@ -19,16 +15,6 @@
 enum {
         COMMAND_SIZE = 2 * PATH_SIZE,
 };
-
-static void finishp(PGconn **c)
-{
-        PQfinish(*c);
-}
-
-static void clearp(PGresult **r)
-{
-        PQclear(*r);
-}
 
 static bool look_at_programs(const struct work *w)
 {
@@ -74,7 +60,7 @@ static void look_at_password(struct work *w)
 static void look_at_settings(struct work *w, PGconn *conn)
 {
         const char *service = w->settings->service;
-        char missing[TEXT_SIZE], ours[PATH_SIZE], command[COMMAND_SIZE];
+        char missing[TEXT_SIZE], command[COMMAND_SIZE];
 
         if (work_list_missing_settings(w, conn, missing) < 0) {
                 advice_find_failure(w, VERDICT_MISSING, NULL);
@@ -85,8 +71,7 @@ static void look_at_settings(struct work *w, PGconn *conn)
                             "the settings allow streaming replication and pg_rewind");
                 return;
         }
-        work_path(w, WORK_REPLICATION_CONF, ours);
-        if (file_exists(ours))
+        if (work_has_file(w, WORK_REPLICATION_CONF))
                 snprintf(command, sizeof(command), "failoverctl restart %s", service);
         else
                 snprintf(command, sizeof(command), "failoverctl bootstrap %s --adopt --restart",
@@ -98,7 +83,7 @@ static void look_at_settings(struct work *w, PGconn *conn)
 
 static bool is_true(PGconn *conn, const char *sql)
 {
-        _cleanup_(clearp) PGresult *result = PQexec(conn, sql);
+        _cleanup_(PQclearp) PGresult *result = PQexec(conn, sql);
 
         return PQresultStatus(result) == PGRES_TUPLES_OK &&
                strcmp(PQgetvalue(result, 0, 0), "t") == 0;
@@ -150,7 +135,7 @@ static void look_at_rights(struct work *w, PGconn *conn)
 
 static bool look_at_server(struct work *w)
 {
-        _cleanup_(finishp) PGconn *conn = NULL;
+        _cleanup_(PQfinishp) PGconn *conn = NULL;
         enum refusal refusal = REFUSAL_NONE;
 
         if (work_look(w, w->settings->data_dir) < 0) {
