@@ -7,11 +7,9 @@
 static int mark(struct work *w)
 {
         char path[PATH_SIZE];
-        int r;
 
         work_state_path(w, FILTERED_MARK, path);
-        r = file_touch(path);
-        return r < 0 ? work_fail_errno(w, r, "cannot write %s", path) : 0;
+        return work_touch(w, path);
 }
 
 /* Only while a server runs: a clone removes the mark when there is none. */

@@ -170,7 +170,7 @@ void probe_prove(struct agent *a);
 bool probe_has_failed(struct agent *a, char ret_why[static TEXT_SIZE]);
 
 /*
- * --- proofs.c: The probes of a MariaDB or MySQL server; see actions/agent/report/proofs.h. Commits
+ * --- proofs.c: The probes of a MariaDB or MySQL server; see actions/agent/report/report.h. Commits
  * are in probe.c.
  */
 

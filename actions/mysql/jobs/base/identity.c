@@ -16,14 +16,12 @@ int identity_note(struct work *w, MYSQL *m, const char *dir)
 {
         char path[PATH_SIZE + 64], id[NAME_SIZE];
         _cleanup_(freep) char *noted = NULL;
-        int r;
 
         TRY(replica_get_system_id(w, m, id));
         snprintf(path, sizeof(path), "%s/" NOTE, dir);
         if (file_read(path, &noted) == 0 && strcmp(noted, id) == 0)
                 return 0;
-        r = file_write(path, id, 0600);
-        return r < 0 ? work_fail_errno(w, r, "cannot write %s", path) : 0;
+        return work_write(w, path, id);
 }
 
 /* A server that does not run, or lets nobody in, leaves it to the file. */

@@ -85,8 +85,7 @@ int position_note(struct work *w, MYSQL *there, const char *dir, const char *bef
         /* Of each server the last one counts, and of each domain what comes last. */
         snprintf(both, sizeof(both), "%s%s%s", before, before[0] && reached[0] ? "," : "", reached);
         snprintf(path, sizeof(path), "%s/" CLONED, dir);
-        r = file_write(path, both, 0600);
-        return r < 0 ? work_fail_errno(w, r, "cannot write %s", path) : 0;
+        return work_write(w, path, both);
 }
 
 /* The file in which a shutdown leaves the GTIDs, one to a line. */
@@ -127,8 +126,7 @@ static int confirm_installed(struct work *w, MYSQL *m)
                         w,
                         "the server has not read the position of its clone: check that it starts with the log_bin of its option files");
         }
-        r = file_remove(path);
-        return r < 0 ? work_fail_errno(w, r, "cannot remove %s", path) : 0;
+        return work_remove(w, path);
 }
 
 int position_settle(struct work *w, MYSQL *m)
@@ -150,8 +148,7 @@ int position_settle(struct work *w, MYSQL *m)
                 return work_fail_errno(w, r, "cannot read %s", path);
         TRY(sql_run(w, m, "RESET MASTER"));
         TRY(sql_run(w, m, "SET GLOBAL gtid_binlog_state = '%s'", state));
-        r = file_remove(path);
-        return r < 0 ? work_fail_errno(w, r, "cannot remove %s", path) : 0;
+        return work_remove(w, path);
 }
 
 static int compare_numbers(const void *a, const void *b)

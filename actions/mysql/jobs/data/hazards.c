@@ -194,8 +194,7 @@ int hazards_note_crash(struct work *w)
         w->found->is_not_the_data = r < 0;
         if (r < 0 || !binlog_is_open(w->settings->data_dir, o.log_index))
                 return r;
-        r = file_write(path, tables, 0600);
-        return r < 0 ? work_fail_errno(w, r, "cannot write %s", path) : 0;
+        return work_write(w, path, tables);
 }
 
 int hazards_refuse_torn(struct work *w)
@@ -213,13 +212,11 @@ int hazards_refuse_torn(struct work *w)
 int hazards_accept_torn(struct work *w)
 {
         const char *path = work_file(w, TORN_MARK);
-        int r;
 
         if (hazards_refuse_torn(w) == 0)
                 return 0;
         work_log("warning", "%s; run: failoverctl verify %s", w->error, w->settings->service);
         w->diverged = false;
         w->error[0] = '\0';
-        r = file_remove(path);
-        return r < 0 ? work_fail_errno(w, r, "cannot remove %s", path) : 0;
+        return work_remove(w, path);
 }

@@ -24,12 +24,10 @@ static bool is_own(const char *name)
 static int note_delay(struct work *w, const struct place *p)
 {
         char path[PATH_SIZE + 128], seconds[24];
-        int r;
 
         snprintf(path, sizeof(path), "%s/" REPLICA_DELAY_NOTE, p->made);
         snprintf(seconds, sizeof(seconds), "%" PRIu64, w->order.details->delay / USEC_PER_SEC);
-        r = file_write(path, seconds, 0600);
-        return r < 0 ? work_fail_errno(w, r, "cannot write %s", path) : 0;
+        return work_write(w, path, seconds);
 }
 
 int belongings_carry_over(struct work *w, const struct place *p)

@@ -158,14 +158,12 @@ int work_take(struct work *w)
 {
         const char *mark = work_state_file(w, FILTERED_MARK);
         struct place p;
-        int r;
 
         TRY(place_find(w, &p));
         TRY(refuse_server(w, &p));
         TRY(belongings_carry_over(w, &p));
         TRY(place_take(w, &p, belongings_replace_logs));
-        r = file_remove(mark);
-        return r < 0 ? work_fail_errno(w, r, "cannot remove %s", mark) : 0;
+        return work_remove(w, mark);
 }
 
 /* Nothing can be put beside /var/lib/mysql, and the agent's own directory may be on another disk. */
