@@ -96,9 +96,12 @@ PURE_ROOMS = ["base", "raft", "store", "gossip", "failover", "service", "node"]
 # The parsers in an agent's formats/ do no I/O either. They may also read errno and convert dates.
 PURE_IN_FORMATS = ["__errno_location", "strptime", "timegm"]
 # In these rooms, calls between files go one way. Where folders are listed, each calls only those before it.
+# The top level is "."; if it is not listed, its files can stand anywhere.
 ACYCLIC_ROOMS = {
     "api": None,
     "failoverctl": None,
+    "agent": ["jobs", "report", "hold"],
+    "postgres": ["formats", "jobs/base", "jobs/config", "jobs/probes", "jobs/wal", "jobs/rejoin", "jobs/setup", "jobs", "tasks"],
     "mysql": ["formats", "base", "jobs/base", "jobs/data", "jobs/rejoin", "jobs/setup", "jobs", "tasks", "."],
 }
 
@@ -205,13 +208,13 @@ def check_order(folder, order, callers):
     ranks = {}
     for source in callers:
         subfolder = os.path.relpath(os.path.dirname(source), folder)
-        if subfolder not in order:
+        if subfolder in order:
+            ranks[source] = order.index(subfolder)
+        elif subfolder != ".":
             complain(source, 0, "its folder has no place in ACYCLIC_ROOMS")
-            return
-        ranks[source] = order.index(subfolder)
-    for source in callers:
+    for source, rank in ranks.items():
         for caller in callers[source]:
-            if ranks[caller] < ranks[source]:
+            if ranks.get(caller, rank) < rank:
                 complain(caller, 0, "calls %s, whose folder comes later in ACYCLIC_ROOMS" % source)
 
 
