@@ -23,6 +23,7 @@
 #include "daemon/founding.h"
 #include "daemon/refusal.h"
 #include "election/base/memory.h"
+#include "system/loop.h"
 
 #define ENGINE_NAME "failoverd: engine"
 
@@ -113,6 +114,7 @@ int main(int argc, char **argv)
         struct arguments arguments;
         int status;
 
+        loop_set_allocators();
         child_guard_main(argc, argv);
         status = arguments_parse(argc, argv, &arguments);
         if (status >= 0)

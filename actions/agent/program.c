@@ -9,6 +9,7 @@
 #include "actions/agent/jobs/advice.h"
 #include "election/base/memory.h"
 #include "election/base/version.h"
+#include "system/loop.h"
 #include "system/oom.h"
 
 void memory_end(size_t size)
@@ -65,6 +66,7 @@ int agent_main(const struct database *d, int argc, char **argv)
         /* The working directory tells a server's processes from ours, see cluster.c. */
         if (signal(SIGPIPE, SIG_IGN) == SIG_ERR || chdir("/") < 0)
                 return 1;
+        loop_set_allocators();
         if (argc > 1) {
                 r = argc == 2 ? advice_main(d, argv[1]) : 2;
                 if (r == 2)

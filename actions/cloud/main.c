@@ -7,6 +7,7 @@
 #include "actions/cloud/reconcile.h"
 #include "election/base/memory.h"
 #include "election/base/version.h"
+#include "system/loop.h"
 #include "system/timer.h"
 
 void memory_end(size_t size)
@@ -70,6 +71,6 @@ int main(int argc, char **argv)
         /* Secrets get into no core file, and no other process of this user reads them here. */
         if (signal(SIGPIPE, SIG_IGN) == SIG_ERR || prctl(PR_SET_DUMPABLE, 0) < 0)
                 return 1;
-        json_set_alloc_funcs(must_malloc, free);
+        loop_set_allocators();
         return run(argc == 2 ? preflight : reconcile);
 }

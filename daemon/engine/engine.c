@@ -895,9 +895,6 @@ int engine_main(struct conf *conf, const struct engine_api *api)
         struct engine e = { .conf = conf, .calls = api, .exit_status = EXIT_SUCCESS };
         int r;
 
-        /* What libevent does in the middle of things needs memory, too. Before anything else of it is used. */
-        event_set_mem_functions(must_malloc, must_realloc, free);
-        json_set_alloc_funcs(must_malloc, free);
         r = start(&e);
         if (r == -ENOMEM)
                 memory_end(0); /* not every part of the start says so */
