@@ -4,12 +4,11 @@
  */
 #pragma once
 
-#include <event2/event.h>
-
 #include "election/base/time.h"
+#include "system/loop.h"
 
 struct cadence {
-        struct event *timer;
+        struct loop_timer timer;
         void (*callback)(void *userdata);
         void *userdata;
         usec_t interval; /* 0 until it is started */
@@ -17,11 +16,11 @@ struct cadence {
         struct instant joined;
 };
 
-/* These two return 0 or -ENOMEM. @c must not move afterwards. */
-int cadence_init(struct cadence *c, struct event_base *base, void (*callback)(void *userdata),
-                 void *userdata);
+/* @c must not move afterwards. */
+void cadence_init(struct cadence *c, struct event_base *base, void (*callback)(void *userdata),
+                  void *userdata);
 /* Calls back once in each @interval from now on. Calls that a stall has missed are dropped. */
-int cadence_start(struct cadence *c, usec_t interval);
+void cadence_start(struct cadence *c, usec_t interval);
 
 /*
  * Something that recurs has woken the process at @now. If the call is due before the next such

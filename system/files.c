@@ -14,6 +14,7 @@
 #include "election/base/buffer.h"
 #include "election/base/charset.h"
 #include "election/base/cleanup.h"
+#include "election/base/memory.h"
 #include "system/io.h"
 
 enum {
@@ -145,9 +146,7 @@ int file_copy(const char *from, const char *to)
         out = open(to, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
         if (out < 0)
                 return -errno;
-        bytes = malloc(COPY_SIZE);
-        if (!bytes)
-                return -ENOMEM;
+        bytes = must_malloc(COPY_SIZE);
         while ((n = read(in, bytes, COPY_SIZE)) != 0) {
                 if (n < 0 && errno == EINTR)
                         continue;

@@ -11,6 +11,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "election/base/memory.h"
+
 enum {
         READ_ROUNDS_MAX = 64, /* of link_read() */
 };
@@ -238,17 +240,15 @@ int link_new_between(struct event_base *base, int fd_in, int fd_out,
                 r = make_nonblocking(fd_out);
         if (r < 0)
                 return r;
-        l = malloc(sizeof(*l));
-        if (!l)
-                return -ENOMEM;
+        l = must_malloc(sizeof(*l));
         *l = (struct link){
                 .fd_in = fd_in, .fd_out = fd_out, .events = events, .userdata = userdata
         };
-        l->in = malloc(LINK_LINE_MAX);
+        l->in = must_malloc(LINK_LINE_MAX);
         l->out = evbuffer_new();
         l->readable = event_new(base, fd_in, EV_READ | EV_PERSIST, on_readable, l);
         l->writable = event_new(base, fd_out, EV_WRITE | EV_PERSIST, on_writable, l);
-        if (!l->in || !l->out || !l->readable || !l->writable || event_add(l->readable, NULL) < 0)
+        if (event_add(l->readable, NULL) < 0)
                 return -ENOMEM;
         *ret = TAKE_PTR(l);
         return 0;

@@ -13,8 +13,9 @@
 #include <unistd.h>
 
 #include "election/base/buffer.h"
-#include "system/clock.h"
+#include "election/base/memory.h"
 #include "system/fork.h"
+#include "system/loop.h"
 #include "system/oom.h"
 
 enum {
@@ -34,7 +35,7 @@ struct process {
         int fd_output;
         struct event *ended;
         struct event *readable;
-        struct event *timeout;
+        struct loop_timer timeout;
         struct buffer output;
         bool line_skipping;
         bool timed_out;
@@ -49,8 +50,7 @@ static void process_free(struct process *p)
                 event_free(p->ended);
         if (p->readable)
                 event_free(p->readable);
-        if (p->timeout)
-                event_free(p->timeout);
+        loop_timer_done(&p->timeout);
         if (p->pidfd >= 0)
                 close(p->pidfd);
         if (p->fd_output >= 0)
@@ -214,38 +214,31 @@ static void on_ended(evutil_socket_t fd, short what, void *userdata)
                 p->options.on_done(&result, p->options.userdata);
 }
 
-static void on_timeout(evutil_socket_t fd, short what, void *userdata)
+static void on_timeout(void *userdata)
 {
         struct process *p = userdata;
         usec_t grace = p->timed_out ? 0 : p->options.grace;
-        struct timeval tv = timeval_of(grace);
 
-        (void)fd;
-        (void)what;
         p->timed_out = true;
-        if (grace == 0 || event_add(p->timeout, &tv) < 0)
-                (void)kill(-p->pid, SIGKILL); /* not reaped yet, so the number is ours */
-        else
-                (void)kill(-p->pid, SIGTERM);
+        if (grace > 0)
+                loop_timer_start(&p->timeout, grace);
+        (void)kill(-p->pid, grace > 0 ? SIGTERM : SIGKILL); /* not reaped yet, so the number is ours */
 }
 
 static int watch(struct event_base *base, struct process *p)
 {
         usec_t t = p->options.timeout;
-        struct timeval tv = timeval_of(t);
 
         p->pidfd = pidfd_open(p->pid, 0);
         if (p->pidfd < 0)
                 return -errno;
         p->ended = event_new(base, p->pidfd, EV_READ, on_ended, p);
         p->readable = event_new(base, p->fd_output, EV_READ | EV_PERSIST, on_readable, p);
-        p->timeout = event_new(base, -1, 0, on_timeout, p);
-        if (!p->ended || !p->readable || !p->timeout)
-                return -ENOMEM;
+        loop_timer_init(&p->timeout, base, on_timeout, p);
         if (event_add(p->ended, NULL) < 0 || event_add(p->readable, NULL) < 0)
                 return -ENOMEM;
-        if (t != USEC_INFINITY && event_add(p->timeout, &tv) < 0)
-                return -ENOMEM;
+        if (t != USEC_INFINITY)
+                loop_timer_start(&p->timeout, t);
         return 0;
 }
 
@@ -276,9 +269,7 @@ int process_start(struct event_base *base, const struct process_options *options
         int r;
 
         assert(!options->argv != !options->function);
-        p = malloc(sizeof(*p));
-        if (!p)
-                return -ENOMEM;
+        p = must_malloc(sizeof(*p));
         *p = (struct process){ .pidfd = -1, .fd_output = -1, .options = *options };
         p->options.on_free = NULL; /* not before it has started */
         r = spawn(p);
@@ -304,5 +295,5 @@ void process_cancel(struct process *p)
         p->options.on_done = NULL;
         p->options.on_line = NULL;
         event_del(p->readable);
-        event_del(p->timeout);
+        loop_timer_stop(&p->timeout);
 }

@@ -6,6 +6,7 @@
 #include <stdint.h>
 #include <unistd.h>
 
+#include "election/base/memory.h"
 #include "system/clock.h"
 
 struct timer {
@@ -48,15 +49,13 @@ int timer_new(struct event_base *base, void (*callback)(void *userdata), void *u
         _cleanup_(timer_freep)
         struct timer *t = NULL;
 
-        t = malloc(sizeof(*t));
-        if (!t)
-                return -ENOMEM;
+        t = must_malloc(sizeof(*t));
         *t = (struct timer){ .at = INSTANT_FOREVER, .callback = callback, .userdata = userdata };
         t->fd = clock_timer_new();
         if (t->fd < 0)
                 return t->fd;
         t->event = event_new(base, t->fd, EV_READ | EV_PERSIST, on_expired, t);
-        if (!t->event || event_add(t->event, NULL) < 0)
+        if (event_add(t->event, NULL) < 0)
                 return -ENOMEM;
         *ret = TAKE_PTR(t);
         return 0;

@@ -1,7 +1,6 @@
 /* The HTTP interface of the engine: its start and end, and the events that the engine passes to it. */
 #include "daemon/api/api.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -10,6 +9,7 @@
 #include "daemon/api/routes.h"
 #include "daemon/api/status/history.h"
 #include "daemon/api/tls.h"
+#include "election/base/memory.h"
 #include "system/clock.h"
 
 static void enter(void *api, struct http_request *r)
@@ -43,22 +43,14 @@ static int api_open(struct engine *e, struct api **ret)
         static const struct gate_calls calls = { route_serve, api_keys_unauthorized, api_keys_no_answer };
         const struct conf *conf = engine_conf(e);
         struct endpoint at[HTTP_LISTENERS_MAX];
-        struct api *a = calloc(1, sizeof(*a));
-        int r;
+        struct api *a = must_alloc(1, sizeof(*a));
 
-        if (!a)
-                return -ENOMEM;
         a->engine = e;
         a->conf = conf;
         a->port = a->port_first = conf_member_by_id(conf, conf->self)->api_port;
         a->stats.started = clock_wall();
         a->gate = gate_new(a, &calls);
-        r = http_new(engine_base(e), at, places_of(conf, a->port, at), enter, a, &a->http);
-        if (r < 0) {
-                gate_free(a->gate);
-                free(a);
-                return r;
-        }
+        a->http = http_new(engine_base(e), at, places_of(conf, a->port, at), enter, a);
         http_use_tls(a->http, engine_tls(e));
         api_members_changed(a);
         *ret = a;

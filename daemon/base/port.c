@@ -12,6 +12,7 @@
 #include "daemon/base/sockaddr.h"
 #include "election/base/memory.h"
 #include "election/base/names.h"
+#include "system/loop.h"
 
 enum {
         AGAIN_USEC = 200000, /* between two tries */
@@ -22,7 +23,7 @@ struct port {
         struct port_config config;
         int fd; /* -1: it could not be opened yet */
         struct event *readable;
-        struct event *again;
+        struct loop_timer again;
         unsigned n_tries;
         bool is_deaf;
 };
@@ -53,30 +54,26 @@ static void say_success(const struct port *p)
 
 static void try(struct port *p)
 {
-        const struct timeval wait = { .tv_usec = AGAIN_USEC };
-        int fd = p->config.open(&p->config.at), r;
+        int fd = p->config.open(&p->config.at);
 
         p->n_tries++;
         if (fd < 0) {
                 if (p->n_tries == TRIES_QUIET)
                         complain(p, fd);
-                r = evtimer_add(p->again, &wait);
-                assert(r == 0); /* fails only without memory */
+                loop_timer_start(&p->again, AGAIN_USEC);
                 return;
         }
         if (p->n_tries >= TRIES_QUIET)
                 say_success(p);
         p->fd = fd;
-        p->readable = event_new(event_get_base(p->again), fd, EV_READ | EV_PERSIST,
+        p->readable = event_new(event_get_base(p->again.event), fd, EV_READ | EV_PERSIST,
                                 p->config.readable, p->config.userdata);
-        assert(p->readable); /* as above */
+        assert(p->readable); /* fails only without memory */
         port_set_deaf(p, p->is_deaf);
 }
 
-static void on_again(evutil_socket_t fd, short what, void *userdata)
+static void on_again(void *userdata)
 {
-        (void)fd;
-        (void)what;
         try(userdata);
 }
 
@@ -85,8 +82,7 @@ struct port *port_new(struct event_base *base, const struct port_config *config)
         struct port *p = must_alloc(1, sizeof(*p));
 
         *p = (struct port){ .config = *config, .fd = -1 };
-        p->again = evtimer_new(base, on_again, p);
-        assert(p->again); /* fails only without memory */
+        loop_timer_init(&p->again, base, on_again, p);
         try(p);
         return p;
 }
@@ -97,7 +93,7 @@ void port_free(struct port *p)
                 return;
         if (p->readable)
                 event_free(p->readable);
-        event_free(p->again);
+        loop_timer_done(&p->again);
         if (p->fd >= 0)
                 (void)close(p->fd); /* nothing that was written waits in it */
         free(p);

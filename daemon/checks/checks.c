@@ -14,6 +14,7 @@
 #include "daemon/checks/tally.h"
 #include "election/base/memory.h"
 #include "system/clock.h"
+#include "system/loop.h"
 
 /* Behind its timeout a look is ended, and says so. One that hangs in the kernel does not. */
 #define STUCK_AFTER (2 * USEC_PER_SEC)
@@ -24,7 +25,7 @@ struct check {
         struct checks *all;
         struct tally tally;
         struct perfdata perfdata; /* of the last result */
-        struct event *timer;
+        struct loop_timer timer;
         uint64_t look; /* the id of the one under way; 0: none */
         struct instant began;
         bool is_void; /* it was begun in another role */
@@ -39,12 +40,13 @@ struct checks {
         struct check *list[CONF_CHECKS_MAX];
         size_t n;
         uint64_t last_look;
-        struct event *sum; /* comes when a tally has changed */
+        struct loop_timer sum; /* comes when a tally has changed */
         struct failover_findings told;
         char hook_problem[FAILOVER_REASON_SIZE]; /* of one that is being retried */
         char hook_failures[CONF_HOOKS_MAX][FAILOVER_REASON_SIZE]; /* of those that are not */
         struct result hook_programs; /* see probe_start_hooks() */
-        struct event *hooks_timer, *hooks_probe;
+        struct loop_timer hooks_timer;
+        struct event *hooks_probe;
 };
 
 static bool applies(const struct check *c, enum failover_state state)
@@ -65,14 +67,6 @@ static bool is_excused(const struct check *c)
         if (c->tally.conf->when == CONF_WHEN_STANDBY)
                 return state != FAILOVER_STANDBY;
         return state != FAILOVER_MASTER && !failover_stands_by(state);
-}
-
-/* In the engine libevent does not come back without memory. */
-static void arm(struct event *timer, usec_t wait)
-{
-        const struct timeval tv = timeval_of(wait);
-
-        (void)evtimer_add(timer, &tv);
 }
 
 /* Results. */
@@ -119,14 +113,12 @@ static bool same_sum(const struct failover_checks *a, const struct failover_chec
                strcmp(a->problem, b->problem) == 0;
 }
 
-static void on_sum(evutil_socket_t fd, short what, void *userdata)
+static void on_sum(void *userdata)
 {
         struct checks *all = userdata;
         const struct failover_findings now = { .as_master = sum_in(all, FAILOVER_MASTER),
                                                .as_standby = sum_in(all, FAILOVER_STANDBY) };
 
-        (void)fd;
-        (void)what;
         if (same_sum(&now.as_master, &all->told.as_master) &&
             same_sum(&now.as_standby, &all->told.as_standby))
                 return;
@@ -173,14 +165,15 @@ static void count(struct check *c, struct result result)
                 tell(c, LOG_WARNING, "gave no usable result");
                 c->quiet_until = instant_after(c->began, UNKNOWN_TOLD_EVERY);
         }
-        event_active(c->all->sum, EV_TIMEOUT, 0);
+        loop_timer_trigger(&c->all->sum);
 }
 
 static void end_look(struct check *c, struct result result)
 {
         count(c, result);
         c->look = 0;
-        arm(c->timer, instant_until(instant_after(c->began, c->tally.conf->interval), clock_now()));
+        loop_timer_start(&c->timer, instant_until(instant_after(c->began, c->tally.conf->interval),
+                                                  clock_now()));
 }
 
 /* Looks. */
@@ -215,7 +208,7 @@ static int start_probe(struct check *c)
         if (fd < 0)
                 return fd;
         c->probe = event_new(c->all->config.base, fd, EV_READ, on_probed, c);
-        (void)event_add(c->probe, NULL); /* as in arm() */
+        (void)event_add(c->probe, NULL); /* fails only without memory */
         return 0;
 }
 
@@ -274,7 +267,7 @@ void checks_retrying(struct checks *all, const json_t *message)
                 return;
         (void)snprintf(all->hook_problem, sizeof(all->hook_problem), "%s%s", reason,
                        reason[0] ? "; it is being retried" : ""); /* may be cut */
-        event_active(all->sum, EV_TIMEOUT, 0);
+        loop_timer_trigger(&all->sum);
 }
 
 void checks_hook_ended(struct checks *all, size_t hook, const char *failure)
@@ -285,13 +278,13 @@ void checks_hook_ended(struct checks *all, size_t hook, const char *failure)
         if (failure)
                 (void)snprintf(text, FAILOVER_REASON_SIZE, "%s",
                                result_of(RESULT_CRITICAL, "hook %s", failure).text);
-        event_active(all->sum, EV_TIMEOUT, 0);
+        loop_timer_trigger(&all->sum);
 }
 
 void checks_forget_hooks(struct checks *all)
 {
         memset(all->hook_failures, 0, sizeof(all->hook_failures));
-        event_active(all->sum, EV_TIMEOUT, 0);
+        loop_timer_trigger(&all->sum);
 }
 
 static void on_hooks_probed(evutil_socket_t fd, short what, void *userdata)
@@ -303,23 +296,21 @@ static void on_hooks_probed(evutil_socket_t fd, short what, void *userdata)
         if (read(fd, &result, sizeof(result)) == (ssize_t)sizeof(result))
                 all->hook_programs = result;
         close_probe(TAKE_PTR(all->hooks_probe));
-        arm(all->hooks_timer, HOOKS_PROBED_EVERY);
-        event_active(all->sum, EV_TIMEOUT, 0);
+        loop_timer_start(&all->hooks_timer, HOOKS_PROBED_EVERY);
+        loop_timer_trigger(&all->sum);
 }
 
-static void on_hooks_timer(evutil_socket_t fd, short what, void *userdata)
+static void on_hooks_timer(void *userdata)
 {
         struct checks *all = userdata;
         int probe = probe_start_hooks(all->service);
 
-        (void)fd;
-        (void)what;
         if (probe < 0) {
-                arm(all->hooks_timer, HOOKS_PROBED_EVERY);
+                loop_timer_start(&all->hooks_timer, HOOKS_PROBED_EVERY);
                 return;
         }
         all->hooks_probe = event_new(all->config.base, probe, EV_READ, on_hooks_probed, all);
-        (void)event_add(all->hooks_probe, NULL); /* as in arm() */
+        (void)event_add(all->hooks_probe, NULL); /* fails only without memory */
 }
 
 static void begin_look(struct check *c)
@@ -333,18 +324,16 @@ static void begin_look(struct check *c)
         if (r < 0)
                 end_look(c, result_of(RESULT_UNKNOWN, "cannot start it: %s", strerror(-r)));
         else
-                arm(c->timer, c->tally.conf->timeout + STUCK_AFTER);
+                loop_timer_start(&c->timer, c->tally.conf->timeout + STUCK_AFTER);
 }
 
-static void on_timer(evutil_socket_t fd, short what, void *userdata)
+static void on_timer(void *userdata)
 {
         struct check *c = userdata;
 
-        (void)fd;
-        (void)what;
         if (c->look != 0) {
                 count(c, result_of(RESULT_UNKNOWN, "it hangs and cannot be killed"));
-                arm(c->timer, c->tally.conf->interval);
+                loop_timer_start(&c->timer, c->tally.conf->interval);
         } else if (applies(c, c->all->state)) {
                 begin_look(c);
         }
@@ -361,8 +350,8 @@ void checks_moved(struct checks *all, enum failover_state state)
                 c->perfdata.n = 0;
                 c->is_void = true;
                 if (c->look == 0)
-                        arm(c->timer, 0);
-                event_active(all->sum, EV_TIMEOUT, 0);
+                        loop_timer_start(&c->timer, 0);
+                loop_timer_trigger(&all->sum);
         }
         all->state = state;
 }
@@ -418,7 +407,7 @@ static struct check *take_check(struct checks *all, const struct conf_check *con
                         return TAKE_PTR(all->list[i]);
         c = must_alloc(1, sizeof(*c));
         c->all = all;
-        c->timer = evtimer_new(all->config.base, on_timer, c);
+        loop_timer_init(&c->timer, all->config.base, on_timer, c);
         return c;
 }
 
@@ -430,7 +419,7 @@ static void free_list(struct checks *all)
                 if (!c)
                         continue;
                 close_probe(c->probe);
-                event_free(c->timer);
+                loop_timer_done(&c->timer);
                 free(c);
         }
 }
@@ -440,9 +429,9 @@ static void restart_hooks_probe(struct checks *all)
         const struct conf_service *s = all->service;
 
         close_probe(TAKE_PTR(all->hooks_probe));
-        (void)evtimer_del(all->hooks_timer); /* fails only without a base */
+        loop_timer_stop(&all->hooks_timer);
         if (s->n_hooks > 0 && conf_service_has_member(s, all->config.conf->self))
-                arm(all->hooks_timer, 0);
+                loop_timer_start(&all->hooks_timer, 0);
         else
                 all->hook_programs = (struct result){ .status = RESULT_OK };
 }
@@ -457,13 +446,13 @@ void checks_configure(struct checks *all)
                 list[i] = take_check(all, s->checks[i]);
                 list[i]->tally.conf = s->checks[i];
                 if (list[i]->look == 0)
-                        arm(list[i]->timer, 0);
+                        loop_timer_start(&list[i]->timer, 0);
         }
         free_list(all);
         memcpy(all->list, list, sizeof(list));
         all->n = n;
         restart_hooks_probe(all);
-        event_active(all->sum, EV_TIMEOUT, 0);
+        loop_timer_trigger(&all->sum);
 }
 
 struct checks *checks_new(const struct checks_config *config)
@@ -474,8 +463,8 @@ struct checks *checks_new(const struct checks_config *config)
         all->service = config->conf->services[config->service];
         /* Answers for another service, or for the engine before this one, match no look. */
         all->last_look = entropy_number() >> 2;
-        all->sum = event_new(config->base, -1, 0, on_sum, all);
-        all->hooks_timer = evtimer_new(config->base, on_hooks_timer, all);
+        loop_timer_init(&all->sum, config->base, on_sum, all);
+        loop_timer_init(&all->hooks_timer, config->base, on_hooks_timer, all);
         checks_configure(all);
         return all;
 }
@@ -486,7 +475,7 @@ void checks_free(struct checks *all)
                 return;
         free_list(all);
         close_probe(all->hooks_probe);
-        event_free(all->hooks_timer);
-        event_free(all->sum);
+        loop_timer_done(&all->hooks_timer);
+        loop_timer_done(&all->sum);
         free(all);
 }

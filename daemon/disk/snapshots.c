@@ -17,8 +17,8 @@
 
 #include "daemon/disk/snapshots-thread.h"
 #include "election/base/memory.h"
-#include "system/clock.h"
 #include "system/fork.h"
+#include "system/loop.h"
 
 enum {
         CHILD_NICE = 10,
@@ -41,7 +41,7 @@ struct snapshots {
         pid_t pid;
         int pid_fd;
         struct event *ended;
-        struct event *deadline;
+        struct loop_timer deadline;
         bool is_late;
         int result; /* of a child that failed, while the thread removes what it has left */
         struct snapshots_take take;
@@ -100,12 +100,10 @@ static void forget_child(struct snapshots *s)
 {
         if (s->ended)
                 event_free(s->ended);
-        if (s->deadline)
-                event_free(s->deadline);
+        loop_timer_done(&s->deadline);
         if (s->pid_fd >= 0)
                 (void)close(s->pid_fd); /* refers to a process: nothing can be lost */
         s->ended = NULL;
-        s->deadline = NULL;
         s->pid_fd = -1;
         s->pid = 0;
 }
@@ -162,28 +160,24 @@ static void on_child_ended(evutil_socket_t fd, short what, void *userdata)
                 s->take.done(s->take.done_userdata, s->take.id, 0);
 }
 
-static void on_deadline(evutil_socket_t fd, short what, void *userdata)
+static void on_deadline(void *userdata)
 {
         struct snapshots *s = userdata;
 
-        (void)fd;
-        (void)what;
         s->is_late = true;
         kill_child(s);
 }
 
 static int watch_child(struct snapshots *s, usec_t deadline)
 {
-        struct timeval tv = timeval_of(deadline);
-
         s->pid_fd = pidfd_open(s->pid, 0);
         if (s->pid_fd < 0)
                 return -errno;
         s->ended = event_new(s->base, s->pid_fd, EV_READ | EV_PERSIST, on_child_ended, s);
-        s->deadline = evtimer_new(s->base, on_deadline, s);
-        if (!s->ended || !s->deadline || event_add(s->ended, NULL) < 0 ||
-            evtimer_add(s->deadline, &tv) < 0)
+        loop_timer_init(&s->deadline, s->base, on_deadline, s);
+        if (event_add(s->ended, NULL) < 0)
                 return -ENOMEM;
+        loop_timer_start(&s->deadline, deadline);
         return 0;
 }
 
@@ -380,7 +374,7 @@ int snapshots_new(struct event_base *base, const char *dir, struct snapshot_id l
                 return r;
         s->thread_event = event_new(base, snapshots_thread_fd(s->thread), EV_READ | EV_PERSIST,
                                     on_thread, s);
-        if (!s->thread_event || event_add(s->thread_event, NULL) < 0)
+        if (event_add(s->thread_event, NULL) < 0)
                 return -ENOMEM;
         *ret = TAKE_PTR(s);
         return 0;

@@ -65,7 +65,7 @@ static void persist(struct engine *e, const struct raft_persist *p)
 {
         size_t n = p->first ? (size_t)(p->last - p->first + 1) : 0;
         _cleanup_(freep)
-        struct wal_entry *entries = calloc(n ? n : 1, sizeof(*entries));
+        struct wal_entry *entries = must_alloc(n, sizeof(*entries));
         struct wal_batch batch = { .has_hard_state = p->has_hard_state,
                                    .term = p->term,
                                    .vote = p->vote,
@@ -75,9 +75,9 @@ static void persist(struct engine *e, const struct raft_persist *p)
                                    .truncate_from = p->truncate_from,
                                    .entries = entries,
                                    .n_entries = n };
-        int r = entries ? 0 : -ENOMEM;
+        int r;
 
-        for (size_t i = 0; r == 0 && i < n; i++) {
+        for (size_t i = 0; i < n; i++) {
                 const struct raft_entry *entry = node_entry_at(e->node, p->first + i);
 
                 entries[i] = (struct wal_entry){ .index = entry->index,
@@ -86,8 +86,7 @@ static void persist(struct engine *e, const struct raft_persist *p)
                                                  .bytes = entry->bytes,
                                                  .n = entry->n };
         }
-        if (r == 0)
-                r = disk_submit(e->disk, p->generation, &batch);
+        r = disk_submit(e->disk, p->generation, &batch);
         engine_snapshot_recording(e, p);
         if (r < 0) {
                 (void)log_error(r, "cannot write the log; the engine exits, so that it acknowledges nothing more");
@@ -251,7 +250,6 @@ static void carry_out(struct engine *e, const struct node_effect *effect)
 static void arm_timer(struct engine *e)
 {
         struct instant deadline = node_deadline(e->node);
-        struct timeval tv;
         usec_t wait;
 
         if (e->timer_at.usec == deadline.usec)
@@ -261,14 +259,10 @@ static void arm_timer(struct engine *e)
         wait = instant_until(deadline, clock_now());
         if (wait > TIMER_MAX)
                 wait = TIMER_MAX;
-        tv = timeval_of(wait);
         e->timer_at = deadline;
         e->vitals.timer_due = instant_after(clock_now(), wait);
         (void)event_base_update_cache_time(e->base); /* or the timer is early by this turn */
-        if (evtimer_add(e->timer, &tv) < 0) {
-                (void)log_error(-ENOMEM, "cannot arm the timer");
-                stop(e, EXIT_FAILURE);
-        }
+        loop_timer_start(&e->timer, wait);
 }
 
 /* How many clients an effect speaks to. */
@@ -333,7 +327,7 @@ static void begin_turn(struct engine *e)
 {
         e->is_in_turn = true;
         e->turn_began = clock_now();
-        event_active(e->turn_end, EV_TIMEOUT, 0); /* behind all that is active already */
+        loop_timer_trigger(&e->turn_end); /* behind all that is active already */
 }
 
 void engine_feed(struct engine *e, struct node_event *event)
@@ -364,22 +358,18 @@ void engine_history_add(struct engine *e, const struct history_event *event)
 
 /* Events. */
 
-static void on_timer(evutil_socket_t fd, short what, void *userdata)
+static void on_timer(void *userdata)
 {
         struct engine *e = userdata;
 
-        (void)fd;
-        (void)what;
         engine_vitals_timer_ended(e);
         e->timer_at = INSTANT_FOREVER;
         if (!e->is_in_turn)
                 begin_turn(e);
 }
 
-static void on_turn_end(evutil_socket_t fd, short what, void *userdata)
+static void on_turn_end(void *userdata)
 {
-        (void)fd;
-        (void)what;
         end_turn(userdata);
 }
 
@@ -579,12 +569,10 @@ static void follow_members(struct engine *e)
 }
 
 /* Effects are carried out one after the other; what would begin a new event waits until then. */
-static void on_later(evutil_socket_t fd, short what, void *userdata)
+static void on_later(void *userdata)
 {
         struct engine *e = userdata;
 
-        (void)fd;
-        (void)what;
         if (e->is_list_new) {
                 e->is_list_new = false;
                 follow_members(e);
@@ -596,29 +584,27 @@ static void on_later(evutil_socket_t fd, short what, void *userdata)
 
 void engine_come_later(struct engine *e)
 {
-        event_active(e->later, EV_TIMEOUT, 0);
+        loop_timer_trigger(&e->later);
 }
 
 /* A leader that just ends is missed by the others for an election timeout. */
 static void on_terminate(evutil_socket_t fd, short what, void *userdata)
 {
-        const struct timeval limit = { .tv_usec = RESIGN_MAX };
         struct engine *e = userdata;
 
         (void)fd;
         (void)what;
-        if (e->is_ending || !is_leader(e) || evtimer_add(e->ending, &limit) < 0) {
+        if (e->is_ending || !is_leader(e)) {
                 stop(e, EXIT_SUCCESS);
                 return;
         }
         e->is_ending = true;
+        loop_timer_start(&e->ending, RESIGN_MAX);
         engine_feed(e, &(struct node_event){ .type = NODE_RESIGN });
 }
 
-static void on_ending(evutil_socket_t fd, short what, void *userdata)
+static void on_ending(void *userdata)
 {
-        (void)fd;
-        (void)what;
         stop(userdata, EXIT_SUCCESS);
 }
 
@@ -724,7 +710,7 @@ static void on_hello(struct engine *e, json_t *message)
         }
         engine_gossip_start(e);
         (void)link_send(e->link, json_pack("{s:s}", "type", "ready"));
-        (void)cadence_start(&e->alive, USEC_PER_SEC); /* without it nobody expects to hear us */
+        cadence_start(&e->alive, USEC_PER_SEC);
         engine_feed(e, &(struct node_event){ .type = NODE_TIMEOUT });
 }
 
@@ -783,18 +769,15 @@ static void on_link_closed(struct link *l, int r, void *userdata)
 
 /* Start and end. */
 
-static int name_things(struct engine *e)
+static void name_things(struct engine *e)
 {
         size_t n = e->conf->n_services;
 
-        e->service_names = calloc(n ? n : 1, sizeof(*e->service_names));
-        if (!e->service_names)
-                return -ENOMEM;
+        e->service_names = must_alloc(n, sizeof(*e->service_names));
         for (size_t i = 0; i < n; i++)
                 e->service_names[i] = e->conf->services[i]->name;
         e->names.services = e->service_names;
         e->names.n_services = n;
-        return 0;
 }
 
 /*
@@ -824,31 +807,31 @@ static int start(struct engine *e)
         if (!e->base)
                 return -ENOMEM;
         (void)event_base_priority_init(e->base, 2); /* cannot fail before the first event */
-        e->timer = evtimer_new(e->base, on_timer, e);
+        loop_timer_init(&e->timer, e->base, on_timer, e);
         e->timer_at = INSTANT_FOREVER;
-        e->turn_end = event_new(e->base, -1, 0, on_turn_end, e);
-        e->later = event_new(e->base, -1, 0, on_later, e);
+        loop_timer_init(&e->turn_end, e->base, on_turn_end, e);
+        loop_timer_init(&e->later, e->base, on_later, e);
         e->terminate = evsignal_new(e->base, SIGTERM, on_terminate, e);
-        e->ending = evtimer_new(e->base, on_ending, e);
-        if (!e->timer || !e->turn_end || !e->later || !e->terminate || !e->ending ||
-            cadence_init(&e->alive, e->base, on_alive, e) < 0 ||
-            evsignal_add(e->terminate, NULL) < 0)
+        loop_timer_init(&e->ending, e->base, on_ending, e);
+        cadence_init(&e->alive, e->base, on_alive, e);
+        if (evsignal_add(e->terminate, NULL) < 0)
                 return -ENOMEM;
         (void)signal(SIGPIPE, SIG_IGN); /* cannot fail for this signal */
-        r = name_things(e);
-        if (r < 0)
-                return r;
+        name_things(e);
         r = engine_log_open(e);
         if (r < 0)
                 return r;
         e->disk_event = event_new(e->base, disk_fd(e->disk), EV_READ | EV_PERSIST, on_disk, e);
-        if (!e->disk_event || event_add(e->disk_event, NULL) < 0)
+        if (event_add(e->disk_event, NULL) < 0)
                 return -ENOMEM;
         fd = link_fd_inherited();
         if (fd < 0)
                 return log_error(fd, "the engine must be started by the executor, not by hand");
         r = link_new(e->base, fd, 0, &link_events, e, &e->link);
-        return r < 0 ? r : engine_handlers_start(e);
+        if (r < 0)
+                return r;
+        engine_handlers_start(e);
+        return 0;
 }
 
 static void done(struct engine *e)
@@ -867,16 +850,12 @@ static void done(struct engine *e)
                 event_free(e->disk_event);
         if (e->disk)
                 disk_stop(e->disk);
-        if (e->timer)
-                event_free(e->timer);
-        if (e->turn_end)
-                event_free(e->turn_end);
-        if (e->later)
-                event_free(e->later);
+        loop_timer_done(&e->timer);
+        loop_timer_done(&e->turn_end);
+        loop_timer_done(&e->later);
         if (e->terminate)
                 event_free(e->terminate);
-        if (e->ending)
-                event_free(e->ending);
+        loop_timer_done(&e->ending);
         cadence_done(&e->alive);
         snapshots_free(e->snapshots);
         engine_etcd_done(e);

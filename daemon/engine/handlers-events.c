@@ -39,12 +39,10 @@ static void tell(struct engine *e, const char *event, const struct node_note *no
         handlers_failover(e->handlers, event, object);
 }
 
-static void on_leaderless(evutil_socket_t fd, short what, void *userdata)
+static void on_leaderless(void *userdata)
 {
         struct engine *e = userdata;
 
-        (void)fd;
-        (void)what;
         e->is_quorum_lost = true;
         tell(e, "quorum-lost", NULL, e->conf->self);
 }
@@ -53,15 +51,13 @@ static void on_leaderless(evutil_socket_t fd, short what, void *userdata)
 static void leader_changed(struct engine *e, bool has_leader)
 {
         usec_t wait = QUORUM_LOST_TIMEOUTS * e->conf->cluster.election_timeout;
-        const struct timeval tv = timeval_of(wait);
 
         if (!has_leader) {
-                if (e->had_leader && !e->is_quorum_lost && !evtimer_pending(e->leaderless, NULL) &&
-                    evtimer_add(e->leaderless, &tv) < 0)
-                        (void)log_warning(-ENOMEM, "cannot notify handlers that the quorum is lost");
+                if (e->had_leader && !e->is_quorum_lost && !loop_timer_is_pending(&e->leaderless))
+                        loop_timer_start(&e->leaderless, wait);
                 return;
         }
-        (void)evtimer_del(e->leaderless); /* it exists */
+        loop_timer_stop(&e->leaderless);
         e->had_leader = true;
         if (e->is_quorum_lost)
                 tell(e, "quorum-back", NULL, e->conf->self);
@@ -240,15 +236,14 @@ void engine_handlers_joined(struct engine *e)
         member_changed(e, e->conf->node.name, GOSSIP_MEMBER_JOINED);
 }
 
-int engine_handlers_start(struct engine *e)
+void engine_handlers_start(struct engine *e)
 {
-        e->leaderless = evtimer_new(e->base, on_leaderless, e);
-        return e->leaderless ? handlers_new(e->base, e->conf, e->link, &e->handlers) : -ENOMEM;
+        loop_timer_init(&e->leaderless, e->base, on_leaderless, e);
+        e->handlers = handlers_new(e->base, e->conf, e->link);
 }
 
 void engine_handlers_done(struct engine *e)
 {
         handlers_free(e->handlers);
-        if (e->leaderless)
-                event_free(e->leaderless);
+        loop_timer_done(&e->leaderless);
 }

@@ -13,6 +13,7 @@
 #include "daemon/engine/handlers-coalesce.h"
 #include "election/base/memory.h"
 #include "system/clock.h"
+#include "system/loop.h"
 
 enum {
         VARIABLE_SIZE = 64 + GOSSIP_TAGS_BYTES_MAX, /* bytes for the name of a variable */
@@ -44,7 +45,7 @@ struct handlers {
         struct link *link;
         json_t *self; /* the variables about us */
         struct coalesce *coalesce;
-        struct event *timer; /* for what it gathers */
+        struct loop_timer timer; /* for what it gathers */
         uint64_t n_ids;
         struct sent *sent;
         size_t n_sent;
@@ -467,18 +468,15 @@ static void arm_timer(struct handlers *h)
 {
         struct instant deadline = coalesce_deadline(h->coalesce);
         usec_t wait = instant_until(deadline, clock_now());
-        struct timeval tv = timeval_of(wait);
 
-        if (deadline.usec != INSTANT_FOREVER.usec && evtimer_add(h->timer, &tv) < 0)
-                (void)log_error(-ENOMEM, "cannot arm the timer of the handlers");
+        if (deadline.usec != INSTANT_FOREVER.usec)
+                loop_timer_start(&h->timer, wait);
 }
 
-static void on_timer(evutil_socket_t fd, short what, void *userdata)
+static void on_timer(void *userdata)
 {
         struct handlers *h = userdata;
 
-        (void)fd;
-        (void)what;
         coalesce_flush(h->coalesce, clock_now());
         arm_timer(h);
 }
@@ -507,23 +505,18 @@ void handlers_event(struct handlers *h, const char *name, struct raw payload, ui
         arm_timer(h);
 }
 
-int handlers_new(struct event_base *base, const struct conf *conf, struct link *link,
-                 struct handlers **ret)
+struct handlers *handlers_new(struct event_base *base, const struct conf *conf, struct link *link)
 {
         static const struct coalesce_events events = { on_members, on_event };
-        _cleanup_(handlers_freep)
         struct handlers *h = must_alloc(1, sizeof(*h));
 
         h->base = base;
         h->conf = conf;
         h->link = link;
         h->coalesce = coalesce_new(&events, h);
-        h->timer = evtimer_new(base, on_timer, h);
-        if (!h->timer)
-                return -ENOMEM;
+        loop_timer_init(&h->timer, base, on_timer, h);
         handlers_set_tags(h, NULL, 0);
-        *ret = TAKE_PTR(h);
-        return 0;
+        return h;
 }
 
 void handlers_free(struct handlers *h)
@@ -532,8 +525,7 @@ void handlers_free(struct handlers *h)
                 return;
         for (size_t i = 0; i < h->n_sent; i++)
                 close_question(h->sent[i].question);
-        if (h->timer)
-                event_free(h->timer);
+        loop_timer_done(&h->timer);
         coalesce_free(h->coalesce);
         json_decref(h->self);
         free(h->sent);

@@ -23,11 +23,9 @@ enum {
 
 struct handlers;
 
-/* @conf and @link must live as long as it. Returns 0 or -ENOMEM. */
-int handlers_new(struct event_base *base, const struct conf *conf, struct link *link,
-                 struct handlers **ret);
+/* @conf and @link must live as long as it. */
+struct handlers *handlers_new(struct event_base *base, const struct conf *conf, struct link *link);
 void handlers_free(struct handlers *h);
-DEFINE_CLEANUP(struct handlers *, handlers_free)
 
 /* Ours, for SERF_SELF_ROLE and SERF_TAG_*; again when they change. */
 void handlers_set_tags(struct handlers *h, const struct gossip_tag *tags, size_t n);

@@ -12,6 +12,7 @@
 #include "election/describe.h"
 #include "election/snapshot.h"
 #include "system/cadence.h"
+#include "system/loop.h"
 
 struct engine_etcd;
 struct event;
@@ -73,15 +74,15 @@ struct engine {
         struct endpoint home; /* of this member, as the files had it at the start */
         char dir[CONF_PATH_SIZE + 8]; /* of the log and the snapshots */
         struct event_base *base;
-        struct event *timer;
+        struct loop_timer timer;
         struct instant timer_at; /* when it comes; INSTANT_FOREVER: it is not armed */
-        struct event *turn_end; /* comes when all that the loop has found was fed */
+        struct loop_timer turn_end; /* comes when all that the loop has found was fed */
         bool is_in_turn; /* something was fed since turn_end came last */
         struct instant turn_began;
-        struct event *later; /* what must not be done while effects are carried out */
+        struct loop_timer later; /* what must not be done while effects are carried out */
         struct event *disk_event;
         struct event *terminate;
-        struct event *ending; /* comes when nobody has taken over the leadership in time */
+        struct loop_timer ending; /* comes when nobody has taken over the leadership in time */
         bool is_ending;
         struct cadence alive; /* tells the executor that the loop runs */
         bool is_preferred; /* our session has our priority */
@@ -110,7 +111,7 @@ struct engine {
         struct node *node;
         struct checks *checks[SERVICES_MAX];
         struct handlers *handlers;
-        struct event *leaderless; /* comes when no leader was known for too long: */
+        struct loop_timer leaderless; /* comes when no leader was known for too long: */
         bool is_quorum_lost; /* then handlers were told so */
         bool had_leader;
         bool has_asked; /* for pre-votes, since the role changed last */
@@ -272,7 +273,7 @@ unsigned engine_members_peers(const struct engine *e, struct peers_member ret[ME
 
 /* handlers-events.c */
 
-int engine_handlers_start(struct engine *e);
+void engine_handlers_start(struct engine *e);
 void engine_handlers_done(struct engine *e);
 /* Runs the handlers that want to hear of @note. */
 void engine_handlers_noted(struct engine *e, const struct node_note *note);

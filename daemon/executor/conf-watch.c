@@ -167,10 +167,8 @@ void conf_watch_members_changed(struct executor *x)
                 conf_watch_tell(x);
 }
 
-static void on_settled(evutil_socket_t fd, short what, void *userdata)
+static void on_settled(void *userdata)
 {
-        (void)fd;
-        (void)what;
         start_reader(userdata);
 }
 
@@ -186,7 +184,6 @@ static bool may_matter(const struct executor *x, const struct inotify_event *e)
 
 static void on_changed(evutil_socket_t fd, short what, void *userdata)
 {
-        const struct timeval settle = timeval_of(SETTLE);
         alignas(struct inotify_event) char bytes[4096];
         ssize_t n = read(fd, bytes, sizeof(bytes));
         struct executor *x = userdata;
@@ -196,7 +193,7 @@ static void on_changed(evutil_socket_t fd, short what, void *userdata)
                 const struct inotify_event *e = (const void *)(bytes + at);
 
                 if (may_matter(x, e))
-                        (void)event_add(x->conf_watch.settled, &settle); /* or a reload shows it */
+                        loop_timer_start(&x->conf_watch.settled, SETTLE);
                 at += sizeof(*e) + e->len;
         }
 }
@@ -208,13 +205,8 @@ static int open_watch(struct executor *x)
 
         if (fd < 0)
                 return -errno;
-        w->settled = event_new(x->base, -1, 0, on_settled, x);
-        if (w->settled)
-                w->changed = event_new(x->base, fd, EV_READ | EV_PERSIST, on_changed, x);
-        if (!w->changed) {
-                (void)close(fd); /* never used */
-                return -ENOMEM;
-        }
+        loop_timer_init(&w->settled, x->base, on_settled, x);
+        w->changed = event_new(x->base, fd, EV_READ | EV_PERSIST, on_changed, x);
         return event_add(w->changed, NULL) < 0 ? -ENOMEM : 0;
 }
 
@@ -236,8 +228,7 @@ void conf_watch_done(struct conf_watch *w)
                 event_free(w->changed);
                 (void)close(fd); /* only read from */
         }
-        if (w->settled)
-                event_free(w->settled);
+        loop_timer_done(&w->settled);
         process_cancel(w->reader);
         free(w->path);
         json_decref(w->report);

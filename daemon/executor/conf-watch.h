@@ -7,6 +7,7 @@
 #include <event2/event.h>
 #include <jansson.h>
 
+#include "system/loop.h"
 #include "system/process.h"
 
 struct executor;
@@ -14,7 +15,7 @@ struct executor;
 /* Starts zeroed. */
 struct conf_watch {
         struct event *changed; /* owns the inotify descriptor; NULL without inotify */
-        struct event *settled;
+        struct loop_timer settled;
         char *path; /* of the main file, with links resolved; or NULL */
         struct process *reader; /* or NULL */
         json_t *report; /* NULL: the files have not been read since the start */

@@ -142,12 +142,12 @@ void engine_child_forgive_silence(struct executor *x, usec_t length)
                 x->engine.last_alive = instant_after(x->engine.last_alive, length);
 }
 
-int engine_child_new(struct executor *x, const struct engine_events *events)
+void engine_child_new(struct executor *x, const struct engine_events *events)
 {
         static const struct supervisor_events life = { on_due, on_message, on_closed, on_ended };
 
         x->engine.events = events;
-        return supervisor_init(&x->engine.supervisor, x->base, &life, x);
+        supervisor_init(&x->engine.supervisor, x->base, &life, x);
 }
 
 void engine_child_done(struct executor *x)

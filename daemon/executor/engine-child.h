@@ -29,8 +29,7 @@ struct engine_child {
         struct instant last_alive; /* when it said so; NEVER: it is not ready yet */
 };
 
-/* Returns 0 or -ENOMEM. */
-int engine_child_new(struct executor *x, const struct engine_events *events);
+void engine_child_new(struct executor *x, const struct engine_events *events);
 void engine_child_done(struct executor *x);
 
 void engine_child_start(struct executor *x);

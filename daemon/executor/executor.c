@@ -53,14 +53,12 @@ static bool is_letting_go(const struct executor *x)
 /* Stopping, and without an engine: ends the loop when nobody is waited for any more. */
 static void stop_if_done(struct executor *x)
 {
-        const struct timeval tv = timeval_of(LETTING_GO_LOOK);
-
         if (x->is_shutdown)
                 shutdown_close(x);
         if (!is_letting_go(x))
                 (void)event_base_loopbreak(x->base); /* fails only without a loop */
-        else if (event_add(x->engine_end, &tv) < 0)
-                (void)event_base_loopbreak(x->base);
+        else
+                loop_timer_start(&x->engine_end, LETTING_GO_LOOK);
 }
 
 static void on_engine_ended(struct executor *x)
@@ -90,19 +88,16 @@ static const struct engine_events engine_events = {
 
 /* Signals and time. */
 
-static void on_engine_end_time(evutil_socket_t fd, short what, void *userdata)
+static void on_engine_end_time(void *userdata)
 {
         struct executor *x = userdata;
 
-        (void)fd;
-        (void)what;
         child_signal(&x->engine.supervisor.child, SIGKILL);
         stop_if_done(x);
 }
 
 static void on_stop(evutil_socket_t signo, short what, void *userdata)
 {
-        const struct timeval tv = timeval_of(ENGINE_END_WAIT);
         struct executor *x = userdata;
 
         (void)what;
@@ -119,8 +114,8 @@ static void on_stop(evutil_socket_t signo, short what, void *userdata)
         child_signal(&x->engine.supervisor.child, SIGTERM);
         if (!child_is_running(&x->engine.supervisor.child))
                 stop_if_done(x);
-        else if (event_add(x->engine_end, &tv) < 0)
-                (void)event_base_loopbreak(x->base); /* fails only without a loop */
+        else
+                loop_timer_start(&x->engine_end, ENGINE_END_WAIT);
 }
 
 static void on_reload(evutil_socket_t signo, short what, void *userdata)
@@ -143,8 +138,6 @@ static struct event *add_event(struct executor *x, evutil_socket_t fd, short wha
 {
         struct event *e = event_new(x->base, fd, what, callback, x);
 
-        if (!e)
-                return NULL;
         if (what == 0 || event_add(e, tv) == 0)
                 return e;
         event_free(e);
@@ -165,11 +158,12 @@ static int make_events(struct executor *x)
 
                 x->feed = add_event(x, -1, EV_PERSIST, on_feed, &feed);
         }
-        x->engine_end = add_event(x, -1, 0, on_engine_end_time, NULL);
+        loop_timer_init(&x->engine_end, x->base, on_engine_end_time, x);
         x->address_turn = add_event(x, -1, 0, step_address_turn, NULL);
-        if (!x->on_sigterm || !x->on_sigint || !x->on_sigpwr || !x->on_sighup || !x->engine_end ||
-            !x->address_turn || engine_child_new(x, &engine_events) < 0 || patrol_new(x) < 0)
+        if (!x->on_sigterm || !x->on_sigint || !x->on_sigpwr || !x->on_sighup)
                 return log_error(-ENOMEM, "cannot create the events of the loop");
+        engine_child_new(x, &engine_events);
+        patrol_new(x);
         return 0;
 }
 
@@ -210,13 +204,7 @@ static bool is_engine_listening(void *userdata)
         return !x->engine.supervisor.link || link_is_flushed(x->engine.supervisor.link);
 }
 
-static int make_runner(struct executor *x)
-{
-        static const struct runner_events events = { on_handled, is_engine_listening };
-        int r = runner_new(x->base, PRIORITY_HANDLERS, &x->conf->gossip, &events, x, &x->runner);
-
-        return r < 0 ? log_error(r, "cannot prepare the handlers") : 0;
-}
+static const struct runner_events runner_events = { on_handled, is_engine_listening };
 
 /* A witness has no services; a member has those that it may hold. */
 static int make_services(struct executor *x)
@@ -272,10 +260,10 @@ static int set_up(struct executor *x)
                 r = make_base(x);
         if (r == 0)
                 r = make_services(x);
-        if (r == 0)
-                r = make_runner(x);
-        if (r == 0)
-                r = files_prepare(x);
+        if (r < 0)
+                return r;
+        x->runner = runner_new(x->base, PRIORITY_HANDLERS, &x->conf->gossip, &runner_events, x);
+        r = files_prepare(x);
         if (r == 0)
                 r = addresses_open(x);
         if (r == 0)
@@ -349,9 +337,9 @@ static void tear_down(struct executor *x)
         free_event(x->on_sigint);
         free_event(x->on_sigpwr);
         free_event(x->on_sighup);
-        free_event(x->check);
+        loop_timer_done(&x->check);
         free_event(x->feed);
-        free_event(x->engine_end);
+        loop_timer_done(&x->engine_end);
         free_event(x->address_turn);
         addresses_close(x);
         if (x->base)

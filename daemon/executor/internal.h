@@ -20,6 +20,7 @@
 #include "daemon/executor/service.h"
 #include "netlink/netlink.h"
 #include "system/clock.h"
+#include "system/loop.h"
 
 /* Of events: a deadline is served before everything else. */
 enum {
@@ -49,13 +50,13 @@ struct executor {
         struct event *on_sigint;
         struct event *on_sigpwr;
         struct event *on_sighup;
-        struct event *check; /* of the limits of engine and agents */
+        struct loop_timer check; /* of the limits of engine and agents */
         struct event *address_turn; /* for the next address_step */
         struct instant checked; /* when that was done last */
         struct instant check_due;
         bool is_preferred; /* our session has our priority */
         struct event *feed; /* the watchdog of the service manager; NULL: it has none for us */
-        struct event *engine_end; /* while stopping: how long the engine may take */
+        struct loop_timer engine_end; /* while stopping: how long the engine may take */
         struct netlink *netlink;
         struct netlink_monitor *monitor;
         struct event *monitor_readable;

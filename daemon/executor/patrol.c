@@ -1,9 +1,6 @@
 /* The patrol comes by often while something is under way or late, and rarely while all is calm. */
 #include "daemon/executor/patrol.h"
 
-#include <errno.h>
-
-#include "daemon/base/journal.h"
 #include "daemon/executor/address/address.h"
 #include "daemon/executor/agent/agent.h"
 #include "daemon/executor/engine-child.h"
@@ -37,10 +34,9 @@ static usec_t pause_for(const struct service *s, struct instant now)
         return s->grip == GRIP_NONE ? PAUSE_MAX : 0;
 }
 
-static int schedule(struct executor *x, struct instant now)
+static void schedule(struct executor *x, struct instant now)
 {
         usec_t pause = PAUSE_MAX;
-        struct timeval tv;
 
         for (size_t i = 0; i < x->n_services; i++)
                 if (pause_for(&x->services[i], now) < pause)
@@ -49,17 +45,14 @@ static int schedule(struct executor *x, struct instant now)
                 pause = PAUSE_MIN;
         x->checked = now;
         x->check_due = instant_after(now, pause);
-        tv = timeval_of(pause);
-        return event_add(x->check, &tv) < 0 ? -ENOMEM : 0;
+        loop_timer_start(&x->check, pause);
 }
 
-static void on_patrol(evutil_socket_t fd, short what, void *userdata)
+static void on_patrol(void *userdata)
 {
         struct executor *x = userdata;
         struct instant now = clock_now();
 
-        (void)fd;
-        (void)what;
         if (instant_reached(instant_after(x->checked, STALL_MIN), now) &&
             instant_reached(instant_after(x->check_due, PAUSE_MIN), now))
                 forgive_silence(x, now.usec - x->checked.usec);
@@ -72,10 +65,7 @@ static void on_patrol(evutil_socket_t fd, short what, void *userdata)
                 grip_check(&x->services[i]);
                 addresses_check(&x->services[i]);
         }
-        if (schedule(x, now) < 0) {
-                x->result = log_error(-ENOMEM, "cannot arm a timer");
-                (void)event_base_loopbreak(x->base); /* fails only without a loop */
-        }
+        schedule(x, now);
 }
 
 void patrol_held(struct service *s)
@@ -85,11 +75,11 @@ void patrol_held(struct service *s)
         s->held_at = clock_now();
         /* Behind what else is ready: an agent's answer may be waiting. */
         if (instant_reached(instant_after(x->checked, PAUSE_MIN), s->held_at))
-                event_active(x->check, EV_TIMEOUT, 0);
+                loop_timer_trigger(&x->check);
 }
 
-int patrol_new(struct executor *x)
+void patrol_new(struct executor *x)
 {
-        x->check = evtimer_new(x->base, on_patrol, x);
-        return x->check ? schedule(x, clock_now()) : -ENOMEM;
+        loop_timer_init(&x->check, x->base, on_patrol, x);
+        schedule(x, clock_now());
 }

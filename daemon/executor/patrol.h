@@ -4,6 +4,6 @@
 struct executor;
 struct service;
 
-int patrol_new(struct executor *x);
+void patrol_new(struct executor *x);
 /* A hold for @s has woken us, so the look needs no wake-up of its own. */
 void patrol_held(struct service *s);

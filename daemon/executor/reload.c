@@ -5,7 +5,6 @@
  */
 #include "daemon/executor/reload.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -171,8 +170,7 @@ void reload_engine_ended(struct executor *x)
         x->reload.is_told = false;
         if (!x->reload.replaced)
                 return;
-        if (runner_configure(x->runner, &x->conf->gossip) < 0)
-                (void)log_error(-ENOMEM, "cannot prepare the handlers");
+        runner_configure(x->runner, &x->conf->gossip);
         conf_free(TAKE_PTR(x->reload.replaced));
 }
 

@@ -6,7 +6,6 @@
 
 #include "daemon/base/journal.h"
 #include "daemon/executor/internal.h"
-#include "system/clock.h"
 #include "system/io.h"
 
 static void on_message(struct link *l, const char *type, json_t *message, void *userdata)
@@ -39,19 +38,17 @@ static void on_ended(struct child *c, int status, void *userdata)
         s->events->ended(s->owner, how);
 }
 
-static void on_restart(evutil_socket_t fd, short what, void *userdata)
+static void on_restart(void *userdata)
 {
         struct supervisor *s = userdata;
 
-        (void)fd;
-        (void)what;
         s->events->due(s->owner);
 }
 
 int supervisor_start(struct supervisor *s, struct child_command command)
 {
         static const struct link_events events = { .message = on_message, .closed = on_closed };
-        struct event_base *base = event_get_base(s->restart);
+        struct event_base *base = event_get_base(s->restart.event);
         int fds[2], r = link_pair(fds);
 
         if (r < 0)
@@ -82,10 +79,7 @@ int supervisor_send(struct supervisor *s, json_t *message)
 
 void supervisor_start_later(struct supervisor *s, usec_t pause)
 {
-        const struct timeval tv = timeval_of(pause);
-
-        if (event_add(s->restart, &tv) < 0)
-                (void)log_error(0, "cannot set the timer that restarts the engine or an agent");
+        loop_timer_start(&s->restart, pause);
 }
 
 void supervisor_restart(struct supervisor *s, usec_t pause)
@@ -96,20 +90,18 @@ void supervisor_restart(struct supervisor *s, usec_t pause)
                 supervisor_start_later(s, pause);
 }
 
-int supervisor_init(struct supervisor *s, struct event_base *base,
-                    const struct supervisor_events *events, void *owner)
+void supervisor_init(struct supervisor *s, struct event_base *base,
+                     const struct supervisor_events *events, void *owner)
 {
         *s = (struct supervisor){ .child = { .pid_fd = -1, .on_ended = on_ended, .userdata = s },
-                                  .restart = evtimer_new(base, on_restart, s),
                                   .events = events,
                                   .owner = owner };
-        return s->restart ? 0 : -ENOMEM;
+        loop_timer_init(&s->restart, base, on_restart, s);
 }
 
 void supervisor_done(struct supervisor *s)
 {
         child_abandon(&s->child);
         link_free(s->link);
-        if (s->restart)
-                event_free(s->restart);
+        loop_timer_done(&s->restart);
 }

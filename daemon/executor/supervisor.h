@@ -6,6 +6,7 @@
 
 #include "daemon/executor/child.h"
 #include "system/link.h"
+#include "system/loop.h"
 
 struct supervisor_events {
         void (*due)(void *owner); /* it is time to call supervisor_start() */
@@ -18,14 +19,13 @@ struct supervisor_events {
 struct supervisor {
         struct child child;
         struct link *link; /* NULL if the child cannot be told anything */
-        struct event *restart;
+        struct loop_timer restart;
         const struct supervisor_events *events;
         void *owner;
 };
 
-/* Returns 0 or -ENOMEM. */
-int supervisor_init(struct supervisor *s, struct event_base *base,
-                    const struct supervisor_events *events, void *owner);
+void supervisor_init(struct supervisor *s, struct event_base *base,
+                     const struct supervisor_events *events, void *owner);
 /* Does not end the child. */
 void supervisor_done(struct supervisor *s);
 

@@ -11,6 +11,7 @@
 
 #include "daemon/base/sockaddr.h"
 #include "election/base/memory.h"
+#include "system/loop.h"
 
 /* One name of a search. */
 struct question {
@@ -23,7 +24,7 @@ struct search {
         struct contacts *contacts;
         uint64_t number;
         struct evdns_base *dns; /* NULL: there was no name in it */
-        struct event *over;
+        struct loop_timer over;
         struct question *questions;
         size_t n_open; /* names that are looked up, and one while the search begins */
         struct endpoint list[CONTACTS_MAX];
@@ -44,19 +45,16 @@ static void search_free(struct search *s)
         DL_DELETE(s->contacts->searches, s);
         if (s->dns)
                 evdns_base_free(s->dns, 0);
-        if (s->over)
-                event_free(s->over);
+        loop_timer_done(&s->over);
         free(s->questions);
         free(s);
 }
 
 /* The resolver is not released from within one of its answers. */
-static void on_over(evutil_socket_t fd, short what, void *userdata)
+static void on_over(void *userdata)
 {
         struct search *s = userdata;
 
-        (void)fd;
-        (void)what;
         s->contacts->found(s->contacts->userdata, s->number, s->list, s->n, s->problem);
         search_free(s);
 }
@@ -66,9 +64,9 @@ static void closed(struct search *s)
         if (--s->n_open > 0)
                 return;
         if (s->dns)
-                event_active(s->over, EV_TIMEOUT, 0);
+                loop_timer_trigger(&s->over);
         else
-                on_over(-1, 0, s);
+                on_over(s);
 }
 
 static void add(struct search *s, const struct endpoint *e)
@@ -102,8 +100,8 @@ static void on_answer(int error, struct evutil_addrinfo *answer, void *userdata)
 static void make_resolver(struct search *s)
 {
         s->dns = evdns_base_new(s->contacts->base, EVDNS_BASE_DISABLE_WHEN_INACTIVE);
-        s->over = event_new(s->contacts->base, -1, 0, on_over, s);
-        if (!s->dns || !s->over)
+        loop_timer_init(&s->over, s->contacts->base, on_over, s);
+        if (!s->dns)
                 abort();
         /* Without that file there is still /etc/hosts. */
         (void)evdns_base_resolv_conf_parse(s->dns, DNS_OPTIONS_ALL, "/etc/resolv.conf");

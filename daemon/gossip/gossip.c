@@ -22,6 +22,7 @@
 #include "daemon/gossip/streams.h"
 #include "election/base/memory.h"
 #include "system/clock.h"
+#include "system/loop.h"
 
 #define REMEMBER_AFTER USEC_PER_SEC /* what has happened: often more follows */
 #define NOTE_INTERVAL                                                                              \
@@ -57,9 +58,9 @@ struct gossiper {
         struct gossip_streams *streams;
         struct envelope envelope;
         uint64_t n_foreign;
-        struct event *timer;
+        struct loop_timer timer;
         struct instant timer_at; /* FOREVER: not armed */
-        struct event *remember;
+        struct loop_timer remember;
         bool is_to_remember;
         struct worker *writer; /* of the file: the loop must not wait for a disk */
         bool is_writing;
@@ -70,7 +71,7 @@ struct gossiper {
         struct listener *listeners;
         uint64_t n_requests;
         struct contacts *contacts;
-        struct event *look_up; /* comes when names in the configuration are looked up again */
+        struct loop_timer look_up; /* comes when names in the configuration are looked up again */
         struct endpoint seeds[CONTACTS_MAX]; /* where those are that the configuration names */
         size_t n_seeds;
         bool is_seed_lost; /* and the journal has it */
@@ -216,11 +217,10 @@ void gossiper_log(struct gossiper *g, const char *text)
 
 static void remember_later(struct gossiper *g)
 {
-        const struct timeval tv = { .tv_sec = REMEMBER_AFTER / USEC_PER_SEC };
-
         if (g->is_to_remember)
                 return;
-        g->is_to_remember = evtimer_add(g->remember, &tv) == 0;
+        g->is_to_remember = true;
+        loop_timer_start(&g->remember, REMEMBER_AFTER);
 }
 
 static bool is_answer(const struct gossip_effect *e)
@@ -288,16 +288,14 @@ static void arm_timer(struct gossiper *g)
 {
         struct instant deadline = gossip_deadline(g->core);
         usec_t wait = instant_until(deadline, g->now);
-        struct timeval tv;
 
         if (g->timer_at.usec == deadline.usec)
                 return;
         if (wait > TIMER_MAX)
                 wait = TIMER_MAX;
-        tv = timeval_of(wait);
-        (void)event_base_update_cache_time(event_get_base(g->timer)); /* or it is early by this turn */
-        if (evtimer_add(g->timer, &tv) == 0)
-                g->timer_at = deadline;
+        (void)event_base_update_cache_time(g->base); /* or it is early by this turn */
+        loop_timer_start(&g->timer, wait);
+        g->timer_at = deadline;
 }
 
 static void feed(struct gossiper *g, struct gossip_event *event)
@@ -319,12 +317,10 @@ static void feed(struct gossiper *g, struct gossip_event *event)
 
 /* Events. */
 
-static void on_timer(evutil_socket_t fd, short what, void *userdata)
+static void on_timer(void *userdata)
 {
         struct gossiper *g = userdata;
 
-        (void)fd;
-        (void)what;
         g->timer_at = INSTANT_FOREVER;
         feed(g, &(struct gossip_event){ .type = GOSSIP_TIMEOUT });
 }
@@ -424,12 +420,10 @@ static struct job *memory_job_new(const struct gossiper *g)
         return &j->job;
 }
 
-static void on_remember(evutil_socket_t fd, short what, void *userdata)
+static void on_remember(void *userdata)
 {
         struct gossiper *g = userdata;
 
-        (void)fd;
-        (void)what;
         g->is_to_remember = false;
         if (g->memory.n > 0 && gossip_n_members(g->core) > 1) { /* it has led us to the others */
                 g->memory.n = 0;
@@ -572,7 +566,6 @@ bool gossiper_is_sealed(const struct gossiper *g)
 
 static void find_seeds(struct gossiper *g)
 {
-        const struct timeval again = { .tv_sec = LOOK_UP_SECONDS };
         struct contact list[CONF_TEXTS_MAX];
         bool has_names = false;
         size_t n = 0;
@@ -584,14 +577,12 @@ static void find_seeds(struct gossiper *g)
                 n++;
         }
         if (has_names)
-                (void)evtimer_add(g->look_up, &again);
+                loop_timer_start(&g->look_up, LOOK_UP_SECONDS * USEC_PER_SEC);
         contacts_find(g->contacts, 0, list, n);
 }
 
-static void on_look_up(evutil_socket_t fd, short what, void *userdata)
+static void on_look_up(void *userdata)
 {
-        (void)fd;
-        (void)what;
         find_seeds(userdata);
 }
 
@@ -722,7 +713,7 @@ static void make_core(struct gossiper *g)
         g->core = gossip_new(&config, g->now);
 }
 
-static int open_sockets(struct gossiper *g)
+static void open_sockets(struct gossiper *g)
 {
         static const struct gossip_socket_events socket_events = { on_received, on_refused };
         static const struct gossip_streams_events streams_events = { on_requested, on_replied,
@@ -734,11 +725,9 @@ static int open_sockets(struct gossiper *g)
                 .timeout =
                         gossip_times((enum gossip_profile)g->conf->gossip.profile)->stream_timeout,
         };
-        int r = gossip_socket_new(g->base, &config.at, &socket_events, g, &g->socket);
 
-        if (r == 0)
-                r = gossip_streams_new(g->base, &config, &streams_events, g, &g->streams);
-        return r;
+        g->socket = gossip_socket_new(g->base, &config.at, &socket_events, g);
+        g->streams = gossip_streams_new(g->base, &config, &streams_events, g);
 }
 
 int gossiper_new(struct event_base *base, const struct conf *conf, gossip_listener *all,
@@ -759,13 +748,11 @@ int gossiper_new(struct event_base *base, const struct conf *conf, gossip_listen
         g->writer = worker_new(base, g);
         r = read_keys(g);
         if (r == 0)
-                r = open_sockets(g);
-        g->timer = evtimer_new(base, on_timer, g);
-        g->remember = evtimer_new(base, on_remember, g);
-        g->look_up = evtimer_new(base, on_look_up, g);
+                open_sockets(g);
+        loop_timer_init(&g->timer, base, on_timer, g);
+        loop_timer_init(&g->remember, base, on_remember, g);
+        loop_timer_init(&g->look_up, base, on_look_up, g);
         g->contacts = contacts_new(base, on_found, g);
-        if (r == 0 && (!g->timer || !g->remember || !g->look_up))
-                r = -ENOMEM;
         if (r < 0) {
                 gossiper_free(g);
                 return r;
@@ -793,12 +780,9 @@ void gossiper_free(struct gossiper *g)
         gossip_socket_free(g->socket);
         gossip_streams_free(g->streams);
         contacts_free(g->contacts);
-        if (g->look_up)
-                event_free(g->look_up);
-        if (g->timer)
-                event_free(g->timer);
-        if (g->remember)
-                event_free(g->remember);
+        loop_timer_done(&g->look_up);
+        loop_timer_done(&g->timer);
+        loop_timer_done(&g->remember);
         DL_FOREACH_SAFE(g->listeners, l, next)
                 free(l);
         gossip_free(g->core);

@@ -4,6 +4,7 @@
 #include "daemon/gossip/gossip.h"
 #include "daemon/gossip/rpc.h"
 #include "election/gossip/wire/msgpack.h"
+#include "system/loop.h"
 
 enum {
         LIST_MAX = 64, /* elements of a list in a request */
@@ -36,7 +37,7 @@ struct asked {
 struct client {
         struct gossip_rpc *rpc;
         struct bufferevent *connection;
-        struct event *later; /* when the guard is asked again */
+        struct loop_timer later; /* when the guard is asked again */
         struct address from;
         bool is_greeted;
         bool is_known;

@@ -4,7 +4,6 @@
  */
 #include "daemon/gossip/rpc-internal.h"
 
-#include <errno.h>
 #include <event2/buffer.h>
 #include <event2/bufferevent.h>
 #include <event2/event.h>
@@ -315,7 +314,7 @@ static bool run(struct client *c, const struct command *command, uint64_t sequen
         enum gossip_rpc_verdict verdict = ask_guard(c, command, b);
 
         if (verdict == GOSSIP_RPC_LATER) {
-                c->is_ending = evtimer_add(c->later, &(struct timeval){ .tv_usec = LATER_USEC }) < 0;
+                loop_timer_start(&c->later, LATER_USEC);
                 return false;
         }
         if (!c->is_greeted && command != &commands[HANDSHAKE])
@@ -364,7 +363,7 @@ static void client_free(struct client *c)
                 rpc_task_stop(c->tasks);
         DL_DELETE(c->rpc->clients, c);
         c->rpc->n_clients--;
-        event_free(c->later);
+        loop_timer_done(&c->later);
         bufferevent_free(c->connection);
         free(c);
 }
@@ -384,12 +383,10 @@ static void on_read(struct bufferevent *connection, void *userdata)
                 client_free(c);
 }
 
-static void on_later(evutil_socket_t fd, short what, void *userdata)
+static void on_later(void *userdata)
 {
         struct client *c = userdata;
 
-        (void)fd;
-        (void)what;
         on_read(c->connection, c);
 }
 
@@ -428,7 +425,7 @@ static void on_acceptable(evutil_socket_t fd, short what, void *userdata)
                 free(c);
                 return;
         }
-        c->later = evtimer_new(r->base, on_later, c); /* without memory the process ends */
+        loop_timer_init(&c->later, r->base, on_later, c);
         DL_APPEND(r->clients, c);
         r->n_clients++;
         bufferevent_setcb(c->connection, on_read, on_written, on_end, c);

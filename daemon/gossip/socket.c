@@ -11,6 +11,7 @@
 
 #include "daemon/base/port.h"
 #include "daemon/base/sockaddr.h"
+#include "election/base/memory.h"
 
 enum {
         DATAGRAMS_AT_ONCE = 64, /* that are read in one turn of the loop */
@@ -113,22 +114,20 @@ static int open_socket(const struct endpoint *at)
         return r;
 }
 
-int gossip_socket_new(struct event_base *base, const struct endpoint *at,
-                      const struct gossip_socket_events *events, void *userdata,
-                      struct gossip_socket **ret)
+struct gossip_socket *gossip_socket_new(struct event_base *base,
+                                        const struct endpoint *at,
+                                        const struct gossip_socket_events *events,
+                                        void *userdata)
 {
-        struct gossip_socket *s = calloc(1, sizeof(*s));
+        struct gossip_socket *s = must_alloc(1, sizeof(*s));
 
-        if (!s)
-                return -ENOMEM;
         *s = (struct gossip_socket){ .events = events, .userdata = userdata };
         s->port = port_new(base, &(struct port_config){ .at = *at,
                                                         .user = "gossip (gossip_port, UDP)",
                                                         .open = open_socket,
                                                         .readable = on_readable,
                                                         .userdata = s });
-        *ret = s;
-        return 0;
+        return s;
 }
 
 void gossip_socket_free(struct gossip_socket *s)

@@ -18,10 +18,9 @@ struct gossip_socket_events {
         void (*refused)(void *userdata, const struct endpoint *peer);
 };
 
-/* Listens at @at. Returns 0 or -ENOMEM. @events must live as long as it. */
-int gossip_socket_new(struct event_base *base, const struct endpoint *at,
-                      const struct gossip_socket_events *events, void *userdata,
-                      struct gossip_socket **ret);
+/* Listens at @at. @events must live as long as it. */
+struct gossip_socket *gossip_socket_new(struct event_base *base, const struct endpoint *at,
+                                        const struct gossip_socket_events *events, void *userdata);
 void gossip_socket_free(struct gossip_socket *s);
 
 /* Sends now, or not at all: gossip is said again. */

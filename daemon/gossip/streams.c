@@ -16,7 +16,8 @@
 #include "daemon/base/journal.h"
 #include "daemon/base/port.h"
 #include "daemon/base/tcp.h"
-#include "system/clock.h"
+#include "election/base/memory.h"
+#include "system/loop.h"
 
 #define STREAM_THEIRS                                                                              \
         (UINT64_C(1)                                                                               \
@@ -25,7 +26,7 @@
 struct stream {
         struct gossip_streams *streams;
         struct bufferevent *connection; /* NULL: it could not be made */
-        struct event *timer;
+        struct loop_timer timer;
         bool is_ours;
         bool is_ending; /* it has said all, and ends when that has left */
         uint64_t id; /* the core's for one of ours, ours for one of others */
@@ -56,8 +57,7 @@ static void stream_free(struct stream *s)
         all->n_waiting -= s->n_waiting;
         if (s->connection)
                 bufferevent_free(s->connection);
-        if (s->timer)
-                event_free(s->timer);
+        loop_timer_done(&s->timer);
         free(s);
 }
 
@@ -77,22 +77,12 @@ static void finish(struct stream *s, struct raw text, int error, const char *pro
                 all->events->refused(all->userdata, &peer);
 }
 
-static void on_timer(evutil_socket_t fd, short what, void *userdata)
+static void on_timer(void *userdata)
 {
         struct stream *s = userdata;
 
-        (void)fd;
-        (void)what;
         finish(s, (struct raw){ 0 }, ETIMEDOUT,
                s->connection ? "no answer in time" : "cannot connect");
-}
-
-static void arm(struct stream *s, usec_t length)
-{
-        struct timeval tv = timeval_of(length);
-
-        if (evtimer_add(s->timer, &tv) < 0)
-                (void)log_warning(-ENOMEM, "cannot set the limits of a gossip connection");
 }
 
 /* What is still to be sent goes first. */
@@ -133,7 +123,7 @@ static void heard(struct stream *s, struct raw text)
                 return;
         }
         (void)bufferevent_disable(s->connection, EV_READ); /* one question is all */
-        arm(s, all->config.timeout);
+        loop_timer_start(&s->timer, all->config.timeout);
         all->events->requested(all->userdata, s->id, &s->peer, text);
 }
 
@@ -194,15 +184,11 @@ static struct stream *stream_new(struct gossip_streams *all, int fd, const struc
         if (!s)
                 return NULL;
         *s = (struct stream){ .streams = all, .peer = *peer };
-        s->timer = evtimer_new(all->base, on_timer, s);
-        if (!s->timer) {
-                free(s);
-                return NULL;
-        }
+        loop_timer_init(&s->timer, all->base, on_timer, s);
         if (fd >= 0)
                 s->connection = bufferevent_socket_new(all->base, fd, BEV_OPT_CLOSE_ON_FREE);
         if (fd >= 0 && !s->connection) {
-                event_free(s->timer);
+                loop_timer_done(&s->timer);
                 free(s);
                 return NULL;
         }
@@ -227,7 +213,7 @@ void gossip_streams_ask(struct gossip_streams *all, uint64_t id, const struct en
         }
         s->is_ours = true;
         s->id = id;
-        arm(s, s->connection ? all->config.timeout : 0);
+        loop_timer_start(&s->timer, s->connection ? all->config.timeout : 0);
         if (s->connection)
                 say(s, text);
 }
@@ -261,17 +247,16 @@ static void on_acceptable(evutil_socket_t fd, short what, void *userdata)
         }
         s->id = STREAM_THEIRS | ++all->n_ids;
         all->n_theirs++;
-        arm(s, all->config.timeout);
+        loop_timer_start(&s->timer, all->config.timeout);
 }
 
-int gossip_streams_new(struct event_base *base, const struct gossip_streams_config *config,
-                       const struct gossip_streams_events *events, void *userdata,
-                       struct gossip_streams **ret)
+struct gossip_streams *gossip_streams_new(struct event_base *base,
+                                          const struct gossip_streams_config *config,
+                                          const struct gossip_streams_events *events,
+                                          void *userdata)
 {
-        struct gossip_streams *all = calloc(1, sizeof(*all));
+        struct gossip_streams *all = must_alloc(1, sizeof(*all));
 
-        if (!all)
-                return -ENOMEM;
         *all = (struct gossip_streams){
                 .base = base, .config = *config, .events = events, .userdata = userdata
         };
@@ -280,8 +265,7 @@ int gossip_streams_new(struct event_base *base, const struct gossip_streams_conf
                                                           .open = tcp_listen,
                                                           .readable = on_acceptable,
                                                           .userdata = all });
-        *ret = all;
-        return 0;
+        return all;
 }
 
 void gossip_streams_free(struct gossip_streams *all)

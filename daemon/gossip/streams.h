@@ -35,10 +35,11 @@ struct gossip_streams_config {
         usec_t timeout; /* of one connection */
 };
 
-/* Returns 0 or a negative errno. @events must live as long as it. */
-int gossip_streams_new(struct event_base *base, const struct gossip_streams_config *config,
-                       const struct gossip_streams_events *events, void *userdata,
-                       struct gossip_streams **ret);
+/* @events must live as long as it. */
+struct gossip_streams *gossip_streams_new(struct event_base *base,
+                                          const struct gossip_streams_config *config,
+                                          const struct gossip_streams_events *events,
+                                          void *userdata);
 void gossip_streams_free(struct gossip_streams *s);
 
 /* Asks @peer on a connection that our core calls @stream. */

@@ -33,7 +33,7 @@ void connection_look_later(struct connection *c)
                 return;
         c->is_due = true;
         DL_APPEND2(c->http->due, c, prev_due, next_due);
-        event_active(c->http->due_event, EV_TIMEOUT, 0);
+        loop_timer_trigger(&c->http->due_event);
 }
 
 void connection_die(struct connection *c)
@@ -337,14 +337,12 @@ static void process(struct connection *c)
         settle_or_close(c);
 }
 
-void connections_look(evutil_socket_t fd, short what, void *userdata)
+void connections_look(void *userdata)
 {
         struct http *h = userdata;
         struct connection *last = h->due ? h->due->prev_due : NULL;
         bool is_last = false;
 
-        (void)fd;
-        (void)what;
         while (h->due && !is_last) {
                 struct connection *c = h->due;
 
@@ -354,7 +352,7 @@ void connections_look(evutil_socket_t fd, short what, void *userdata)
                 process(c);
         }
         if (h->due)
-                event_active(h->due_event, EV_TIMEOUT, 0);
+                loop_timer_trigger(&h->due_event);
 }
 
 /* Input. */

@@ -106,10 +106,8 @@ static unsigned limit_of(const struct connection *c)
 
 void http_sweep(struct http *h)
 {
-        const struct timeval tv = { .tv_sec = SWEEP_INTERVAL_SEC };
-
-        if (!h->is_sweeping && evtimer_add(h->sweep, &tv) == 0)
-                h->is_sweeping = true;
+        if (!loop_timer_is_pending(&h->sweep))
+                loop_timer_start(&h->sweep, SWEEP_INTERVAL_SEC * USEC_PER_SEC);
 }
 
 void connection_wait(struct connection *c)
@@ -148,14 +146,11 @@ static bool sweep(struct http *h, enum connection_state state)
         return again;
 }
 
-static void on_sweep(evutil_socket_t fd, short what, void *userdata)
+static void on_sweep(void *userdata)
 {
         struct http *h = userdata;
         bool again;
 
-        (void)fd;
-        (void)what;
-        h->is_sweeping = false;
         again = sweep(h, CONNECTION_MOVING);
         again |= sweep(h, CONNECTION_KEPT); /* readers of streams */
         if (h->is_deaf)
@@ -292,30 +287,24 @@ static void add_port(struct http *h, const struct endpoint *at)
         h->ports[h->n_ports++] = port_new(h->base, &config);
 }
 
-int http_new(struct event_base *base, const struct endpoint *at, size_t n, http_handler *handler,
-             void *userdata, struct http **ret)
+struct http *http_new(struct event_base *base, const struct endpoint *at, size_t n,
+                      http_handler *handler, void *userdata)
 {
-        _cleanup_(http_freep)
-        struct http *h = calloc(1, sizeof(*h));
+        struct http *h = must_alloc(1, sizeof(*h));
 
-        if (!h)
-                return -ENOMEM;
         h->base = base;
         h->handler = handler;
         h->userdata = userdata;
         h->connections_max = allowed_connections();
-        h->sweep = evtimer_new(base, on_sweep, h);
-        h->due_event = event_new(base, -1, 0, connections_look, h);
-        h->turns = evtimer_new(base, turns_give, h);
-        h->share_over = event_new(base, -1, 0, shares_begin, h);
-        h->scratch = malloc(HTTP_READ_MAX + 1);
-        if (!h->sweep || !h->due_event || !h->turns || !h->share_over || !h->scratch)
-                return -ENOMEM;
+        loop_timer_init(&h->sweep, base, on_sweep, h);
+        loop_timer_init(&h->due_event, base, connections_look, h);
+        loop_timer_init(&h->turns, base, turns_give, h);
+        loop_timer_init(&h->share_over, base, shares_begin, h);
+        h->scratch = must_malloc(HTTP_READ_MAX + 1);
         for (size_t i = 0; i < n && i < HTTP_LISTENERS_MAX; i++)
                 add_port(h, &at[i]);
         h->n_ports_first = h->n_ports;
-        *ret = TAKE_PTR(h);
-        return 0;
+        return h;
 }
 
 void http_listen_also(struct http *h, const struct endpoint *at, size_t n)
@@ -337,14 +326,10 @@ void http_free(struct http *h)
                 while (h->connections[i])
                         connection_close(h->connections[i]);
         }
-        if (h->sweep)
-                event_free(h->sweep);
-        if (h->due_event)
-                event_free(h->due_event);
-        if (h->turns)
-                event_free(h->turns);
-        if (h->share_over)
-                event_free(h->share_over);
+        loop_timer_done(&h->sweep);
+        loop_timer_done(&h->due_event);
+        loop_timer_done(&h->turns);
+        loop_timer_done(&h->share_over);
         buffer_done(&h->answer);
         tls_output_done(&h->records);
         free(h->scratch);

@@ -90,17 +90,16 @@ struct http_request {
 typedef void http_handler(void *userdata, struct http_request *r);
 
 /*
- * Listens at the endpoints. Returns 0, or a negative errno. A request that cannot be understood is
- * answered without asking the handler.
+ * Listens at the endpoints. A request that cannot be understood is answered without asking the
+ * handler.
  */
-int http_new(struct event_base *base, const struct endpoint *at, size_t n, http_handler *handler,
-             void *userdata, struct http **ret);
+struct http *http_new(struct event_base *base, const struct endpoint *at, size_t n,
+                      http_handler *handler, void *userdata);
 /* Listens there, too, instead of where an earlier call has said so. */
 void http_listen_also(struct http *h, const struct endpoint *at, size_t n);
 
 /* Requests that were kept end without an answer: each one's gone() is called. */
 void http_free(struct http *h);
-DEFINE_CLEANUP(struct http *, http_free)
 
 /* Clients may use TLS whenever @tls, which outlives @h, is ready. */
 void http_use_tls(struct http *h, struct tls *tls);

@@ -6,6 +6,7 @@
 #include "daemon/http/http.h"
 #include "daemon/tls/tls.h"
 #include "election/base/time.h"
+#include "system/loop.h"
 
 enum {
         KEEP_MAX = 4096, /* bytes of an empty buffer that are worth keeping */
@@ -59,21 +60,20 @@ struct http {
         struct port *ports[2 * HTTP_LISTENERS_MAX];
         size_t n_ports;
         size_t n_ports_first; /* those of the start */
-        struct event *sweep;
-        struct event *share_over; /* behind all that one look at the descriptors has found */
+        struct loop_timer sweep;
+        struct loop_timer share_over; /* behind all that one look at the descriptors has found */
         bool is_sharing;
         struct instant share_until;
-        struct event *due_event;
+        struct loop_timer due_event;
         struct connection *connections[CONNECTION_STATES]; /* each in order of @since */
         size_t n_kept;
         struct connection *due; /* see connections_look() */
         struct connection *in_turn; /* see turn.c */
-        struct event *turns;
+        struct loop_timer turns;
         size_t n_connections;
         size_t connections_max;
         size_t n_input;
         size_t n_output;
-        bool is_sweeping;
         bool is_deaf; /* nobody is let in */
         struct buffer answer; /* in which each one is made */
         uint64_t date_second;
@@ -116,7 +116,7 @@ void connection_look_later(struct connection *c);
 /* It is closed then. */
 void connection_die(struct connection *c);
 /* Does what connection_look_later() has put off. */
-void connections_look(evutil_socket_t fd, short what, void *userdata);
+void connections_look(void *userdata);
 void connection_readable(evutil_socket_t fd, short what, void *userdata);
 void connection_writable(evutil_socket_t fd, short what, void *userdata);
 /* Forgets what was to be sent. */
@@ -142,14 +142,14 @@ void handshake_refuse(struct connection *c, const char *why);
 /* The request takes its place, if it asked for one and the client has taken enough. */
 void turn_wait(struct connection *c);
 void turn_forget(struct connection *c);
-void turns_give(evutil_socket_t fd, short what, void *userdata);
+void turns_give(void *userdata);
 /*
  * Whether clients have had their share of this turn of the loop. Who is left out stays ready, and the
  * kernel names him again, in his turn.
  */
 bool share_is_over(struct http *h);
 /* The next turn of the loop has a share for them, too. */
-void shares_begin(evutil_socket_t fd, short what, void *userdata);
+void shares_begin(void *userdata);
 
 /* answer.c */
 

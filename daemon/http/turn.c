@@ -20,11 +20,8 @@ enum {
 
 static void arm(struct http *h, bool at_once)
 {
-        const struct timeval wait = { .tv_usec = at_once ? 0 : PATIENCE_USEC };
-
-        if (!evtimer_pending(h->turns, NULL))
-                /* without memory, the next one who waits does it */
-                (void)evtimer_add(h->turns, &wait);
+        if (!loop_timer_is_pending(&h->turns))
+                loop_timer_start(&h->turns, at_once ? 0 : PATIENCE_USEC);
 }
 
 void turn_wait(struct connection *c)
@@ -46,13 +43,11 @@ void turn_forget(struct connection *c)
         DL_DELETE2(c->http->in_turn, c, prev_in_turn, next_in_turn);
 }
 
-void turns_give(evutil_socket_t fd, short what, void *userdata)
+void turns_give(void *userdata)
 {
         struct http *h = userdata;
         struct instant end = instant_after(clock_now(), TURNS_MAX);
 
-        (void)fd;
-        (void)what;
         while (h->in_turn && h->n_output < OUTPUT_ENOUGH && !instant_reached(end, clock_now())) {
                 struct connection *c = h->in_turn;
                 void (*turn)(struct http_request *r) = c->request.turn;
@@ -75,12 +70,10 @@ void http_wait_turn(struct http_request *r, void (*turn)(struct http_request *r)
         turn_wait(c);
 }
 
-void shares_begin(evutil_socket_t fd, short what, void *userdata)
+void shares_begin(void *userdata)
 {
         struct http *h = userdata;
 
-        (void)fd;
-        (void)what;
         h->is_sharing = false;
 }
 
@@ -92,6 +85,6 @@ bool share_is_over(struct http *h)
                 return instant_reached(h->share_until, now);
         h->is_sharing = true;
         h->share_until = instant_after(now, HTTP_SHARE_MSEC * USEC_PER_MSEC);
-        event_active(h->share_over, EV_TIMEOUT, 0);
+        loop_timer_trigger(&h->share_over);
         return false;
 }

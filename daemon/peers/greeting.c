@@ -88,7 +88,7 @@ static void conn_refuse(struct conn *conn, const struct peers_greeting *greeting
         conn_greet(conn, greeting ? greeting->from : NODE_NOBODY, reason);
         bufferevent_setcb(conn->bev, NULL, on_refusal_written, conn_ended, conn);
         (void)bufferevent_disable(conn->bev, EV_READ); /* what comes is of no interest */
-        peers_arm(conn->deadline, GREETING_USEC);
+        loop_timer_start(&conn->deadline, GREETING_USEC);
         if (conn->is_verdict) /* the core reports it */
                 return;
         if (peer && address_equal(&peer->member.endpoint.address, &conn->from))
@@ -173,7 +173,7 @@ static void adopt(struct conn *conn, struct peer *peer, const struct peers_greet
         /* It lives: no need to wait until the next attempt is due. */
         if (!peer->out) {
                 peer->backoff = BACKOFF_MIN_USEC;
-                peers_arm(peer->retry, 0);
+                loop_timer_start(&peer->retry, 0);
         }
 }
 
@@ -210,7 +210,7 @@ static void adopt_aside(struct conn *conn, struct peer *peer)
                              "run failoverctl member update", address);
         peers_tell_refusal(peer, PEERS_REFUSED, reason);
         if (!peer->out)
-                peers_arm(peer->retry, 0);
+                loop_timer_start(&peer->retry, 0);
 }
 
 /* This comes before a look at the log: what a second machine says of that must not be remembered. */

@@ -6,6 +6,7 @@
 #include "election/base/buffer.h"
 #include "election/base/pace.h"
 #include "election/base/random.h"
+#include "system/loop.h"
 
 #define PEERS_CLOSED "the other side closed the connection"
 
@@ -50,7 +51,7 @@ struct conn {
         struct evbuffer *plain; /* what has come in the session, and is not used yet */
         uint64_t generation; /* of TLS, when we made it */
         struct buffer corked; /* frames that go out with the next peers_flush() */
-        struct event *deadline;
+        struct loop_timer deadline;
         bool is_overdue; /* that has been postponed for the round trips of the greeting */
         usec_t silence_max; /* as the kernel was told last */
         struct conn *next; /* of those without a peer, newest first */
@@ -76,7 +77,7 @@ struct peer {
         struct instant tried_at;
         usec_t round_trip; /* when we were last connected; 0: never */
         usec_t slow_trip; /* see peers_follow_trips() */
-        struct event *retry;
+        struct loop_timer retry;
         usec_t backoff;
         uint64_t incarnation; /* as it named it first; 0: never heard */
         char refusal[PEERS_REASON_SIZE]; /* told already */
@@ -104,8 +105,8 @@ struct peers {
         struct random random;
         struct address own; /* as the list has it: we connect from here */
         struct place places[PLACES];
-        struct event *settle; /* connections from an earlier address are made anew */
-        struct event *accept_again;
+        struct loop_timer settle; /* connections from an earlier address are made anew */
+        struct loop_timer accept_again;
         bool is_address_missing; /* told already */
         struct peer peers[MEMBERS_MAX]; /* without a node: free */
         struct conn *pending;
@@ -122,7 +123,6 @@ struct peers {
 struct peer *peers_find(const struct peers *p, node_id node);
 /* Whether a member lives at @from, by the list. */
 bool peers_is_known_address(const struct peers *p, const struct address *from);
-void peers_arm(struct event *timer, usec_t wait);
 void peers_tell(struct peers *p, enum peers_event_type type, node_id node, const char *reason);
 /* The same refusal at every attempt to connect is told once. */
 void peers_tell_refusal(struct peer *peer, enum peers_event_type type, const char *reason);

@@ -40,14 +40,6 @@ enum {
 
 static void start_connecting(struct peer *peer);
 
-void peers_arm(struct event *timer, usec_t wait)
-{
-        struct timeval tv = timeval_of(wait);
-        int r = event_add(timer, &tv);
-
-        assert(r == 0); /* fails only without memory */
-}
-
 struct peer *peers_find(const struct peers *p, node_id node)
 {
         for (unsigned i = 0; node != NODE_NOBODY && i < MEMBERS_MAX; i++)
@@ -110,7 +102,7 @@ void conn_free(struct conn *conn)
         bufferevent_free(conn->bev);
         conn_tls_done(conn);
         buffer_done(&conn->corked);
-        event_free(conn->deadline);
+        loop_timer_done(&conn->deadline);
         free(conn);
 }
 
@@ -125,7 +117,7 @@ void peer_lose_out(struct peer *peer, const char *reason)
         half = peer->backoff / 2;
         pause = half + random_below(&peer->p->random, half + 1);
         /* An attempt that has waited in vain was a pause too. */
-        peers_arm(peer->retry, usec_longer(instant_until(instant_after(peer->tried_at, pause), clock_now()),
+        loop_timer_start(&peer->retry, usec_longer(instant_until(instant_after(peer->tried_at, pause), clock_now()),
                                            BACKOFF_MIN_USEC / 2));
         peer->backoff = backoff_next(peer->backoff, BACKOFF_MAX_USEC);
         (void)snprintf(peer->status.reason, sizeof(peer->status.reason), "%s", reason);
@@ -185,7 +177,7 @@ void conn_rebuffed(struct conn *conn, const char *reason)
         if (!falls_back || tls_is_required_of_peers(peer->p->config.tls))
                 return;
         peer->tries_clear = true;
-        peers_arm(peer->retry, 0);
+        loop_timer_start(&peer->retry, 0);
 }
 
 static void put_frame(struct buffer *b, const void *bytes, size_t n)
@@ -265,7 +257,7 @@ void conn_open(struct conn *conn)
 {
         conn->state = CONN_OPEN;
         bufferevent_setwatermark(conn->bev, EV_READ, 0, PEERS_FRAME_HEADER + PEERS_FRAME_MAX);
-        (void)event_del(conn->deadline); /* fails for a timer that does not exist */
+        loop_timer_stop(&conn->deadline);
 }
 
 /* Takes the next whole frame. Returns 1, 0 if there is none yet, or -1 if the connection is gone. */
@@ -303,7 +295,7 @@ static bool take_frame(struct conn *conn, struct evbuffer *input, const struct p
         const uint8_t *bytes = evbuffer_pullup(input, (ssize_t)(PEERS_FRAME_HEADER + frame->n));
         uint8_t greeting[PEERS_GREETING_MAX];
 
-        assert(bytes); /* it is all there, and without memory the engine ends: see engine_main() */
+        assert(bytes); /* it is all there, and without memory the engine ends: see system/loop.h */
         bytes += PEERS_FRAME_HEADER;
         if (peers_frame_of(bytes, frame->n).crc != frame->crc) {
                 conn_lose(conn, "the checksum of a frame is wrong");
@@ -384,20 +376,18 @@ void peers_follow_trips(struct peers *p, const usec_t slow_trips[static MEMBERS_
 }
 
 /* A connection that TCP has made is under way, and the rest takes as many round trips as it takes. */
-static void on_conn_deadline(evutil_socket_t fd, short what, void *userdata)
+static void on_conn_deadline(void *userdata)
 {
         struct conn *conn = userdata;
         usec_t round_trip = round_trip_of(conn);
 
-        (void)fd;
-        (void)what;
         if (round_trip == 0 || conn->is_overdue) {
                 conn_lose(conn, conn->is_ours ? "it does not answer" : "it sent no greeting");
                 return;
         }
         conn->is_overdue = true;
         follow_round_trip(conn, round_trip);
-        peers_arm(conn->deadline, GREETING_TRIPS * round_trip);
+        loop_timer_start(&conn->deadline, GREETING_TRIPS * round_trip);
 }
 
 /* A connection over @fd, which it takes. */
@@ -407,12 +397,12 @@ static struct conn *conn_new(struct peers *p, int fd, usec_t timeout)
 
         *conn = (struct conn){ .p = p, .silence_max = p->config.silence_max };
         conn->bev = bufferevent_socket_new(p->base, fd, BEV_OPT_CLOSE_ON_FREE);
-        conn->deadline = evtimer_new(p->base, on_conn_deadline, conn);
-        assert(conn->bev && conn->deadline); /* fail only without memory */
+        loop_timer_init(&conn->deadline, p->base, on_conn_deadline, conn);
+        assert(conn->bev); /* fails only without memory */
         bufferevent_setcb(conn->bev, on_readable, NULL, conn_ended, conn);
         bufferevent_setwatermark(conn->bev, EV_READ, 0, PEERS_FRAME_HEADER + PEERS_GREETING_MAX);
         (void)bufferevent_enable(conn->bev, EV_READ | EV_WRITE); /* fails for no socket */
-        peers_arm(conn->deadline, timeout);
+        loop_timer_start(&conn->deadline, timeout);
         return conn;
 }
 
@@ -441,8 +431,8 @@ static int connect_from_home(struct peers *p, const struct endpoint *to, struct 
         if (fd != -EADDRNOTAVAIL || !p->config.home.port || address_equal(&p->own, &p->config.home.address))
                 return fd;
         *ret_own = p->config.home.address;
-        if (!event_pending(p->settle, EV_TIMEOUT, NULL))
-                peers_arm(p->settle, SETTLE_USEC);
+        if (!loop_timer_is_pending(&p->settle))
+                loop_timer_start(&p->settle, SETTLE_USEC);
         return tcp_connect(ret_own, to, p->config.silence_max);
 }
 
@@ -526,12 +516,10 @@ static void start_connecting(struct peer *peer)
                 peer_lose_out(peer, reason);
 }
 
-static void on_retry(evutil_socket_t fd, short what, void *userdata)
+static void on_retry(void *userdata)
 {
         struct peer *peer = userdata;
 
-        (void)fd;
-        (void)what;
         if (!peer->out)
                 start_connecting(peer);
 }
@@ -598,18 +586,16 @@ static void on_acceptable(evutil_socket_t fd, short what, void *userdata)
                            conn_fd == -ENOBUFS) {
                         /* The connection would wake us again and again: rest a little. */
                         set_deaf(p, true);
-                        peers_arm(p->accept_again, ACCEPT_PAUSE_USEC);
+                        loop_timer_start(&p->accept_again, ACCEPT_PAUSE_USEC);
                         return;
                 }
         }
 }
 
-static void on_accept_again(evutil_socket_t fd, short what, void *userdata)
+static void on_accept_again(void *userdata)
 {
         struct peers *p = userdata;
 
-        (void)fd;
-        (void)what;
         set_deaf(p, false);
 }
 
@@ -641,9 +627,8 @@ static void add_peer(struct peers *p, const struct peers_member *member)
                                .incarnation = member->incarnation,
                                .backoff = BACKOFF_MIN_USEC };
         peer->status.since = clock_now();
-        peer->retry = evtimer_new(p->base, on_retry, peer);
-        assert(peer->retry); /* fails only without memory */
-        peers_arm(peer->retry, 0);
+        loop_timer_init(&peer->retry, p->base, on_retry, peer);
+        loop_timer_start(&peer->retry, 0);
 }
 
 static void drop_peer(struct peer *peer)
@@ -656,7 +641,7 @@ static void drop_peer(struct peer *peer)
                 conn_free(peer->in);
         if (peer->aside)
                 conn_free(peer->aside);
-        event_free(peer->retry);
+        loop_timer_done(&peer->retry);
         *peer = (struct peer){ 0 };
 }
 
@@ -680,7 +665,7 @@ static void follow_place(struct peer *peer, const struct endpoint *at)
         if (!peer->out) {
                 peer->backoff = BACKOFF_MIN_USEC;
                 peer->n_tries = 0;
-                peers_arm(peer->retry, 0);
+                loop_timer_start(&peer->retry, 0);
         }
 }
 
@@ -719,14 +704,12 @@ static void listen_at(struct peers *p, unsigned place, const struct endpoint *at
 }
 
 /* As soon as we have the address at which the others expect us. */
-static void on_settle(evutil_socket_t fd, short what, void *userdata)
+static void on_settle(void *userdata)
 {
         struct peers *p = userdata;
 
-        (void)fd;
-        (void)what;
         if (!tcp_has_address(&p->own)) {
-                peers_arm(p->settle, SETTLE_USEC);
+                loop_timer_start(&p->settle, SETTLE_USEC);
                 return;
         }
         for (unsigned i = 0; i < MEMBERS_MAX; i++) {
@@ -743,7 +726,7 @@ static void follow_own_place(struct peers *p, const struct endpoint *at)
         if (address_equal(&p->own, &at->address))
                 return;
         p->own = at->address;
-        peers_arm(p->settle, SETTLE_USEC);
+        loop_timer_start(&p->settle, SETTLE_USEC);
 }
 
 void peers_set_members(struct peers *p, const struct peers_member *members, unsigned n)
@@ -791,10 +774,8 @@ int peers_new(struct event_base *base, const struct peers_config *config,
                 p->config.connect_timeout = CONNECT_TIMEOUT_USEC;
         if (!p->config.silence_max)
                 p->config.silence_max = SILENCE_MAX_USEC;
-        p->accept_again = evtimer_new(p->base, on_accept_again, p);
-        assert(p->accept_again); /* fails only without memory */
-        p->settle = evtimer_new(p->base, on_settle, p);
-        assert(p->settle); /* as above */
+        loop_timer_init(&p->accept_again, p->base, on_accept_again, p);
+        loop_timer_init(&p->settle, p->base, on_settle, p);
         listen_at(p, PLACE_START, &self->endpoint);
         listen_at(p, PLACE_HOME, &config->home);
         listen_at(p, PLACE_LIST, &self->endpoint);
@@ -816,8 +797,8 @@ void peers_free(struct peers *p)
                 conn_free(p->pending);
         for (unsigned i = 0; i < PLACES; i++)
                 port_free(p->places[i].port);
-        event_free(p->settle);
-        event_free(p->accept_again);
+        loop_timer_done(&p->settle);
+        loop_timer_done(&p->accept_again);
         buffer_done(&p->scratch);
         tls_output_done(&p->records);
         free(p);

@@ -193,8 +193,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t n)
                                                    .endpoint = { member.address, MEMBERS_PORT } };
         require(peers_new(base, &config, &(struct peers_callbacks){ .event = on_event }, &peers) ==
                 0);
-        require(http_new(base, &(struct endpoint){ member.address, API_PORT }, 1, on_request, NULL,
-                         &http) == 0);
+        http = http_new(base, &(struct endpoint){ member.address, API_PORT }, 1, on_request, NULL);
         http_use_tls(http, member.tls);
         visit(base, &in);
         http_free(http);

@@ -67,12 +67,12 @@ int health_follow(struct agent *a)
         /* Otherwise reloads in quick succession would postpone the check for ever. */
         if (a->health.tick.interval == a->settings.health_interval)
                 return 0;
-        return cadence_start(&a->health.tick, a->settings.health_interval);
+        cadence_start(&a->health.tick, a->settings.health_interval);
+        return 0;
 }
 
 int health_init(struct agent *a)
 {
-        int r = cadence_init(&a->health.tick, a->base, on_tick, a);
-
-        return r < 0 ? r : health_follow(a);
+        cadence_init(&a->health.tick, a->base, on_tick, a);
+        return health_follow(a);
 }

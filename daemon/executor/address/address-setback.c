@@ -30,29 +30,20 @@ bool setback_is_on(const struct address_slot *a)
         return !instant_reached(a->again, clock_now());
 }
 
-static void look_after(struct address_slot *a, usec_t wait)
-{
-        const struct timeval tv = timeval_of(wait);
-
-        if (event_add(a->retry, &tv) < 0)
-                (void)log_warning(0, "cannot schedule the next attempt to add a virtual IP of %s",
-                                  a->service->conf->name);
-}
-
 void slot_look_later(struct address_slot *a)
 {
         struct instant now = clock_now();
 
-        look_after(a, instant_reached(a->again, now)
-                              ? PROBLEM_LOOK
-                              : instant_until(a->again, now) + USEC_PER_MSEC);
+        loop_timer_start(&a->retry, instant_reached(a->again, now)
+                                            ? PROBLEM_LOOK
+                                            : instant_until(a->again, now) + USEC_PER_MSEC);
 }
 
 void removal_note(struct address_slot *a)
 {
         a->is_removed = true;
         a->restore_at = instant_after(clock_now(), RESTORE_PAUSE);
-        look_after(a, RESTORE_PAUSE);
+        loop_timer_start(&a->retry, RESTORE_PAUSE);
 }
 
 bool removal_is_on(struct address_slot *a)
@@ -61,7 +52,7 @@ bool removal_is_on(struct address_slot *a)
 
         if (!a->is_removed || instant_reached(a->restore_at, now))
                 return false;
-        look_after(a, instant_until(a->restore_at, now));
+        loop_timer_start(&a->retry, instant_until(a->restore_at, now));
         return true;
 }
 

@@ -28,15 +28,6 @@ static uint32_t slot_lifetime(const struct service *s)
 
 /* The neighbours. */
 
-static void schedule_announcement(struct address_slot *a, usec_t wait)
-{
-        const struct timeval tv = timeval_of(wait);
-
-        if (event_add(a->announce, &tv) < 0)
-                (void)log_warning(0, "cannot schedule the next announcement for %s",
-                                  a->service->conf->name);
-}
-
 static void announce(struct address_slot *a)
 {
         char text[ADDRESS_SIZE];
@@ -48,11 +39,11 @@ static void announce(struct address_slot *a)
         r = announcer_send(a->service->executor->announcer, &a->vip);
         if (r < 0) {
                 log_debug("cannot announce %s now: %s", slot_print(a, text), strerror(-r));
-                schedule_announcement(a, ANNOUNCE_RETRY);
+                loop_timer_start(&a->announce, ANNOUNCE_RETRY);
                 return;
         }
         a->n_announced++;
-        schedule_announcement(a, announce_wait(a->n_announced, &a->vip.address));
+        loop_timer_start(&a->announce, announce_wait(a->n_announced, &a->vip.address));
 }
 
 void slot_announce_anew(struct address_slot *a)
@@ -61,12 +52,10 @@ void slot_announce_anew(struct address_slot *a)
         announce(a);
 }
 
-static void on_announce(evutil_socket_t fd, short what, void *userdata)
+static void on_announce(void *userdata)
 {
         struct address_slot *a = userdata;
 
-        (void)fd;
-        (void)what;
         if (a->service->addresses.wanted)
                 announce(a);
 }
@@ -182,7 +171,7 @@ int slot_remove(struct address_slot *a)
 {
         int r;
 
-        (void)event_del(a->announce); /* it exists */
+        loop_timer_stop(&a->announce);
         if (a->has_route && a->vip.interface[0] != '\0' && a->prefix < a->vip.prefix_len)
                 /* on failure, the route ends by itself */
                 (void)netlink_route_remove(slot_netlink(a), &a->vip, a->prefix);
@@ -214,22 +203,18 @@ void slot_describe_failure(const struct address_slot *a, const char *what, int r
                        a->vip.interface[0] ? " at " : "", a->vip.interface, why);
 }
 
-static void on_retry(evutil_socket_t fd, short what, void *userdata)
+static void on_retry(void *userdata)
 {
         struct address_slot *a = userdata;
 
-        (void)fd;
-        (void)what;
         a->is_touched = true;
         a->service->addresses.look(a->service);
 }
 
 void slot_free(struct address_slot *a)
 {
-        if (a->announce)
-                event_free(a->announce);
-        if (a->retry)
-                event_free(a->retry);
+        loop_timer_done(&a->announce);
+        loop_timer_done(&a->retry);
         free(a->routings);
         free(a);
 }
@@ -250,12 +235,9 @@ int slot_new(struct service *s, const struct conf_vip *conf, struct address_slot
         memcpy(a->vip.label, conf->label, strlen(conf->label) + 1);
         a->vip.prefix_len = vip_prefix_len_host(&a->vip);
         a->has_route = a->is_touched = true;
-        a->announce = event_new(s->executor->base, -1, 0, on_announce, a);
-        a->retry = event_new(s->executor->base, -1, 0, on_retry, a);
-        if (!a->announce || !a->retry || event_priority_set(a->announce, PRIORITY_DEADLINE) < 0) {
-                slot_free(a);
-                return -ENOMEM;
-        }
+        loop_timer_init(&a->announce, s->executor->base, on_announce, a);
+        loop_timer_init(&a->retry, s->executor->base, on_retry, a);
+        loop_timer_set_priority(&a->announce, PRIORITY_DEADLINE);
         *ret = a;
         return 0;
 }

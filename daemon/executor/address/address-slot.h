@@ -2,6 +2,7 @@
 #pragma once
 
 #include "daemon/executor/internal.h"
+#include "system/loop.h"
 
 /* Somebody else removes our address: it is put back at once so often in so long, and then later each time. */
 #define RESTORES_MAX 10
@@ -46,7 +47,7 @@ struct address_slot {
         size_t mac_len;
 
         unsigned n_announced; /* since there was a reason to begin anew */
-        struct event *announce; /* the next announcement */
+        struct loop_timer announce; /* the next announcement */
 
         bool is_removed; /* by somebody else, a moment ago, */
         struct instant restore_at; /* until when it is left so */
@@ -55,7 +56,7 @@ struct address_slot {
         unsigned n_setbacks; /* in a row */
         struct instant again; /* after the last one it is not tried before, */
         char setback[REASON_SIZE]; /* which was this one */
-        struct event *retry;
+        struct loop_timer retry;
 
         struct routing *routings; /* the configured routes and rules that we have added */
         size_t n_routings;
@@ -79,7 +80,7 @@ static inline bool addresses_are_served(const struct service *s)
         return s->addresses.wanted && s->grip == GRIP_HELD;
 }
 
-/* -ENAMETOOLONG, -ENOMEM. */
+/* Returns 0 or -ENAMETOOLONG. */
 int slot_new(struct service *s, const struct conf_vip *conf, struct address_slot **ret);
 void slot_free(struct address_slot *a);
 

@@ -228,7 +228,7 @@ int addresses_remove(struct service *s, char *ret_error, size_t size)
                 }
                 /* Whether it could come back is looked at when there is time for it. */
                 a->is_reached = false;
-                event_active(a->retry, EV_TIMEOUT, 0);
+                loop_timer_trigger(&a->retry);
         }
         for (size_t i = 0; i < s->addresses.n; i++) /* only the addresses have a deadline */
                 slot_unroute(s->addresses.list[i]);
@@ -381,7 +381,7 @@ int addresses_open(struct executor *x)
                 return log_error(r, "cannot open a socket for announcements");
         x->monitor_readable = event_new(x->base, netlink_monitor_fd(x->monitor),
                                         EV_READ | EV_PERSIST, on_monitor_readable, x);
-        if (!x->monitor_readable || event_add(x->monitor_readable, NULL) < 0)
+        if (event_add(x->monitor_readable, NULL) < 0)
                 return log_error(-ENOMEM, "cannot watch addresses");
         return 0;
 }

@@ -6,7 +6,6 @@
 #include "daemon/executor/agent/agent.h"
 
 #include <assert.h>
-#include <errno.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -547,8 +546,7 @@ int agent_new(struct service *s, const struct conf_database *database)
                 holding_add(s, &agent_holding, &a->holding);
         a->steps.service = s;
         a->killer.pid_fd = -1;
-        if (supervisor_init(&a->supervisor, s->executor->base, &events, a) < 0)
-                return -ENOMEM;
+        supervisor_init(&a->supervisor, s->executor->base, &events, a);
         r = geteuid() == 0 ? user_lookup(database->user, &a->user) : user_self(&a->user);
         return r < 0 ? log_error(r, "cannot look up the user \"%s\" of %s", database->user, s->conf->name)
                      : 0;

@@ -215,9 +215,8 @@ int elastic_agent_new(struct service *s, const struct conf_elastic_ip *conf,
         if (r < 0)
                 return log_error(r, "cannot look up the user \"%s\" of elastic IP %s", conf->user,
                                  conf->address);
-        r = supervisor_init(&a->supervisor, s->executor->base, &life, a);
-        if (r == 0)
-                r = timer_new(s->executor->base, on_silence, a, &a->timer);
+        supervisor_init(&a->supervisor, s->executor->base, &life, a);
+        r = timer_new(s->executor->base, on_silence, a, &a->timer);
         if (r < 0) {
                 supervisor_done(&a->supervisor);
                 return r;

@@ -13,6 +13,7 @@
 #include "daemon/executor/scripts/handler-run.h"
 #include "election/base/memory.h"
 #include "election/base/words.h"
+#include "system/loop.h"
 
 #define COMMAND "exec \"$FAILOVER_PROGRAM\" \"$FAILOVER_ACTION\" \"$FAILOVER_AGENT\""
 #define RETEST_OFF (10 * USEC_PER_SEC) /* until the machine is back */
@@ -34,7 +35,7 @@ struct fence_device {
         char input_error[FENCE_TEXT_SIZE];
         struct run *run;
         enum task task;
-        struct event *next;
+        struct loop_timer next;
         struct instant test_at; /* the next test begins no earlier */
         bool is_switched_off; /* by us, and each test since has found it off */
         /* The last test. */
@@ -142,7 +143,7 @@ static void on_ended(const struct run_end *end, void *userdata)
                 note_test(d, end->status, text);
         }
         d->task = TASK_NONE;
-        handler_arm(d->next, 0);
+        loop_timer_start(&d->next, 0);
 }
 
 /* Returns NULL, or why the program cannot be started. */
@@ -165,14 +166,12 @@ static const char *start(struct fence_device *d, const char *action)
         return why;
 }
 
-static void on_next(evutil_socket_t fd, short what, void *userdata)
+static void on_next(void *userdata)
 {
         struct fence_device *d = userdata;
         usec_t wait = instant_until(d->test_at, clock_now());
         const char *why;
 
-        (void)fd;
-        (void)what;
         if (d->task != TASK_NONE)
                 return;
         for (size_t i = 0; i < d->executor->n_services; i++) { /* L11 */
@@ -186,7 +185,7 @@ static void on_next(evutil_socket_t fd, short what, void *userdata)
                 return;
         }
         if (!is_wanted_off(d) && wait > 0) {
-                handler_arm(d->next, wait);
+                loop_timer_start(&d->next, wait);
                 return;
         }
         d->task = is_wanted_off(d) ? TASK_OFF : TASK_TEST;
@@ -222,7 +221,7 @@ void fence_power_off(struct service *s, const struct step *step, const char *mem
                 return;
         }
         cancel(d, TASK_TEST);
-        handler_arm(d->next, 0);
+        loop_timer_start(&d->next, 0);
 }
 
 void fence_cancel(struct service *s)
@@ -243,9 +242,7 @@ static struct fence_device *add(struct executor *x, const struct run_command *co
         d->executor = x;
         words_print(d->member, sizeof(d->member), "%s", command->name);
         d->run = run_new(x->base, PRIORITY_ORDINARY, command, on_ended, d);
-        d->next = evtimer_new(x->base, on_next, d);
-        if (!d->run || !d->next)
-                memory_end(0);
+        loop_timer_init(&d->next, x->base, on_next, d);
         MUST_GROW(x->fences.list, x->fences.n, x->fences.n_max);
         x->fences.list[x->fences.n++] = d;
         return d;
@@ -268,7 +265,7 @@ static void configure(struct executor *x, const struct conf_fence *f)
         d->state = "pending";
         d->text[0] = '\0';
         d->tested = d->test_at = clock_now();
-        handler_arm(d->next, 0);
+        loop_timer_start(&d->next, 0);
 }
 
 void fences_configure(struct executor *x)
@@ -288,7 +285,7 @@ void fences_done(struct fences *all)
                 struct fence_device *d = all->list[i];
 
                 run_free(d->run);
-                event_free(d->next);
+                loop_timer_done(&d->next);
                 buffer_done(&d->input);
                 free(d);
         }

@@ -60,25 +60,22 @@ static void update_all(struct executor *x)
                 service_gate_update(&x->services[i]);
 }
 
-static void on_turn(evutil_socket_t fd, short what, void *userdata)
+static void on_turn(void *userdata)
 {
-        (void)fd;
-        (void)what;
         update_all(userdata);
 }
 
 void gates_update_soon(struct executor *x)
 {
-        if (x->gates.turn)
-                event_active(x->gates.turn, EV_TIMEOUT, 0);
+        if (x->gates.turn.event)
+                loop_timer_trigger(&x->gates.turn);
 }
 
 /* A timer, because an event that activates itself would keep the loop from reading anything. */
 void gates_update_later(struct executor *x)
 {
-        if (x->gates.turn)
-                (void)event_add(x->gates.turn,
-                                &(struct timeval){ 0 }); /* or gates_check() does it */
+        if (x->gates.turn.event)
+                loop_timer_start(&x->gates.turn, 0);
 }
 
 static void on_changed(evutil_socket_t fd, short what, void *userdata)
@@ -113,16 +110,15 @@ static int watch(struct executor *x)
         if (fd < 0)
                 return fd;
         all->changed = event_new(x->base, fd, EV_READ | EV_PERSIST, on_changed, x);
-        all->turn = event_new(x->base, -1, 0, on_turn, x);
-        return all->changed && all->turn && event_add(all->changed, NULL) == 0 ? 0 : -ENOMEM;
+        loop_timer_init(&all->turn, x->base, on_turn, x);
+        return event_add(all->changed, NULL) == 0 ? 0 : -ENOMEM;
 }
 
 static void disconnect(struct gates *all)
 {
         if (all->changed)
                 event_free(TAKE_PTR(all->changed));
-        if (all->turn)
-                event_free(TAKE_PTR(all->turn));
+        loop_timer_done(&all->turn);
         netlink_filter_free(TAKE_PTR(all->filter));
 }
 

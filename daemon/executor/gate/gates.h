@@ -4,13 +4,14 @@
 #include <event2/event.h>
 
 #include "daemon/executor/gate/names.h"
+#include "system/loop.h"
 
 struct executor;
 
 struct gates {
         struct netlink_filter *filter; /* NULL: the kernel has none */
         struct event *changed;
-        struct event *turn;
+        struct loop_timer turn;
         char prefix[GATE_PREFIX_SIZE];
         bool is_available;
         int sweep_error; /* a table may be left that blocks clients */

@@ -7,8 +7,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "system/clock.h"
-
 enum { READS_MAX = 8 }; /* in a row: what a pipe holds */
 
 /* Who writes without end is read at that pace. */
@@ -63,23 +61,20 @@ void child_output_read(struct child_output *o)
 
 static void on_readable(evutil_socket_t fd, short what, void *userdata)
 {
-        const struct timeval pause = timeval_of(READ_PAUSE);
         struct child_output *o = userdata;
 
         (void)fd;
         (void)what;
         child_output_read(o);
-        if (o->readable && event_add(o->pause, &pause) < 0)
-                child_output_close(o);
+        if (o->readable)
+                loop_timer_start(&o->pause, READ_PAUSE);
         o->on_read(o->userdata);
 }
 
-static void on_pause_over(evutil_socket_t fd, short what, void *userdata)
+static void on_pause_over(void *userdata)
 {
         struct child_output *o = userdata;
 
-        (void)fd;
-        (void)what;
         if (event_add(o->readable, NULL) < 0)
                 child_output_close(o);
 }
@@ -92,13 +87,11 @@ int child_output_open(struct child_output *o, struct event_base *base, int prior
                 return r;
         o->n = 0;
         o->readable = event_new(base, fds[0], EV_READ, on_readable, o);
-        o->pause = evtimer_new(base, on_pause_over, o);
-        if (o->readable && o->pause && event_priority_set(o->readable, priority) == 0 &&
-            event_priority_set(o->pause, priority) == 0 && event_add(o->readable, NULL) == 0)
+        loop_timer_init(&o->pause, base, on_pause_over, o);
+        loop_timer_set_priority(&o->pause, priority);
+        if (event_priority_set(o->readable, priority) == 0 && event_add(o->readable, NULL) == 0)
                 return fds[1];
-        if (!o->readable)
-                (void)close(fds[0]); /* never used */
-        (void)close(fds[1]);
+        (void)close(fds[1]); /* never used */
         child_output_close(o);
         return -ENOMEM;
 }
@@ -111,7 +104,6 @@ void child_output_close(struct child_output *o)
                 event_free(o->readable);
                 (void)close(fd); /* only read from */
         }
-        if (o->pause)
-                event_free(o->pause);
-        o->readable = o->pause = NULL;
+        loop_timer_done(&o->pause);
+        o->readable = NULL;
 }

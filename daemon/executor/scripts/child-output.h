@@ -4,6 +4,8 @@
 #include <event2/event.h>
 #include <stdbool.h>
 
+#include "system/loop.h"
+
 enum { CHILD_OUTPUT_MAX = 8 * 1024 };
 
 struct child_output {
@@ -12,7 +14,7 @@ struct child_output {
         void *userdata;
 
         struct event *readable; /* NULL: the pipe is closed */
-        struct event *pause;
+        struct loop_timer pause;
         char bytes[CHILD_OUTPUT_MAX];
         size_t n;
 };

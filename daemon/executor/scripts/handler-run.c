@@ -17,7 +17,7 @@
 #include "daemon/executor/scripts/child-output.h"
 #include "daemon/executor/scripts/handler.h"
 #include "election/base/memory.h"
-#include "system/clock.h"
+#include "system/loop.h"
 
 enum { REASON_SIZE = 160 };
 
@@ -52,18 +52,10 @@ struct run {
         int status;
         bool was_held_up; /* when its time was over the shell had ended, but not all behind it */
         bool is_cancelled;
-        struct event *timer;
+        struct loop_timer timer;
         struct child_output output;
         struct child_output errors; /* of a plugin; others have one pipe for both */
 };
-
-void handler_arm(struct event *e, usec_t wait)
-{
-        const struct timeval tv = timeval_of(wait);
-
-        if (event_add(e, &tv) < 0)
-                (void)log_error(-ENOMEM, "cannot arm a timer of the handlers");
-}
 
 static void close_output(struct run *run)
 {
@@ -105,7 +97,7 @@ static void finish(struct run *run)
                                      has_only_errors };
 
         close_output(run);
-        (void)event_del(run->timer); /* it exists */
+        loop_timer_stop(&run->timer);
         /* What is deaf to SIGTERM would pile up look by look, or act behind the next hook. */
         if (run->stage != STAGE_RUNNING && run->kind != RUN_HANDLER)
                 child_signal_group(&run->child, SIGKILL);
@@ -139,17 +131,15 @@ static void on_shell_ended(struct child *c, int status, void *userdata)
 }
 
 /* The time of a run is over, or that for ending in good order. */
-static void on_time_over(evutil_socket_t fd, short what, void *userdata)
+static void on_time_over(void *userdata)
 {
         struct run *run = userdata;
 
-        (void)fd;
-        (void)what;
         if (run->stage == STAGE_RUNNING) {
                 run->stage = STAGE_ASKED_TO_END;
                 run->was_held_up = run->has_ended;
                 child_signal_group(&run->child, SIGTERM);
-                handler_arm(run->timer, HANDLER_END_WAIT);
+                loop_timer_start(&run->timer, HANDLER_END_WAIT);
                 return;
         }
         run->stage = STAGE_KILLED;
@@ -164,7 +154,7 @@ void run_cancel(struct run *run)
         run->is_cancelled = true;
         run->stage = STAGE_ASKED_TO_END;
         child_signal_group(&run->child, SIGTERM);
-        handler_arm(run->timer, CANCEL_WAIT);
+        loop_timer_start(&run->timer, CANCEL_WAIT);
 }
 
 /* The beginning. */
@@ -307,7 +297,7 @@ const char *run_begin(struct run *run, const json_t *message)
         if (r < 0)
                 return explain(r);
         run->stage = STAGE_RUNNING;
-        handler_arm(run->timer, run->timeout);
+        loop_timer_start(&run->timer, run->timeout);
         return NULL;
 }
 
@@ -348,21 +338,9 @@ void run_free(struct run *run)
         child_signal_group(&run->child, SIGTERM);
         child_abandon(&run->child);
         close_output(run);
-        if (run->timer)
-                event_free(run->timer);
+        loop_timer_done(&run->timer);
         free(run->command);
         free(run);
-}
-
-static struct event *new_timer(struct run *run, event_callback_fn callback)
-{
-        struct event *e = event_new(run->base, -1, 0, callback, run);
-
-        if (e && event_priority_set(e, run->priority) < 0) {
-                event_free(e);
-                return NULL;
-        }
-        return e;
 }
 
 struct run *run_new(struct event_base *base, int priority, const struct run_command *command,
@@ -382,11 +360,8 @@ struct run *run_new(struct event_base *base, int priority, const struct run_comm
                                      .leads_group = true,
                                      .on_ended = on_shell_ended,
                                      .userdata = run };
-        run->timer = new_timer(run, on_time_over);
-        if (run->timer) {
-                run_configure(run, command);
-                return run;
-        }
-        run_free(run);
-        return NULL;
+        loop_timer_init(&run->timer, base, on_time_over, run);
+        loop_timer_set_priority(&run->timer, priority);
+        run_configure(run, command);
+        return run;
 }

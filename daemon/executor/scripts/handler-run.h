@@ -38,7 +38,7 @@ struct run_end {
 
 typedef void (*run_ended_function)(const struct run_end *end, void *userdata);
 
-/* Its events have @priority in @base. @command is copied. NULL without memory. */
+/* Its events have @priority in @base. @command is copied. */
 struct run *run_new(struct event_base *base, int priority, const struct run_command *command,
                     run_ended_function on_ended, void *userdata);
 
@@ -59,6 +59,3 @@ const char *run_begin(struct run *run, const json_t *message);
 
 /* Ends what runs, with little time for good order. run_ended_function is called as ever. */
 void run_cancel(struct run *run);
-
-/* Arms a timer; what fails is logged. */
-void handler_arm(struct event *timer, usec_t wait);

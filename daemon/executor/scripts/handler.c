@@ -10,6 +10,7 @@
 #include "daemon/executor/scripts/handler-run.h"
 #include "election/base/memory.h"
 #include "system/link.h"
+#include "system/loop.h"
 
 /* Until it is asked again whether answers are read. */
 #define DEAF_PAUSE (20 * USEC_PER_MSEC)
@@ -44,7 +45,7 @@ struct runner {
         size_t n_waiting;
         size_t n_waiting_max;
         size_t n_waiting_bytes;
-        struct event *next; /* starts one run in a turn of the loop */
+        struct loop_timer next; /* starts one run in a turn of the loop */
 };
 
 /* Answers. */
@@ -90,7 +91,7 @@ static void on_run_ended(const struct run_end *end, void *userdata)
                 (void)log_error(-ENOMEM, "cannot report the end of handler %s", run_name(h->run));
         order_done(&h->order);
         r->n_running--;
-        handler_arm(r->next, 0);
+        loop_timer_start(&r->next, 0);
 }
 
 static void begin(struct handler *h, struct order order)
@@ -148,24 +149,22 @@ static void free_gone(struct runner *r)
 }
 
 /* One in a turn of the loop: to fork takes time that a deadline could need. */
-static void on_next(evutil_socket_t fd, short what, void *userdata)
+static void on_next(void *userdata)
 {
         struct runner *r = userdata;
         size_t i = find_next(r);
         struct order order;
 
-        (void)fd;
-        (void)what;
         free_gone(r);
         if (i == r->n_waiting || r->n_running == HANDLERS_RUNNING_MAX)
                 return; /* the end of a run comes back here */
         if (!r->events->is_heard(r->userdata)) {
-                handler_arm(r->next, DEAF_PAUSE);
+                loop_timer_start(&r->next, DEAF_PAUSE);
                 return;
         }
         order = take_out(r, i);
         begin(order.handler, order);
-        handler_arm(r->next, 0);
+        loop_timer_start(&r->next, 0);
 }
 
 static size_t n_waiting_for(const struct runner *r, const struct handler *h)
@@ -198,7 +197,7 @@ void runner_take(struct runner *r, json_t *message)
                 MUST_GROW(r->waiting, r->n_waiting, r->n_waiting_max);
                 r->waiting[r->n_waiting++] = o;
                 r->n_waiting_bytes += o.n_bytes;
-                handler_arm(r->next, 0);
+                loop_timer_start(&r->next, 0);
         }
 }
 
@@ -219,10 +218,7 @@ static struct handler *handler_new(struct runner *r, const struct run_command *c
         struct handler *h = must_alloc(1, sizeof(*h));
 
         *h = (struct handler){ .runner = r, .run = run_new(r->base, r->priority, command, on_run_ended, h) };
-        if (h->run)
-                return h;
-        handler_free(h);
-        return NULL;
+        return h;
 }
 
 /* The handler @name, taken out of @list; or NULL. */
@@ -255,15 +251,14 @@ static void retire(struct handler *h)
         r->gone[r->n_gone++] = h;
 }
 
-int runner_configure(struct runner *r, const struct conf_gossip *conf)
+void runner_configure(struct runner *r, const struct conf_gossip *conf)
 {
         struct handler **before = r->handlers, **handlers = must_alloc(conf->n_handlers + 1, sizeof(*handlers));
         size_t n_before = r->n_handlers;
-        int result = 0;
 
         r->handlers = handlers;
         r->n_handlers = 0;
-        for (size_t i = 0; result == 0 && i < conf->n_handlers; i++) {
+        for (size_t i = 0; i < conf->n_handlers; i++) {
                 const struct conf_handler *c = conf->handlers[i];
                 const struct run_command command = { RUN_HANDLER, c->name, c->command, c->user, c->timeout };
                 struct handler *h = take_handler(before, n_before, c->name);
@@ -272,37 +267,27 @@ int runner_configure(struct runner *r, const struct conf_gossip *conf)
                         run_configure(h->run, &command);
                 else
                         h = handler_new(r, &command);
-                if (h)
-                        r->handlers[r->n_handlers++] = h;
-                else
-                        result = -ENOMEM;
+                r->handlers[r->n_handlers++] = h;
         }
         for (size_t i = 0; i < n_before; i++) {
                 if (before[i])
                         retire(before[i]);
         }
         free(before);
-        return result;
 }
 
-int runner_new(struct event_base *base, int priority, const struct conf_gossip *conf,
-               const struct runner_events *events, void *userdata, struct runner **ret)
+struct runner *runner_new(struct event_base *base, int priority, const struct conf_gossip *conf,
+                          const struct runner_events *events, void *userdata)
 {
-        _cleanup_(runner_freep)
         struct runner *r = must_alloc(1, sizeof(*r));
-        int result;
 
         *r = (struct runner){
                 .base = base, .priority = priority, .events = events, .userdata = userdata
         };
-        r->next = event_new(base, -1, 0, on_next, r);
-        if (!r->next || event_priority_set(r->next, priority) < 0)
-                return -ENOMEM;
-        result = runner_configure(r, conf);
-        if (result < 0)
-                return result;
-        *ret = TAKE_PTR(r);
-        return 0;
+        loop_timer_init(&r->next, base, on_next, r);
+        loop_timer_set_priority(&r->next, priority);
+        runner_configure(r, conf);
+        return r;
 }
 
 void runner_free(struct runner *r)
@@ -315,8 +300,7 @@ void runner_free(struct runner *r)
                 handler_free(r->gone[i]);
         for (size_t i = 0; i < r->n_waiting; i++)
                 order_done(&r->waiting[i]);
-        if (r->next)
-                event_free(r->next);
+        loop_timer_done(&r->next);
         free(r->waiting);
         free(r->gone);
         free(r->handlers);

@@ -34,22 +34,21 @@ struct runner_events {
 };
 
 /*
- * @conf and @events must live as long as it. Its events come last in @base, with @priority. Returns 0
- * or -ENOMEM. A handler whose user does not exist is answered with that.
+ * @conf and @events must live as long as it. Its events come last in @base, with @priority.
+ * A handler whose user does not exist is answered with that.
  */
-int runner_new(struct event_base *base, int priority, const struct conf_gossip *conf,
-               const struct runner_events *events, void *userdata, struct runner **ret);
+struct runner *runner_new(struct event_base *base, int priority, const struct conf_gossip *conf,
+                          const struct runner_events *events, void *userdata);
 
 /*
  * Goes by the handlers of @conf from now on, which must live as long as those before. One that has kept its name
  * goes on, with what runs and waits. Of one that is gone, what runs may end, and what waits is answered with
- * that. Returns 0 or -ENOMEM.
+ * that.
  */
-int runner_configure(struct runner *r, const struct conf_gossip *conf);
+void runner_configure(struct runner *r, const struct conf_gossip *conf);
 
 /* Asks what runs to end, and does not wait for it. Accepts NULL. */
 void runner_free(struct runner *r);
-DEFINE_CLEANUP(struct runner *, runner_free)
 
 /* A "handler" message. Each one with an id is answered once. */
 void runner_take(struct runner *r, json_t *message);

@@ -201,7 +201,7 @@ static json_t *variables_of(const struct hooks *h)
 static void start(struct hooks *h, const struct conf_hook *hook, struct run *run)
 {
         json_t *message = json_pack("{s:o}", "environment", variables_of(h));
-        const char *why = run && message ? run_begin(run, message) : strerror(ENOMEM);
+        const char *why = message ? run_begin(run, message) : strerror(ENOMEM);
 
         json_decref(message);
         h->attempt = (struct attempt){ .run = run,
@@ -359,8 +359,6 @@ int hooks_configure(struct service *s)
                 else
                         *run = run_new(s->executor->base, PRIORITY_ORDINARY, &command, on_ended,
                                        s->hooks);
-                if (!*run)
-                        r = -ENOMEM;
         }
         return r;
 }

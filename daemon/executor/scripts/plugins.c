@@ -71,12 +71,10 @@ static void free_retired(struct plugins *all)
 }
 
 /* One in a turn of the loop: to fork takes time that a deadline could need. */
-static void on_next(evutil_socket_t fd, short what, void *userdata)
+static void on_next(void *userdata)
 {
         struct plugins *all = userdata;
 
-        (void)fd;
-        (void)what;
         free_retired(all);
         for (size_t i = 0; i < all->n; i++) {
                 struct plugin *p = all->list[++all->turn % all->n];
@@ -87,7 +85,7 @@ static void on_next(evutil_socket_t fd, short what, void *userdata)
                 why = run_begin(p->run, p->request);
                 if (why)
                         on_ended(&(struct run_end){ .status = -1, .reason = why }, p);
-                handler_arm(all->next, 0);
+                loop_timer_start(&all->next, 0);
                 return;
         }
 }
@@ -100,14 +98,9 @@ static struct plugin *plugin_add(struct service *s, const struct conf_check *c)
         struct plugins *all = &x->plugins;
         struct plugin *p = must_alloc(1, sizeof(*p));
 
-        if (!all->next)
-                all->next = evtimer_new(x->base, on_next, all);
-        if (all->next)
-                p->run = run_new(x->base, PRIORITY_HANDLERS, &command, on_ended, p);
-        if (!p->run) {
-                free(p);
-                return NULL;
-        }
+        if (!all->next.event)
+                loop_timer_init(&all->next, x->base, on_next, all);
+        p->run = run_new(x->base, PRIORITY_HANDLERS, &command, on_ended, p);
         p->service = s;
         MUST_GROW(all->list, all->n, all->n_max);
         all->list[all->n++] = p;
@@ -145,7 +138,7 @@ void plugins_take(struct service *s, json_t *message)
                 return;
         }
         p->request = json_incref(message);
-        handler_arm(s->executor->plugins.next, 0);
+        loop_timer_start(&s->executor->plugins.next, 0);
 }
 
 void plugins_retire(struct plugins *all)
@@ -159,6 +152,5 @@ void plugins_done(struct plugins *all)
         for (size_t i = 0; i < all->n; i++)
                 plugin_free(all->list[i]);
         free(all->list);
-        if (all->next)
-                event_free(all->next);
+        loop_timer_done(&all->next);
 }

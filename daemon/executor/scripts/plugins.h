@@ -7,6 +7,8 @@
 #include <event2/event.h>
 #include <jansson.h>
 
+#include "system/loop.h"
+
 struct service;
 
 /* Zero-initialise. */
@@ -14,7 +16,7 @@ struct plugins {
         struct plugin **list;
         size_t n, n_max;
         size_t turn; /* of the one that was started last */
-        struct event *next;
+        struct loop_timer next;
 };
 
 /* A "check" message; it is answered by one "checked". */

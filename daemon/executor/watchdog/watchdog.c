@@ -14,7 +14,6 @@
 #include "daemon/base/systemd.h"
 #include "daemon/executor/internal.h"
 #include "election/base/feeding.h"
-#include "election/base/memory.h"
 #include "election/base/words.h"
 
 #define RETRY_PAUSE (100 * USEC_PER_MSEC)
@@ -151,10 +150,10 @@ static void tell(struct executor *x)
 
 static void wake_at(struct watchdog *w, struct instant at)
 {
-        const struct timeval tv = timeval_of(instant_until(at, clock_now()));
-
-        /* Should that fail, each renewal still feeds the device. */
-        (void)(at.usec == INSTANT_FOREVER.usec ? event_del(w->timer) : event_add(w->timer, &tv));
+        if (at.usec == INSTANT_FOREVER.usec)
+                loop_timer_stop(&w->timer);
+        else
+                loop_timer_start(&w->timer, instant_until(at, clock_now()));
 }
 
 static void update(struct executor *x)
@@ -162,7 +161,7 @@ static void update(struct executor *x)
         struct watchdog *w = &x->watchdog;
         struct feeding next;
 
-        if (!w->timer)
+        if (!w->timer.event)
                 return;
         /* W4: closing feeds a device, so a crash loop must not open one that is starving. */
         if (w->fd < 0 && w->why_unusable[0] == '\0' && decide(x).action != FEEDING_STARVE)
@@ -181,10 +180,8 @@ static void update(struct executor *x)
         tell(x);
 }
 
-static void on_timer(evutil_socket_t fd, short what, void *userdata)
+static void on_timer(void *userdata)
 {
-        (void)fd;
-        (void)what;
         update(userdata);
 }
 
@@ -301,11 +298,8 @@ void watchdog_begin(struct executor *x)
                 (void)log_warning(0, "this machine last booted because the watchdog %s reset it",
                                   w->device.path);
         delay_service_manager(&x->conf->watchdog);
-        w->timer = evtimer_new(x->base, on_timer, x);
-        if (!w->timer)
-                memory_end(0);
-        (void)event_priority_set(w->timer,
-                                 PRIORITY_DEADLINE); /* it is neither active nor out of range */
+        loop_timer_init(&w->timer, x->base, on_timer, x);
+        loop_timer_set_priority(&w->timer, PRIORITY_DEADLINE);
         update(x);
 }
 
@@ -326,7 +320,7 @@ void watchdog_end(struct executor *x)
 {
         struct watchdog *w = &x->watchdog;
 
-        if (!w->timer)
+        if (!w->timer.event)
                 return;
         for (size_t i = 0; x->is_stopping && i < x->n_services; i++)
                 if (x->services[i].watchdog.deadline.usec != INSTANT_FOREVER.usec)
@@ -337,6 +331,6 @@ void watchdog_end(struct executor *x)
                         "the watchdog stays armed, and resets this machine unless failoverd is back within %u s",
                         (unsigned)(x->conf->watchdog.timeout / USEC_PER_SEC));
         close_device(w);
-        event_free(TAKE_PTR(w->timer));
+        loop_timer_done(&w->timer);
         json_decref(TAKE_PTR(w->told));
 }

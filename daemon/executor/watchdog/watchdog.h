@@ -5,6 +5,7 @@
 
 #include "daemon/executor/holding.h"
 #include "election/base/time.h"
+#include "system/loop.h"
 #include "system/watchdog.h"
 
 struct executor;
@@ -16,7 +17,7 @@ struct service_watchdog {
 };
 
 struct watchdog {
-        struct event *timer; /* NULL: the watchdog is not in use, or not yet */
+        struct loop_timer timer; /* all zeros until the watchdog is in use */
         struct watchdog_device device;
         int fd;
         bool is_armed; /* perhaps by the previous executor, and then fd may still be -1 */

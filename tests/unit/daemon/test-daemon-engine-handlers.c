@@ -90,7 +90,7 @@ static int setup(void **state)
         assert_int_equal(link_pair(fds), 0);
         assert_int_equal(link_new(f->e.base, fds[0], 0, &events, f, &f->e.link), 0);
         assert_int_equal(link_new(f->e.base, fds[1], 0, &events, f, &f->theirs), 0);
-        assert_int_equal(engine_handlers_start(&f->e), 0);
+        engine_handlers_start(&f->e);
         *state = f;
         return 0;
 }

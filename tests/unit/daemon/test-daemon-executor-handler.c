@@ -101,7 +101,7 @@ static void start_runner(struct fixture *f)
 {
         static const struct runner_events events = { on_answer, is_heard };
 
-        assert_int_equal(runner_new(f->base, 2, &f->conf, &events, f, &f->runner), 0);
+        f->runner = runner_new(f->base, 2, &f->conf, &events, f);
 }
 
 static void run_with(struct fixture *f, size_t handler, uint64_t id, const void *input, size_t n,
@@ -525,7 +525,7 @@ static void another_configuration_lets_end_what_runs(void **state)
                 assert_true(event_base_loop(f->base, EVLOOP_NONBLOCK) >= 0);
         name_handler(&next, &stays, "stays", "echo new");
         name_handler(&next, &is_new, "is new", "echo first");
-        assert_int_equal(runner_configure(f->runner, &next), 0);
+        runner_configure(f->runner, &next);
         memset(f->handlers, 0, sizeof(f->handlers)); /* nobody may look there any more */
         assert_int_equal(close(creat(f->path, 0644)), 0); /* lets the two end */
         run(f, 1, 4);

@@ -13,7 +13,6 @@
 
 #include "daemon/base/sockaddr.h"
 #include "daemon/gossip/streams.h"
-#include "election/base/memory.h"
 #include "election/gossip/wire/message.h"
 #include "tests/lib/deadline.h"
 
@@ -122,7 +121,7 @@ static void those_who_never_end_have_a_limit_together(void **state)
 
         (void)state;
         assert_int_equal(address_parse("127.0.0.1", &config.at.address), 0);
-        assert_int_equal(gossip_streams_new(w.base, &config, &events, &w, &w.streams), 0);
+        w.streams = gossip_streams_new(w.base, &config, &events, &w);
         for (unsigned i = 0; i < TALKERS; i++) {
                 w.talkers[i] = connect_to_us();
                 begin_message(w.talkers[i], LENGTH);

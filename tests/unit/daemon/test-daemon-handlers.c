@@ -66,7 +66,7 @@ static int setup(void **state)
         assert_int_equal(link_pair(fds), 0);
         assert_int_equal(link_new(f->base, fds[0], 0, &events, f, &f->ours), 0);
         assert_int_equal(link_new(f->base, fds[1], 0, &events, f, &f->theirs), 0);
-        assert_int_equal(handlers_new(f->base, &f->conf, f->ours, &f->h), 0);
+        f->h = handlers_new(f->base, &f->conf, f->ours);
         *state = f;
         return 0;
 }

@@ -91,7 +91,7 @@ static int set_up(void **state)
         f->at = (struct endpoint){
                 .address = { .family = AF_INET, .v4 = { htonl(INADDR_LOOPBACK) } }, .port = 4001
         };
-        assert_int_equal(http_new(f->base, &f->at, 1, handle, f, &f->http), 0);
+        f->http = http_new(f->base, &f->at, 1, handle, f);
         *state = f;
         return 0;
 }

@@ -26,8 +26,8 @@ static void count(void *userdata)
 static void start(struct fixture *f, usec_t interval)
 {
         *f = (struct fixture){ .base = event_base_new() };
-        assert_int_equal(cadence_init(&f->cadence, f->base, count, f), 0);
-        assert_int_equal(cadence_start(&f->cadence, interval), 0);
+        cadence_init(&f->cadence, f->base, count, f);
+        cadence_start(&f->cadence, interval);
 }
 
 static void finish(struct fixture *f)
