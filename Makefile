@@ -85,7 +85,7 @@ NEEDS_cloud       := cloud system base
 NEEDS_fence       := fence system base
 NEEDS_agent       := agent system base
 NEEDS_etcd        := etcd conf system base
-NEEDS_problems    := problems base
+NEEDS_problems    := problems system base
 NEEDS_daemon      := daemon api problems access engine checks executor peers pool http disk etcd tls ground conf netlink system gossip \
                      $(NEEDS_node)
 NEEDS_failoverctl := failoverctl problems executor etcd tls ground conf netlink system base

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
+#include "election/base/memory.h"
+#include "election/base/try.h"
 #include "netlink/netlink.h"
 
 enum {
@@ -15,16 +17,10 @@ enum {
 
 int netlink_filter_new(struct netlink_filter **ret)
 {
-        _cleanup_(netlink_filter_freep) struct netlink_filter *f = calloc(1, sizeof(*f));
-        int r;
+        _cleanup_(netlink_filter_freep) struct netlink_filter *f = must_alloc(1, sizeof(*f));
 
-        if (!f)
-                return -ENOMEM;
-        r = netlink_open(NETLINK_NETFILTER, &f->tables);
-        if (r == 0)
-                r = netlink_open(NETLINK_SOCK_DIAG, &f->sockets);
-        if (r < 0)
-                return r;
+        TRY(netlink_open(NETLINK_NETFILTER, &f->tables));
+        TRY(netlink_open(NETLINK_SOCK_DIAG, &f->sockets));
         *ret = TAKE_PTR(f);
         return 0;
 }
@@ -58,7 +54,7 @@ static int ignore_own_changes(const struct netlink_filter *f, int fd)
 
 int netlink_filter_watch(struct netlink_filter *f)
 {
-        int size = CHANGES_BUFFER, fd, r;
+        int size = CHANGES_BUFFER, fd;
 
         f->changes = mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC | SOCK_NONBLOCK);
         if (!f->changes)
@@ -66,9 +62,7 @@ int netlink_filter_watch(struct netlink_filter *f)
         fd = mnl_socket_get_fd(f->changes);
         /* Without it, events are lost sooner, which counts as a change. */
         (void)setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, &size, sizeof(size));
-        r = ignore_own_changes(f, fd);
-        if (r < 0)
-                return r;
+        TRY(ignore_own_changes(f, fd));
         if (mnl_socket_bind(f->changes, 1U << (NFNLGRP_NFTABLES - 1), MNL_SOCKET_AUTOPID) < 0)
                 return -errno;
         return fd;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "election/base/memory.h"
+#include "election/base/try.h"
 #include "netlink/filter.h"
 
 /* Those in which a socket can have data that the client has not acknowledged. */
@@ -135,12 +136,8 @@ int netlink_gate_find_clients(struct netlink_filter *f, const struct netlink_gat
 
 int netlink_reset_clients(struct netlink_filter *f, struct gate_clients *c, size_t n_max)
 {
-        for (size_t i = 0; i < n_max && c->n > 0; i++, c->n--) {
-                int r = destroy(f, c->list[c->n - 1].family, &c->list[c->n - 1].id);
-
-                if (r < 0)
-                        return r;
-        }
+        for (size_t i = 0; i < n_max && c->n > 0; i++, c->n--)
+                TRY(destroy(f, c->list[c->n - 1].family, &c->list[c->n - 1].id));
         return 0;
 }
 
@@ -165,9 +162,8 @@ int netlink_gate_reset_clients(struct netlink_filter *f, const struct netlink_ga
 int netlink_filter_probe_reset(struct netlink_filter *f)
 {
         struct netlink_message m;
-        int r;
 
         (void)init_request(&m, SOCK_DIAG_BY_FAMILY, AF_INET);
-        r = netlink_request(f->sockets, &m, NULL, NULL);
-        return r < 0 ? r : destroy(f, AF_INET, &(struct inet_diag_sockid){ 0 });
+        TRY(netlink_request(f->sockets, &m, NULL, NULL));
+        return destroy(f, AF_INET, &(struct inet_diag_sockid){ 0 });
 }

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "election/base/try.h"
 #include "netlink/filter.h"
 #include "netlink/match.h"
 
@@ -312,11 +313,10 @@ int netlink_filter_probe(struct netlink_filter *f)
                 .n_ports = 1,
                 .vips = { { { .family = AF_INET }, { .family = AF_INET6 } }, 2 },
         };
-        int r;
 
         put_gate(begin(f), &sample, USEC_PER_SEC);
-        r = nft_check(&f->batch);
-        return r < 0 ? r : netlink_filter_probe_reset(f);
+        TRY(nft_check(&f->batch));
+        return netlink_filter_probe_reset(f);
 }
 
 /* Gates of which only the name is known. */

@@ -6,6 +6,7 @@
 #include <linux/rtnetlink.h>
 #include <string.h>
 
+#include "election/base/try.h"
 #include "netlink/link.h"
 #include "netlink/socket.h"
 
@@ -39,13 +40,10 @@ static int begin(struct netlink *nl, struct netlink_message *m, const struct vip
 {
         struct rtmsg *route = netlink_message_put_body(m, sizeof(*route));
         unsigned ifindex;
-        int r;
 
         if (prefix_len == 0 || prefix_len >= vip_prefix_len_host(vip))
                 return -EINVAL;
-        r = netlink_link_index(nl, vip->interface, &ifindex);
-        if (r < 0)
-                return r;
+        TRY(netlink_link_index(nl, vip->interface, &ifindex));
         route->rtm_family = (uint8_t)vip->address.family;
         route->rtm_dst_len = (uint8_t)prefix_len;
         route->rtm_table = RT_TABLE_MAIN;
@@ -62,12 +60,9 @@ int netlink_route_set(struct netlink *nl, const struct vip *vip, unsigned prefix
                       uint32_t valid_sec)
 {
         struct netlink_message m;
-        int r;
 
         netlink_message_init(&m, RTM_NEWROUTE, NLM_F_CREATE | NLM_F_REPLACE);
-        r = begin(nl, &m, vip, prefix_len);
-        if (r < 0)
-                return r;
+        TRY(begin(nl, &m, vip, prefix_len));
         netlink_message_put(&m, RTA_PREFSRC, &vip->address.v4, address_size(&vip->address));
         /* An IPv4 route ends with the address that is its source. */
         if (vip->address.family == AF_INET6 && valid_sec != VIP_FOREVER)

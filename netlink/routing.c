@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "election/base/memory.h"
+#include "election/base/try.h"
 #include "netlink/link.h"
 #include "netlink/socket.h"
 
@@ -52,10 +53,7 @@ static int put_route(struct netlink *nl, struct netlink_message *m, const struct
         netlink_message_put_u32(m, RTA_TABLE, route->table);
         netlink_message_put_u32(m, RTA_PRIORITY, route->priority);
         if (route->interface[0]) {
-                int r = netlink_link_index(nl, route->interface, &ifindex);
-
-                if (r < 0)
-                        return r;
+                TRY(netlink_link_index(nl, route->interface, &ifindex));
                 netlink_message_put_u32(m, RTA_OIF, ifindex);
         }
         return 0;
@@ -224,10 +222,9 @@ int netlink_routing_list_ours(struct routing **ret, size_t *ret_n)
 {
         _cleanup_(netlink_freep) struct netlink *nl = NULL;
         struct listing l = { .n = 0 };
-        int on = 1, r = netlink_open(NETLINK_ROUTE, &nl);
+        int on = 1, r;
 
-        if (r < 0)
-                return r;
+        TRY(netlink_open(NETLINK_ROUTE, &nl));
         /* Kernels before 4.20 send all of them. */
         (void)mnl_socket_setsockopt(nl->socket, NETLINK_GET_STRICT_CHK, &on, sizeof(on));
         r = dump(nl, RTM_GETRULE, &l);

@@ -1,4 +1,4 @@
-/* Paths into JSON, and the XML of AWS as JSON. */
+/* Changes to JSON trees, and the XML of AWS as JSON. */
 #include "actions/cloud/document.h"
 
 #include <expat.h>
@@ -9,50 +9,11 @@
 
 enum { DEPTH_MAX = 32 };
 
-json_t *at(const json_t *tree, const char *path)
-{
-        json_t *found = (json_t *)(uintptr_t)tree;
-
-        while (found && *path) {
-                size_t n = strcspn(path, ".");
-
-                if (json_is_array(found) && strspn(path, "0123456789") == n)
-                        found = json_array_get(found, strtoul(path, NULL, 10));
-                else
-                        found = json_object_getn(found, path, n);
-                path += n + (path[n] == '.');
-        }
-        return found;
-}
-
-const char *text_at(const json_t *tree, const char *path)
-{
-        const char *text = json_string_value(at(tree, path));
-
-        return text ? text : "";
-}
-
 uint64_t number_at(const json_t *tree, const char *path)
 {
         json_int_t number = json_integer_value(at(tree, path));
 
         return number > 0 ? (uint64_t)number : strtoull(text_at(tree, path), NULL, 10);
-}
-
-bool is_at(const json_t *tree, const char *path, const char *text)
-{
-        return strcmp(text_at(tree, path), text) == 0;
-}
-
-json_t *find_by(const json_t *list, const char *path, const char *text)
-{
-        json_t *element;
-        size_t i;
-
-        json_array_foreach(list, i, element)
-                if (is_at(element, path, text))
-                        return element;
-        return NULL;
 }
 
 json_t *all_but(const json_t *list, const char *path, const char *text)

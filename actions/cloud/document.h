@@ -5,16 +5,17 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* What is at @path, keys and indexes with dots between them: "items.0.name". If nothing is: NULL, "", 0. */
-json_t *at(const json_t *tree, const char *path);
-const char *text_at(const json_t *tree, const char *path);
-uint64_t number_at(const json_t *tree, const char *path); /* also from digits */
-bool is_at(const json_t *tree, const char *path, const char *text);
+#include "system/json.h"
 
-/* The first element of @list that has @text at @path, or NULL. */
-json_t *find_by(const json_t *list, const char *path, const char *text);
+static inline json_t *at(const json_t *tree, const char *path)
+{
+        return value_at(tree, path);
+}
 
-/* A new list of all the others. */
+/* Unlike integer_at(), it also reads digits in a string, and takes a negative integer as 0. */
+uint64_t number_at(const json_t *tree, const char *path);
+
+/* A new list of the elements that do not have @text at @path. */
 json_t *all_but(const json_t *list, const char *path, const char *text);
 
 /* Both take @value over, and do nothing if the container is of another type. Memory as in memory.h. */

@@ -19,7 +19,6 @@
 #include "daemon/engine/handlers.h"
 #include "daemon/engine/hands.h"
 #include "daemon/engine/internal.h"
-#include "daemon/engine/lost.h"
 #include "daemon/gossip/gossip.h"
 #include "daemon/peers/peers.h"
 #include "daemon/tls/tls.h"

@@ -322,3 +322,8 @@ void engine_snapshot_write(struct engine *e, const struct node_effect *effect);
 void engine_snapshot_recording(struct engine *e, const struct raft_persist *persist);
 void engine_snapshot_persisted(struct engine *e);
 void engine_snapshot_later(struct engine *e);
+
+/* lost.c: what an agent says of lost transactions goes into the history and the journal. */
+
+/* @message: `lost` of the agent protocol, with the name of its service. */
+void lost_record(struct engine *e, json_t *message);

@@ -1,11 +1,10 @@
 /* The same message makes the same event, so an agent may repeat it. */
-#include "daemon/engine/lost.h"
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "daemon/base/journal.h"
+#include "daemon/engine/internal.h"
 #include "election/base/buffer.h"
 #include "election/base/charset.h"
 #include "election/base/cleanup.h"

@@ -2,8 +2,6 @@
  * Loading the files looks up users and scripts, which can hang on LDAP or NFS. The loop keeps the
  * deadlines, so a child does that, except in a reload.
  */
-#include "daemon/executor/conf-watch.h"
-
 #include <errno.h>
 #include <limits.h>
 #include <stdalign.h>

@@ -2,8 +2,6 @@
  * The socket at which root can ask the executor for something: "reload", by failoverctl. Who asks is told lines
  * until its answer is complete.
  */
-#include "daemon/executor/control.h"
-
 #include <errno.h>
 #include <event2/listener.h>
 #include <stdio.h>

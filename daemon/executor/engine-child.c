@@ -1,6 +1,4 @@
 /* The life of the engine's process. */
-#include "daemon/executor/engine-child.h"
-
 #include <assert.h>
 #include <errno.h>
 #include <signal.h>
@@ -8,7 +6,6 @@
 #include "daemon/base/journal.h"
 #include "daemon/base/systemd.h"
 #include "daemon/executor/internal.h"
-#include "daemon/executor/summary.h"
 #include "system/clock.h"
 
 /* From when it is ready on, the engine says each second that it lives; after such a silence it is replaced. */

@@ -1,24 +1,16 @@
 /* What the engine says is for the parts of the executor: each message has its function. */
-#include "daemon/executor/engine-messages.h"
-
 #include <inttypes.h>
 #include <string.h>
 
 #include "daemon/base/journal.h"
 #include "daemon/base/systemd.h"
-#include "daemon/executor/address/address-stray.h"
 #include "daemon/executor/address/address.h"
 #include "daemon/executor/agent/agent.h"
-#include "daemon/executor/engine-child.h"
 #include "daemon/executor/files.h"
 #include "daemon/executor/grip.h"
 #include "daemon/executor/internal.h"
-#include "daemon/executor/members.h"
-#include "daemon/executor/patrol.h"
-#include "daemon/executor/reload.h"
 #include "daemon/executor/scripts/handler.h"
 #include "daemon/executor/step.h"
-#include "daemon/executor/summary.h"
 
 static struct service *service_by_name(struct executor *x, const char *name)
 {

@@ -12,8 +12,6 @@
 #include <unistd.h>
 
 #include "daemon/base/journal.h"
-#include "daemon/executor/engine-child.h"
-#include "daemon/executor/hold-file.h"
 #include "daemon/executor/holding.h"
 #include "daemon/executor/internal.h"
 #include "daemon/executor/scripts/hooks.h"

@@ -1,6 +1,4 @@
 /* The hold in a file, with what each thing that is held has to say in it. */
-#include "daemon/executor/hold-file.h"
-
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -12,6 +10,7 @@
 #include "daemon/executor/files.h"
 #include "daemon/executor/holding.h"
 #include "daemon/executor/internal.h"
+#include "election/base/try.h"
 
 enum {
         HOLD_FILE_MAX = 4096, /* bytes; a file that is longer is not ours */
@@ -63,13 +62,10 @@ void hold_file_close(struct service *s)
 static int replace(struct service *s, json_t *content)
 {
         char name[NOTE_NAME_SIZE];
-        int r;
 
         print_name(s, name);
         hold_file_close(s);
-        r = files_write_note(s->executor, name, json_incref(content), JSON_COMPACT, 0644);
-        if (r < 0)
-                return r;
+        TRY(files_write_note(s->executor, name, json_incref(content), JSON_COMPACT, 0644));
         s->has_hold_file = true;
         /* If this fails, the next renewal replaces the file again. */
         s->hold_fd = openat(s->executor->run_fd, name, O_WRONLY | O_CLOEXEC | O_NOFOLLOW);

@@ -1,6 +1,4 @@
 /* The member list that the cluster keeps, as the engine tells it: for the agents, for failoverctl, and for people. */
-#include "daemon/executor/members.h"
-
 #include "daemon/base/journal.h"
 #include "daemon/executor/agent/agent.h"
 #include "daemon/executor/files.h"

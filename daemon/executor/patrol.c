@@ -1,9 +1,6 @@
 /* The patrol comes by often while something is under way or late, and rarely while all is calm. */
-#include "daemon/executor/patrol.h"
-
 #include "daemon/executor/address/address.h"
 #include "daemon/executor/agent/agent.h"
-#include "daemon/executor/engine-child.h"
 #include "daemon/executor/grip.h"
 #include "daemon/executor/internal.h"
 #include "system/clock.h"

@@ -3,18 +3,13 @@
  * put in place: if that fails, nothing has changed. Then the executor, the agents and the engine go by it, in
  * this order. Nothing that a deadline depends on is among it, so none of them has to wait for the others.
  */
-#include "daemon/executor/reload.h"
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "daemon/base/journal.h"
-#include "daemon/executor/address/address-reload.h"
-#include "daemon/executor/address/address-stray.h"
+#include "daemon/executor/address/address.h"
 #include "daemon/executor/agent/agent.h"
-#include "daemon/executor/control.h"
-#include "daemon/executor/engine-child.h"
 #include "daemon/executor/files.h"
 #include "daemon/executor/internal.h"
 #include "daemon/executor/scripts/handler.h"

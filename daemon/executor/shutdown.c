@@ -2,8 +2,6 @@
  * The machine goes down: databases that would outlive a stop of failoverd are closed in good order, before
  * the network goes and the service manager kills what is left.
  */
-#include "daemon/executor/shutdown.h"
-
 #include "daemon/base/journal.h"
 #include "daemon/executor/agent/agent.h"
 #include "daemon/executor/agent/steps.h"

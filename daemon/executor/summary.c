@@ -1,6 +1,4 @@
 /* What this member is, in a line of "systemctl status". */
-#include "daemon/executor/summary.h"
-
 #include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>

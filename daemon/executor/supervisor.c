@@ -6,6 +6,7 @@
 
 #include "daemon/base/journal.h"
 #include "daemon/executor/internal.h"
+#include "election/base/try.h"
 #include "system/io.h"
 
 static void on_message(struct link *l, const char *type, json_t *message, void *userdata)
@@ -49,10 +50,9 @@ int supervisor_start(struct supervisor *s, struct child_command command)
 {
         static const struct link_events events = { .message = on_message, .closed = on_closed };
         struct event_base *base = event_get_base(s->restart.event);
-        int fds[2], r = link_pair(fds);
+        int fds[2], r;
 
-        if (r < 0)
-                return r;
+        TRY(link_pair(fds));
         command.fd = fds[1];
         r = link_new(base, fds[0], PRIORITY_ORDINARY, &events, s, &s->link);
         if (r < 0)

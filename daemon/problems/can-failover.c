@@ -12,7 +12,7 @@ static const json_t *first_of(const json_t *list, const json_t *service,
                 json_array_foreach(list, i, problem)
                         if (problem_is(problem, codes[k]) &&
                             (!has_text(problem, "service") ||
-                             is_word(problem, "service", text_at(service, "name"))))
+                             is_at(problem, "service", text_at(service, "name"))))
                                 return problem;
         return NULL;
 }
@@ -45,8 +45,8 @@ static void add_reservation(json_t *answer, const json_t *list, const json_t *se
         json_array_foreach(list, i, problem) {
                 if ((!problem_is(problem, PROBLEM_SETTINGS_INVALID) &&
                      !problem_is(problem, PROBLEM_CANNOT_PROMOTE)) ||
-                    !is_word(problem, "service", text_at(service, "name")) ||
-                    !is_word(problem, "node", text_at(answer, "successor")))
+                    !is_at(problem, "service", text_at(service, "name")) ||
+                    !is_at(problem, "node", text_at(answer, "successor")))
                         continue;
                 (void)json_object_set_new(answer, "reason",
                                           json_sprintf("%s, but %s", text_at(answer, "reason"),
@@ -66,7 +66,7 @@ json_t *problems_can_failover(const json_t *list, const json_t *service)
                 return json_pack("{s:n, s:s}", "possible", "reason",
                                  "the member runs an older version");
         if (!problem)
-                problem = find_obstacle(list, service, number_at(prospect, "candidates") == 0);
+                problem = find_obstacle(list, service, integer_at(prospect, "candidates") == 0);
         answer = json_deep_copy(prospect);
         if (!problem) {
                 add_reservation(answer, list, service);
@@ -79,7 +79,7 @@ json_t *problems_can_failover(const json_t *list, const json_t *service)
                         answer, "reason",
                         json_sprintf("%s is still rejoining, which normally takes a few seconds",
                                      text_at(problem, "node")));
-        else if (!is_false(prospect, "possible") || json_is_null(possible))
+        else if (!is_false_at(prospect, "possible") || json_is_null(possible))
                 /* If it said no already, its reason has the details of each standby. */
                 (void)json_object_set(answer, "reason", json_object_get(problem, "text"));
         (void)json_object_update_new(answer,

@@ -11,8 +11,8 @@ enum { OWN_FREE_ENOUGH_BYTES = 1024 * 1024 * 1024 };
 
 void problems_of_disk_space(const struct subject *s, const json_t *disk, const char *whose)
 {
-        json_int_t size = number_at(disk, "size");
-        double percent = size > 0 ? 100 * (double)number_at(disk, "free") / (double)size : 100;
+        json_int_t size = integer_at(disk, "size");
+        double percent = size > 0 ? 100 * (double)integer_at(disk, "free") / (double)size : 100;
         json_t *problem;
 
         if (percent >= FREE_LOW_PERCENT)
@@ -33,10 +33,10 @@ static void judge_watchdog(const struct subject *s, const json_t *watchdog)
 {
         const char *service = text_at(watchdog, "unguarded");
 
-        if (is_false(watchdog, "usable"))
+        if (is_false_at(watchdog, "usable"))
                 problem_add(s, PROBLEM_WATCHDOG, "the watchdog of %s is unusable%s: %s", s->node,
-                            is_word(watchdog, "mode", "required") ? ", so it cannot become master"
-                                                                  : "",
+                            is_at(watchdog, "mode", "required") ? ", so it cannot become master"
+                                                                : "",
                             text_at(watchdog, "reason"));
         else if (service[0])
                 problem_advise(problem_add(s, PROBLEM_WATCHDOG,
@@ -50,7 +50,7 @@ static json_int_t time_to_reset(const json_t *member)
 {
         const json_t *watchdog = json_object_get(member, "watchdog");
 
-        return number_at(watchdog, "timeout_ms") + number_at(watchdog, "lateness_ms");
+        return integer_at(watchdog, "timeout_ms") + integer_at(watchdog, "lateness_ms");
 }
 
 /* A standby works out from its own times when a silent master has stopped, and stops replicating. */
@@ -79,21 +79,21 @@ static void judge_member(json_t *list, const char *here, const json_t *member)
 {
         const struct subject s = { .list = list, .node = text_at(member, "name") };
         const char *reason = text_at(member, "reason");
-        json_int_t offset = number_at(member, "clock_offset_ms");
+        json_int_t offset = integer_at(member, "clock_offset_ms");
 
-        if (!is_true(member, "connected"))
+        if (!bool_at(member, "connected"))
                 problem_add(&s, PROBLEM_MEMBER_UNREACHABLE, "%s cannot reach member %s%s%s", here,
                             s.node, colon_before(reason), reason);
-        else if (is_false(member, "up") && !is_true(member, "other_store"))
+        else if (is_false_at(member, "up") && !bool_at(member, "other_store"))
                 problem_add(&s, PROBLEM_MEMBER_SILENT, "%s does not respond", s.node);
-        if (is_word(member, "disk", "hangs") && strcmp(s.node, here) != 0)
+        if (is_at(member, "disk", "hangs") && strcmp(s.node, here) != 0)
                 add_hung_disk(&s);
         problems_of_members_store(&s, here, member);
         problems_of_fence_device(&s, member);
         judge_watchdog(&s, json_object_get(member, "watchdog"));
-        if (is_true(member, "config_invalid"))
+        if (bool_at(member, "config_invalid"))
                 problems_add_invalid_config(list, s.node, "its configuration files");
-        if (is_true(member, "members_differ"))
+        if (bool_at(member, "members_differ"))
                 problem_advise(problem_add(&s, PROBLEM_MEMBERS_DIFFER,
                                            "the files on %s differ from the cluster's member list",
                                            s.node),
@@ -107,8 +107,8 @@ static void judge_member(json_t *list, const char *here, const json_t *member)
 static void judge_certificates(const struct subject *s, const json_t *status)
 {
         const json_t *tls = json_object_get(status, "tls"), *text;
-        json_int_t expires = number_at(tls, "expires");
-        bool has_expired = expires > 0 && expires < number_at(status, "time_ms") / 1000;
+        json_int_t expires = integer_at(tls, "expires");
+        bool has_expired = expires > 0 && expires < integer_at(status, "time_ms") / 1000;
         size_t i;
 
         json_array_foreach(json_object_get(tls, "problems"), i, text) {
@@ -146,14 +146,14 @@ static void judge_files(const struct subject *s, const json_t *files)
 /* An election needs the disks of a majority. */
 static bool only_disks_fail(const json_t *status)
 {
-        bool hangs = is_word(json_object_get(status, "disk"), "state", "hangs");
+        bool hangs = is_at(status, "disk.state", "hangs");
         const json_t *member;
         size_t i;
 
         json_array_foreach(json_object_get(status, "members"), i, member) {
-                if (!is_true(member, "connected"))
+                if (!bool_at(member, "connected"))
                         return false;
-                hangs = hangs || is_word(member, "disk", "hangs");
+                hangs = hangs || is_at(member, "disk", "hangs");
         }
         return hangs;
 }
@@ -180,9 +180,9 @@ static void judge_twins(json_t *list, const json_t *status)
 
         json_array_foreach(json_object_get(status, "members"), i, member) {
                 const struct subject s = { .list = list, .node = text_at(member, "name") };
-                bool is_second = is_true(status, "kept_out") && is_word(status, "node", s.node);
+                bool is_second = bool_at(status, "kept_out") && is_at(status, "node", s.node);
 
-                if (is_true(member, "duplicated"))
+                if (bool_at(member, "duplicated"))
                         problem_add(&s, PROBLEM_MEMBER_DUPLICATED, "two machines run as %s%s",
                                     s.node, is_second ? ", and this one is kept out" : "");
         }
@@ -202,7 +202,7 @@ void problems_of_cluster(json_t *list, const json_t *status)
                             s.node, text_at(status, "cluster"), text_at(raft, "deposed_by"));
                 return;
         }
-        if (is_true(raft, "removed")) {
+        if (bool_at(raft, "removed")) {
                 problem_add(&s, PROBLEM_REMOVED, "%s was removed from cluster %s", s.node,
                             text_at(status, "cluster"));
                 return;
@@ -216,7 +216,7 @@ void problems_of_cluster(json_t *list, const json_t *status)
                         json_is_string(member) ? json_string_value(member) : "");
         judge_certificates(&s, status);
         judge_files(&s, json_object_get(status, "files"));
-        if (is_true(status, "gossip_lost"))
+        if (bool_at(status, "gossip_lost"))
                 problem_advise(
                         problem_add(&s, PROBLEM_MEMBER_SILENT, "gossip has stopped on %s", s.node),
                         "read the journal there for the cause, remove it, and restart failoverd");
@@ -228,14 +228,14 @@ void problems_of_cluster(json_t *list, const json_t *status)
                 judge_member(list, s.node, member);
         judge_watchdog_times(list, json_object_get(status, "members"));
         problems_of_links(list, status);
-        if (is_word(disk, "state", "hangs"))
+        if (is_at(disk, "state", "hangs"))
                 add_hung_disk(&s);
-        else if (has_text(disk, "state") && !is_word(disk, "state", "well"))
+        else if (has_text(disk, "state") && !is_at(disk, "state", "well"))
                 problem_add(&s, PROBLEM_LOG_DISK,
                             "failoverd's disk on %s is full or accepts no writes", s.node);
-        if (number_at(disk, "free") < OWN_FREE_ENOUGH_BYTES)
+        if (integer_at(disk, "free") < OWN_FREE_ENOUGH_BYTES)
                 problems_of_disk_space(&s, disk, "failoverd's");
-        if (!is_true(raft, "current"))
+        if (!bool_at(raft, "current"))
                 problem_add(&s, PROBLEM_NOT_CURRENT,
                             "%s has not caught up with the cluster since its start, so its view of "
                             "the services is outdated, and it starts no database",

@@ -13,7 +13,7 @@ static void add_unusable(const struct subject *s, const json_t *etcd)
 {
         const char *prefix = text_at(etcd, "prefix");
 
-        if (is_word(etcd, "state", "foreign"))
+        if (is_at(etcd, "state", "foreign"))
                 problem_advise(
                         problem_add(s, PROBLEM_NO_QUORUM,
                                     "the keys below %s in etcd belong to another cluster, or "
@@ -21,13 +21,13 @@ static void add_unusable(const struct subject *s, const json_t *etcd)
                                     prefix, s->node),
                         "give each cluster its own prefix; if the data directory was "
                         "replaced, remove the member and add it again");
-        else if (is_word(etcd, "state", "newer"))
+        else if (is_at(etcd, "state", "newer"))
                 problem_advise(problem_add(s, PROBLEM_NO_QUORUM,
                                            "a later version of failoverd has written the keys "
                                            "below %s in etcd",
                                            prefix),
                                "upgrade failoverd on %s", s->node);
-        else if (is_word(etcd, "state", "waiting"))
+        else if (is_at(etcd, "state", "waiting"))
                 problem_advise(problem_add(s, PROBLEM_NO_QUORUM,
                                            "%s waits for the other members before it writes to "
                                            "this etcd",
@@ -49,8 +49,8 @@ static void add_unusable(const struct subject *s, const json_t *etcd)
 
 static void judge_space(const struct subject *s, const json_t *etcd)
 {
-        json_int_t quota = number_at(etcd, "quota");
-        double percent = quota > 0 ? 100 * (double)number_at(etcd, "size") / (double)quota : 0;
+        json_int_t quota = integer_at(etcd, "quota");
+        double percent = quota > 0 ? 100 * (double)integer_at(etcd, "size") / (double)quota : 0;
 
         if (percent >= FULL_PERCENT) {
                 json_t *problem = problem_add(s, PROBLEM_ETCD,
@@ -62,7 +62,7 @@ static void judge_space(const struct subject *s, const json_t *etcd)
                 if (percent >= FULL_CRITICAL_PERCENT)
                         problem_escalate(problem);
         }
-        if (percent >= UNCOMPACTED_PERCENT && is_false(etcd, "compacted"))
+        if (percent >= UNCOMPACTED_PERCENT && is_false_at(etcd, "compacted"))
                 problem_advise(problem_add(s, PROBLEM_ETCD,
                                            "etcd has never been compacted, so it grows until it is "
                                            "full"),
@@ -81,14 +81,14 @@ void problems_of_members_store(const struct subject *s, const char *here, const 
 {
         json_t *problem;
 
-        if (is_true(member, "other_store")) {
+        if (bool_at(member, "other_store")) {
                 problem = problem_add(s, PROBLEM_ETCD, "%s and %s do not use the same store", here,
                                       s->node);
                 problem_advise(problem,
                                "give all members the same etcd block, or none, in the order of "
                                "docs/etcd.md; if %s is gone for good, restart failoverd on %s",
                                s->node, here);
-        } else if (is_false(member, "etcd_writable") && strcmp(s->node, here) != 0) {
+        } else if (is_false_at(member, "etcd_writable") && strcmp(s->node, here) != 0) {
                 problem = problem_add(s, PROBLEM_ETCD,
                                       "%s cannot write to etcd, or only too slowly", s->node);
                 problem_advise(
@@ -114,15 +114,15 @@ static void judge_endpoints(const struct subject *s, const json_t *etcd)
 
 void problems_of_etcd(const struct subject *s, const json_t *etcd)
 {
-        if (!is_word(etcd, "state", "ready")) {
+        if (!is_at(etcd, "state", "ready")) {
                 add_unusable(s, etcd);
-        } else if (is_false(etcd, "writable")) {
+        } else if (is_false_at(etcd, "writable")) {
                 json_t *problem = problem_add(s, PROBLEM_ETCD, "%s cannot write to etcd: %s",
                                               s->node, text_at(etcd, "error"));
 
                 problem_advise(problem, "%s", text_at(etcd, "advice"));
                 problem_escalate(problem);
-        } else if (is_true(etcd, "slow")) {
+        } else if (bool_at(etcd, "slow")) {
                 json_t *problem = problem_add(
                         s, PROBLEM_ETCD,
                         "etcd answers %s too slowly for a failover: it takes more than a fifth of the TTL",
@@ -137,7 +137,7 @@ void problems_of_etcd(const struct subject *s, const json_t *etcd)
         if (has_text(etcd, "certificate"))
                 problem_advise(problem_add(s, PROBLEM_ETCD, "%s", text_at(etcd, "certificate")),
                                PROBLEM_ETCD_CERTIFICATE_ADVICE);
-        if (is_true(etcd, "store_too_large"))
+        if (bool_at(etcd, "store_too_large"))
                 problem_advise(problem_add(s, PROBLEM_ETCD,
                                            "the store has more than 1 MiB, and does not fit into "
                                            "etcd"),

@@ -62,8 +62,8 @@ static const json_t *find_problem(const struct subject *s, const json_t *problem
         size_t i;
 
         json_array_foreach(problems, i, problem) {
-                if (!is_word(problem, "node", s->node) ||
-                    !is_word(problem, "service", s->service ? s->service : ""))
+                if (!is_at(problem, "node", s->node) ||
+                    !is_at(problem, "service", s->service ? s->service : ""))
                         continue;
                 for (const enum problem_code *code = p->codes; *code != PROBLEM_CODES; code++)
                         if (problem_is(problem, *code))
@@ -86,15 +86,15 @@ static void add_proofs(const struct subject *s, const json_t *service, const jso
         for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++) {
                 const char *name = proof_kind_names[kind];
                 const json_t *proof = proof_at(node, kind);
-                bool is_missing = is_word(proof, "state", "denied") ||
-                                  (proof_is_old(proof) && !is_word(proof, "state", "failed"));
+                bool is_missing = is_at(proof, "state", "denied") ||
+                                  (proof_is_old(proof) && !is_at(proof, "state", "failed"));
 
                 if (!proof_is_due(s, service, kind))
                         continue;
                 if (proof)
                         add(s,
                             &(struct entry){ name, is_missing ? "missing" : text_at(proof, "state"),
-                                             text_at(proof, "text"), number_at(proof, "age_ms") });
+                                             text_at(proof, "text"), integer_at(proof, "age_ms") });
                 else
                         add_unproved(s, name, proof_why_absent(service));
         }
@@ -103,7 +103,7 @@ static void add_proofs(const struct subject *s, const json_t *service, const jso
 static void add_database(const struct subject *s, const json_t *problems, const json_t *service,
                          const json_t *node)
 {
-        if (!is_true(service, "database") && !is_true(service, "observed")) {
+        if (!bool_at(service, "database") && !bool_at(service, "observed")) {
                 if (s->is_master && !json_object_get(node, "checks"))
                         add_unproved(s, checks.kind,
                                      "no check tests what answers at the addresses");
@@ -114,7 +114,7 @@ static void add_database(const struct subject *s, const json_t *problems, const 
                 return;
         if (json_is_number(json_object_get(node, "lag_ms")))
                 add_piece(s, problems, &position,
-                          number_at(node, "lag_ms") + number_at(node, "age_ms"));
+                          integer_at(node, "lag_ms") + integer_at(node, "age_ms"));
         else
                 add_unproved(s, position.kind,
                              "this standby's position cannot be compared with the master's");
@@ -129,7 +129,7 @@ static bool has_addresses(const json_t *service)
 static void add_elastic(const struct subject *s, const json_t *problems, const json_t *elastic,
                         json_int_t age_ms)
 {
-        if (is_true(elastic, "proved") || find_problem(s, problems, &movable))
+        if (bool_at(elastic, "proved") || find_problem(s, problems, &movable))
                 add_piece(s, problems, &movable, age_ms);
         else if (elastic)
                 add_unproved(s, movable.kind,
@@ -140,7 +140,7 @@ static void add_node(const struct subject *s, const json_t *problems, const json
                      const json_t *node)
 {
         const json_t *its_checks = json_object_get(node, "checks");
-        json_int_t age_ms = is_true(node, "known") ? number_at(node, "age_ms") : -1;
+        json_int_t age_ms = bool_at(node, "known") ? integer_at(node, "age_ms") : -1;
 
         if (problems_node_is_silent(service, node)) {
                 add(s, &(struct entry){ report.kind, "missing",
@@ -152,9 +152,9 @@ static void add_node(const struct subject *s, const json_t *problems, const json
         if (has_addresses(service))
                 add_piece(s, problems, s->is_master ? &held : &holdable, age_ms);
         add_elastic(s, problems, json_object_get(node, "elastic_ip"), age_ms);
-        if (is_word(its_checks, "state", "undecided") && !has_text(its_checks, "problem"))
+        if (is_at(its_checks, "state", "undecided") && !has_text(its_checks, "problem"))
                 add(s, &(struct entry){ checks.kind, "pending", "", age_ms });
-        else if (its_checks && !is_word(its_checks, "state", "unchecked"))
+        else if (its_checks && !is_at(its_checks, "state", "unchecked"))
                 add_piece(s, problems, &checks, age_ms);
         add_piece(s, problems, &hooks, age_ms);
 }
@@ -168,8 +168,8 @@ static void add_service(json_t *list, const json_t *problems, const json_t *serv
                 const struct subject s = { .list = list,
                                            .service = text_at(service, "name"),
                                            .node = text_at(node, "node"),
-                                           .is_master = is_word(service, "holder",
-                                                                text_at(node, "node")) };
+                                           .is_master = is_at(service, "holder",
+                                                              text_at(node, "node")) };
 
                 add_node(&s, problems, service, node);
         }
@@ -183,8 +183,8 @@ static void add_fence_device(const struct subject *s, const json_t *problems, co
         size_t i;
 
         json_array_foreach(json_object_get(fence, "tests"), i, test)
-                if (number_at(test, "age_ms") > age_ms)
-                        age_ms = number_at(test, "age_ms");
+                if (integer_at(test, "age_ms") > age_ms)
+                        age_ms = integer_at(test, "age_ms");
         if (strcmp(state, "unproved") == 0)
                 add_unproved(s, fence_device.kind, "no other member has tested this fence device");
         else if (strcmp(state, "pending") == 0)
@@ -201,15 +201,14 @@ json_t *problems_evidence(const json_t *status, const json_t *problems)
         const json_t *entry;
         size_t i;
 
-        if (number_at(json_object_get(status, "tls"), "expires") > 0 ||
-            find_problem(&s, problems, &certificates))
+        if (integer_at(status, "tls.expires") > 0 || find_problem(&s, problems, &certificates))
                 add_piece(&s, problems, &certificates, 0);
         json_array_foreach(json_object_get(status, "members"), i, entry) {
                 s.node = text_at(entry, "name");
                 add_piece(&s, problems, &member, 0);
                 add_fence_device(&s, problems, json_object_get(entry, "fence"));
         }
-        if (!is_true(json_object_get(status, "raft"), "current"))
+        if (!bool_at(status, "raft.current"))
                 return s.list;
         json_array_foreach(json_object_get(status, "services"), i, entry)
                 add_service(s.list, problems, entry);

@@ -6,21 +6,21 @@ static void judge_test(const struct subject *s, const json_t *test)
         const char *by = text_at(test, "by");
         json_t *problem = NULL;
 
-        if (is_word(test, "result", "failed"))
+        if (is_at(test, "result", "failed"))
                 problem = problem_add(s, PROBLEM_FENCE_DEVICE,
                                       "%s cannot use the fence device of %s: %s", by, s->node,
                                       text_at(test, "text"));
-        else if (is_word(test, "result", "wrong"))
+        else if (is_at(test, "result", "wrong"))
                 problem = problem_add(
                         s, PROBLEM_FENCE_DEVICE,
                         "the fence device of %s is not believed: it has reported to %s that the "
                         "machine is off while it was running",
                         s->node, by);
-        else if (is_word(test, "result", "missing"))
+        else if (is_at(test, "result", "missing"))
                 problem = problem_add(s, PROBLEM_FENCE_DEVICE,
                                       "%s has no recent test of the fence device of %s", by,
                                       s->node);
-        else if (is_word(test, "result", "pending"))
+        else if (is_at(test, "result", "pending"))
                 problem_add(s, PROBLEM_EVIDENCE_PENDING,
                             "%s has yet to test the fence device of %s", by, s->node);
         if (problem)
@@ -34,35 +34,24 @@ void problems_of_fence_device(const struct subject *s, const json_t *member)
         const json_t *test;
         size_t i;
 
-        json_array_foreach(json_object_get(json_object_get(member, "fence"), "tests"), i, test)
+        json_array_foreach(value_at(member, "fence.tests"), i, test)
                 judge_test(s, test);
-}
-
-static const json_t *entry_with(const json_t *list, const char *key, const char *word)
-{
-        const json_t *entry;
-        size_t i;
-
-        json_array_foreach(list, i, entry)
-                if (is_word(entry, key, word))
-                        return entry;
-        return NULL;
 }
 
 static const json_t *device_of(const json_t *status, const char *member)
 {
-        return json_object_get(entry_with(json_object_get(status, "members"), "name", member),
+        return json_object_get(find_by(json_object_get(status, "members"), "name", member),
                                "fence");
 }
 
 bool problems_member_is_off(const json_t *status, const char *name)
 {
         const json_t *device = device_of(status, name);
-        const json_t *off = entry_with(json_object_get(device, "tests"), "result", "off");
+        const json_t *off = find_by(json_object_get(device, "tests"), "result", "off");
 
         /* A text says that it may be suspended instead. */
-        return is_word(device, "state", "passed") && off && !has_text(off, "text") &&
-               !entry_with(json_object_get(device, "tests"), "result", "on");
+        return is_at(device, "state", "passed") && off && !has_text(off, "text") &&
+               !find_by(json_object_get(device, "tests"), "result", "on");
 }
 
 /* What would happen to the master's @device if the master failed now. */
@@ -70,22 +59,22 @@ static void judge_successors(const struct subject *s, const json_t *service, con
 {
         const json_t *tests = json_object_get(device, "tests"), *node;
         const char *master = text_at(service, "holder");
-        const char *next = text_at(json_object_get(service, "can_failover"), "successor");
+        const char *next = text_at(service, "can_failover.successor");
         size_t i;
 
         json_array_foreach(json_object_get(service, "nodes"), i, node) {
                 const struct subject n = { s->list, s->service, text_at(node, "node"), false };
 
                 if (strcmp(n.node, master) != 0 && !problems_node_is_silent(service, node) &&
-                    !entry_with(tests, "by", n.node))
+                    !find_by(tests, "by", n.node))
                         problem_add(&n, PROBLEM_EVIDENCE_UNPROVED,
                                     "it is not proved that %s would power off %s: it may lack the "
                                     "fence block, or run an earlier version",
                                     n.node, master);
         }
-        if (is_word(json_object_get(service, "fencing"), "on_failure", "wait") &&
-            (is_word(entry_with(tests, "by", next), "result", "failed") ||
-             (next[0] != '\0' && entry_with(tests, "result", "wrong"))))
+        if (is_at(service, "fencing.on_failure", "wait") &&
+            (is_at(find_by(tests, "by", next), "result", "failed") ||
+             (next[0] != '\0' && find_by(tests, "result", "wrong"))))
                 problem_advise(problem_add(s, PROBLEM_CANNOT_FAIL_OVER,
                                            "service %s cannot fail over: %s would wait for the "
                                            "fence device of %s",
@@ -99,7 +88,7 @@ void problems_of_fencing(const struct subject *s, const json_t *status, const js
         const char *holder = text_at(service, "holder"), *victim = text_at(fencing, "powering_off");
         const json_t *device = device_of(status, holder);
 
-        if (number_at(fencing, "failures") > 0)
+        if (integer_at(fencing, "failures") > 0)
                 problem_advise(
                         problem_add(&(struct subject){ s->list, s->service, victim, false },
                                     PROBLEM_FENCE_FAILED,
@@ -107,6 +96,6 @@ void problems_of_fencing(const struct subject *s, const json_t *status, const js
                                     s->service, holder, victim),
                         "make sure that %s is off, then run \"failoverctl failover %s --to %s\"",
                         victim, s->service, holder);
-        else if (fencing && device && !is_word(fencing, "policy", "off"))
+        else if (fencing && device && !is_at(fencing, "policy", "off"))
                 judge_successors(s, service, device);
 }

@@ -1,10 +1,11 @@
-/* What the rules share: the list that they add to, and readers that take a missing key as empty. */
+/* What the rules share: the list that they add to. */
 #pragma once
 
 #include <string.h>
 
 #include "daemon/problems/problems.h"
 #include "election/base/status/proofs.h"
+#include "system/json.h"
 
 /* What is being judged. */
 struct subject {
@@ -52,39 +53,6 @@ const json_t *proof_at(const json_t *node, enum proof_kind kind);
 const char *proof_why_absent(const json_t *service);
 /* For an entry of a node's "proofs". */
 bool proof_is_old(const json_t *proof);
-
-static inline const char *text_at(const json_t *o, const char *key)
-{
-        const char *text = json_string_value(json_object_get(o, key));
-
-        return text ? text : "";
-}
-
-static inline json_int_t number_at(const json_t *o, const char *key)
-{
-        return json_integer_value(json_object_get(o, key));
-}
-
-static inline bool is_true(const json_t *o, const char *key)
-{
-        return json_is_true(json_object_get(o, key));
-}
-
-/* Unlike a key that is missing or null. */
-static inline bool is_false(const json_t *o, const char *key)
-{
-        return json_is_false(json_object_get(o, key));
-}
-
-static inline bool is_word(const json_t *o, const char *key, const char *word)
-{
-        return strcmp(text_at(o, key), word) == 0;
-}
-
-static inline bool has_text(const json_t *o, const char *key)
-{
-        return text_at(o, key)[0] != '\0';
-}
 
 /* What goes between a sentence and its reason, which may be empty. */
 static inline const char *colon_before(const char *reason)

@@ -16,9 +16,9 @@ static bool is_heard(const json_t *status, const char *name)
 
         json_array_foreach(json_object_get(status, "links"), i, link)
                 for (size_t k = 0; k < 2; k++)
-                        if (is_word(status, "node", end_of(link, k)) &&
+                        if (is_at(status, "node", end_of(link, k)) &&
                             strcmp(end_of(link, 1 - k), name) == 0)
-                                return !is_word(link, "state", "down");
+                                return !is_at(link, "state", "down");
         return false;
 }
 
@@ -32,12 +32,12 @@ void problems_of_links(json_t *list, const json_t *status)
                 const char *one = end_of(link, 0), *other = end_of(link, 1);
                 const struct subject s = { .list = list, .node = other };
 
-                if (is_word(link, "state", "drops_large_packets"))
+                if (is_at(link, "state", "drops_large_packets"))
                         problem_advise(
                                 problem_add(&s, PROBLEM_LINK,
                                             "large packets are lost between %s and %s", one, other),
                                 "check the MTU of that path, which must carry packets of 1280 bytes");
-                else if (is_word(link, "state", "down") && is_heard(status, one) &&
+                else if (is_at(link, "state", "down") && is_heard(status, one) &&
                          is_heard(status, other))
                         problem_add(&s, PROBLEM_LINK, "%s and %s cannot reach each other", one,
                                     other);

@@ -12,7 +12,7 @@ enum {
 bool problems_node_has(const json_t *node, enum condition condition)
 {
         const json_t *names = json_object_get(node, "conditions"), *name;
-        const char *checks_problem = text_at(json_object_get(node, "checks"), "problem");
+        const char *checks_problem = text_at(node, "checks.problem");
         size_t i;
 
         if (!names)
@@ -27,21 +27,22 @@ bool problems_node_has(const json_t *node, enum condition condition)
 /* Reports come several times within a TTL. */
 bool problems_node_is_silent(const json_t *service, const json_t *node)
 {
-        return !is_true(node, "known") || number_at(node, "age_ms") > number_at(service, "ttl_ms");
+        return !bool_at(node, "known") ||
+               integer_at(node, "age_ms") > integer_at(service, "ttl_ms");
 }
 
 static void add_silence(const struct subject *s, const json_t *service, const json_t *node,
                         bool is_off)
 {
-        double seconds = (double)number_at(node, "age_ms") / 1000;
+        double seconds = (double)integer_at(node, "age_ms") / 1000;
 
-        if (s->is_master && is_true(service, "lease_stuck") && !is_true(service, "master_kept"))
+        if (s->is_master && bool_at(service, "lease_stuck") && !bool_at(service, "master_kept"))
                 problem_advise(
                         problem_add(s, PROBLEM_NO_MASTER,
                                     "service %s has no master: %s has not renewed its lease",
                                     s->service, s->node),
                         "no node can take over while etcd refuses writes, so repair etcd first");
-        if (s->is_master && is_true(service, "master_kept"))
+        if (s->is_master && bool_at(service, "master_kept"))
                 problem_advise(
                         problem_add(
                                 s, PROBLEM_NODE_SILENT, "%s does not report on service %s: %s",
@@ -57,10 +58,10 @@ static void add_silence(const struct subject *s, const json_t *service, const js
                                 s->node, s->service),
                         "power it on; \"failoverctl history %s\" shows whether failoverd has powered it off",
                         s->service);
-        else if (!is_true(node, "known"))
+        else if (!bool_at(node, "known"))
                 problem_add(s, PROBLEM_NODE_SILENT, "%s has never reported on service %s", s->node,
                             s->service);
-        else if (s->is_master || !is_true(service, "database") || !is_true(node, "may_write"))
+        else if (s->is_master || !bool_at(service, "database") || !bool_at(node, "may_write"))
                 problem_add(s, PROBLEM_NODE_SILENT, "%s has not reported on service %s for %.1f s",
                             s->node, s->service, seconds);
         else
@@ -90,15 +91,15 @@ static void add_failed_move(const struct subject *s, const char *reason)
 static void judge_elastic_ip(const struct subject *s, const json_t *elastic)
 {
         const char *reason = text_at(elastic, "reason");
-        bool is_held = is_word(elastic, "state", "held");
+        bool is_held = is_at(elastic, "state", "held");
         struct subject at = *s;
         json_t *problem = NULL;
 
         if (!elastic)
                 return;
         /* No emergency while clients reach the master, for all that is known. */
-        at.is_master &= !is_held && !is_true(elastic, "in_place");
-        if (is_word(elastic, "state", "unknown"))
+        at.is_master &= !is_held && !bool_at(elastic, "in_place");
+        if (is_at(elastic, "state", "unknown"))
                 problem = problem_add(&at, PROBLEM_ELASTIC_IP,
                                       "%s cannot tell where the elastic IP of service %s is%s%s",
                                       s->node, s->service, colon_before(reason), reason);
@@ -111,9 +112,9 @@ static void judge_elastic_ip(const struct subject *s, const json_t *elastic)
                 problem = problem_add(&at, PROBLEM_ELASTIC_IP,
                                       "the elastic IP of service %s fails its test on %s: %s",
                                       s->service, s->node, text_at(elastic, "obstacle"));
-        else if (!is_held && is_true(elastic, "stuck"))
+        else if (!is_held && bool_at(elastic, "stuck"))
                 add_failed_move(&at, reason);
-        else if (!is_true(elastic, "proved"))
+        else if (!bool_at(elastic, "proved"))
                 problem_add(s, PROBLEM_EVIDENCE_UNPROVED,
                             "it is not proved that %s can move the elastic IP of service %s",
                             s->node, s->service);
@@ -127,13 +128,13 @@ static void judge_checks(const struct subject *s, const json_t *node)
         enum problem_code code = PROBLEM_CHECK_IGNORED;
 
         if (!has_text(checks, "problem")) {
-                if (is_word(checks, "state", "undecided"))
+                if (is_at(checks, "state", "undecided"))
                         problem_add(s, PROBLEM_EVIDENCE_PENDING,
                                     "the checks of service %s on %s have not decided yet",
                                     s->service, s->node);
                 return;
         }
-        if (is_word(checks, "state", "red"))
+        if (is_at(checks, "state", "red"))
                 code = PROBLEM_CHECK_FAILING;
         else if (problems_node_has(node, CONDITION_HOOK_UNUSABLE))
                 code = PROBLEM_HOOK_UNUSABLE;
@@ -147,7 +148,7 @@ static void judge_checks(const struct subject *s, const json_t *node)
 
 static void add_divergence(const struct subject *s, const json_t *service, const json_t *node)
 {
-        bool is_behind = is_true(node, "other_timeline");
+        bool is_behind = bool_at(node, "other_timeline");
         json_t *problem = problem_add(s, PROBLEM_DIVERGED, "%s %s the master: %s", s->node,
                                       is_behind ? "does not follow" : "has diverged from",
                                       text_at(node, "divergence"));
@@ -155,37 +156,38 @@ static void add_divergence(const struct subject *s, const json_t *service, const
         if (is_behind)
                 problem_advise(
                         problem, "failoverd rejoins it %s",
-                        is_true(service, "paused")
+                        bool_at(service, "paused")
                                 ? "when you resume the service"
                                 : "by itself, unless rejoin is manual; if this lasts, read the journal on that node");
 }
 
 static void judge_standby(const struct subject *s, const json_t *service, const json_t *node)
 {
-        bool is_stall_said = is_word(proof_at(node, PROOF_RECEIVER), "state", "failed");
+        bool is_stall_said = is_at(proof_at(node, PROOF_RECEIVER), "state", "failed");
 
         if (has_text(node, "divergence"))
                 add_divergence(s, service, node);
         problems_of_delay(s, service, node);
-        if (!is_stall_said && is_true(node, "streaming") &&
-            number_at(node, "lag_ms") > STALL_MAX_MSEC &&
-            number_at(node, "still_ms") > STALL_MAX_MSEC)
+        if (!is_stall_said && bool_at(node, "streaming") &&
+            integer_at(node, "lag_ms") > STALL_MAX_MSEC &&
+            integer_at(node, "still_ms") > STALL_MAX_MSEC)
                 problem_add(
                         s, PROBLEM_STANDBY_STALLED,
                         "%s is connected to the master, but has received none of its data for %.0f s",
                         s->node,
-                        (double)MIN(number_at(node, "lag_ms"), number_at(node, "still_ms")) / 1000);
-        if (number_at(node, "lag_ms") > LAG_MAX_MSEC)
+                        (double)MIN(integer_at(node, "lag_ms"), integer_at(node, "still_ms")) /
+                                1000);
+        if (integer_at(node, "lag_ms") > LAG_MAX_MSEC)
                 problem_add(s, PROBLEM_STANDBY_LAGS, "%s is %.0f s behind the master", s->node,
-                            (double)number_at(node, "lag_ms") / 1000);
+                            (double)integer_at(node, "lag_ms") / 1000);
 }
 
 static void add_not_serving(const struct subject *s, const json_t *node, const char *reason)
 {
-        if (is_word(node, "state", "promoting"))
+        if (is_at(node, "state", "promoting"))
                 problem_add(s, PROBLEM_MASTER_NOT_SERVING, "%s is not the master yet%s%s", s->node,
                             colon_before(reason), reason);
-        else if (is_word(node, "state", "switching") && is_true(node, "may_write"))
+        else if (is_at(node, "state", "switching") && bool_at(node, "may_write"))
                 problem_add(s, PROBLEM_HANDOVER_PENDING,
                             "%s is preparing a switchover of service %s, and is still writable%s%s",
                             s->node, s->service, colon_before(reason), reason);
@@ -216,7 +218,7 @@ static void add_suspension(const struct subject *s, const json_t *service)
 
 static bool holds_without_serving(const struct subject *s, const json_t *node)
 {
-        return s->is_master && !is_word(node, "state", "master");
+        return s->is_master && !is_at(node, "state", "master");
 }
 
 /* Only the first fault: the later ones follow from it. */
@@ -227,30 +229,30 @@ static void judge_database(const struct subject *s, const json_t *service, const
         bool commits_wait = has_text(node, "commits_wait_for");
         const char *colon = colon_before(reason);
 
-        if (is_word(node, "database", "absent"))
+        if (is_at(node, "database", "absent"))
                 problem_advise(
                         problem_add(s, PROBLEM_DATABASE_ABSENT, "%s has no database yet", s->node),
                         "run \"failoverctl clone %s\" on %s", s->service, s->node);
-        else if (!is_word(node, "database", "running"))
+        else if (!is_at(node, "database", "running"))
                 problem_add(s, PROBLEM_DATABASE_DOWN, "the database on %s is %s%s%s", s->node,
                             text_at(node, "database"), colon, reason);
-        else if (!is_true(node, "healthy"))
+        else if (!bool_at(node, "healthy"))
                 problem_add(s, PROBLEM_DATABASE_UNHEALTHY, "the database on %s is unhealthy%s%s",
                             s->node, colon, reason);
         else if (holds_without_serving(s, node))
                 add_not_serving(s, node, reason);
-        else if (s->is_master && !is_true(node, "writable") && !commits_wait &&
-                 !is_true(service, "standby_cluster"))
+        else if (s->is_master && !bool_at(node, "writable") && !commits_wait &&
+                 !bool_at(service, "standby_cluster"))
                 problem_add(s, PROBLEM_NOT_WRITABLE, "the database on %s is not writable%s%s",
                             s->node, colon, reason);
-        else if (!s->is_master && !is_true(node, "streaming"))
+        else if (!s->is_master && !bool_at(node, "streaming"))
                 problem_add(s, PROBLEM_NOT_STREAMING, "%s does not stream from the master%s%s",
                             s->node, colon, reason);
         else if (reason[0] && !is_reason_said)
                 problem_add(s, PROBLEM_DATABASE_WARNING, "the database on %s: %s", s->node, reason);
         else
                 problems_of_missing_proofs(s, service, node);
-        if (is_true(node, "outdated"))
+        if (bool_at(node, "outdated"))
                 problem_advise(
                         problem_add(s, PROBLEM_DATABASE_OUTDATED,
                                     "the database on %s runs outdated binaries and needs a restart",
@@ -262,23 +264,23 @@ static void judge_database(const struct subject *s, const json_t *service, const
 static void judge_unmanaged(const struct subject *s, const json_t *service, const json_t *node,
                             const char *reason)
 {
-        if (reason[0] && !is_word(node, "state", "promoting"))
+        if (reason[0] && !is_at(node, "state", "promoting"))
                 problem_add(s, PROBLEM_DATABASE_UNHEALTHY, "the database on %s: %s", s->node,
                             reason);
-        else if (s->is_master && is_word(node, "role", "standby"))
+        else if (s->is_master && is_at(node, "role", "standby"))
                 problem_add(s, PROBLEM_NOT_WRITABLE, "the database on %s is not writable", s->node);
         else if (holds_without_serving(s, node))
                 add_not_serving(s, node, reason);
-        else if (s->is_master && is_true(service, "observed"))
+        else if (s->is_master && bool_at(service, "observed"))
                 problems_of_unproved(s, service, node);
 }
 
 /* Before the first master no database needs to run, but none can be created without an agent. */
 static bool needs_no_database_yet(const json_t *service, const json_t *node)
 {
-        bool agent_fails = is_word(node, "database", "unknown") && has_text(node, "reason");
+        bool agent_fails = is_at(node, "database", "unknown") && has_text(node, "reason");
 
-        return is_word(service, "lease", "unused") && !agent_fails;
+        return is_at(service, "lease", "unused") && !agent_fails;
 }
 
 /* Returns whether the node has such an obstacle. Its reason is then about that. */
@@ -312,14 +314,14 @@ enum { TTL_MIN_WITHOUT_GATE_MSEC = 500 };
 
 static void judge_gate(const struct subject *s, const json_t *service, const json_t *node)
 {
-        json_int_t ttl_msec = number_at(service, "ttl_ms");
+        json_int_t ttl_msec = integer_at(service, "ttl_ms");
         json_t *problem;
 
-        if (is_word(node, "gate", "failing"))
+        if (is_at(node, "gate", "failing"))
                 problem_add(s, PROBLEM_GATE,
                             "the kernel on %s refuses to update the gate of service %s", s->node,
                             s->service);
-        if (!is_word(node, "gate", "unavailable") || ttl_msec >= TTL_MIN_WITHOUT_GATE_MSEC)
+        if (!is_at(node, "gate", "unavailable") || ttl_msec >= TTL_MIN_WITHOUT_GATE_MSEC)
                 return;
         problem = problem_add(
                 s, PROBLEM_GATE,
@@ -338,13 +340,12 @@ void problems_of_node(const struct subject *s, const json_t *status, const json_
                 add_silence(s, service, node, problems_member_is_off(status, s->node));
                 return;
         }
-        if (is_word(node, "state", "suspended")) {
+        if (is_at(node, "state", "suspended")) {
                 add_suspension(s, service); /* its frozen server would fail every other rule */
                 return;
         }
-        if (s->is_master && is_word(node, "state", "releasing") &&
-            (!has_text(json_object_get(status, "raft"), "leader") ||
-             is_false(json_object_get(status, "etcd"), "writable")))
+        if (s->is_master && is_at(node, "state", "releasing") &&
+            (!has_text(status, "raft.leader") || is_false_at(status, "etcd.writable")))
                 problem_advise(problem_add(s, PROBLEM_NO_MASTER, "%s has shut service %s down",
                                            s->node, s->service),
                                "a new master needs the cluster's store, so repair that first");
@@ -361,9 +362,9 @@ void problems_of_node(const struct subject *s, const json_t *status, const json_
                 return;
         }
         judge_standby(s, service, node);
-        if (judge_obstacle(s, node) || is_word(node, "divergence", reason) || judge_note(s, reason))
+        if (judge_obstacle(s, node) || is_at(node, "divergence", reason) || judge_note(s, reason))
                 reason = ""; /* it has been said */
-        if (!is_true(service, "database"))
+        if (!bool_at(service, "database"))
                 judge_unmanaged(s, service, node, reason);
         else if (!needs_no_database_yet(service, node))
                 judge_database(s, service, node, reason);

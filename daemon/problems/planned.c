@@ -10,15 +10,15 @@ static const json_t *node_named(const json_t *service, const char *name)
         size_t i;
 
         json_array_foreach(json_object_get(service, "nodes"), i, node)
-                if (is_word(node, "node", name))
+                if (is_at(node, "node", name))
                         return node;
         return NULL;
 }
 
 static bool is_taking_over(const json_t *node)
 {
-        return is_word(node, "state", "candidate") || is_word(node, "state", "campaigning") ||
-               is_word(node, "state", "promoting");
+        return is_at(node, "state", "candidate") || is_at(node, "state", "campaigning") ||
+               is_at(node, "state", "promoting");
 }
 
 static bool has_reconnecting_standby(const json_t *service)
@@ -27,8 +27,8 @@ static bool has_reconnecting_standby(const json_t *service)
         size_t i;
 
         json_array_foreach(json_object_get(service, "nodes"), i, node)
-                if (!problems_node_is_silent(service, node) && is_word(node, "state", "standby") &&
-                    is_word(node, "database", "running") && !is_true(node, "streaming"))
+                if (!problems_node_is_silent(service, node) && is_at(node, "state", "standby") &&
+                    is_at(node, "database", "running") && !bool_at(node, "streaming"))
                         return true;
         return false;
 }
@@ -37,13 +37,12 @@ static bool has_reconnecting_standby(const json_t *service)
 static bool is_expected_on(const json_t *problem, const json_t *worker)
 {
         /* A database that has just started counts as healthy only after several checks. */
-        if (is_word(worker, "state", "master"))
+        if (is_at(worker, "state", "master"))
                 return problem_is(problem, PROBLEM_DATABASE_UNHEALTHY) &&
                        !has_text(worker, "reason");
         if (problem_is(problem, PROBLEM_DATABASE_DOWN))
-                return is_word(worker, "database", "stopping") ||
-                       is_word(worker, "database", "down") ||
-                       is_word(worker, "database", "starting");
+                return is_at(worker, "database", "stopping") || is_at(worker, "database", "down") ||
+                       is_at(worker, "database", "starting");
         return problem_is(problem, PROBLEM_DATABASE_UNHEALTHY) ||
                problem_is(problem, PROBLEM_HANDOVER_PENDING) ||
                problem_is(problem, PROBLEM_MASTER_NOT_SERVING);
@@ -52,16 +51,15 @@ static bool is_expected_on(const json_t *problem, const json_t *worker)
 static bool is_expected(const json_t *problem, const json_t *service, const json_t *worker)
 {
         bool switches = problems_node_has(worker, CONDITION_SWITCHOVER);
-        bool takes_standby = switches || !is_word(service, "holder", text_at(worker, "node"));
+        bool takes_standby = switches || !is_at(service, "holder", text_at(worker, "node"));
 
-        if (is_word(problem, "node", text_at(worker, "node")))
+        if (is_at(problem, "node", text_at(worker, "node")))
                 return is_expected_on(problem, worker);
         if (has_text(problem, "node"))
                 return switches && problem_is(problem, PROBLEM_MASTER_NOT_SERVING) &&
                        is_taking_over(node_named(service, text_at(problem, "node")));
         if (problem_is(problem, PROBLEM_CANNOT_FAIL_OVER))
-                return takes_standby &&
-                       number_at(json_object_get(service, "can_failover"), "candidates") == 0;
+                return takes_standby && integer_at(service, "can_failover.candidates") == 0;
         if (problem_is(problem, PROBLEM_COMMITS_BLOCKED))
                 return takes_standby || has_reconnecting_standby(service);
         return switches && problem_is(problem, PROBLEM_NO_MASTER);
@@ -104,7 +102,7 @@ void problems_excuse_planned_work(const struct subject *s, const json_t *service
                 if (!does_planned_work(service, node))
                         continue;
                 json_array_foreach(s->list, k, problem)
-                        if (is_word(problem, "service", s->service) && is_alarm(problem) &&
+                        if (is_at(problem, "service", s->service) && is_alarm(problem) &&
                             is_expected(problem, service, node))
                                 excuse(problem, node);
         }
@@ -112,5 +110,5 @@ void problems_excuse_planned_work(const struct subject *s, const json_t *service
 
 bool problem_is_planned(const json_t *problem)
 {
-        return is_true(problem, "planned");
+        return bool_at(problem, "planned");
 }

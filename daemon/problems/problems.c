@@ -108,7 +108,7 @@ const char *problem_severity_name(enum problem_severity severity)
 
 bool problem_is(const json_t *problem, enum problem_code code)
 {
-        return is_word(problem, "code", codes[code].name);
+        return is_at(problem, "code", codes[code].name);
 }
 
 bool problems_lack_only_proof(const json_t *list)
@@ -125,7 +125,7 @@ bool problems_lack_only_proof(const json_t *list)
 enum problem_severity problem_severity(const json_t *problem)
 {
         for (enum problem_severity s = 0; s < PROBLEM_SEVERITIES; s++)
-                if (is_word(problem, "severity", problem_severity_name(s)))
+                if (is_at(problem, "severity", problem_severity_name(s)))
                         return s;
         return PROBLEM_WARNING;
 }

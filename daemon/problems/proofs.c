@@ -34,13 +34,13 @@ const json_t *proof_at(const json_t *node, enum proof_kind kind)
 
 bool proof_is_old(const json_t *proof)
 {
-        return number_at(proof, "age_ms") > number_at(proof, "ttl_ms");
+        return integer_at(proof, "age_ms") > integer_at(proof, "ttl_ms");
 }
 
 /* The leader of a standby cluster is a standby, but has no master to rejoin. */
 bool proof_is_due(const struct subject *s, const json_t *service, enum proof_kind kind)
 {
-        if (s->is_master && is_true(service, "standby_cluster"))
+        if (s->is_master && bool_at(service, "standby_cluster"))
                 return kind != PROOF_CREDENTIALS && proof_applies(kind, false);
         return proof_applies(kind, s->is_master);
 }
@@ -58,10 +58,9 @@ static void add_waiting(const struct subject *s, const json_t *service, const js
         enum commit_wait wait = COMMIT_WAIT_STANDBY;
 
         while (wait < COMMIT_WAIT_UNKNOWN &&
-               !is_word(node, "commits_wait_for", commit_wait_names[wait]))
+               !is_at(node, "commits_wait_for", commit_wait_names[wait]))
                 wait++;
-        if (wait == COMMIT_WAIT_STANDBY &&
-            is_true(json_object_get(service, "replication"), "waits"))
+        if (wait == COMMIT_WAIT_STANDBY && bool_at(service, "replication.waits"))
                 return; /* replication.c reports that */
         problem_advise(problem_add(s, PROBLEM_COMMITS_BLOCKED,
                                    "commits of service %s wait%s on %s%s%s", s->service,
@@ -98,7 +97,7 @@ static void add_failure(const struct subject *s, enum proof_kind kind, const cha
 
 static bool is_up(const json_t *service, const json_t *node)
 {
-        return !problems_node_is_silent(service, node) && is_true(node, "healthy");
+        return !problems_node_is_silent(service, node) && bool_at(node, "healthy");
 }
 
 /* The master goes on trying a standby that has died, until it drops the connection. */
@@ -108,7 +107,7 @@ static bool may_be_standbys_death(const json_t *service)
         size_t i;
 
         json_array_foreach(json_object_get(service, "nodes"), i, node)
-                if (is_true(node, "streaming") && !is_up(service, node))
+                if (bool_at(node, "streaming") && !is_up(service, node))
                         return true;
         return false;
 }
@@ -119,8 +118,8 @@ static bool is_master_suspended(const json_t *service)
         size_t i;
 
         json_array_foreach(json_object_get(service, "nodes"), i, node)
-                if (is_word(node, "node", text_at(service, "holder")))
-                        return is_word(node, "state", "suspended");
+                if (is_at(node, "node", text_at(service, "holder")))
+                        return is_at(node, "state", "suspended");
         return false;
 }
 
@@ -133,7 +132,7 @@ bool problems_of_failed_proofs(const struct subject *s, const json_t *service, c
                 const json_t *proof = proof_of(s, service, node, kind);
                 const char *text = text_at(proof, "text");
 
-                if (!is_word(proof, "state", "failed"))
+                if (!is_at(proof, "state", "failed"))
                         continue;
                 if (kind == PROOF_STANDBYS && may_be_standbys_death(service))
                         continue;
@@ -143,7 +142,7 @@ bool problems_of_failed_proofs(const struct subject *s, const json_t *service, c
                         continue;
                 if (kind == PROOF_COMMIT && has_text(node, "commits_wait_for"))
                         add_waiting(s, service, node, text);
-                else if (is_true(proof, "server_full"))
+                else if (bool_at(proof, "server_full"))
                         add_full(s, kind, text);
                 else
                         add_failure(s, kind, text);
@@ -154,7 +153,7 @@ bool problems_of_failed_proofs(const struct subject *s, const json_t *service, c
 
 bool problems_node_is_delayed(const json_t *node)
 {
-        return is_word(proof_at(node, PROOF_REPLAY), "state", "delayed");
+        return is_at(proof_at(node, PROOF_REPLAY), "state", "delayed");
 }
 
 /*
@@ -167,7 +166,7 @@ static bool has_better_standby(const json_t *service)
         size_t i;
 
         json_array_foreach(json_object_get(service, "nodes"), i, node)
-                if (is_true(node, "streaming") && is_up(service, node) &&
+                if (bool_at(node, "streaming") && is_up(service, node) &&
                     !problems_node_is_delayed(node) &&
                     !problems_node_has(node, CONDITION_NEVER_PROMOTED))
                         return true;
@@ -192,14 +191,14 @@ static bool has_streaming_standby(const json_t *service)
         size_t i;
 
         json_array_foreach(json_object_get(service, "nodes"), i, node)
-                if (is_true(node, "streaming") && is_up(service, node))
+                if (bool_at(node, "streaming") && is_up(service, node))
                         return true;
         return false;
 }
 
 const char *proof_why_absent(const json_t *service)
 {
-        return is_true(service, "database")
+        return bool_at(service, "database")
                        ? "its agent or its version of failoverd has no such probe"
                        : "failoverd only observes this database";
 }
@@ -210,7 +209,7 @@ void problems_of_unproved(const struct subject *s, const json_t *service, const 
                 const json_t *proof = proof_at(node, kind);
 
                 if (!proof_is_due(s, service, kind) ||
-                    (proof && !is_word(proof, "state", "unproved")) ||
+                    (proof && !is_at(proof, "state", "unproved")) ||
                     (kind == PROOF_STANDBYS && !has_streaming_standby(service)))
                         continue;
                 problem_add(s, PROBLEM_EVIDENCE_UNPROVED,
@@ -235,7 +234,7 @@ void problems_of_missing_proofs(const struct subject *s, const json_t *service, 
         for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++) {
                 const json_t *proof = proof_of(s, service, node, kind);
 
-                if (is_word(proof, "state", "denied")) {
+                if (is_at(proof, "state", "denied")) {
                         problem_advise(
                                 problem_add(s, PROBLEM_EVIDENCE_MISSING,
                                             "failoverd cannot test that the database on %s %s: %s",
@@ -244,14 +243,14 @@ void problems_of_missing_proofs(const struct subject *s, const json_t *service, 
                                 s->service);
                         return;
                 }
-                if (proof_is_old(proof) && !is_word(proof, "state", "failed")) {
+                if (proof_is_old(proof) && !is_at(proof, "state", "failed")) {
                         problem_add(s, PROBLEM_EVIDENCE_MISSING,
                                     "for %.0f s nothing has shown that the database on %s %s",
-                                    (double)number_at(proof, "age_ms") / 1000, s->node,
+                                    (double)integer_at(proof, "age_ms") / 1000, s->node,
                                     kinds[kind].claim);
                         return;
                 }
-                if (!pending && is_word(proof, "state", "pending"))
+                if (!pending && is_at(proof, "state", "pending"))
                         pending = kinds[kind].claim;
         }
         if (pending)

@@ -1,12 +1,14 @@
 /* Problems of synchronous replication. The mode is this member's; the rest is the master's. */
+#include <inttypes.h>
+
 #include "daemon/problems/internal.h"
 
 static void judge_standbys(const struct subject *s, const json_t *replication)
 {
-        json_int_t copies = number_at(replication, "copies");
-        json_int_t wanted = number_at(replication, "wanted");
+        int64_t copies = integer_at(replication, "copies");
+        int64_t wanted = integer_at(replication, "wanted");
 
-        if (is_true(replication, "foreign_acks"))
+        if (bool_at(replication, "foreign_acks"))
                 problem_advise(
                         problem_add(
                                 s, PROBLEM_UNPROTECTED,
@@ -14,12 +16,12 @@ static void judge_standbys(const struct subject *s, const json_t *replication)
                                 "safe on the master only, and there is no automatic failover",
                                 s->service),
                         "sync_bypassed names the cause; if that is a replica, stop it or make it asynchronous");
-        else if (is_true(replication, "waits"))
+        else if (bool_at(replication, "waits"))
                 problem_add(s, PROBLEM_COMMITS_BLOCKED,
                             "commits of service %s are blocked: too few synchronous standbys are "
-                            "streaming (%" JSON_INTEGER_FORMAT " needed)",
-                            s->service, number_at(replication, "awaited"));
-        else if (is_true(replication, "one_site"))
+                            "streaming (%" PRId64 " needed)",
+                            s->service, integer_at(replication, "awaited"));
+        else if (bool_at(replication, "one_site"))
                 problem_add(s, PROBLEM_ONE_SITE,
                             "commits of service %s are safe at the master's site only: no standby "
                             "at another site keeps up",
@@ -28,8 +30,8 @@ static void judge_standbys(const struct subject *s, const json_t *replication)
                 return;
         else if (copies > 0)
                 problem_add(s, PROBLEM_TOO_FEW_STANDBYS,
-                            "commits of service %s wait for %" JSON_INTEGER_FORMAT
-                            " of the %" JSON_INTEGER_FORMAT " configured standbys",
+                            "commits of service %s wait for %" PRId64 " of the %" PRId64
+                            " configured standbys",
                             s->service, copies, wanted);
         else if (has_text(replication, "since"))
                 problem_add(s, PROBLEM_UNPROTECTED,
@@ -47,11 +49,11 @@ void problems_of_replication(const struct subject *s, const json_t *replication)
         size_t i;
 
         judge_standbys(s, replication);
-        if (is_true(replication, "differs"))
+        if (bool_at(replication, "differs"))
                 problem_add(s, PROBLEM_REPLICATION_DIFFERS,
                             "service %s has replication = %s on this member, but its master is %s",
                             s->service, text_at(replication, "mode"),
-                            is_word(replication, "mode", "async") ? "synchronous" : "asynchronous");
+                            is_at(replication, "mode", "async") ? "synchronous" : "asynchronous");
         json_array_foreach(json_object_get(replication, "escapes"), i, escape) {
                 const struct subject n = { .list = s->list,
                                            .service = s->service,

@@ -7,7 +7,7 @@ static struct subject on_node(const struct subject *s, const json_t *service, co
                                  .service = s->service,
                                  .node = name,
                                  .is_master = has_text(service, "holder") &&
-                                              is_word(service, "holder", name) };
+                                              is_at(service, "holder", name) };
 }
 
 /* The last report of a machine that has been powered off since is no reason for an alarm. */
@@ -34,7 +34,7 @@ static void judge_second_masters(const struct subject *s, const json_t *status,
                 const struct subject n = on_node(s, service, text_at(entry, "node"));
                 const char *reason = text_at(entry, "reason");
 
-                if (is_word(entry, "state", "fenced") && !problems_member_is_off(status, n.node))
+                if (is_at(entry, "state", "fenced") && !problems_member_is_off(status, n.node))
                         problem_add(
                                 &n, PROBLEM_FENCED,
                                 "%s is fenced: it could not verify that it has released service %s%s%s",
@@ -44,10 +44,10 @@ static void judge_second_masters(const struct subject *s, const json_t *status,
 
 static void judge_disk_here(const struct subject *here, const json_t *disk)
 {
-        if (has_text(disk, "state") && !is_word(disk, "state", "well"))
+        if (has_text(disk, "state") && !is_at(disk, "state", "well"))
                 problem_add(here, PROBLEM_DATABASE_DISK, "the database's disk on %s %s", here->node,
-                            is_word(disk, "state", "hangs") ? "hangs"
-                                                            : "is full or accepts no writes");
+                            is_at(disk, "state", "hangs") ? "hangs"
+                                                          : "is full or accepts no writes");
         problems_of_disk_space(here, disk, "the database's");
 }
 
@@ -57,23 +57,23 @@ static bool has_any_database(const json_t *service)
         size_t i;
 
         json_array_foreach(json_object_get(service, "nodes"), i, node)
-                if (is_true(node, "known") && !is_word(node, "database", "absent"))
+                if (bool_at(node, "known") && !is_at(node, "database", "absent"))
                         return true;
         return false;
 }
 
 static void judge_lease(const struct subject *s, const json_t *service)
 {
-        if (is_word(service, "lease", "unused")) {
+        if (is_at(service, "lease", "unused")) {
                 json_t *problem = problem_add(s, PROBLEM_NO_MASTER,
                                               "service %s has never had a master", s->service);
 
-                if (is_true(service, "database"))
+                if (bool_at(service, "database"))
                         problem_advise(problem, "run \"failoverctl bootstrap %s %s", s->service,
                                        has_any_database(service)
                                                ? "--adopt\" on the machine with the data"
                                                : "--initdb\" on one machine");
-        } else if (is_true(service, "master_unknown")) {
+        } else if (bool_at(service, "master_unknown")) {
                 problem_advise(
                         problem_add(
                                 s, PROBLEM_NO_MASTER,
@@ -86,12 +86,12 @@ static void judge_lease(const struct subject *s, const json_t *service)
                         problem_add(s, PROBLEM_NO_MASTER, "service %s has no master", s->service),
                         "\"failoverctl why-not %s\" shows the reasons", s->service);
         }
-        if (is_true(service, "paused"))
+        if (bool_at(service, "paused"))
                 problem_advise(problem_add(s, PROBLEM_PAUSED,
                                            "service %s is paused: there is no automatic failover",
                                            s->service),
                                "run \"failoverctl resume %s\" when you are done", s->service);
-        else if (is_true(service, "master_kept"))
+        else if (bool_at(service, "master_kept"))
                 problem_advise(
                         problem_add(
                                 s, PROBLEM_PAUSED,
@@ -129,11 +129,11 @@ static void judge_addresses_here(const struct subject *here, const json_t *servi
         if (json_array_size(json_object_get(service, "vips")) == 0)
                 return;
         /* A suspended master keeps them behind its closed gate. */
-        if (!here->is_master && is_true(service, "addresses_here") &&
-            !is_word(node, "state", "suspended"))
+        if (!here->is_master && bool_at(service, "addresses_here") &&
+            !is_at(node, "state", "suspended"))
                 add_stray(here);
-        if (here->is_master && is_false(service, "addresses_here") &&
-            is_word(node, "state", "master") && !problems_node_has(node, CONDITION_ADDRESS))
+        if (here->is_master && is_false_at(service, "addresses_here") &&
+            is_at(node, "state", "master") && !problems_node_has(node, CONDITION_ADDRESS))
                 problem_add(here, PROBLEM_ADDRESS,
                             "%s is the master of service %s, but lacks its virtual IPs", here->node,
                             here->service);
@@ -157,7 +157,7 @@ static bool has_rejoining_node(const json_t *service)
  */
 static bool should_fail_over(const json_t *status, const json_t *service)
 {
-        return is_word(service, "mode", "automatic") && !is_true(service, "paused") &&
+        return is_at(service, "mode", "automatic") && !bool_at(service, "paused") &&
                has_text(service, "holder") &&
                (json_array_size(json_object_get(service, "nodes")) > 1 ||
                 json_array_size(json_object_get(status, "members")) == 2);
@@ -180,10 +180,10 @@ static void judge_failover(const struct subject *s, const json_t *status, const 
                            bool is_explained)
 {
         const json_t *prospect = json_object_get(service, "can_failover");
-        bool lacks_standby = number_at(prospect, "candidates") == 0;
+        bool lacks_standby = integer_at(prospect, "candidates") == 0;
         json_t *problem;
 
-        if (!is_false(prospect, "possible") || !should_fail_over(status, service))
+        if (!is_false_at(prospect, "possible") || !should_fail_over(status, service))
                 return;
         if (lacks_standby && has_rejoining_node(service))
                 return;
@@ -210,10 +210,10 @@ static void judge_settings(const struct subject *s, const json_t *service, const
         const json_t *settings = json_object_get(node, "settings");
         const char *why = text_at(settings, "error");
 
-        if (!settings || is_word(settings, "state", "ok") ||
-            problems_node_is_silent(service, node) || !is_word(node, "database", "running"))
+        if (!settings || is_at(settings, "state", "ok") || problems_node_is_silent(service, node) ||
+            !is_at(node, "database", "running"))
                 return;
-        if (is_word(settings, "state", "unknown"))
+        if (is_at(settings, "state", "unknown"))
                 why = "its failoverd may be of an earlier version";
         problem_add(s, PROBLEM_SETTINGS_NOT_APPLIED,
                     "%s has not applied the settings of service %s%s%s", s->node, s->service,
@@ -244,8 +244,7 @@ static void judge_nodes(const struct subject *s, const json_t *status, const jso
 /* With a leader and an up-to-date log, that is the only reason not to know about a failover. */
 static bool lacks_vote(const json_t *raft, const json_t *service)
 {
-        return has_text(raft, "leader") &&
-               json_is_null(json_object_get(json_object_get(service, "can_failover"), "possible"));
+        return has_text(raft, "leader") && json_is_null(value_at(service, "can_failover.possible"));
 }
 
 void problems_of_service(json_t *list, const json_t *status, const json_t *service)
@@ -256,9 +255,9 @@ void problems_of_service(json_t *list, const json_t *status, const json_t *servi
 
         judge_second_masters(&s, status, service);
         judge_disk_here(&here, json_object_get(service, "disk_here"));
-        if (!is_true(raft, "current") || is_true(raft, "removed"))
+        if (!bool_at(raft, "current") || bool_at(raft, "removed"))
                 return; /* all else comes from an old log */
-        if (is_true(service, "deposed")) {
+        if (bool_at(service, "deposed")) {
                 problem_advise(
                         problem_add(
                                 &s, PROBLEM_DEPOSED,

@@ -27,3 +27,10 @@ void words_print(char *ret, size_t size, const char *format, ...)
         words_vprint(ret, size, format, args);
         va_end(args);
 }
+
+bool words_are_cut(const char *text)
+{
+        size_t n = strlen(text);
+
+        return n >= strlen(ELLIPSIS) && strcmp(text + n - strlen(ELLIPSIS), ELLIPSIS) == 0;
+}

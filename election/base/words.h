@@ -2,6 +2,7 @@
 #pragma once
 
 #include <stdarg.h>
+#include <stdbool.h>
 #include <stddef.h>
 
 /* Like snprintf(), but a text that does not fit ends with a whole word and "...". */
@@ -9,3 +10,6 @@ void words_print(char *ret, size_t size, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
 void words_vprint(char *ret, size_t size, const char *format, va_list args)
         __attribute__((format(printf, 3, 0)));
+
+/* Whether @text ends as one that words_print() has cut. */
+bool words_are_cut(const char *text);

@@ -64,7 +64,7 @@ void completion_ctl_values(FILE *file)
 }
 
 /* Whether a value follows "--name", at which @word begins. */
-static bool has_value(const char *word)
+static bool takes_value(const char *word)
 {
         size_t n = strcspn(word + 2, "|");
         const struct ctl_option_row *o;
@@ -88,7 +88,7 @@ static void write_arguments(FILE *file, const char *usage)
 
                 if (!is_option && !is_value)
                         fprintf(file, "%s ", word);
-                is_value = is_option && has_value(word);
+                is_value = is_option && takes_value(word);
         }
 }
 

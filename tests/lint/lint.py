@@ -47,7 +47,7 @@ ROOMS = {
     "engine": ("daemon/engine", ["engine.h", "joining.h", "settings.h"],
                ["base", "system", "gossip", "node", "conf", "ground", "tls", "etcd", "checks", "disk", "peers", "pool"]),
     "access": ("daemon/access", ["edit.h", "logins.h", "peer.h", "policy.h"], ["base", "system", "ground"]),
-    "problems": ("daemon/problems", ["problems.h"], ["base"]),
+    "problems": ("daemon/problems", ["problems.h"], ["base", "system"]),
     "api": ("daemon/api", ["api.h"],
             ["base", "system", "store", "service", "node", "conf", "ground", "tls", "http", "pool", "access", "problems", "engine"]),
     "daemon": ("daemon", [], ["base", "system", "node", "conf", "ground", "tls", "disk", "executor", "engine", "api"]),

@@ -1,11 +1,9 @@
 /* Programs that a job runs. It waits for them, and they die with it; only a server goes on. */
 #include <errno.h>
-#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -14,6 +12,7 @@
 #include "election/base/buffer.h"
 #include "election/base/memory.h"
 #include "system/fork.h"
+#include "system/program.h"
 
 enum {
         OUTPUT_MAX = 1024 * 1024, /* of a program whose output is read */
@@ -21,107 +20,77 @@ enum {
         VARIABLES_MAX = 16,
 };
 
-struct program {
-        pid_t pid;
-        int fd_output;
+/* A program with the lists that it points to. */
+struct invocation {
+        struct program program;
+        const char *argv[ARGS_MAX + 2];
+        const char *environment[VARIABLES_MAX + 1];
+        pid_t parent;
 };
 
-/* The input goes through a file without a name: a pipe could block us before the output is read. */
-static int make_input(const char *input)
-{
-        size_t n = input ? strlen(input) : 0;
-        int fd = -1;
+struct output {
+        const struct work *work;
+        struct buffer *tail;
+};
 
-        if (!input)
-                return open("/dev/null", O_RDONLY | O_CLOEXEC);
-        fd = memfd_create("input", MFD_CLOEXEC);
-        if (fd >= 0 && (write(fd, input, n) != (ssize_t)n || lseek(fd, 0, SEEK_SET) != 0)) {
-                close(fd);
-                return -1;
-        }
-        return fd;
+static int prepare(const struct program *p)
+{
+        const struct invocation *c = p->userdata;
+
+        return fork_die_with(c->parent, SIGKILL);
 }
 
-static _Noreturn void execute(const struct work *w, const char *path, char *const *argv,
-                              const int fds[static 3], pid_t parent)
+static void complain(const struct program *p, int r)
 {
-        const char *environment[VARIABLES_MAX + 1];
+        dprintf(STDERR_FILENO, "cannot execute %s: %s\n", p->path, strerror(-r));
+}
+
+static int invocation_init(struct invocation *c, const struct work *w, const char *path,
+                           const char *const *args)
+{
         size_t n = 0;
 
+        *c = (struct invocation){
+                .program = { path, c->argv, c->environment, prepare, complain, c },
+                .argv = { path },
+                .parent = getpid(),
+        };
+        for (size_t i = 0; args[i]; i++) {
+                if (i == ARGS_MAX)
+                        return -E2BIG;
+                c->argv[i + 1] = args[i];
+        }
         for (const char *const *v = process_environment; *v && n < VARIABLES_MAX; v++)
-                environment[n++] = *v;
+                c->environment[n++] = *v;
         for (const char *const *v = w->environment; v && *v && n < VARIABLES_MAX; v++)
-                environment[n++] = *v;
-        environment[n] = NULL;
-        if (fork_die_with(parent, SIGKILL) < 0)
-                _exit(127);
-        for (int i = 0; i < 3; i++)
-                if (dup2(fds[i], i) < 0)
-                        _exit(127);
-        execve(path, argv, (char *const *)(uintptr_t)environment);
-        dprintf(2, "cannot execute %s: %s\n", path, strerror(errno));
-        _exit(127);
+                c->environment[n++] = *v;
+        return 0;
 }
 
 int work_begin_program(struct work *w, const char *path, const char *const *args,
                        const int fds[static 3], pid_t *ret)
 {
-        const char *argv[ARGS_MAX + 2] = { path };
-        pid_t parent = getpid(), pid;
+        struct invocation c;
+        int r = invocation_init(&c, w, path, args);
 
-        for (size_t i = 0; args[i]; i++) {
-                if (i == ARGS_MAX)
-                        return work_fail_errno(w, -E2BIG, "cannot start %s", path);
-                argv[i + 1] = args[i];
-        }
-        pid = fork();
-        if (pid == 0)
-                execute(w, path, (char *const *)(uintptr_t)argv, fds, parent);
-        if (pid < 0)
-                return work_fail_errno(w, -errno, "cannot start %s", path);
-        *ret = pid;
-        return 0;
+        if (r == 0)
+                r = program_start(&c.program, fds, ret);
+        return r < 0 ? work_fail_errno(w, r, "cannot start %s", path) : 0;
 }
 
-static int start_program(struct work *w, const char *path, const char *const *args,
-                         const char *input, struct program *ret)
+/* Keeps the last OUTPUT_MAX / 2 to OUTPUT_MAX bytes. */
+static void on_output(void *userdata, const char *bytes, size_t n)
 {
-        int fds[2], fd_input, r;
+        const struct output *o = userdata;
+        struct buffer *b = o->tail;
 
-        fd_input = make_input(input);
-        if (fd_input < 0 || pipe2(fds, O_CLOEXEC) < 0)
-                return work_fail_errno(w, -errno, "cannot start %s", path);
-        r = work_begin_program(w, path, args, (const int[]){ fd_input, fds[1], fds[1] }, &ret->pid);
-        close(fd_input);
-        close(fds[1]);
-        if (r < 0)
-                close(fds[0]);
-        else
-                ret->fd_output = fds[0];
-        return r;
-}
-
-/* Reads everything until the end; keeps the last OUTPUT_MAX / 2 to OUTPUT_MAX bytes. */
-static void read_all(const struct work *w, int fd, struct buffer *b)
-{
-        char bytes[4096];
-        ssize_t n;
-
-        while ((n = read(fd, bytes, sizeof(bytes) - 1)) != 0) {
-                if (n < 0 && errno == EINTR)
-                        continue;
-                if (n < 0)
-                        break;
-                bytes[n] = '\0';
-                if (w->on_output)
-                        w->on_output(bytes);
-                if (b->n + (size_t)n > OUTPUT_MAX) {
-                        memmove(b->bytes, b->bytes + b->n - OUTPUT_MAX / 2, OUTPUT_MAX / 2);
-                        b->n = OUTPUT_MAX / 2;
-                }
-                buffer_put(b, bytes, (size_t)n);
+        if (o->work->on_output)
+                o->work->on_output(bytes);
+        if (b->n + n > OUTPUT_MAX) {
+                memmove(b->bytes, b->bytes + b->n - OUTPUT_MAX / 2, OUTPUT_MAX / 2);
+                b->n = OUTPUT_MAX / 2;
         }
-        buffer_put_u8(b, '\0');
+        buffer_put(b, bytes, n);
 }
 
 /*
@@ -151,16 +120,21 @@ int work_run_path(struct work *w, const char *path, const char *const *args, con
                   char **ret_output)
 {
         _cleanup_(buffer_done) struct buffer output = { 0 };
-        struct program p = { 0 };
-        int status = 0, r;
+        const struct program_io io = {
+                .input = input,
+                .n_input = input ? strlen(input) : 0,
+                .on_output = on_output,
+                .userdata = &(struct output){ w, &output },
+                .merges_errors = true,
+        };
+        struct invocation c;
+        int status = invocation_init(&c, w, path, args);
 
-        r = start_program(w, path, args, input, &p);
-        if (r < 0)
-                return r;
-        read_all(w, p.fd_output, &output);
-        close(p.fd_output);
-        while (waitpid(p.pid, &status, 0) < 0 && errno == EINTR)
-                ;
+        if (status == 0)
+                status = program_run(&c.program, &io);
+        if (status < 0)
+                return work_fail_errno(w, status, "cannot start %s", path);
+        buffer_put_u8(&output, '\0');
         if (ret_output)
                 *ret_output = must_copy(output.bytes, output.n - 1);
         if (!WIFEXITED(status) || WEXITSTATUS(status) != 0)

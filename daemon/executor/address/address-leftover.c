@@ -1,6 +1,4 @@
 /* Addresses of ours that an earlier life of this program has left on the host: removed, but for those that are held. */
-#include "daemon/executor/address/address-leftover.h"
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -2,8 +2,6 @@
  * Another configuration for the addresses of a service: what is new is put in place first, what is the same is not
  * touched, and the others are taken away when all agree.
  */
-#include "daemon/executor/address/address-reload.h"
-
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>

@@ -12,6 +12,7 @@
 #include "daemon/base/journal.h"
 #include "daemon/executor/internal.h"
 #include "election/base/memory.h"
+#include "election/base/try.h"
 #include "system/clock.h"
 
 #define RENEWALS_IN_LIFETIME 4 /* leases are renewed more often */
@@ -142,9 +143,7 @@ int slot_put(struct address_slot *a)
         struct link_state link;
         int r;
 
-        r = slot_choose_interface(a);
-        if (r < 0)
-                return r;
+        TRY(slot_choose_interface(a));
         r = a->is_ours ? netlink_vip_take(slot_netlink(a), &a->vip, lifetime)
                        : netlink_vip_set(slot_netlink(a), &a->vip, lifetime);
         /* Ours may be at another interface, or with the prefix that an earlier version gave it. */
@@ -152,9 +151,7 @@ int slot_put(struct address_slot *a)
                 r = netlink_vip_set(slot_netlink(a), &a->vip, lifetime);
         if (r < 0)
                 return r;
-        r = netlink_vip_get(slot_netlink(a), &a->vip, &state);
-        if (r < 0)
-                return r;
+        TRY(netlink_vip_get(slot_netlink(a), &a->vip, &state));
         if (!state.present)
                 return -EAGAIN;
         if (state.found.tentative || state.found.duplicate)

@@ -1,10 +1,9 @@
 /* getifaddrs() can wait for the kernel. That is harmless here: a witness has no deadlines. */
-#include "daemon/executor/address/address-stray.h"
-
 #include <ifaddrs.h>
 #include <net/if.h>
 #include <netdb.h>
 
+#include "daemon/executor/address/address.h"
 #include "daemon/executor/internal.h"
 
 /* A server behind a direct-routing load balancer has the address on its loopback, on purpose. */

@@ -11,10 +11,7 @@
 
 #include "daemon/base/journal.h"
 #include "daemon/executor/address/address-slot.h"
-#include "daemon/executor/address/address-stray.h"
-#include "daemon/executor/engine-child.h"
 #include "daemon/executor/grip.h"
-#include "daemon/executor/hold-file.h"
 #include "daemon/executor/internal.h"
 
 void addresses_report(struct service *s)

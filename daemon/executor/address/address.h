@@ -74,3 +74,25 @@ void addresses_report(struct service *s);
 
 /* Looks at those that something has happened to, puts back what is missing, and tells the engine what has changed. */
 void addresses_look(struct service *s);
+
+/* address-leftover.c: addresses that an earlier life of this program has left on the host. */
+
+/* Removes every address of ours but those of adopted holds. */
+void addresses_clean(struct executor *x);
+
+/* address-reload.c: another configuration for the addresses of a service. */
+
+/*
+ * Begins to go by the addresses of @next: what is new is put in place if the service is served here. The same
+ * addresses are not touched. Returns 0, or an error with words in @ret_error; addresses_change_end() follows in
+ * both cases.
+ */
+int addresses_change(struct service *s, const struct conf_service *next, char *ret_error,
+                     size_t size);
+/* Takes the others away if the change is taken, else what was new. */
+void addresses_change_end(struct service *s, bool is_taken);
+
+/* address-stray.c: a witness never holds a virtual IP, so one that it has is a fault. */
+
+/* On a witness, tells the engine which services have a virtual IP on this host. */
+void addresses_tell_strays(struct executor *x);

@@ -7,6 +7,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "election/base/try.h"
+
 /* From "/usr" on, if our own program is in "/usr/sbin". */
 #define BESIDE "/libexec/failoverd"
 
@@ -72,11 +74,8 @@ int agent_program_find_own(const struct conf_node *node, const char *kind,
                            struct agent_program *ret)
 {
         char directory[CONF_VALUE_MAX];
-        int r;
 
-        r = agent_program_directory(node, directory);
-        if (r < 0)
-                return r;
+        TRY(agent_program_directory(node, directory));
         (void)snprintf(ret->text, sizeof(ret->text), "%s/failoverd-%s", directory, kind); /* fits */
         ret->path = ret->text;
         ret->argv[0] = strrchr(ret->text, '/') + 1;

@@ -59,3 +59,23 @@ void agent_run(struct agent *a, const struct step *step, json_t *args);
 
 /* Has the agent close the database until @deadline: "fast", "immediate" or "kill". */
 void agent_demote(struct agent *a, const char *mode, uint64_t epoch, struct instant deadline);
+
+/* cluster.c: killing a database without its agent. */
+
+/* Whether the postmaster that we know is alive. */
+bool cluster_is_alive(const struct agent *a);
+
+/* Whether @directory is the configured data directory, under any name. */
+bool cluster_is_in(const struct agent *a, const char *directory);
+
+/* Kills only the postmaster, and proves nothing. */
+void cluster_kill_postmaster(const struct agent *a);
+
+/*
+ * Kills the postmaster and every process that works in the data directory, without the agent's
+ * help. When it is proved that none is left, database_closed() is called.
+ */
+void cluster_kill(struct agent *a);
+
+/* Stops doing that. */
+void cluster_kill_cancel(struct agent *a);

@@ -3,8 +3,6 @@
  * works in the data directory. Looking into other users' processes needs a power that the executor
  * has given up, so a child does it as the database's own user.
  */
-#include "daemon/executor/agent/cluster.h"
-
 #include <dirent.h>
 #include <errno.h>
 #include <signal.h>
@@ -17,6 +15,7 @@
 #include <unistd.h>
 
 #include "daemon/base/journal.h"
+#include "daemon/executor/agent/agent.h"
 #include "daemon/executor/agent/database.h"
 #include "daemon/executor/child.h"
 #include "daemon/executor/internal.h"

@@ -6,7 +6,6 @@
 #include "daemon/base/journal.h"
 #include "daemon/executor/agent/steps.h"
 #include "daemon/executor/grip.h"
-#include "daemon/executor/hold-file.h"
 #include "daemon/executor/internal.h"
 #include "system/proc.h"
 

@@ -6,6 +6,7 @@
 
 #include "daemon/executor/agent/elastic-agent.h"
 #include "daemon/executor/internal.h"
+#include "election/base/try.h"
 
 static bool may_act(const struct elastic *e)
 {
@@ -165,12 +166,8 @@ int elastic_new(struct service *s)
         static const struct elastic_events events = { .changed = report, .idle = on_idle };
         struct elastic *e = &s->elastic;
 
-        for (; e->n < s->conf->n_elastic_ips; e->n++) {
-                int r = elastic_agent_new(s, s->conf->elastic_ips[e->n], &events, &e->agents[e->n]);
-
-                if (r < 0)
-                        return r;
-        }
+        for (; e->n < s->conf->n_elastic_ips; e->n++)
+                TRY(elastic_agent_new(s, s->conf->elastic_ips[e->n], &events, &e->agents[e->n]));
         if (e->n > 0)
                 holding_add(s, &elastic_holding, &e->holding);
         return 0;

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "daemon/base/journal.h"
-#include "daemon/executor/engine-child.h"
 #include "daemon/executor/internal.h"
 
 #define ANSWER_GRACE USEC_PER_SEC /* how long after its deadline an agent may still answer */

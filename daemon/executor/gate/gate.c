@@ -7,7 +7,6 @@
 #include <errno.h>
 
 #include "daemon/base/journal.h"
-#include "daemon/executor/gate/rules.h"
 #include "daemon/executor/internal.h"
 #include "election/base/chain.h"
 

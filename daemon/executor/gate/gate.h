@@ -1,10 +1,14 @@
 /* The kernel's gate as something that a service holds. docs/leases.md has the rules, G1 to G4. */
 #pragma once
 
+#include <jansson.h>
+
 #include "conf/conf.h"
 #include "daemon/executor/holding.h"
 #include "election/base/status/gate-state.h"
 #include "netlink/gate.h"
+
+struct service;
 
 enum { GATE_LISTENERS_MAX = 8 };
 
@@ -59,3 +63,12 @@ void service_gate_report(struct service *s);
 
 /* The executor was told to stop. */
 void service_gate_leave(struct service *s);
+
+/* rules.c: what the gate of a service must stop, and what may pass. */
+
+/* Notes the server's listeners from a list as in an agent's status. An empty one changes nothing. */
+void gate_rules_take_listeners(struct service *s, const json_t *list);
+json_t *gate_rules_listeners(const struct service *s);
+
+/* Returns whether there is anything to stop. */
+bool gate_rules_make(const struct service *s, struct netlink_gate *ret);

@@ -8,6 +8,7 @@
 
 #include "daemon/base/journal.h"
 #include "daemon/executor/internal.h"
+#include "election/base/try.h"
 
 /*
  * Containers on one host share the boot id. A table that names another member and our run_dir is from
@@ -102,10 +103,9 @@ static void on_changed(evutil_socket_t fd, short what, void *userdata)
 static int watch(struct executor *x)
 {
         struct gates *all = &x->gates;
-        int fd, r = netlink_filter_new(&all->filter);
+        int fd;
 
-        if (r < 0)
-                return r;
+        TRY(netlink_filter_new(&all->filter));
         fd = netlink_filter_watch(all->filter);
         if (fd < 0)
                 return fd;

@@ -1,11 +1,10 @@
 /* The ports and addresses in the gate of a service. */
-#include "daemon/executor/gate/rules.h"
-
 #include <assert.h>
 #include <stdio.h>
 
 #include "daemon/base/journal.h"
 #include "daemon/executor/agent/agent-hello.h"
+#include "daemon/executor/gate/gate.h"
 #include "daemon/executor/internal.h"
 
 /* So no list overflows below. */

@@ -7,6 +7,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "election/base/try.h"
+
 enum { READS_MAX = 8 }; /* in a row: what a pipe holds */
 
 /* Who writes without end is read at that pace. */
@@ -81,10 +83,9 @@ static void on_pause_over(void *userdata)
 
 int child_output_open(struct child_output *o, struct event_base *base, int priority)
 {
-        int fds[2] = { -1, -1 }, r = child_pipe(0, fds);
+        int fds[2] = { -1, -1 };
 
-        if (r < 0)
-                return r;
+        TRY(child_pipe(0, fds));
         o->n = 0;
         o->readable = event_new(base, fds[0], EV_READ, on_readable, o);
         loop_timer_init(&o->pause, base, on_pause_over, o);

@@ -14,63 +14,36 @@ bool ctl_is_good(const struct ctl_answer *a)
         return (a->status == 200 || a->status == 201) && a->body;
 }
 
-const char *ctl_string(const json_t *o, const char *key)
+const json_t *ctl_service_in(const json_t *status, const char *name)
 {
-        const char *s = json_string_value(json_object_get(o, key));
-
-        return s ? s : "";
+        return find_by(value_at(status, "services"), "name", name);
 }
 
-int64_t ctl_number(const json_t *o, const char *key)
+const json_t *ctl_node_in(const json_t *service, const char *name)
 {
-        return json_integer_value(json_object_get(o, key));
-}
-
-bool ctl_bool(const json_t *o, const char *key)
-{
-        return json_is_true(json_object_get(o, key));
-}
-
-bool ctl_has(const json_t *o, const char *key)
-{
-        const json_t *value = json_object_get(o, key);
-
-        return value && !json_is_null(value);
-}
-
-const json_t *ctl_find(const json_t *list, const char *key, const char *value)
-{
-        const json_t *entry;
-        size_t i;
-
-        json_array_foreach(list, i, entry)
-                if (strcmp(ctl_string(entry, key), value) == 0)
-                        return entry;
-        return NULL;
+        return find_by(value_at(service, "nodes"), "node", name);
 }
 
 bool ctl_is_holder(const json_t *service, const json_t *node)
 {
-        return ctl_has(service, "holder") &&
-               strcmp(ctl_string(service, "holder"), ctl_string(node, "node")) == 0;
+        return has_value(service, "holder") && is_at(service, "holder", text_at(node, "node"));
 }
 
 bool ctl_was_master(const json_t *service, const json_t *node)
 {
-        return strcmp(ctl_string(node, "state"), "master") == 0 && !ctl_is_holder(service, node) &&
-               strcmp(ctl_string(service, "reported_master"), ctl_string(node, "node")) != 0;
+        return is_at(node, "state", "master") && !ctl_is_holder(service, node) &&
+               !is_at(service, "reported_master", text_at(node, "node"));
 }
 
 const char *ctl_master_trouble(const json_t *service)
 {
-        const json_t *node = ctl_find(json_object_get(service, "nodes"), "node",
-                                      ctl_string(service, "holder"));
+        const json_t *node = ctl_node_in(service, text_at(service, "holder"));
 
-        if (strcmp(ctl_string(node, "state"), "suspended") == 0)
+        if (is_at(node, "state", "suspended"))
                 return "is suspended";
-        if (strcmp(ctl_string(node, "state"), "releasing") == 0)
+        if (is_at(node, "state", "releasing"))
                 return "has shut down";
-        return ctl_bool(service, "lease_stuck") && !ctl_bool(service, "master_kept")
+        return bool_at(service, "lease_stuck") && !bool_at(service, "master_kept")
                        ? "is not serving"
                        : NULL;
 }
@@ -87,9 +60,9 @@ static void print_problem_json(const struct ctl_answer *a)
 /* The words of our own answers, and of etcd's other paths. */
 static const char *words_of(const json_t *body)
 {
-        const char *error = ctl_string(body, "error");
+        const char *error = text_at(body, "error");
 
-        return error[0] ? error : ctl_string(body, "message");
+        return error[0] ? error : text_at(body, "message");
 }
 
 enum ctl_exit ctl_complain(struct ctl *c, const struct ctl_answer *a)
@@ -105,7 +78,7 @@ enum ctl_exit ctl_complain(struct ctl *c, const struct ctl_answer *a)
         else
                 fprintf(stderr, "failoverctl: %s answers with HTTP status %d\n",
                         c->endpoints[a->endpoint].host_port, a->status);
-        if (ctl_bool(a->body, "no_quorum") && c->conf && conf_uses_etcd(c->conf))
+        if (bool_at(a->body, "no_quorum") && c->conf && conf_uses_etcd(c->conf))
                 fputs("failoverctl: etcd has not confirmed the request in time; \"failoverctl status\" says why\n",
                       stderr);
         if (a->is_open)

@@ -120,7 +120,7 @@ void ctl_login_pass_over(struct ctl *c, struct ctl_answer *a)
         size_t i = a->endpoint;
 
         if (a->status != 401 || i == 0 || c->options.endpoint || c->login.secret[0] ||
-            ctl_string(a->body, "cause")[0] == '/')
+            text_at(a->body, "cause")[0] == '/')
                 return;
         if (!c->login.was_missed)
                 fprintf(stderr,

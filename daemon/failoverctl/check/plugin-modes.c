@@ -8,11 +8,6 @@
 #include "daemon/problems/problems.h"
 #include "election/base/cleanup.h"
 
-static bool is(const json_t *o, const char *key, const char *word)
-{
-        return strcmp(ctl_string(o, key), word) == 0;
-}
-
 static double seconds(int64_t msec)
 {
         return (double)msec / 1000;
@@ -20,7 +15,7 @@ static double seconds(int64_t msec)
 
 static bool is_master(const json_t *service, const json_t *node)
 {
-        return is(service, "holder", ctl_string(node, "node"));
+        return is_at(service, "holder", text_at(node, "node"));
 }
 
 /* A set of problem codes. A complement includes the codes of later versions. */
@@ -50,7 +45,7 @@ static bool is_among(const json_t *problem, struct codes codes)
 /* Whether it is about the service that is being judged, or about none if the member is. */
 static bool is_in_scope(const struct plugin *p, const json_t *problem)
 {
-        return is(problem, "service", p->service ? p->service : "");
+        return is_at(problem, "service", p->service ? p->service : "");
 }
 
 static enum plugin_state state_of(const json_t *problem)
@@ -66,7 +61,7 @@ static enum plugin_state state_of(const json_t *problem)
 
 static void report(struct plugin *p, enum plugin_state state, const json_t *problem)
 {
-        plugin_find(p, state, "%s", ctl_string(problem, "text"));
+        plugin_find(p, state, "%s", text_at(problem, "text"));
         plugin_add_code(p, state, problem);
 }
 
@@ -87,7 +82,7 @@ static const json_t *problem_at(const struct plugin *p, const char *name, struct
         size_t i;
 
         json_array_foreach(p->problems, i, problem)
-                if (is_in_scope(p, problem) && is(problem, "node", name) &&
+                if (is_in_scope(p, problem) && is_at(problem, "node", name) &&
                     is_among(problem, codes))
                         return problem;
         return NULL;
@@ -95,7 +90,7 @@ static const json_t *problem_at(const struct plugin *p, const char *name, struct
 
 static const json_t *problem_of(const struct plugin *p, const json_t *node, struct codes codes)
 {
-        return problem_at(p, ctl_string(node, "node"), codes);
+        return problem_at(p, text_at(node, "node"), codes);
 }
 
 static unsigned count_nodes_with(const struct plugin *p, const json_t *service, struct codes codes)
@@ -112,40 +107,40 @@ static unsigned count_nodes_with(const struct plugin *p, const json_t *service, 
 static void judge_cluster(struct plugin *p)
 {
         const json_t *raft = json_object_get(p->status, "raft");
-        int64_t margin = ctl_number(raft, "quorum_margin");
+        int64_t margin = integer_at(raft, "quorum_margin");
         enum plugin_state state = plugin_measure(p, "quorum_margin", (double)margin);
 
-        plugin_record(p, "term", (double)ctl_number(raft, "term"), "c");
-        if (ctl_has(raft, "leader") && json_object_get(p->status, "etcd"))
+        plugin_record(p, "term", (double)integer_at(raft, "term"), "c");
+        if (has_value(raft, "leader") && json_object_get(p->status, "etcd"))
                 plugin_find(p, state, "etcd answers, %" PRId64 " more of the members can fail",
                             margin);
-        else if (ctl_has(raft, "leader"))
+        else if (has_value(raft, "leader"))
                 plugin_find(p, state, "%s leads, %" PRId64 " more of the voters can fail",
-                            ctl_string(raft, "leader"), margin);
+                            text_at(raft, "leader"), margin);
         report_only(p, WITHOUT_THRESHOLDS);
 }
 
 static void judge_service(struct plugin *p, const json_t *service)
 {
-        int64_t left = ctl_number(service, "lease_left_ms");
+        int64_t left = integer_at(service, "lease_left_ms");
         enum plugin_state state = plugin_measure(p, "lease_left", seconds(left));
 
-        if (ctl_has(service, "holder") && !ctl_bool(service, "lease_stuck"))
+        if (has_value(service, "holder") && !bool_at(service, "lease_stuck"))
                 plugin_find(p, state, "%s holds the lease for another %.1f s",
-                            ctl_string(service, "holder"), seconds(left));
+                            text_at(service, "holder"), seconds(left));
         report_only(p, WITHOUT_THRESHOLDS);
 }
 
 static void judge_prospect(struct plugin *p, const json_t *service)
 {
         json_auto_t *answer = problems_can_failover(p->problems, service);
-        int64_t n = ctl_number(answer, "candidates");
+        int64_t n = integer_at(answer, "candidates");
         enum plugin_state state = plugin_measure(p, "candidates", (double)n);
 
-        if (ctl_bool(answer, "possible")) {
-                if (ctl_has(answer, "code") && state == PLUGIN_OK)
+        if (bool_at(answer, "possible")) {
+                if (has_value(answer, "code") && state == PLUGIN_OK)
                         state = PLUGIN_WARNING;
-                plugin_find(p, state, "%s (%" PRId64 " ready)", ctl_string(answer, "reason"), n);
+                plugin_find(p, state, "%s (%" PRId64 " ready)", text_at(answer, "reason"), n);
                 plugin_add_code(p, state, answer);
                 return;
         }
@@ -153,24 +148,24 @@ static void judge_prospect(struct plugin *p, const json_t *service)
         state = problem_is(answer, PROBLEM_REJOINING) || problem_is_planned(answer)
                         ? PLUGIN_WARNING
                         : PLUGIN_CRITICAL;
-        plugin_find(p, state, "%s", ctl_string(answer, "reason"));
+        plugin_find(p, state, "%s", text_at(answer, "reason"));
         plugin_add_code(p, state, answer);
 }
 
 static void judge_standby_lag(struct plugin *p, const json_t *node)
 {
-        const char *name = ctl_string(node, "node"), *reason = ctl_string(node, "reason");
-        const char *unit = ctl_has(node, "gtid") ? "transactions" : "bytes";
+        const char *name = text_at(node, "node"), *reason = text_at(node, "reason");
+        const char *unit = has_value(node, "gtid") ? "transactions" : "bytes";
         const json_t *rejoin = problem_of(p, node, ONLY(PROBLEM_REJOINING));
-        double behind = seconds(ctl_number(node, "lag_ms"));
+        double behind = seconds(integer_at(node, "lag_ms"));
         char label[2 * NAME_SIZE];
         enum plugin_state state;
 
-        if (!ctl_has(node, "lag_ms") && rejoin) {
+        if (!has_value(node, "lag_ms") && rejoin) {
                 report(p, state_of(rejoin), rejoin);
                 return;
         }
-        if (!ctl_has(node, "lag_ms")) {
+        if (!has_value(node, "lag_ms")) {
                 plugin_find(p, PLUGIN_UNKNOWN, "%s reports no position to compare%s%s", name,
                             reason[0] ? ": " : "", reason);
                 plugin_add_code(p, PLUGIN_UNKNOWN, problem_of(p, node, ANY_CODE));
@@ -178,10 +173,11 @@ static void judge_standby_lag(struct plugin *p, const json_t *node)
         }
         state = plugin_measure(p, name, behind);
         plugin_find(p, state, "%s is %.1f s and %" PRId64 " %s behind", name, behind,
-                    ctl_number(node, "lag"), unit);
+                    integer_at(node, "lag"), unit);
         plugin_add_code(p, state, problem_of(p, node, ONLY(PROBLEM_STANDBY_LAGS)));
         (void)snprintf(label, sizeof(label), "%s_%s", name, unit);
-        plugin_record(p, label, (double)ctl_number(node, "lag"), ctl_has(node, "gtid") ? "" : "B");
+        plugin_record(p, label, (double)integer_at(node, "lag"),
+                      has_value(node, "gtid") ? "" : "B");
 }
 
 static void judge_lag(struct plugin *p, const json_t *service)
@@ -189,7 +185,7 @@ static void judge_lag(struct plugin *p, const json_t *service)
         const json_t *nodes = json_object_get(service, "nodes"), *node;
         size_t i;
 
-        if (!ctl_bool(service, "database") || json_array_size(nodes) < 2) {
+        if (!bool_at(service, "database") || json_array_size(nodes) < 2) {
                 plugin_find(p, PLUGIN_OK, "no replication");
                 return;
         }
@@ -212,7 +208,7 @@ static void judge_addresses_of_master(struct plugin *p, const json_t *node,
                 problem = problem_of(p, node, ONLY(PROBLEM_ADDRESS));
         }
         /* A holder that does not serve always has a problem, but often that of its database. */
-        if (!problem && !is(node, "state", "master"))
+        if (!problem && !is_at(node, "state", "master"))
                 problem = problem_of(p, node, ALL_BUT(PROBLEM_ELASTIC_IP));
         if (problem_is_planned(problem) || problem_is(problem, PROBLEM_HANDOVER_PENDING))
                 report(p, PLUGIN_WARNING, problem);
@@ -221,12 +217,12 @@ static void judge_addresses_of_master(struct plugin *p, const json_t *node,
         else if (doubt)
                 report(p, PLUGIN_WARNING, doubt);
         else
-                plugin_find(p, if_well, "%s has the addresses", ctl_string(node, "node"));
+                plugin_find(p, if_well, "%s has the addresses", text_at(node, "node"));
 }
 
 static void judge_address(struct plugin *p, const json_t *service)
 {
-        bool has_elastic_ips = ctl_has(service, "elastic_ips");
+        bool has_elastic_ips = has_value(service, "elastic_ips");
         /* Nobody knows whether a silent node can still reach the cloud. */
         struct codes codes = has_elastic_ips ? ONLY(PROBLEM_ADDRESS, PROBLEM_ELASTIC_IP,
                                                     PROBLEM_NODE_SILENT)
@@ -256,11 +252,11 @@ static void judge_address(struct plugin *p, const json_t *service)
 static void judge_two_masters(struct plugin *p, const json_t *service)
 {
         const json_t *past = json_object_get(service, "two_masters");
-        double age = seconds(ctl_number(past, "age_ms"));
+        double age = seconds(integer_at(past, "age_ms"));
 
         report_only(p, ONLY(PROBLEM_TWO_MASTERS, PROBLEM_FENCED));
-        plugin_record(p, "incidents", (double)ctl_number(past, "count"), "c");
-        if (ctl_has(past, "age_ms"))
+        plugin_record(p, "incidents", (double)integer_at(past, "count"), "c");
+        if (has_value(past, "age_ms"))
                 plugin_find(p, plugin_measure(p, "age", age),
                             "there may have been two masters %.0f s ago", age);
         else
@@ -271,8 +267,7 @@ static void judge_divergence(struct plugin *p, const json_t *service)
 {
         unsigned n = count_nodes_with(p, service, ONLY(PROBLEM_DIVERGED));
         enum plugin_state state = plugin_measure(p, "diverged", n);
-        const json_t *master = ctl_find(json_object_get(service, "nodes"), "node",
-                                        ctl_string(service, "holder"));
+        const json_t *master = ctl_node_in(service, text_at(service, "holder"));
         const json_t *node;
         size_t i;
 
@@ -285,24 +280,24 @@ static void judge_divergence(struct plugin *p, const json_t *service)
 
                 if (divergence)
                         report(p, state, divergence);
-                else if (silence && ctl_bool(service, "database"))
+                else if (silence && bool_at(service, "database"))
                         report(p, PLUGIN_UNKNOWN, silence);
-                else if (down && ctl_has(node, "timeline") &&
-                         ctl_number(node, "timeline") < ctl_number(master, "timeline"))
+                else if (down && has_value(node, "timeline") &&
+                         integer_at(node, "timeline") < integer_at(master, "timeline"))
                         report(p, PLUGIN_UNKNOWN, down);
         }
 }
 
 static void judge_disk(struct plugin *p, const json_t *disk, const char *whose)
 {
-        int64_t size = ctl_number(disk, "size"), left = ctl_number(disk, "free");
+        int64_t size = integer_at(disk, "size"), left = integer_at(disk, "free");
         char bytes[32];
 
         report_only(p, ONLY(PROBLEM_LOG_DISK, PROBLEM_DATABASE_DISK));
         if (size > 0) {
                 int permille = (int)(1000 * (double)left / (double)size);
                 enum plugin_state state = plugin_measure(p, "free", permille / 10.0);
-                const json_t *low = problem_at(p, ctl_string(p->status, "node"),
+                const json_t *low = problem_at(p, text_at(p->status, "node"),
                                                ONLY(PROBLEM_DISK_LOW));
 
                 /* A small share of a large disk is enough for failoverd's own data. */
@@ -318,7 +313,7 @@ static void judge_own_disk(struct plugin *p)
 {
         const json_t *disk = json_object_get(p->status, "disk");
 
-        if (ctl_number(disk, "size") == 0)
+        if (integer_at(disk, "size") == 0)
                 plugin_find(p, PLUGIN_UNKNOWN, "the size of failoverd's disk is not known");
         judge_disk(p, disk, "failoverd's");
 }
@@ -330,17 +325,17 @@ static void judge_database_disk(struct plugin *p, const json_t *service)
 
 static void judge_clock(struct plugin *p)
 {
-        const char *here = ctl_string(p->status, "node");
+        const char *here = text_at(p->status, "node");
         const json_t *member;
         size_t i;
 
         json_array_foreach(json_object_get(p->status, "members"), i, member) {
-                const char *name = ctl_string(member, "name");
-                int64_t offset = ctl_number(member, "clock_offset_ms");
+                const char *name = text_at(member, "name");
+                int64_t offset = integer_at(member, "clock_offset_ms");
                 double distance = seconds(imaxabs(offset));
                 enum plugin_state state;
 
-                if (!ctl_has(member, "clock_offset_ms"))
+                if (!has_value(member, "clock_offset_ms"))
                         continue;
                 state = plugin_measure(p, name, distance);
                 plugin_find(p, state, "%s is %.3f s %s %s", name, distance,
@@ -354,7 +349,7 @@ static void judge_clock(struct plugin *p)
 
 static double age_of(const struct plugin *p, const json_t *event)
 {
-        int64_t msec = ctl_number(p->status, "time_ms") - ctl_number(event, "time_ms");
+        int64_t msec = integer_at(p->status, "time_ms") - integer_at(event, "time_ms");
 
         return seconds(msec > 0 ? msec : 0); /* the two times are of different clocks */
 }
@@ -364,9 +359,9 @@ static void judge_last_failover(struct plugin *p, const json_t *service)
         const json_t *last = json_object_get(service, "last_failover");
         double age = age_of(p, last);
 
-        if (ctl_has(service, "last_failover"))
+        if (has_value(service, "last_failover"))
                 plugin_find(p, plugin_measure(p, "age", age), "failed over %.0f s ago %s", age,
-                            ctl_string(last, "text"));
+                            text_at(last, "text"));
         else
                 plugin_find(p, PLUGIN_OK, "no failover in the history");
 }
@@ -384,11 +379,11 @@ static void judge_drill(struct plugin *p, const json_t *service)
                 plugin_find(p, PLUGIN_WARNING, "no drill has passed yet");
         else
                 plugin_find(p, plugin_measure(p, "age", age_of(p, passed)),
-                            "a drill (%s) passed %.1f days ago", ctl_string(passed, "fault"),
+                            "a drill (%s) passed %.1f days ago", text_at(passed, "fault"),
                             age_of(p, passed) / day);
-        if (ctl_number(failed, "index") > ctl_number(passed, "index"))
+        if (integer_at(failed, "index") > integer_at(passed, "index"))
                 plugin_find(p, PLUGIN_WARNING, "the last drill (%s) failed %.1f days ago",
-                            ctl_string(failed, "fault"), age_of(p, failed) / day);
+                            text_at(failed, "fault"), age_of(p, failed) / day);
 }
 
 /* clang-format off */
@@ -416,7 +411,7 @@ static void judge_if_informed(struct plugin *p, const json_t *service)
 {
         const json_t *blinding = problems_blinding(p->problems, service);
 
-        p->service = ctl_string(service, "name");
+        p->service = text_at(service, "name");
         if (!blinding || p->mode->without_quorum == PLUGIN_OK)
                 p->mode->judge_service(p, service);
         else if (problem_severity(blinding) == PROBLEM_CRITICAL)
@@ -435,7 +430,7 @@ void plugin_judge(struct plugin *p, const char *only)
         if (p->mode->judge_member)
                 p->mode->judge_member(p);
         json_array_foreach(json_object_get(p->status, "services"), i, service) {
-                if (only && !is(service, "name", only))
+                if (only && !is_at(service, "name", only))
                         continue;
                 if (p->mode->judge_service)
                         judge_if_informed(p, service);

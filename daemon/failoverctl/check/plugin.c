@@ -120,8 +120,8 @@ static void ask_and_judge(struct ctl *c, struct plugin *p, enum plugin_state whe
                             "no answer from %s", a.problem);
         else if (a.status != 200)
                 plugin_find(p, PLUGIN_UNKNOWN, "%s answers with HTTP status %d %s", p->member,
-                            a.status, ctl_string(a.body, "error"));
-        else if (!ctl_has(a.body, "time_ms"))
+                            a.status, text_at(a.body, "error"));
+        else if (!has_value(a.body, "time_ms"))
                 plugin_find(p, PLUGIN_UNKNOWN,
                             "%s is not failoverd, or is too old for these checks", p->member);
         else

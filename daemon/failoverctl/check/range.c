@@ -1,12 +1,11 @@
 /* Thresholds as monitoring plugins write them. */
-#include "daemon/failoverctl/check/range.h"
-
 #include <errno.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "daemon/failoverctl/check/plugin.h"
 #include "election/base/units.h"
 
 static bool parse_bound(const char *text, enum range_unit unit, double *ret)

@@ -70,7 +70,7 @@ static void print_words(const char *label, const json_t *list)
         printf("  %s:", label);
         json_array_foreach(list, i, item)
                 printf(" %s",
-                       json_is_string(item) ? json_string_value(item) : ctl_string(item, "role"));
+                       json_is_string(item) ? json_string_value(item) : text_at(item, "role"));
         if (i == 0)
                 fputs(" -", stdout);
 }
@@ -83,17 +83,17 @@ static void print_patterns(const json_t *patterns)
 
 static void print_entry(const struct ctl *c, const struct subject *s, const json_t *entry)
 {
-        time_t expires = ctl_number(entry, "expires");
+        time_t expires = integer_at(entry, "expires");
         char date[32];
         struct tm tm;
 
-        if (ctl_has(entry, "secret")) {
-                puts(ctl_string(entry, "secret"));
+        if (has_value(entry, "secret")) {
+                puts(text_at(entry, "secret"));
                 return;
         }
-        ctl_print_colored(c, stdout, CTL_BOLD, "%-16s", ctl_string(entry, s->one));
+        ctl_print_colored(c, stdout, CTL_BOLD, "%-16s", text_at(entry, s->one));
         if (s == &roles)
-                print_patterns(json_object_get(json_object_get(entry, "permissions"), "kv"));
+                print_patterns(value_at(entry, "permissions.kv"));
         else
                 print_words("roles", json_object_get(entry, "roles"));
         if (expires && gmtime_r(&expires, &tm) && strftime(date, sizeof(date), "%FT%TZ", &tm))
@@ -120,22 +120,22 @@ static void print_state(const struct ctl *c, const struct subject *s, const json
 {
         (void)s;
         ctl_print_colored(c, stdout, CTL_BOLD, "authentication is %s",
-                          ctl_bool(state, "enabled") ? "enabled" : "disabled");
-        printf("\nwithout credentials: %s", ctl_string(state, "anonymous"));
-        if (!ctl_bool(state, "enabled")) {
+                          bool_at(state, "enabled") ? "enabled" : "disabled");
+        printf("\nwithout credentials: %s", text_at(state, "anonymous"));
+        if (!bool_at(state, "enabled")) {
                 fputs(", and all keys", stdout);
-        } else if (ctl_has(state, "guest")) {
+        } else if (has_value(state, "guest")) {
                 fputs(", and the keys of the role guest", stdout);
                 print_patterns(json_object_get(state, "guest"));
         }
-        printf("\nyou are %s: %s", ctl_string(state, "caller"), ctl_string(state, "right"));
-        if (ctl_has(state, "roles"))
+        printf("\nyou are %s: %s", text_at(state, "caller"), text_at(state, "right"));
+        if (has_value(state, "roles"))
                 print_words("roles", json_object_get(state, "roles"));
         putchar('\n');
-        if (ctl_has(state, "refused"))
+        if (has_value(state, "refused"))
                 printf("since this member started: commands %" PRId64 ", refused requests %" PRId64
                        "\n",
-                       ctl_number(state, "orders"), ctl_number(state, "refused"));
+                       integer_at(state, "orders"), integer_at(state, "refused"));
 }
 
 /* Users, tokens, certificates and roles. */

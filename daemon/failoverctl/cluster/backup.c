@@ -71,10 +71,10 @@ enum ctl_exit ctl_backup(struct ctl *c)
                 ctl_answer_done(&a);
                 return exit_status;
         }
-        r = copy_file(ctl_string(a.body, "file"), target);
+        r = copy_file(text_at(a.body, "file"), target);
         if (r < 0) {
                 fprintf(stderr, "failoverctl: cannot copy %s to %s: %s\n",
-                        ctl_string(a.body, "file"), target, strerror(-r));
+                        text_at(a.body, "file"), target, strerror(-r));
                 exit_status = CTL_NO;
         } else if (stat(target, &st) == 0) {
                 printf("%s: %lld bytes\n", target, (long long)st.st_size);

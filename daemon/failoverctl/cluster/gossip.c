@@ -88,13 +88,13 @@ static void print_members(const struct ctl *c, const json_t *members)
 
         json_array_foreach(members, i, m) {
                 struct ctl_cell *row = ctl_table_row(&table);
-                const char *address = ctl_string(m, "address"), *status = ctl_string(m, "status");
+                const char *address = text_at(m, "address"), *status = text_at(m, "status");
                 char tags[CTL_CELL_SIZE];
 
                 print_tags(json_object_get(m, "tags"), tags, sizeof(tags));
-                ctl_cell(&row[0], CTL_BOLD, "%s", ctl_string(m, "name"));
+                ctl_cell(&row[0], CTL_BOLD, "%s", text_at(m, "name"));
                 ctl_cell(&row[1], CTL_PLAIN, strchr(address, ':') ? "[%s]:%" PRId64 : "%s:%" PRId64,
-                         address, ctl_number(m, "port"));
+                         address, integer_at(m, "port"));
                 ctl_cell(&row[2], color_of(status), "%s", status);
                 ctl_cell(&row[3], CTL_PLAIN, "%s", tags);
         }
@@ -133,7 +133,7 @@ enum ctl_exit ctl_join(struct ctl *c)
         exit_status = send_order(c, "/v1/gossip/join", &form, LEAVE_TIMEOUT, &a);
         if (exit_status == CTL_YES && !c->options.json)
                 printf("Successfully joined cluster by contacting %" PRId64 " nodes.\n",
-                       ctl_number(a.body, "count"));
+                       integer_at(a.body, "count"));
         ctl_answer_done(&a);
         return exit_status;
 }
@@ -207,34 +207,34 @@ struct asking {
 
 static void print_response(const json_t *line)
 {
-        const char *payload = ctl_string(line, "payload");
+        const char *payload = text_at(line, "payload");
         int n = (int)strlen(payload);
 
         if (n > 0 && payload[n - 1] == '\n')
                 n--;
-        printf("Response from '%s': %.*s\n", ctl_string(line, "response"), n, payload);
+        printf("Response from '%s': %.*s\n", text_at(line, "response"), n, payload);
 }
 
 static void on_query_line(void *userdata, const json_t *line)
 {
         struct asking *q = userdata;
 
-        if (!q->is_dispatched && !q->c->options.json && !ctl_has(line, "error"))
+        if (!q->is_dispatched && !q->c->options.json && !has_value(line, "error"))
                 printf("Query '%s' dispatched\n", q->c->options.arguments[0]);
         q->is_dispatched = true;
         if (q->c->options.json)
                 ctl_print_json(line);
-        else if (ctl_has(line, "ack"))
-                printf("Ack from '%s'\n", ctl_string(line, "ack"));
-        else if (ctl_has(line, "response"))
+        else if (has_value(line, "ack"))
+                printf("Ack from '%s'\n", text_at(line, "ack"));
+        else if (has_value(line, "response"))
                 print_response(line);
-        else if (ctl_has(line, "error"))
-                fprintf(stderr, "failoverctl: %s\n", ctl_string(line, "error"));
+        else if (has_value(line, "error"))
+                fprintf(stderr, "failoverctl: %s\n", text_at(line, "error"));
         (void)fflush(stdout); /* for people who watch; the end is checked by the exit status */
-        q->has_failed |= ctl_has(line, "error");
-        if (ctl_has(line, "acks")) {
-                q->n_acks = ctl_number(line, "acks");
-                q->n_responses = ctl_number(line, "responses");
+        q->has_failed |= has_value(line, "error");
+        if (has_value(line, "acks")) {
+                q->n_acks = integer_at(line, "acks");
+                q->n_responses = integer_at(line, "responses");
                 q->is_done = true;
         }
 }
@@ -300,13 +300,13 @@ static void on_reached(void *userdata, const json_t *line)
 {
         struct reaching *r = userdata;
 
-        if (ctl_has(line, "ack"))
+        if (has_value(line, "ack"))
                 (void)json_object_del(r->missing,
-                                      ctl_string(line, "ack")); /* it may not be there */
-        r->asking.is_done |= ctl_has(line, "acks");
-        if (ctl_has(line, "error"))
-                fprintf(stderr, "failoverctl: %s\n", ctl_string(line, "error"));
-        r->asking.has_failed |= ctl_has(line, "error");
+                                      text_at(line, "ack")); /* it may not be there */
+        r->asking.is_done |= has_value(line, "acks");
+        if (has_value(line, "error"))
+                fprintf(stderr, "failoverctl: %s\n", text_at(line, "error"));
+        r->asking.has_failed |= has_value(line, "error");
 }
 
 static int64_t print_reached(const struct ctl *c, const json_t *missing, size_t n_live)
@@ -348,8 +348,8 @@ enum ctl_exit ctl_reachability(struct ctl *c)
         }
         members = json_object_get(a.body, "members");
         json_array_foreach(members, i, m) {
-                if (strcmp(ctl_string(m, "status"), "alive") == 0)
-                        (void)json_object_set_new(r.missing, ctl_string(m, "name"), json_true());
+                if (strcmp(text_at(m, "status"), "alive") == 0)
+                        (void)json_object_set_new(r.missing, text_at(m, "name"), json_true());
         }
         n_live = json_object_size(r.missing);
         if (!c->options.json)
@@ -384,8 +384,8 @@ enum ctl_exit ctl_rtt(struct ctl *c)
         else if (c->options.json)
                 ctl_print_json(a.body);
         else
-                printf("Estimated %s <-> %s rtt: %.3f ms\n", ctl_string(a.body, "from"),
-                       ctl_string(a.body, "to"), (double)ctl_number(a.body, "rtt_us") / 1000);
+                printf("Estimated %s <-> %s rtt: %.3f ms\n", text_at(a.body, "from"),
+                       text_at(a.body, "to"), (double)integer_at(a.body, "rtt_us") / 1000);
         if (a.status == 404)
                 exit_status = CTL_NO;
         ctl_answer_done(&a);
@@ -396,17 +396,17 @@ enum ctl_exit ctl_rtt(struct ctl *c)
 
 static void print_heard(const json_t *line)
 {
-        const char *event = ctl_string(line, "event");
+        const char *event = text_at(line, "event");
         const json_t *member = json_object_get(line, "member");
 
-        if (ctl_has(line, "log"))
-                printf("%s\n", ctl_string(line, "log"));
+        if (has_value(line, "log"))
+                printf("%s\n", text_at(line, "log"));
         else if (member)
-                printf("%s: %s\n", event, ctl_string(member, "name"));
-        else if (ctl_has(line, "is"))
-                printf("%s: %s is %s\n", event, ctl_string(line, "name"), ctl_string(line, "is"));
+                printf("%s: %s\n", event, text_at(member, "name"));
+        else if (has_value(line, "is"))
+                printf("%s: %s is %s\n", event, text_at(line, "name"), text_at(line, "is"));
         else
-                printf("%s: %s %s\n", event, ctl_string(line, "name"), ctl_string(line, "payload"));
+                printf("%s: %s %s\n", event, text_at(line, "name"), text_at(line, "payload"));
 }
 
 static void on_monitor_line(void *userdata, const json_t *line)
@@ -444,7 +444,7 @@ static void print_keys(const json_t *answer)
 
         json_object_foreach(json_object_get(answer, "keys"), key, value)
                 printf("%s  [%" PRIi64 "/%" PRIi64 "]\n", key, (int64_t)json_integer_value(value),
-                       ctl_number(answer, "members"));
+                       integer_at(answer, "members"));
         json_object_foreach(json_object_get(answer, "messages"), key, value)
                 fprintf(stderr, "failed:  %s  %s\n", key, json_string_value(value));
 }
@@ -471,20 +471,20 @@ enum ctl_exit ctl_keys(struct ctl *c)
         exit_status = send_order(c, "/v1/gossip/keys", &form, QUERY_TIMEOUT, &a);
         if (exit_status == CTL_YES && !c->options.json)
                 print_keys(a.body);
-        if (exit_status == CTL_YES && ctl_number(a.body, "responses") < ctl_number(a.body, "members"))
+        if (exit_status == CTL_YES && integer_at(a.body, "responses") < integer_at(a.body, "members"))
                 fprintf(stderr, "failoverctl: %" PRId64 " of %" PRId64 " members have answered: repeat the command\n",
-                        ctl_number(a.body, "responses"), ctl_number(a.body, "members"));
+                        integer_at(a.body, "responses"), integer_at(a.body, "members"));
         if (exit_status == CTL_YES &&
-            (ctl_number(a.body, "failed") > 0 ||
-             ctl_number(a.body, "responses") < ctl_number(a.body, "members")))
+            (integer_at(a.body, "failed") > 0 ||
+             integer_at(a.body, "responses") < integer_at(a.body, "members")))
                 exit_status = CTL_NO;
         if (exit_status == CTL_YES && !c->options.json && !is_list)
-                printf("All %" PRId64 " members have made the change\n", ctl_number(a.body, "members"));
-        if (a.status == 200 && !is_list && ctl_number(a.body, "away") > 0)
+                printf("All %" PRId64 " members have made the change\n", integer_at(a.body, "members"));
+        if (a.status == 200 && !is_list && integer_at(a.body, "away") > 0)
                 fprintf(stderr,
                         "failoverctl: %" PRId64
                         " failed members have missed this change, and cannot rejoin with an old key\n",
-                        ctl_number(a.body, "away"));
+                        integer_at(a.body, "away"));
         ctl_answer_done(&a);
         return exit_status;
 }

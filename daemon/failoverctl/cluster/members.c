@@ -33,12 +33,12 @@ static void print_members(const json_t *body, const char *leader)
         size_t i;
 
         json_array_foreach(json_object_get(body, "members"), i, m) {
-                const char *id = ctl_string(m, "id");
-                bool started = ctl_string(m, "name")[0];
+                const char *id = text_at(m, "id");
+                bool started = text_at(m, "name")[0];
 
                 printf("%s%s:", id, started ? "" : "[unstarted]");
                 if (started)
-                        printf(" name=%s", ctl_string(m, "name"));
+                        printf(" name=%s", text_at(m, "name"));
                 print_urls(" peerURLs=", json_object_get(m, "peerURLs"));
                 if (started) {
                         print_urls(" clientURLs=", json_object_get(m, "clientURLs"));
@@ -65,11 +65,11 @@ static enum ctl_exit list(struct ctl *c)
         if (c->options.json) {
                 (void)json_object_set_new(all.body, "leader",
                                           leader.status == 200
-                                                  ? json_string(ctl_string(leader.body, "id"))
+                                                  ? json_string(text_at(leader.body, "id"))
                                                   : json_null());
                 ctl_print_json(all.body);
         } else {
-                print_members(all.body, leader.status == 200 ? ctl_string(leader.body, "id") : "");
+                print_members(all.body, leader.status == 200 ? text_at(leader.body, "id") : "");
         }
         ctl_answer_done(&leader);
         ctl_answer_done(&all);
@@ -89,9 +89,9 @@ static enum ctl_exit find(struct ctl *c, const char *what, char ret[static NAME_
         if (a.status != 200 || !a.body)
                 exit_status = ctl_complain(c, &a);
         json_array_foreach(json_object_get(a.body, "members"), i, m) {
-                if (strcmp(ctl_string(m, "name"), what) == 0 ||
-                    (!ret[0] && strcmp(ctl_string(m, "id"), what) == 0))
-                        (void)snprintf(ret, NAME_SIZE, "%s", ctl_string(m, "id"));
+                if (strcmp(text_at(m, "name"), what) == 0 ||
+                    (!ret[0] && strcmp(text_at(m, "id"), what) == 0))
+                        (void)snprintf(ret, NAME_SIZE, "%s", text_at(m, "id"));
         }
         if (exit_status == CTL_YES && !ret[0]) {
                 fprintf(stderr, "failoverctl: unknown member %s\n", what);
@@ -114,7 +114,7 @@ static enum ctl_exit change(struct ctl *c, const struct ctl_question *q, const c
         ctl_ask(c, q, &a);
         if (a.status / 100 != 2) {
                 exit_status = ctl_complain(c, &a);
-                if (!c->options.json && strcmp(ctl_string(a.body, "message"), ERROR_PEER_URL_EXISTS) == 0)
+                if (!c->options.json && strcmp(text_at(a.body, "message"), ERROR_PEER_URL_EXISTS) == 0)
                         fputs("failoverctl: another member has that address and port; \"failoverctl member list\" shows which\n",
                               stderr);
         } else if (c->options.json) {
@@ -122,8 +122,8 @@ static enum ctl_exit change(struct ctl *c, const struct ctl_question *q, const c
 
                 ctl_print_json(o);
                 json_decref(o);
-        } else if (ctl_has(a.body, "id")) {
-                printf("%s %s with ID %s\n", done, who, ctl_string(a.body, "id"));
+        } else if (has_value(a.body, "id")) {
+                printf("%s %s with ID %s\n", done, who, text_at(a.body, "id"));
         } else {
                 printf("%s %s\n", done, who);
         }
@@ -193,7 +193,7 @@ static void ask_for_invitation(struct ctl *c, struct ctl_answer *a)
 {
         char path[CTL_URL_SIZE] = "/v1/tls/token?join=true";
 
-        ctl_url_add(path, "member", ctl_string(a->body, "member"));
+        ctl_url_add(path, "member", text_at(a->body, "member"));
         ctl_answer_done(a);
         ctl_ask(c, &(struct ctl_question){ .method = CTL_POST, .path = path, .timeout = c->options.timeout }, a);
 }
@@ -211,7 +211,7 @@ static enum ctl_exit show_token(struct ctl *c, const char *name)
         ctl_url_append(path, id, false);
         ctl_url_append(path, "/token", true);
         ask_members(c, path, &a);
-        if (ctl_bool(a.body, "needs_certificate"))
+        if (bool_at(a.body, "needs_certificate"))
                 ask_for_invitation(c, &a);
         if (a.status != 200)
                 exit_status = ctl_complain(c, &a);
@@ -220,7 +220,7 @@ static enum ctl_exit show_token(struct ctl *c, const char *name)
         else
                 printf("on the new machine, after installing its configuration, run:\n    failoverd --join %s\nthen "
                        "start the service\n",
-                       ctl_string(a.body, "token"));
+                       text_at(a.body, "token"));
         ctl_answer_done(&a);
         return exit_status;
 }

@@ -9,19 +9,19 @@
 
 static void put_member(struct ctl_table *t, const json_t *m)
 {
-        const char *connection = ctl_string(m, "connection");
-        const time_t expires = ctl_number(m, "expires");
+        const char *connection = text_at(m, "connection");
+        const time_t expires = integer_at(m, "expires");
         struct ctl_cell *row = ctl_table_row(t);
-        bool has_certificate = ctl_has(m, "serial");
+        bool has_certificate = has_value(m, "serial");
         char date[32] = "";
         struct tm tm;
 
         if (has_certificate && gmtime_r(&expires, &tm))
                 (void)strftime(date, sizeof(date), "%F", &tm); /* fits */
-        ctl_cell(&row[0], CTL_PLAIN, "%s", ctl_string(m, "name"));
+        ctl_cell(&row[0], CTL_PLAIN, "%s", text_at(m, "name"));
         ctl_cell(&row[1], has_certificate ? CTL_GREEN : CTL_YELLOW, "%s", connection);
         ctl_cell(&row[2], CTL_PLAIN, "%s", date);
-        ctl_cell(&row[3], CTL_PLAIN, "%s", ctl_string(m, "serial"));
+        ctl_cell(&row[3], CTL_PLAIN, "%s", text_at(m, "serial"));
 }
 
 static void print_members(const struct ctl *c, const json_t *members)
@@ -46,21 +46,21 @@ static void print_status(const struct ctl *c, const json_t *status)
         const json_t *value;
         size_t i;
 
-        printf("TLS is %s for members and %s for clients%s\n\n", ctl_string(status, "peers"),
-               ctl_string(status, "clients"),
-               ctl_bool(status, "ca_key") ? "; this member has the CA's key" : "");
+        printf("TLS is %s for members and %s for clients%s\n\n", text_at(status, "peers"),
+               text_at(status, "clients"),
+               bool_at(status, "ca_key") ? "; this member has the CA's key" : "");
         print_members(c, json_object_get(status, "members"));
-        printf("\n%" PRId64 " handshakes", ctl_number(status, "handshakes"));
+        printf("\n%" PRId64 " handshakes", integer_at(status, "handshakes"));
         json_object_foreach(json_object_get(status, "refused"), reason, value)
                 if (json_integer_value(value) > 0)
                         printf(", %lld refused (%s)", json_integer_value(value), reason);
         putchar('\n');
         json_array_foreach(json_object_get(status, "members"), i, value) {
-                if (!ctl_has(value, "reason"))
+                if (!has_value(value, "reason"))
                         continue;
                 ctl_print_colored(c, stdout, CTL_RED, "!");
-                printf(" no connection to %s: %s\n", ctl_string(value, "name"),
-                       ctl_string(value, "reason"));
+                printf(" no connection to %s: %s\n", text_at(value, "name"),
+                       text_at(value, "reason"));
         }
         json_array_foreach(json_object_get(status, "problems"), i, value) {
                 ctl_print_colored(c, stdout, CTL_RED, "!");
@@ -71,14 +71,14 @@ static void print_status(const struct ctl *c, const json_t *status)
 static void print_token(const struct ctl *c, const json_t *answer)
 {
         (void)c;
-        printf("on %s, run:\n    failoverd --join %s\n", ctl_string(answer, "member"),
-               ctl_string(answer, "token"));
+        printf("on %s, run:\n    failoverd --join %s\n", text_at(answer, "member"),
+               text_at(answer, "token"));
 }
 
 static void print_revoked(const struct ctl *c, const json_t *answer)
 {
         (void)c;
-        printf("revoked certificate %s\n", ctl_string(answer, "revoked"));
+        printf("revoked certificate %s\n", text_at(answer, "revoked"));
 }
 
 /* The member that uses the certificate with @serial, by a status; or NULL. */
@@ -88,8 +88,8 @@ static const char *find_user(const json_t *status, const char *serial)
         size_t i;
 
         json_array_foreach(json_object_get(status, "members"), i, member)
-                if (strcmp(ctl_string(member, "serial"), serial) == 0)
-                        return ctl_string(member, "name");
+                if (is_at(member, "serial", serial))
+                        return text_at(member, "name");
         return NULL;
 }
 
@@ -136,7 +136,7 @@ static bool is_well(const json_t *answer)
         size_t i;
 
         json_array_foreach(json_object_get(answer, "members"), i, member)
-                if (ctl_has(member, "reason"))
+                if (has_value(member, "reason"))
                         return false;
         return json_array_size(json_object_get(answer, "problems")) == 0;
 }

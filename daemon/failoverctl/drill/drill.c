@@ -120,8 +120,7 @@ static enum ctl_exit print_report(const struct drill *d, json_t *report, enum ct
                 puts(LOSS_METHOD);
         (void)fflush(stdout); /* before the verdict, where both go to one place */
         fprintf(is_ok ? stdout : stderr, "%sdrill %s: %s\n",
-                is_ok ? "" : "failoverctl: ", ctl_string(report, "outcome"),
-                ctl_string(report, "text"));
+                is_ok ? "" : "failoverctl: ", text_at(report, "outcome"), text_at(report, "text"));
         return exit_status;
 }
 
@@ -138,7 +137,7 @@ static const char *trouble_of(const struct ctl_answer *a)
 {
         if (a->status == 0)
                 return a->problem;
-        return ctl_string(a->body, ctl_has(a->body, "error") ? "error" : "message");
+        return text_at(a->body, has_value(a->body, "error") ? "error" : "message");
 }
 
 static bool record(struct drill *d, const json_t *report)
@@ -166,14 +165,14 @@ static bool lock(struct drill *d, uint64_t *ret_index)
         (void)snprintf(url, sizeof(url), LOCK "?prevExist=false&value=%s&ttl=%" PRIu64, d->here,
                        (d->length + LOCK_MARGIN) / USEC_PER_SEC);
         ctl_ask_one(d->c, 0, &(struct ctl_question){ .method = CTL_PUT, .path = url }, &a);
-        if (ctl_number(a.body, "errorCode") == CTL_ERROR_KEY_EXISTS)
+        if (integer_at(a.body, "errorCode") == CTL_ERROR_KEY_EXISTS)
                 return drill_fail(d,
                                   "another drill is running, or was interrupted; its lock expires "
                                   "%" PRIu64 " s after its planned end",
                                   LOCK_MARGIN / USEC_PER_SEC);
         if (!ctl_is_good(&a))
                 return drill_fail(d, "cannot write to the store: %s", trouble_of(&a));
-        *ret_index = (uint64_t)ctl_number(json_object_get(a.body, "node"), "modifiedIndex");
+        *ret_index = (uint64_t)integer_at(a.body, "node.modifiedIndex");
         return true;
 }
 

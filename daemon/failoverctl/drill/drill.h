@@ -52,7 +52,6 @@ bool drill_fail(struct drill *d, const char *format, ...) __attribute__((format(
 
 /* The local member's status, or NULL. */
 json_t *drill_status(struct drill *d);
-const json_t *drill_service_in(const json_t *status, const char *name);
 /* Whether @status has no problem and no pending evidence. */
 bool drill_is_well(struct drill *d, const json_t *status);
 /* The HTTP status of the health check that says whether @member serves @s; 0 without an answer. */

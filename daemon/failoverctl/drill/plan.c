@@ -34,11 +34,6 @@ json_t *drill_status(struct drill *d)
         return status;
 }
 
-const json_t *drill_service_in(const json_t *status, const char *name)
-{
-        return ctl_find(json_object_get(status, "services"), "name", name);
-}
-
 bool drill_is_well(struct drill *d, const json_t *status)
 {
         const json_t *problems = json_object_get(status, "problems"), *problem;
@@ -53,7 +48,7 @@ bool drill_is_well(struct drill *d, const json_t *status)
                      problem_is(problem, PROBLEM_DATABASE_NOTE)))
                         continue;
                 return drill_fail(d, "the cluster is not well: %s [%s]; see \"failoverctl status\"",
-                                  ctl_string(problem, "text"), ctl_string(problem, "code"));
+                                  text_at(problem, "text"), text_at(problem, "code"));
         }
         return true;
 }
@@ -86,7 +81,7 @@ static bool is_supported(struct drill *d, const struct drill_service *s, const j
 {
         const struct conf_database *database = s->conf->database;
 
-        if (ctl_bool(service, "standby_cluster") || (database && !conf_database_is_ours(database)))
+        if (bool_at(service, "standby_cluster") || (database && !conf_database_is_ours(database)))
                 return drill_fail(d,
                                   "%s is a standby cluster or has an agent block, so a drill could "
                                   "not count its loss",
@@ -102,10 +97,10 @@ static bool can_fail_over(struct drill *d, const struct drill_service *s, const 
         const json_t *prospect = json_object_get(service, "can_failover");
         const char *name = s->conf->name;
 
-        if (!ctl_bool(prospect, "possible") || ctl_has(prospect, "code"))
+        if (!bool_at(prospect, "possible") || has_value(prospect, "code"))
                 return drill_fail(d, "%s could not fail over: %s; see \"failoverctl why-not %s\"",
-                                  name, ctl_string(prospect, "reason"), name);
-        if (ctl_has(service, "order"))
+                                  name, text_at(prospect, "reason"), name);
+        if (has_value(service, "order"))
                 return drill_fail(d, "%s is switching over; wait until that has ended", name);
         return true;
 }
@@ -113,7 +108,7 @@ static bool can_fail_over(struct drill *d, const struct drill_service *s, const 
 /* This machine's fence device, if the member with @status has one for it, or has heard of one. */
 static const json_t *device_in(const struct drill *d, const json_t *status)
 {
-        return json_object_get(ctl_find(json_object_get(status, "members"), "name", d->here),
+        return json_object_get(find_by(json_object_get(status, "members"), "name", d->here),
                                "fence");
 }
 
@@ -126,14 +121,14 @@ static bool is_spared_by(struct drill *d, const struct drill_service *s, const c
         const char *policy;
 
         ask_member(d, member, &(struct ctl_question){ .path = "/v1/status" }, &a);
-        service = drill_service_in(a.body, s->conf->name);
+        service = ctl_service_in(a.body, s->conf->name);
         if (!ctl_is_good(&a) || !service)
                 return !device_in(d, status) ||
                        drill_fail(d,
                                   "cannot read the fencing policy of %s on %s; check its API port, "
                                   "and your credentials",
                                   s->conf->name, member);
-        policy = ctl_string(json_object_get(service, "fencing"), "policy");
+        policy = text_at(service, "fencing.policy");
         if (!json_is_string(json_object_get(device_in(d, a.body), "agent")) ||
             strcmp(policy, "off") == 0 ||
             (d->fault == DRILL_CRASH && strcmp(policy, "always") != 0))
@@ -160,11 +155,11 @@ static bool stays_powered(struct drill *d, const struct drill_service *s, const 
 static bool loses_little(struct drill *d, const struct drill_service *s, const json_t *service)
 {
         const json_t *loss = json_object_get(service, "possible_loss");
-        usec_t risk = (usec_t)ctl_number(loss, "ms") * USEC_PER_MSEC;
+        usec_t risk = (usec_t)integer_at(loss, "ms") * USEC_PER_MSEC;
 
         if (!s->conf->database || s->is_synchronous)
                 return true;
-        if (!ctl_has(loss, "ms"))
+        if (!has_value(loss, "ms"))
                 return drill_fail(d, "the lag of %s is not known; see \"failoverctl why-not %s\"",
                                   s->conf->name, s->conf->name);
         risk += d->fault == DRILL_CRASH ? s->conf->renew + s->conf->database->health_interval
@@ -225,7 +220,7 @@ static bool has_service(const struct drill *d, const struct conf_service *conf)
  */
 static bool is_plausible(struct drill *d, const struct conf_service *conf, const json_t *service)
 {
-        int64_t ttl_msec = ctl_number(service, "ttl_ms");
+        int64_t ttl_msec = integer_at(service, "ttl_ms");
 
         if (has_service(d, conf) || d->n_services == SERVICES_MAX)
                 return drill_fail(d, "the status lists %s more than once", conf->name);
@@ -236,7 +231,7 @@ static bool is_plausible(struct drill *d, const struct conf_service *conf, const
 
 static bool add_service(struct drill *d, const struct conf_service *conf, const json_t *status)
 {
-        const json_t *service = drill_service_in(status, conf->name);
+        const json_t *service = ctl_service_in(status, conf->name);
         const json_t *server = json_object_get(service, "server_here");
         struct drill_service *s;
 
@@ -245,12 +240,12 @@ static bool add_service(struct drill *d, const struct conf_service *conf, const 
         s = &d->services[d->n_services++];
         *s = (struct drill_service){
                 .conf = conf,
-                .epoch = ctl_number(service, "epoch"),
-                .ttl = (usec_t)ctl_number(service, "ttl_ms") * USEC_PER_MSEC,
-                .is_synchronous = ctl_bool(json_object_get(service, "possible_loss"), "promised"),
-                .server_pid = ctl_number(server, "pid"),
-                .server_start = ctl_number(server, "start"),
-                .n_splits = ctl_number(json_object_get(service, "two_masters"), "count"),
+                .epoch = integer_at(service, "epoch"),
+                .ttl = (usec_t)integer_at(service, "ttl_ms") * USEC_PER_MSEC,
+                .is_synchronous = bool_at(service, "possible_loss.promised"),
+                .server_pid = integer_at(server, "pid"),
+                .server_start = integer_at(server, "start"),
+                .n_splits = integer_at(service, "two_masters.count"),
         };
         return is_supported(d, s, service) && can_fail_over(d, s, service) &&
                stays_powered(d, s, status) && loses_little(d, s, service) && keeps_login(d, s) &&
@@ -319,15 +314,15 @@ static void tell(const struct drill *d, FILE *plan)
 
 static bool is_master_here(struct drill *d, const json_t *service)
 {
-        if (strcmp(ctl_string(service, "holder"), d->here) != 0)
+        if (!is_at(service, "holder", d->here))
                 return drill_fail(d, "%s is not the master of %s; run the drill on %s", d->here,
                                   d->name,
-                                  ctl_has(service, "holder") ? ctl_string(service, "holder")
-                                                             : "the master, once there is one");
-        if (!ctl_has(service, "drills"))
+                                  has_value(service, "holder") ? text_at(service, "holder")
+                                                               : "the master, once there is one");
+        if (!has_value(service, "drills"))
                 return drill_fail(d, "failoverd on %s is too old for drills; restart or upgrade it",
                                   d->here);
-        if (ctl_bool(service, "paused"))
+        if (bool_at(service, "paused"))
                 return drill_fail(d, "%s is paused; run \"failoverctl resume %s\" first", d->name,
                                   d->name);
         return true;
@@ -339,17 +334,17 @@ bool drill_plan(struct drill *d, FILE *plan)
         const json_t *service;
         size_t i;
 
-        if ((status && !is_master_here(d, drill_service_in(status, d->name))) ||
+        if ((status && !is_master_here(d, ctl_service_in(status, d->name))) ||
             !drill_is_well(d, status))
                 return false;
         d->n_services = 0;
         json_array_foreach(json_object_get(status, "services"), i, service) {
-                const char *name = ctl_string(service, "name");
+                const char *name = text_at(service, "name");
                 const struct conf_service *conf = conf_service_by_name(d->c->conf, name);
 
                 if (!conf)
                         return drill_fail(d, "%s is running, but not in the configuration", name);
-                if (strcmp(ctl_string(service, "holder"), d->here) != 0 ||
+                if (!is_at(service, "holder", d->here) ||
                     (d->fault == DRILL_CRASH && strcmp(name, d->name) != 0))
                         continue;
                 if (!add_service(d, conf, status))

@@ -31,14 +31,14 @@ static bool is_here(const struct drill *d, const char *member)
 /* A server that has diverged can seem to stream for a moment while it rejoins. */
 static bool is_standby(const json_t *node)
 {
-        return ctl_bool(node, "streaming") && !problems_node_has(node, CONDITION_REJOINING);
+        return bool_at(node, "streaming") && !problems_node_has(node, CONDITION_REJOINING);
 }
 
 /* The outage. */
 
 static bool has_same_server(const struct drill_service *s, const json_t *service)
 {
-        return ctl_number(json_object_get(service, "server_here"), "pid") == s->server_pid;
+        return integer_at(service, "server_here.pid") == s->server_pid;
 }
 
 /* This node's health check passes for a while after the fault, though it serves nobody. */
@@ -65,7 +65,7 @@ static bool lacks_standbys(const struct drill_service *s, const json_t *service)
         size_t i;
 
         json_array_foreach(json_object_get(service, "nodes"), i, node)
-                n += is_standby(node) && strcmp(ctl_string(node, "upstream"), s->master) == 0;
+                n += is_standby(node) && is_at(node, "upstream", s->master);
         return s->conf->replication == CONF_STRICT && n < s->conf->sync_standbys.number;
 }
 
@@ -93,7 +93,7 @@ static bool look(struct drill *d, const json_t *status)
         for (size_t i = 0; i < d->n_services; i++) {
                 struct drill_service *s = &d->services[i];
 
-                look_at(d, s, drill_service_in(status, s->conf->name));
+                look_at(d, s, ctl_service_in(status, s->conf->name));
                 have_masters &= s->master != NULL;
                 are_served &= s->outage > 0;
         }
@@ -109,14 +109,14 @@ static bool look(struct drill *d, const json_t *status)
 /* A status can be older than the fault, so it must show a new lease, or one renewed since. */
 static bool has_recovered(struct drill *d, const struct drill_service *s, const json_t *service)
 {
-        const json_t *node = ctl_find(json_object_get(service, "nodes"), "node", d->here);
+        const json_t *node = ctl_node_in(service, d->here);
         bool is_renewed = d->fault == DRILL_CRASH || elapsed(d) > d->length + s->ttl;
 
-        if (is_here(d, s->master) ? !is_renewed : ctl_number(service, "epoch") == s->epoch)
+        if (is_here(d, s->master) ? !is_renewed : integer_at(service, "epoch") == s->epoch)
                 return drill_fail(d, "the lease of %s has not settled", s->conf->name);
-        if (s->conf->database && !is_here(d, ctl_string(service, "holder")) && !is_standby(node))
+        if (s->conf->database && !is_here(d, text_at(service, "holder")) && !is_standby(node))
                 return drill_fail(d, "%s has not rejoined %s", d->here, s->conf->name);
-        if (!ctl_bool(json_object_get(service, "can_failover"), "possible"))
+        if (!bool_at(service, "can_failover.possible"))
                 return drill_fail(d, "%s could not fail over again", s->conf->name);
         return true;
 }
@@ -128,9 +128,9 @@ static bool is_over(struct drill *d, const json_t *status)
                 return false;
         for (size_t i = 0; i < d->n_services; i++)
                 if (!has_recovered(d, &d->services[i],
-                                   drill_service_in(status, d->services[i].conf->name)))
+                                   ctl_service_in(status, d->services[i].conf->name)))
                         return false;
-        return !ctl_bool(status, "history_pending") ||
+        return !bool_at(status, "history_pending") ||
                drill_fail(d, "%s has not written all its events to the history", d->here);
 }
 
@@ -140,7 +140,7 @@ static bool is_over(struct drill *d, const json_t *status)
 static uint64_t wall_at(const json_t *o, const char *key)
 {
         struct tm tm = { 0 };
-        const char *msec = strptime(ctl_string(o, key), "%Y-%m-%dT%H:%M:%S.", &tm);
+        const char *msec = strptime(text_at(o, key), "%Y-%m-%dT%H:%M:%S.", &tm);
 
         if (!msec)
                 return 0;
@@ -160,11 +160,11 @@ static void count_loss(struct drill *d, struct drill_service *s)
         json_array_foreach(json_object_get(a.body, "events"), i, event) {
                 const json_t *loss = json_object_get(event, "details");
 
-                if (strcmp(ctl_string(event, "kind"), "lost") != 0 ||
-                    !is_here(d, ctl_string(event, "node")) || wall_at(event, "at") < d->began_wall)
+                if (!is_at(event, "kind", "lost") || !is_here(d, text_at(event, "node")) ||
+                    wall_at(event, "at") < d->began_wall)
                         continue;
-                s->is_counted &= loss && !ctl_has(loss, "incomplete");
-                s->n_lost += ctl_number(loss, "transactions");
+                s->is_counted &= loss && !has_value(loss, "incomplete");
+                s->n_lost += integer_at(loss, "transactions");
                 s->lost_span += wall_at(loss, "last") - wall_at(loss, "first");
         }
         ctl_answer_done(&a);
@@ -178,7 +178,7 @@ static bool has_passed(struct drill *d, const struct drill_service *s, const jso
         bool must_move = d->fault == DRILL_ISOLATE ||
                          (d->fault == DRILL_CRASH && s->conf->on_crash == CONF_CRASH_FAILOVER);
 
-        if (ctl_number(json_object_get(service, "two_masters"), "count") > s->n_splits)
+        if (integer_at(service, "two_masters.count") > s->n_splits)
                 return drill_fail(d, "%s may have had two masters", name);
         if (must_move && is_here(d, s->master))
                 return drill_fail(d, "no other node took over %s", name);
@@ -199,7 +199,7 @@ static bool judge(struct drill *d, const json_t *status)
                         count_loss(d, &d->services[i]);
         for (size_t i = 0; i < d->n_services; i++)
                 if (!has_passed(d, &d->services[i],
-                                drill_service_in(status, d->services[i].conf->name)))
+                                ctl_service_in(status, d->services[i].conf->name)))
                         return false;
         d->text[0] = '\0';
         return true;

@@ -15,7 +15,7 @@ static void print_elected(const struct ctl *c, const json_t *ticket)
         if (c->options.json)
                 ctl_print_json(ticket);
         else
-                printf("%s\n%s\n", ctl_string(ticket, "key"), ctl_string(ticket, "value"));
+                printf("%s\n%s\n", text_at(ticket, "key"), text_at(ticket, "value"));
 }
 
 /* Reads who is elected, and prints it if it is news. @ret_index is where the store stands. */
@@ -32,8 +32,8 @@ static enum ctl_exit look_who(struct ctl *c, const char *directory, int64_t *epo
         (void)strncat(url, "?quorum=true", sizeof(url) - strlen(url) - 1);
         ctl_ask(c, &(struct ctl_question){ .path = url }, &a);
         oldest = ticket_oldest(json_object_get(a.body, "node"));
-        if (oldest && ctl_number(oldest, "createdIndex") != *epoch) {
-                *epoch = ctl_number(oldest, "createdIndex");
+        if (oldest && integer_at(oldest, "createdIndex") != *epoch) {
+                *epoch = integer_at(oldest, "createdIndex");
                 print_elected(c, oldest);
         }
         *ret_index = a.index;

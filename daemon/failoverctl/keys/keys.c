@@ -23,7 +23,7 @@ static enum ctl_exit exit_of(const struct ctl_answer *a, int64_t code)
         if (a->status == 500 || a->status == 503 || code == CTL_ERROR_RAFT ||
             code == CTL_ERROR_ELECTION)
                 return CTL_UNKNOWN;
-        if (a->status == 401 && ctl_string(a->body, "cause")[0] != '/') /* not about our own keys */
+        if (a->status == 401 && text_at(a->body, "cause")[0] != '/') /* not about our own keys */
                 return CTL_REFUSED;
         if (code >= CTL_ERROR_PARAMETER_FIRST && code <= CTL_ERROR_PARAMETER_LAST)
                 return CTL_USAGE;
@@ -32,15 +32,15 @@ static enum ctl_exit exit_of(const struct ctl_answer *a, int64_t code)
 
 enum ctl_exit ctl_complain_key(struct ctl *c, const struct ctl_answer *a)
 {
-        int64_t code = ctl_number(a->body, "errorCode");
+        int64_t code = integer_at(a->body, "errorCode");
 
-        if (!ctl_has(a->body, "errorCode"))
+        if (!has_value(a->body, "errorCode"))
                 return ctl_complain(c, a);
         if (c->options.json)
                 ctl_print_json(a->body);
         fprintf(stderr, "failoverctl: %" PRId64 ": %s (%s) [%" PRId64 "]\n", code,
-                ctl_string(a->body, "message"), ctl_string(a->body, "cause"),
-                ctl_number(a->body, "index"));
+                text_at(a->body, "message"), text_at(a->body, "cause"),
+                integer_at(a->body, "index"));
         if (a->is_open)
                 fputs("failoverctl: the change may still have been made\n", stderr);
         return exit_of(a, code);
@@ -58,7 +58,7 @@ static void print_text(const char *label, const json_t *node)
 
 static bool is_removal(const json_t *body)
 {
-        const char *action = ctl_string(body, "action");
+        const char *action = text_at(body, "action");
 
         return strcmp(action, "delete") == 0 || strcmp(action, "compareAndDelete") == 0 ||
                strcmp(action, "expire") == 0;
@@ -70,12 +70,12 @@ static void print_extended(const struct ctl_answer *a)
         const json_t *before = json_object_get(a->body, "prevNode");
 
         printf("Key: %s\nCreated-Index: %" PRId64 "\nModified-Index: %" PRId64 "\n",
-               ctl_string(node, "key"), ctl_number(node, "createdIndex"),
-               ctl_number(node, "modifiedIndex"));
+               text_at(node, "key"), integer_at(node, "createdIndex"),
+               integer_at(node, "modifiedIndex"));
         if (json_is_object(before))
                 print_text("PrevNode.Value: ", before);
-        printf("TTL: %" PRId64 "\nIndex: %" PRIu64 "\n", ctl_number(node, "ttl"), a->index);
-        if (is_removal(a->body) || ctl_bool(node, "dir"))
+        printf("TTL: %" PRId64 "\nIndex: %" PRIu64 "\n", integer_at(node, "ttl"), a->index);
+        if (is_removal(a->body) || bool_at(node, "dir"))
                 return;
         putchar('\n');
         print_text("", node);
@@ -101,7 +101,7 @@ static bool is_plain(const struct ctl *c)
 /* What is said of a directory is said only to programs and to who wants to know all. */
 static enum ctl_exit print_change(struct ctl *c, const struct ctl_answer *a)
 {
-        if (!is_plain(c) || !ctl_bool(json_object_get(a->body, "node"), "dir"))
+        if (!is_plain(c) || !bool_at(json_object_get(a->body, "node"), "dir"))
                 ctl_print_node(c, a);
         return CTL_YES;
 }
@@ -110,8 +110,8 @@ static enum ctl_exit print_value(struct ctl *c, const struct ctl_answer *a)
 {
         const json_t *node = json_object_get(a->body, "node");
 
-        if (is_plain(c) && ctl_bool(node, "dir")) {
-                fprintf(stderr, "failoverctl: %s is a directory\n", ctl_string(node, "key"));
+        if (is_plain(c) && bool_at(node, "dir")) {
+                fprintf(stderr, "failoverctl: %s is a directory\n", text_at(node, "key"));
                 return CTL_NO;
         }
         ctl_print_node(c, a);
@@ -124,8 +124,8 @@ static void print_children(const struct ctl *c, const json_t *node)
         size_t i;
 
         json_array_foreach(json_object_get(node, "nodes"), i, child) {
-                printf("%s%s\n", ctl_string(child, "key"),
-                       c->options.slash && ctl_bool(child, "dir") ? "/" : "");
+                printf("%s%s\n", text_at(child, "key"),
+                       c->options.slash && bool_at(child, "dir") ? "/" : "");
                 print_children(c, child);
         }
 }
@@ -138,8 +138,8 @@ static enum ctl_exit print_list(struct ctl *c, const struct ctl_answer *a)
                 ctl_print_node(c, a);
                 return CTL_YES;
         }
-        if (!ctl_bool(node, "dir"))
-                printf("%s\n", ctl_string(node, "key"));
+        if (!bool_at(node, "dir"))
+                printf("%s\n", text_at(node, "key"));
         print_children(c, node);
         return CTL_YES;
 }

@@ -56,7 +56,7 @@ static bool is_unknown(const struct ctl_answer *a)
 
 static bool is_error(const struct ctl_answer *a, int64_t code)
 {
-        return ctl_number(a->body, "errorCode") == code;
+        return integer_at(a->body, "errorCode") == code;
 }
 
 /*
@@ -107,7 +107,7 @@ static enum ticket_outcome refused(struct ticket *t, const struct ctl_answer *a)
 /* What an accepted request says about the key: whether it is the one that we mean. */
 static enum ticket_outcome take(struct ticket *t, const struct ctl_answer *a, struct instant stamp)
 {
-        uint64_t made = (uint64_t)ctl_number(json_object_get(a->body, "node"), "createdIndex");
+        uint64_t made = (uint64_t)integer_at(json_object_get(a->body, "node"), "createdIndex");
 
         if (t->epoch == 0)
                 t->epoch = made;
@@ -186,7 +186,7 @@ const json_t *ticket_oldest(const json_t *directory)
 
         json_array_foreach(json_object_get(directory, "nodes"), i, node) {
                 if (!oldest ||
-                    ctl_number(node, "createdIndex") < ctl_number(oldest, "createdIndex"))
+                    integer_at(node, "createdIndex") < integer_at(oldest, "createdIndex"))
                         oldest = node;
         }
         return oldest;
@@ -200,19 +200,19 @@ static enum ticket_outcome find(const struct ticket *t, const json_t *directory,
         size_t i;
 
         json_array_foreach(json_object_get(directory, "nodes"), i, node) {
-                uint64_t made = (uint64_t)ctl_number(node, "createdIndex");
+                uint64_t made = (uint64_t)integer_at(node, "createdIndex");
 
-                if (made == t->epoch && strcmp(ctl_string(node, "key"), t->key) == 0)
+                if (made == t->epoch && strcmp(text_at(node, "key"), t->key) == 0)
                         found = true;
                 else if (made < t->epoch &&
-                         (!before || made > (uint64_t)ctl_number(before, "createdIndex")))
+                         (!before || made > (uint64_t)integer_at(before, "createdIndex")))
                         before = node;
         }
         if (!found)
                 return TICKET_GONE;
         ret->is_first = !before;
         (void)snprintf(ret->before, sizeof(ret->before), "%s",
-                       before ? ctl_string(before, "key") : "");
+                       before ? text_at(before, "key") : "");
         return TICKET_OURS;
 }
 

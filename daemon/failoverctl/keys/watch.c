@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include "daemon/failoverctl/ctl.h"
-#include "election/base/memory.h"
 
 #define RETRY_PAUSE (200 * USEC_PER_MSEC)
 /* Members say every second how far a stream has come; later than that they hang. */
@@ -57,7 +56,7 @@ static bool is_late(const struct watch *w)
 
 static bool is_directory(const struct ctl_answer *a)
 {
-        return ctl_bool(json_object_get(a->body, "node"), "dir");
+        return bool_at(json_object_get(a->body, "node"), "dir");
 }
 
 static void on_head(void *userdata, uint64_t index)
@@ -71,7 +70,7 @@ static void on_head(void *userdata, uint64_t index)
 
 static void on_event(struct watch *w, const struct ctl_answer *event)
 {
-        w->next = (uint64_t)ctl_number(json_object_get(event->body, "node"), "modifiedIndex") + 1;
+        w->next = (uint64_t)integer_at(json_object_get(event->body, "node"), "modifiedIndex") + 1;
         w->was_past = w->next <= w->head + 1;
         if (is_directory(event))
                 return;
@@ -88,10 +87,10 @@ static void on_line(void *userdata, const json_t *line)
 
         if (w->is_over)
                 return;
-        if (ctl_has(line, "node")) {
+        if (has_value(line, "node")) {
                 on_event(w, &event);
-        } else if (ctl_has(line, "index")) {
-                w->next = (uint64_t)ctl_number(line, "index") + 1;
+        } else if (has_value(line, "index")) {
+                w->next = (uint64_t)integer_at(line, "index") + 1;
                 w->heard = ctl_now();
         }
         if (w->heard)
@@ -143,14 +142,14 @@ static bool has_missed_nothing(struct watch *w, const struct ctl_answer *refusal
         struct ctl_answer a;
         bool is_old;
 
-        if (w->head == 0 || ctl_number(refusal->body, "errorCode") != CTL_ERROR_HISTORY ||
+        if (w->head == 0 || integer_at(refusal->body, "errorCode") != CTL_ERROR_HISTORY ||
             !ctl_key_url(url, w->c->options.arguments[0]))
                 return false;
         (void)strcat(url, "?quorum=true");
         ctl_ask(w->c, &(struct ctl_question){ .path = url }, &a);
         node = json_object_get(a.body, "node");
-        is_old = ctl_is_good(&a) && !(w->c->options.recursive && ctl_bool(node, "dir")) &&
-                 (uint64_t)ctl_number(node, "modifiedIndex") < w->next;
+        is_old = ctl_is_good(&a) && !(w->c->options.recursive && bool_at(node, "dir")) &&
+                 (uint64_t)integer_at(node, "modifiedIndex") < w->next;
         if (is_old)
                 w->next = a.index + 1;
         ctl_answer_done(&a);
@@ -192,8 +191,8 @@ static enum ctl_exit watch(struct watch *w)
 static enum ctl_exit print_event(struct ctl *c, const struct ctl_answer *event)
 {
         if (c->options.recursive && !c->options.json)
-                printf("[%s] %s\n", ctl_string(event->body, "action"),
-                       ctl_string(json_object_get(event->body, "node"), "key"));
+                printf("[%s] %s\n", text_at(event->body, "action"),
+                       text_at(json_object_get(event->body, "node"), "key"));
         ctl_print_node(c, event);
         return fflush(stdout) == 0 ? CTL_YES : CTL_UNKNOWN; /* nobody reads any more */
 }
@@ -222,10 +221,10 @@ static void set_environment(const struct ctl_answer *a)
         const json_t *node = json_object_get(a->body, "node");
         char index[32];
 
-        (void)snprintf(index, sizeof(index), "%" PRId64, ctl_number(node, "modifiedIndex"));
-        set_variable("ETCD_WATCH_ACTION", ctl_string(a->body, "action"));
-        set_variable("ETCD_WATCH_KEY", ctl_string(node, "key"));
-        set_variable("ETCD_WATCH_VALUE", ctl_string(node, "value"));
+        (void)snprintf(index, sizeof(index), "%" PRId64, integer_at(node, "modifiedIndex"));
+        set_variable("ETCD_WATCH_ACTION", text_at(a->body, "action"));
+        set_variable("ETCD_WATCH_KEY", text_at(node, "key"));
+        set_variable("ETCD_WATCH_VALUE", text_at(node, "value"));
         set_variable("ETCD_WATCH_MODIFIED_INDEX", index);
 }
 

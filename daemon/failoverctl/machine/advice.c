@@ -4,11 +4,9 @@
  */
 #include <assert.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -18,7 +16,9 @@
 #include "daemon/executor/member-list.h"
 #include "daemon/executor/privileges.h"
 #include "daemon/failoverctl/ctl.h"
+#include "election/base/try.h"
 #include "system/fork.h"
+#include "system/program.h"
 
 #define ADVICE_TIMEOUT (180 * USEC_PER_SEC) /* members that do not answer take some seconds each */
 #define SILENCE_MAX USEC_PER_SEC /* of a member that is asked for the master */
@@ -45,13 +45,12 @@ static void name_master(struct ctl *c, const char *service, json_t *hello)
 
         ctl_ask(c, &q, &a);
         json_array_foreach(json_object_get(a.body, "services"), i, o) {
-                if (strcmp(ctl_string(o, "name"), service) != 0)
+                if (!is_at(o, "name", service))
                         continue;
-                (void)json_object_set_new(
-                        hello, "is_master", /* or unknown */
-                        json_boolean(strcmp(ctl_string(o, "holder"), c->conf->node.name) == 0));
+                (void)json_object_set_new(hello, "is_master", /* or unknown */
+                                          json_boolean(is_at(o, "holder", c->conf->node.name)));
                 json_array_foreach(json_object_get(hello, "members"), k, member) {
-                        if (strcmp(ctl_string(o, "holder"), ctl_string(member, "name")) == 0)
+                        if (is_at(o, "holder", text_at(member, "name")))
                                 (void)json_object_set(hello, "primary",
                                                       (json_t *)(uintptr_t)member); /* or unknown */
                 }
@@ -59,8 +58,8 @@ static void name_master(struct ctl *c, const char *service, json_t *hello)
         ctl_answer_done(&a);
 }
 
-/* As a file without a name, to be read from its beginning; or a negative errno. */
-static int write_hello(const struct question *q)
+/* A new string, or NULL. */
+static char *make_hello(const struct question *q)
 {
         struct conf_place places[MEMBERS_MAX];
         json_t *hello = q->elastic ? agent_hello_elastic(q->c->conf, q->service, q->elastic)
@@ -70,104 +69,105 @@ static int write_hello(const struct question *q)
                                              .database = q->service->database,
                                              .places = places,
                                              .n_places = member_list_read(q->c->conf, places) });
-        int fd = memfd_create("hello", MFD_CLOEXEC), r = 0;
+        char *text;
 
         if (hello)
                 name_master(q->c, q->service->name, hello);
-        if (!hello || fd < 0 || json_dumpfd(hello, fd, 0) < 0 || lseek(fd, 0, SEEK_SET) < 0)
-                r = errno ? -errno : -ENOMEM;
+        text = json_dumps(hello, 0);
         json_decref(hello);
-        if (r < 0 && fd >= 0)
-                (void)close(fd); /* nobody has it */
-        return r < 0 ? r : fd;
+        return text;
 }
 
 /* --- Running it */
 
-static _Noreturn void execute(const struct question *q, const struct agent_program *program,
-                              const struct user *user, const int fds[static 2])
-{
-        const usec_t timeout = q->c->options.timeout ? q->c->options.timeout
-                               : q->is_long          ? 0
-                                                     : ADVICE_TIMEOUT;
-        const char *argv[] = { program->argv[0], q->word, NULL };
-        char home[USER_HOME_SIZE + 8];
-        const char *environment[] = {
-                "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C",
-                home, NULL
-        };
-        int r = user_become(user);
+struct call {
+        const struct question *question;
+        const struct user *user;
+        struct buffer line; /* the output since the last newline */
+};
 
-        (void)snprintf(home, sizeof(home), "HOME=%s", user->home); /* fits */
-        if (r == 0 && (dup2(fds[0], STDIN_FILENO) < 0 || dup2(fds[1], STDOUT_FILENO) < 0))
-                r = -errno;
+static int prepare(const struct program *p)
+{
+        const struct call *call = p->userdata;
+        usec_t timeout = call->question->c->options.timeout;
+
+        if (timeout == 0 && !call->question->is_long)
+                timeout = ADVICE_TIMEOUT;
+        TRY(user_become(call->user));
         fork_reset_signals();
-        (void)alarm((unsigned)((timeout + USEC_PER_SEC - 1) /
-                               USEC_PER_SEC)); /* ends it, with all that it runs */
-        if (r == 0)
-                (void)execve(program->path, (char *const *)(uintptr_t)argv,
-                             (char *const *)(uintptr_t)environment);
-        (void)dprintf(STDERR_FILENO, "failoverctl: cannot run %s as %s: %s%s\n", program->path,
-                      user->name, strerror(r < 0 ? -r : errno),
-                      r == -EPERM ? "; run this as root" : "");
-        _exit(127);
+        /* This ends it, with all that it runs. */
+        (void)alarm((unsigned)((timeout + USEC_PER_SEC - 1) / USEC_PER_SEC));
+        return 0;
+}
+
+static void complain_of_start(const struct program *p, int r)
+{
+        const struct call *call = p->userdata;
+
+        (void)dprintf(STDERR_FILENO, "failoverctl: cannot run %s as %s: %s%s\n", p->path,
+                      call->user->name, strerror(-r),
+                      r == -EPERM && geteuid() != call->user->uid ? "; run this as root" : "");
 }
 
 static void print_finding(const struct ctl *c, const json_t *line)
 {
-        const char *verdict = ctl_string(line, "verdict"), *command = ctl_string(line, "run");
+        const char *verdict = text_at(line, "verdict"), *command = text_at(line, "run");
         enum ctl_color color = strcmp(verdict, "ok") == 0     ? CTL_GREEN
                                : strcmp(verdict, "warn") == 0 ? CTL_YELLOW
                                                               : CTL_RED;
 
         ctl_print_colored(c, stdout, color, "%-7s", verdict);
-        printf("  %s%s%s\n", ctl_string(line, "text"), *command ? "; run: " : "", command);
+        printf("  %s%s%s\n", text_at(line, "text"), *command ? "; run: " : "", command);
         (void)fflush(stdout); /* the next one may take long */
 }
 
-static void read_lines(const struct question *q, int fd)
+static void end_line(struct call *call)
 {
-        FILE *file = fdopen(fd, "r");
-        size_t n_max = 0;
-        char *line = NULL;
+        const struct question *q = call->question;
+        json_t *o = json_loadb((const char *)call->line.bytes, call->line.n, 0, NULL);
 
-        while (file && getline(&line, &n_max, file) > 0) {
-                json_t *o = json_loads(line, 0, NULL);
+        if (q->is_long && !q->c->options.json && has_value(o, "verdict"))
+                print_finding(q->c, o);
+        if (o)
+                (void)json_array_append_new(q->lines, o); /* fails for want of memory */
+        call->line.n = 0;
+}
 
-                if (q->is_long && !q->c->options.json && ctl_has(o, "verdict"))
-                        print_finding(q->c, o);
-                if (o)
-                        (void)json_array_append_new(q->lines, o); /* fails for want of memory */
+static void on_output(void *userdata, const char *bytes, size_t n)
+{
+        struct call *call = userdata;
+
+        for (size_t i = 0; i < n; i++) {
+                if (bytes[i] == '\n')
+                        end_line(call);
+                else
+                        buffer_put(&call->line, &bytes[i], 1);
         }
-        free(line);
-        if (file)
-                (void)fclose(file); /* read only */
 }
 
 /* Returns the status of the program, as of waitpid(), or a negative errno. */
 static int run(const struct question *q, const struct agent_program *program,
                const struct user *user)
 {
-        int fds[2], fd_hello = write_hello(q), status = 0, r;
-        pid_t pid;
+        const char *argv[] = { program->argv[0], q->word, NULL };
+        char home[USER_HOME_SIZE + 8];
+        const char *environment[] = { PROGRAM_SEARCH_PATH, "LC_ALL=C", home, NULL };
+        struct call call = { .question = q, .user = user };
+        const struct program p = { program->path,     argv, environment, prepare,
+                                   complain_of_start, &call };
+        _cleanup_(freep) char *hello = make_hello(q);
+        int status;
 
-        if (fd_hello < 0)
-                return fd_hello;
-        if (pipe2(fds, O_CLOEXEC) < 0) {
-                r = -errno;
-                (void)close(fd_hello); /* nobody has it */
-                return r;
-        }
-        pid = fork();
-        if (pid == 0)
-                execute(q, program, user, (const int[]){ fd_hello, fds[1] });
-        r = pid < 0 ? -errno : 0;
-        (void)close(fd_hello); /* the program has both, or nobody */
-        (void)close(fds[1]);
-        read_lines(q, fds[0]);
-        while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR)
-                ;
-        return r < 0 ? r : status;
+        if (!hello)
+                return -EINVAL;
+        (void)snprintf(home, sizeof(home), "HOME=%s", user->home); /* fits */
+        status = program_run(&p, &(struct program_io){ .input = hello,
+                                                       .n_input = strlen(hello),
+                                                       .on_output = on_output,
+                                                       .userdata = &call });
+        end_line(&call);
+        buffer_done(&call.line);
+        return status;
 }
 
 /* --- What came of it */
@@ -178,8 +178,8 @@ static const char *error_of(const struct question *q)
         size_t i;
 
         json_array_foreach(q->lines, i, line) {
-                if (ctl_has(line, "error"))
-                        return ctl_string(line, "error");
+                if (has_value(line, "error"))
+                        return text_at(line, "error");
         }
         return NULL;
 }
@@ -233,7 +233,7 @@ static json_t *lines_with(const struct question *q, const char *key)
         size_t i;
 
         json_array_foreach(q->lines, i, line) {
-                if (ctl_has(line, key))
+                if (has_value(line, key))
                         (void)json_array_append(list, line); /* fails for want of memory */
         }
         return list;
@@ -277,7 +277,7 @@ static void print_statements(const struct question *q)
                         (void)json_array_append(list,
                                                 json_object_get(line, "statement")); /* as above */
                 else
-                        puts(ctl_string(line, "statement"));
+                        puts(text_at(line, "statement"));
         }
         o = json_pack("{s:s, s:o}", "service", q->service->name, "statements", list);
         if (q->c->options.json)
@@ -323,7 +323,7 @@ static enum ctl_exit print_findings(const struct question *q, bool may_warn)
         size_t i;
 
         json_array_foreach(lines, i, line) {
-                const char *verdict = ctl_string(line, "verdict");
+                const char *verdict = text_at(line, "verdict");
 
                 is_ready = is_ready && (strcmp(verdict, "ok") == 0 ||
                                         (may_warn && strcmp(verdict, "warn") == 0));
@@ -413,7 +413,7 @@ static void advise_on_differences(const struct question *q)
         size_t i;
 
         json_array_foreach(q->lines, i, line) {
-                if (strcmp(ctl_string(line, "verdict"), "differs") != 0)
+                if (!is_at(line, "verdict", "differs"))
                         continue;
                 printf("\nEither copy can be the wrong one, so compare them before you replace one.\n"
                        "If the master is right, run on the standby that differs: failoverctl clone %s\n"

@@ -58,7 +58,7 @@ static void ask_here(const struct draining *d, enum ctl_method method, const cha
 
 static bool is_held(const json_t *service)
 {
-        const char *state = ctl_string(service, "state");
+        const char *state = text_at(service, "state");
 
         return strcmp(state, "standby") != 0 && strcmp(state, "candidate") != 0;
 }
@@ -71,13 +71,13 @@ static void note_held(struct draining *d, const json_t *answer)
         json_array_foreach(json_object_get(answer, "services"), i, service) {
                 if (is_held(service))
                         (void)json_array_append_new(d->held,
-                                                    json_string(ctl_string(service, "service")));
+                                                    json_string(text_at(service, "service")));
         }
 }
 
 static bool was_held(const struct draining *d, const json_t *service)
 {
-        const char *name = ctl_string(service, "service");
+        const char *name = text_at(service, "service");
         const json_t *held;
         size_t i;
 
@@ -91,13 +91,13 @@ static bool was_held(const struct draining *d, const json_t *service)
 /* Without a majority a lease cannot be given back, though all is closed. */
 static bool is_closed(const json_t *service)
 {
-        return !is_held(service) || strcmp(ctl_string(service, "state"), "releasing") == 0;
+        return !is_held(service) || is_at(service, "state", "releasing");
 }
 
 static bool has_moved(const json_t *answer, const json_t *service)
 {
-        return is_closed(service) && ctl_has(service, "holder") &&
-               strcmp(ctl_string(service, "holder"), ctl_string(answer, "node")) != 0;
+        return is_closed(service) && has_value(service, "holder") &&
+               !is_at(service, "holder", text_at(answer, "node"));
 }
 
 /* Whether what follows the hand-over has come: the new master serves, and the database here follows it. */
@@ -105,8 +105,8 @@ static bool has_followed(const struct draining *d, const json_t *answer, const j
 {
         if (!was_held(d, service) || !has_moved(answer, service))
                 return true;
-        return strcmp(ctl_string(service, "holder_state"), "master") == 0 &&
-               (!ctl_has(service, "database") || ctl_bool(service, "streaming"));
+        return is_at(service, "holder_state", "master") &&
+               (!has_value(service, "database") || bool_at(service, "streaming"));
 }
 
 /* @since: when all was settled; 0: not yet. */
@@ -115,7 +115,7 @@ static bool is_done(const struct draining *d, const json_t *answer, usec_t *sinc
         const json_t *service;
         size_t i;
 
-        if (!ctl_bool(answer, "settled"))
+        if (!bool_at(answer, "settled"))
                 return false;
         if (*since == 0)
                 *since = ctl_now();
@@ -130,11 +130,11 @@ static bool is_done(const struct draining *d, const json_t *answer, usec_t *sinc
 
 static void print_service(const struct draining *d, const json_t *answer, const json_t *service)
 {
-        const char *name = ctl_string(service, "service"), *stays = ctl_string(service, "stays");
+        const char *name = text_at(service, "service"), *stays = text_at(service, "stays");
 
         if (has_moved(answer, service)) {
                 ctl_print_colored(d->c, stdout, CTL_GREEN, "%s", name);
-                printf(" has moved to %s\n", ctl_string(service, "holder"));
+                printf(" has moved to %s\n", text_at(service, "holder"));
                 return;
         }
         ctl_print_colored(d->c, stdout, CTL_YELLOW, "%s", name);
@@ -176,7 +176,7 @@ static enum ctl_exit follow(struct draining *d)
                 ends = true;
                 if (a.status != 200)
                         exit_status = ctl_complain(d->c, &a);
-                else if (ctl_number(a.body, "number") != d->number)
+                else if (integer_at(a.body, "number") != d->number)
                         fputs("failoverctl: failoverd was restarted, or another drain has replaced this one\n",
                               stderr);
                 else if (is_done(d, a.body, &settled))
@@ -207,7 +207,7 @@ static enum ctl_exit drain(struct draining *d)
                 ctl_url_add(url, "services", d->only);
         ask_here(d, CTL_POST, url, &a);
         if (a.status == 202) {
-                d->number = ctl_number(a.body, "number");
+                d->number = integer_at(a.body, "number");
                 note_held(d, a.body);
         } else {
                 exit_status = ctl_complain(d->c, &a);
@@ -244,12 +244,12 @@ bool ctl_restart_needs_drain(const json_t *status)
         size_t i;
 
         json_array_foreach(json_object_get(status, "services"), i, service) {
-                if (strcmp(ctl_string(service, "holder"), ctl_string(status, "node")) != 0 ||
-                    ctl_bool(service, "paused"))
+                if (!is_at(service, "holder", text_at(status, "node")) ||
+                    bool_at(service, "paused"))
                         continue;
-                if (strcmp(ctl_string(service, "mode"), "automatic") != 0)
+                if (!is_at(service, "mode", "automatic"))
                         return false;
-                needs = needs || ctl_number(service, "ttl_ms") < RESTART_TTL_MIN_MSEC;
+                needs = needs || integer_at(service, "ttl_ms") < RESTART_TTL_MIN_MSEC;
         }
         return needs;
 }
@@ -260,7 +260,7 @@ static bool has_standby(const json_t *service)
         size_t i;
 
         json_array_foreach(json_object_get(service, "nodes"), i, node)
-                if (strcmp(ctl_string(node, "node"), ctl_string(service, "holder")) != 0 &&
+                if (!is_at(node, "node", text_at(service, "holder")) &&
                     !problems_node_is_silent(service, node))
                         return true;
         return false;
@@ -268,11 +268,11 @@ static bool has_standby(const json_t *service)
 
 static bool is_abandoned(const json_t *service, const struct conf *next)
 {
-        const struct conf_service *s = conf_service_by_name(next, ctl_string(service, "name"));
+        const struct conf_service *s = conf_service_by_name(next, text_at(service, "name"));
 
         /* A standby that has already dropped this node from "members" seems silent to it. */
         return s ? !conf_service_has_member(s, next->self)
-                 : !ctl_bool(service, "paused") && has_standby(service);
+                 : !bool_at(service, "paused") && has_standby(service);
 }
 
 void ctl_list_abandoned(const json_t *status, const struct conf *next,
@@ -285,10 +285,10 @@ void ctl_list_abandoned(const json_t *status, const struct conf *next,
         json_array_foreach(json_object_get(status, "services"), i, service) {
                 size_t n = strlen(ret);
 
-                if (strcmp(ctl_string(service, "holder"), ctl_string(status, "node")) == 0 &&
+                if (is_at(service, "holder", text_at(status, "node")) &&
                     is_abandoned(service, next))
                         words_print(ret + n, CTL_SERVICE_LIST_SIZE - n, "%s%s", n > 0 ? "," : "",
-                                    ctl_string(service, "name"));
+                                    text_at(service, "name"));
         }
 }
 

@@ -96,8 +96,8 @@ static void check_space(const struct conf_etcd *conf, const char *endpoint, json
         size_t i;
 
         json_array_foreach(problems, i, problem)
-                find(findings, "warn", "%s; %s", ctl_string(problem, "text"),
-                     ctl_string(problem, "advice"));
+                find(findings, "warn", "%s; %s", text_at(problem, "text"),
+                     text_at(problem, "advice"));
         if (!measured)
                 find(findings, "warn",
                      "etcd: %s/metrics does not tell how full etcd is; monitor that yourself",
@@ -108,8 +108,8 @@ static void check_space(const struct conf_etcd *conf, const char *endpoint, json
                      "etcd has not been compacted yet; unless it is new, " PROBLEM_COMPACTION_ADVICE);
         else if (json_array_size(problems) == 0)
                 find(findings, "ok", "etcd uses %s of %s",
-                     ctl_print_bytes((uint64_t)ctl_number(measured, "size"), size),
-                     ctl_print_bytes((uint64_t)ctl_number(measured, "quota"), quota));
+                     ctl_print_bytes((uint64_t)integer_at(measured, "size"), size),
+                     ctl_print_bytes((uint64_t)integer_at(measured, "quota"), quota));
         json_decref(problems);
         json_decref(measured);
 }

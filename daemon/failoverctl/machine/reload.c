@@ -56,29 +56,29 @@ static int connect_here(const struct conf *conf)
 
 static void print_told(const struct reloading *r, const char *type, const json_t *message)
 {
-        const char *text = ctl_string(message, "text");
+        const char *text = text_at(message, "text");
 
         if (strcmp(type, "warning") == 0) {
                 ctl_print_colored(r->c, stderr, CTL_YELLOW, "warning");
                 fprintf(stderr, ": %s\n", text);
-        } else if (ctl_bool(message, "taken")) {
+        } else if (bool_at(message, "taken")) {
                 puts(text);
         } else {
                 ctl_print_colored(r->c, stdout, CTL_YELLOW, "not yet in effect");
-                printf(": %s\n    to apply it: %s\n", text, ctl_string(message, "advice"));
+                printf(": %s\n    to apply it: %s\n", text, text_at(message, "advice"));
         }
 }
 
 /* Returns whether @message, which it takes over, is the last one. */
 static bool take_message(struct reloading *r, json_t *message)
 {
-        const char *type = ctl_string(message, "type");
+        const char *type = text_at(message, "type");
         bool is_change = strcmp(type, "change") == 0, is_warning = strcmp(type, "warning") == 0;
 
         if (!is_change && !is_warning) {
                 r->last = message;
                 if (strcmp(type, "reloaded") != 0)
-                        r->error = ctl_string(message, "text");
+                        r->error = text_at(message, "text");
                 return true;
         }
         if (!r->c->options.json && !r->is_quiet)

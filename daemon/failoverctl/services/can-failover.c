@@ -11,7 +11,7 @@ static json_t *prospects_of(const struct ctl *c, const json_t *status)
         size_t i;
 
         json_array_foreach(json_object_get(status, "services"), i, service) {
-                const char *name = ctl_string(service, "name");
+                const char *name = text_at(service, "name");
 
                 if (c->options.n_arguments == 0 || strcmp(name, c->options.arguments[0]) == 0)
                         (void)json_object_set_new(prospects, name,
@@ -31,17 +31,17 @@ static enum ctl_exit print_prospects(const struct ctl *c, json_t *prospects)
         json_t *p;
 
         json_object_foreach(prospects, name, p) {
-                enum ctl_exit answer = ctl_bool(p, "possible") ? CTL_YES : CTL_NO;
+                enum ctl_exit answer = bool_at(p, "possible") ? CTL_YES : CTL_NO;
 
-                if (!ctl_has(p, "possible"))
+                if (!has_value(p, "possible"))
                         answer = CTL_UNKNOWN;
                 if (answer > worst)
                         worst = answer;
                 if (c->options.json)
                         continue;
-                printf("%s: %s, %s", name, words[answer], ctl_string(p, "reason"));
-                if (ctl_has(p, "code"))
-                        printf(" [%s]", ctl_string(p, "code"));
+                printf("%s: %s, %s", name, words[answer], text_at(p, "reason"));
+                if (has_value(p, "code"))
+                        printf(" [%s]", text_at(p, "code"));
                 putchar('\n');
         }
         if (c->options.json)
@@ -52,14 +52,10 @@ static enum ctl_exit print_prospects(const struct ctl *c, json_t *prospects)
 enum ctl_exit ctl_can_failover(struct ctl *c)
 {
         enum ctl_exit exit_status = CTL_USAGE;
-        struct ctl_answer a;
-        json_t *prospects;
+        json_t *prospects = prospects_of(c, ctl_fetch_status(c));
 
-        ctl_ask(c, &(struct ctl_question){ .path = "/v1/status", .timeout = c->options.timeout },
-                &a);
-        prospects = prospects_of(c, a.body);
-        if (!ctl_is_good(&a))
-                exit_status = ctl_complain(c, &a);
+        if (!ctl_is_good(&c->status))
+                exit_status = ctl_complain(c, &c->status);
         else if (json_object_size(prospects) > 0)
                 exit_status = print_prospects(c, prospects);
         else if (c->options.n_arguments > 0)
@@ -67,6 +63,5 @@ enum ctl_exit ctl_can_failover(struct ctl *c)
         else
                 fputs("failoverctl: no service is configured\n", stderr);
         json_decref(prospects);
-        ctl_answer_done(&a);
         return exit_status;
 }

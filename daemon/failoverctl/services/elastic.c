@@ -8,9 +8,8 @@ static void print_node(const json_t *node)
         const json_t *e = json_object_get(node, "elastic_ip");
 
         if (e)
-                printf("  elastic IP on %s: %s%s%s\n", ctl_string(node, "node"),
-                       ctl_string(e, "state"), ctl_has(e, "reason") ? ": " : "",
-                       ctl_string(e, "reason"));
+                printf("  elastic IP on %s: %s%s%s\n", text_at(node, "node"), text_at(e, "state"),
+                       has_value(e, "reason") ? ": " : "", text_at(e, "reason"));
 }
 
 void ctl_print_elastic(const json_t *nodes, const char *name)
@@ -19,6 +18,6 @@ void ctl_print_elastic(const json_t *nodes, const char *name)
         size_t i;
 
         json_array_foreach(nodes, i, node)
-                if (!name || strcmp(name, ctl_string(node, "node")) == 0)
+                if (!name || strcmp(name, text_at(node, "node")) == 0)
                         print_node(node);
 }

@@ -17,11 +17,11 @@ static uint64_t written_by(const json_t *node)
 {
         unsigned high = 0, low = 0;
 
-        if (ctl_has(node, "gtid"))
-                return strtoull(ctl_string(node, "lsn"), NULL, 10) * TRANSACTION;
-        if (strcmp(ctl_string(node, "database"), "absent") != 0)
+        if (has_value(node, "gtid"))
+                return strtoull(text_at(node, "lsn"), NULL, 10) * TRANSACTION;
+        if (!is_at(node, "database", "absent"))
                 /* unknown is nothing */
-                (void)sscanf(ctl_string(node, "lsn"), "%X/%X", &high, &low);
+                (void)sscanf(text_at(node, "lsn"), "%X/%X", &high, &low);
         return (uint64_t)high << 32 | low;
 }
 
@@ -33,7 +33,7 @@ static const json_t *find_other(const json_t *service, const char *here)
         size_t i;
 
         json_array_foreach(json_object_get(service, "nodes"), i, node) {
-                if (strcmp(ctl_string(node, "node"), here) == 0)
+                if (is_at(node, "node", here))
                         ours = written_by(node);
                 else if (!most || written_by(node) > written_by(most))
                         most = node;
@@ -47,10 +47,10 @@ bool ctl_awaits_position(const json_t *service)
         size_t i;
 
         json_array_foreach(json_object_get(service, "nodes"), i, node) {
-                const char *state = ctl_string(node, "database");
+                const char *state = text_at(node, "database");
 
                 if ((strcmp(state, "unknown") == 0 || strcmp(state, "starting") == 0) &&
-                    ctl_string(node, "reason")[0] == '\0')
+                    text_at(node, "reason")[0] == '\0')
                         return true;
         }
         return false;
@@ -58,18 +58,18 @@ bool ctl_awaits_position(const json_t *service)
 
 bool ctl_may_be_first(const struct ctl *c, const json_t *service, const char *here)
 {
-        bool is_first = strcmp(ctl_string(service, "lease"), "unused") == 0;
+        bool is_first = is_at(service, "lease", "unused");
         const json_t *other = find_other(service, here);
         char line[16];
 
         /* Outside a pause the member refuses to replace a database. */
-        if (c->options.yes || (is_first ? !other : !ctl_bool(service, "paused")))
+        if (c->options.yes || (is_first ? !other : !bool_at(service, "paused")))
                 return true;
         if (is_first)
                 fprintf(stderr,
                         "failoverctl: the database on %s has seen more writes than the one here, and would be shut down. To keep "
                         "it, run\nthis command there instead.\n",
-                        ctl_string(other, "node"));
+                        text_at(other, "node"));
         else if (c->options.standby)
                 fputs("failoverctl: this cluster would follow its upstream, and lose all transactions that the upstream lacks.\n",
                       stderr);

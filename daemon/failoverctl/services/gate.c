@@ -12,8 +12,8 @@ static void print_note(const json_t *service, enum gate_state state, const char 
         size_t i, n = 0;
 
         json_array_foreach(json_object_get(service, "nodes"), i, node)
-                if (gate_state_by_name(ctl_string(node, "gate")) == state)
-                        printf("%s%s", n++ == 0 ? "  no gate on " : ", ", ctl_string(node, "node"));
+                if (gate_state_by_name(text_at(node, "gate")) == state)
+                        printf("%s%s", n++ == 0 ? "  no gate on " : ", ", text_at(node, "node"));
         if (n > 0)
                 printf(" (%s): a master that cannot renew its lease is shut down instead of suspended; if all of failoverd hangs there, clients are not cut off in time\n",
                        why);

@@ -9,14 +9,10 @@
 static enum ctl_exit only_service(struct ctl *c, char ret[static NAME_SIZE])
 {
         enum ctl_exit exit_status = CTL_YES;
-        const json_t *services;
-        struct ctl_answer a;
+        const json_t *services = value_at(ctl_fetch_status(c), "services");
 
-        ctl_ask(c, &(struct ctl_question){ .path = "/v1/status", .timeout = c->options.timeout },
-                &a);
-        services = json_object_get(a.body, "services");
-        if (a.status != 200) {
-                exit_status = ctl_complain(c, &a);
+        if (c->status.status != 200) {
+                exit_status = ctl_complain(c, &c->status);
         } else if (json_array_size(services) == 0) {
                 ret[0] = '\0';
         } else if (json_array_size(services) != 1) {
@@ -25,9 +21,8 @@ static enum ctl_exit only_service(struct ctl *c, char ret[static NAME_SIZE])
                 exit_status = CTL_USAGE;
         } else {
                 (void)snprintf(ret, NAME_SIZE, "%s",
-                               ctl_string(json_array_get(services, 0), "name"));
+                               text_at(json_array_get(services, 0), "name"));
         }
-        ctl_answer_done(&a);
         return exit_status;
 }
 
@@ -46,22 +41,22 @@ static void print_entry(struct ctl_table *t, const json_t *entry)
 {
         struct ctl_cell *row = ctl_table_row(t);
         bool is_change = !json_object_get(entry, "kind");
-        int64_t took = ctl_number(entry, "took_ms");
+        int64_t took = integer_at(entry, "took_ms");
         char length[32];
 
-        ctl_cell(&row[0], CTL_DIM, "%s", ctl_string(entry, "at"));
+        ctl_cell(&row[0], CTL_DIM, "%s", text_at(entry, "at"));
         if (is_change)
-                ctl_cell(&row[1], CTL_PLAIN, "epoch %" PRId64, ctl_number(entry, "epoch"));
+                ctl_cell(&row[1], CTL_PLAIN, "epoch %" PRId64, integer_at(entry, "epoch"));
         else
-                ctl_cell(&row[1], CTL_PLAIN, "%s", ctl_string(entry, "kind"));
-        ctl_cell(&row[2], CTL_BOLD, "%s", ctl_string(entry, "node"));
+                ctl_cell(&row[1], CTL_PLAIN, "%s", text_at(entry, "kind"));
+        ctl_cell(&row[2], CTL_BOLD, "%s", text_at(entry, "node"));
         ctl_cell(&row[3], CTL_PLAIN, "%s", is_change || took > 0 ? ctl_print_msec(took, length) : "-");
-        ctl_cell(&row[4], CTL_PLAIN, "%s", ctl_string(entry, "text"));
+        ctl_cell(&row[4], CTL_PLAIN, "%s", text_at(entry, "text"));
 }
 
 static bool is_earlier(const json_t *entry, const json_t *other)
 {
-        return entry && strcmp(ctl_string(entry, "at"), ctl_string(other, "at")) < 0;
+        return entry && strcmp(text_at(entry, "at"), text_at(other, "at")) < 0;
 }
 
 static void print_history(const struct ctl *c, const json_t *body)
@@ -108,7 +103,7 @@ enum ctl_exit ctl_show_history(struct ctl *c, void (*show)(const struct ctl *c, 
                 exit_status = ctl_complain(c, &a);
         } else {
                 show(c, a.body);
-                if (!c->options.json && ctl_find(json_object_get(a.body, "events"), "kind", "lost"))
+                if (!c->options.json && find_by(json_object_get(a.body, "events"), "kind", "lost"))
                         puts("\nA commit counts as lost even if no client was told that it succeeded, "
                              "as when it was\nstill waiting for a synchronous standby.");
         }
@@ -124,15 +119,15 @@ enum ctl_exit ctl_history(struct ctl *c)
 static void print_verdict(struct ctl_table *t, const json_t *v)
 {
         struct ctl_cell *row = ctl_table_row(t);
-        bool eligible = ctl_bool(v, "eligible");
+        bool eligible = bool_at(v, "eligible");
 
-        ctl_cell(&row[0], CTL_BOLD, "%s", ctl_string(v, "node"));
+        ctl_cell(&row[0], CTL_BOLD, "%s", text_at(v, "node"));
         if (eligible)
                 ctl_cell(&row[1], CTL_GREEN, "eligible, %s",
-                         ctl_number(v, "rank") == 0 ? "first choice" : "lower rank");
+                         integer_at(v, "rank") == 0 ? "first choice" : "lower rank");
         else
                 ctl_cell(&row[1], CTL_RED, "not eligible");
-        ctl_cell(&row[2], CTL_PLAIN, "%s", ctl_string(v, "reason"));
+        ctl_cell(&row[2], CTL_PLAIN, "%s", text_at(v, "reason"));
 }
 
 /* The verdicts are sorted, so nobody is eligible if the first node is not. */
@@ -140,10 +135,10 @@ static void explain(const json_t *body)
 {
         const json_t *best = json_array_get(json_object_get(body, "verdicts"), 0);
 
-        if (ctl_has(body, "replication") && ctl_bool(body, "lease_is_free") && !ctl_bool(best, "eligible"))
+        if (has_value(body, "replication") && bool_at(body, "lease_is_free") && !bool_at(best, "eligible"))
                 printf("No node is eligible. Repair one, bring the last master back, or accept a loss of data with "
                        "\"failoverctl failover %s --to NODE\".\n",
-                       ctl_string(body, "service"));
+                       text_at(body, "service"));
         else
                 ctl_explain_replication(body);
 }
@@ -157,10 +152,10 @@ static enum ctl_exit print_verdicts(struct ctl *c, const json_t *body, const cha
         size_t i;
 
         json_array_foreach(json_object_get(body, "verdicts"), i, v) {
-                if (node && strcmp(node, ctl_string(v, "node")) != 0)
+                if (node && strcmp(node, text_at(v, "node")) != 0)
                         continue;
                 print_verdict(&t, v);
-                if (node && !ctl_bool(v, "eligible"))
+                if (node && !bool_at(v, "eligible"))
                         exit_status = CTL_NO;
         }
         if (node && t.n_rows == 0) {
@@ -175,8 +170,8 @@ static enum ctl_exit print_verdicts(struct ctl *c, const json_t *body, const cha
                 ctl_print_elastic(json_object_get(body, "verdicts"), node);
         if (!c->options.json && !node)
                 explain(body);
-        if (!c->options.json && ctl_has(body, "uninformed"))
-                printf("! %s, so these verdicts may be outdated; ask another member\n", ctl_string(body, "uninformed"));
+        if (!c->options.json && has_value(body, "uninformed"))
+                printf("! %s, so these verdicts may be outdated; ask another member\n", text_at(body, "uninformed"));
         ctl_table_done(&t);
         return exit_status;
 }

@@ -16,10 +16,9 @@ static FILE *open_list(const struct ctl *c, const json_t *event)
         struct stat st;
         int fd;
 
-        if (!c->conf || strcmp(c->conf->node.name, ctl_string(event, "node")) != 0)
+        if (!c->conf || strcmp(c->conf->node.name, text_at(event, "node")) != 0)
                 return NULL;
-        fd = open(ctl_string(json_object_get(event, "details"), "list"),
-                  O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+        fd = open(text_at(event, "details.list"), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
         if (fd < 0)
                 return NULL;
         if (fstat(fd, &st) == 0 && S_ISREG(st.st_mode))
@@ -85,22 +84,22 @@ static void print_loss(const struct ctl *c, const json_t *event, FILE *list)
 {
         const json_t *details = json_object_get(event, "details");
 
-        ctl_print_colored(c, stdout, CTL_BOLD, "%s", ctl_string(event, "node"));
-        printf(": %s\n", ctl_string(event, "text"));
-        print_field("found", ctl_string(event, "at"));
+        ctl_print_colored(c, stdout, CTL_BOLD, "%s", text_at(event, "node"));
+        printf(": %s\n", text_at(event, "text"));
+        print_field("found", text_at(event, "at"));
         if (json_object_size(json_object_get(details, "tables")) > 0) {
                 printf("  tables     ");
                 print_tables(details, "\n             ");
         }
-        print_field("evidence", ctl_string(details, "evidence"));
-        print_field("read with", ctl_string(details, "read_with"));
-        print_field("list", ctl_string(details, "list"));
+        print_field("evidence", text_at(details, "evidence"));
+        print_field("read with", text_at(details, "read_with"));
+        print_field("list", text_at(details, "list"));
         if (!list && json_object_get(details, "list"))
                 printf("  The list cannot be read here; run this command as root on %s.\n",
-                       ctl_string(event, "node"));
+                       text_at(event, "node"));
         for (json_t *t; list && (t = next_transaction(list)); json_decref(t)) {
-                printf("    %s  ", ctl_string(t, "at"));
-                print_harmless(ctl_string(t, "id"));
+                printf("    %s  ", text_at(t, "at"));
+                print_harmless(text_at(t, "id"));
                 printf("  ");
                 print_tables(t, ", ");
         }
@@ -118,14 +117,14 @@ static json_t *read_list(FILE *list)
 static void show_losses(const struct ctl *c, const json_t *body)
 {
         json_t *losses = json_array(), *event;
-        json_t *answer = json_pack("{s:s, s:o}", "service", ctl_string(body, "service"), "lost",
+        json_t *answer = json_pack("{s:s, s:o}", "service", text_at(body, "service"), "lost",
                                    losses);
         size_t i;
 
         json_array_foreach(json_object_get(body, "events"), i, event) {
                 FILE *list;
 
-                if (strcmp(ctl_string(event, "kind"), "lost") != 0)
+                if (!is_at(event, "kind", "lost"))
                         continue;
                 (void)json_array_append(losses, event);
                 list = open_list(c, event);

@@ -5,15 +5,15 @@
 
 static enum ctl_exit print_master(struct ctl *c, const struct ctl_answer *a)
 {
-        bool exists = ctl_has(a->body, "master");
+        bool exists = has_value(a->body, "master");
 
         if (c->options.json)
                 ctl_print_json(a->body);
         else if (exists)
-                printf("%s %s\n", ctl_string(a->body, "master"), ctl_string(a->body, "address"));
+                printf("%s %s\n", text_at(a->body, "master"), text_at(a->body, "address"));
         else
                 fprintf(stderr, "failoverctl: service %s has no master\n",
-                        ctl_string(a->body, "service"));
+                        text_at(a->body, "service"));
         return exists ? CTL_YES : CTL_NO;
 }
 

@@ -19,13 +19,13 @@ void ctl_print_problems(const struct ctl *c, const json_t *problems)
                 enum problem_severity severity = problem_severity(p);
 
                 if (severity == PROBLEM_NOTICE) {
-                        printf("%s.\n", ctl_string(p, "text"));
+                        printf("%s.\n", text_at(p, "text"));
                         continue;
                 }
                 ctl_print_colored(c, stdout, severity == PROBLEM_CRITICAL ? CTL_RED : CTL_YELLOW,
                                   "!");
-                printf(" %s\n", ctl_string(p, "text"));
-                ctl_print_colored(c, stdout, CTL_DIM, "  [%s]", ctl_string(p, "code"));
-                printf(" %s\n", ctl_string(p, "advice"));
+                printf(" %s\n", text_at(p, "text"));
+                ctl_print_colored(c, stdout, CTL_DIM, "  [%s]", text_at(p, "code"));
+                printf(" %s\n", text_at(p, "advice"));
         }
 }

@@ -10,20 +10,20 @@
 /* The mode is that of the member which answers; the rest is the master's. */
 static bool is_async_here(const json_t *replication)
 {
-        return strcmp(ctl_string(replication, "mode"), "async") == 0;
+        return is_at(replication, "mode", "async");
 }
 
 static void print_promise(const json_t *replication, const char *indent)
 {
         const json_t *standbys = json_object_get(replication, "standbys"), *name;
-        int64_t copies = ctl_number(replication, "copies"),
-                awaited = ctl_number(replication, "awaited");
+        int64_t copies = integer_at(replication, "copies"),
+                awaited = integer_at(replication, "awaited");
         size_t i;
 
         if (copies == 0 || json_array_size(standbys) == 0)
                 return;
         printf("%sReplication is %s: commits wait for ", indent,
-               is_async_here(replication) ? "synchronous" : ctl_string(replication, "mode"));
+               is_async_here(replication) ? "synchronous" : text_at(replication, "mode"));
         if ((size_t)awaited > json_array_size(standbys))
                 printf("%" PRId64 " standbys, more than ", awaited);
         else if ((size_t)copies != json_array_size(standbys))
@@ -35,36 +35,36 @@ static void print_promise(const json_t *replication, const char *indent)
 
 void ctl_print_loss(FILE *file, const json_t *loss, const char *indent)
 {
-        int64_t amount = ctl_number(loss, "amount");
+        int64_t amount = integer_at(loss, "amount");
         bool is_unfit = json_is_false(json_object_get(loss, "eligible"));
         char text[32];
 
         /* The position of an unfit standby does not prove that it has the data. */
-        if (is_unfit && (amount == 0 || ctl_bool(loss, "promised"))) {
-                fprintf(file, "%s%s cannot take over now.\n", indent, ctl_string(loss, "node"));
+        if (is_unfit && (amount == 0 || bool_at(loss, "promised"))) {
+                fprintf(file, "%s%s cannot take over now.\n", indent, text_at(loss, "node"));
                 return;
         }
         if (is_unfit)
                 fprintf(file, "%s%s cannot take over now. It lacks ", indent,
-                        ctl_string(loss, "node"));
+                        text_at(loss, "node"));
         else
-                fprintf(file, "%sA failover to %s would lose ", indent, ctl_string(loss, "node"));
-        if (ctl_bool(loss, "promised")) {
+                fprintf(file, "%sA failover to %s would lose ", indent, text_at(loss, "node"));
+        if (bool_at(loss, "promised")) {
                 fprintf(file, "no acknowledged commit.\n");
                 return;
         }
-        if (strcmp(ctl_string(loss, "unit"), "bytes") == 0)
+        if (is_at(loss, "unit", "bytes"))
                 fprintf(file, "%s", ctl_print_bytes((uint64_t)amount, text));
         else
                 fprintf(file, "%" PRId64 " transaction%s", amount, amount == 1 ? "" : "s");
-        if (ctl_has(loss, "ms"))
-                fprintf(file, ", %s of writes", ctl_print_msec(ctl_number(loss, "ms"), text));
+        if (has_value(loss, "ms"))
+                fprintf(file, ", %s of writes", ctl_print_msec(integer_at(loss, "ms"), text));
         fprintf(file, ", according to the last reports.\n");
 }
 
 void ctl_print_replication(const json_t *service, const char *indent)
 {
-        if (ctl_bool(json_object_get(service, "replication"), "outdated")) {
+        if (bool_at(service, "replication.outdated")) {
                 printf("%sThis member reaches neither a quorum nor a serving master, so it cannot tell what a failover would lose.\n",
                        indent);
                 return;
@@ -72,18 +72,18 @@ void ctl_print_replication(const json_t *service, const char *indent)
         /* Without a master there are no commits. The answer to why-not has no such key. */
         if (!json_is_null(json_object_get(service, "holder")) && !ctl_master_trouble(service))
                 print_promise(json_object_get(service, "replication"), indent);
-        if (ctl_has(service, "possible_loss"))
+        if (has_value(service, "possible_loss"))
                 ctl_print_loss(stdout, json_object_get(service, "possible_loss"), indent);
 }
 
 void ctl_explain_replication(const json_t *service)
 {
-        json_t *problems = problems_find_in_replication(service, ctl_string(service, "service"));
+        json_t *problems = problems_find_in_replication(service, text_at(service, "service"));
         const json_t *problem;
         size_t i;
 
         ctl_print_replication(service, "");
         json_array_foreach(problems, i, problem)
-                printf("! %s; %s\n", ctl_string(problem, "text"), ctl_string(problem, "advice"));
+                printf("! %s; %s\n", text_at(problem, "text"), text_at(problem, "advice"));
         json_decref(problems);
 }

@@ -142,11 +142,6 @@ static const struct rule rules[] = {
 
 /* Facts. */
 
-static bool is(const json_t *o, const char *key, const char *word)
-{
-        return strcmp(ctl_string(o, key), word) == 0;
-}
-
 static unsigned when(bool holds, unsigned facts)
 {
         return holds ? facts : 0;
@@ -154,23 +149,23 @@ static unsigned when(bool holds, unsigned facts)
 
 static const json_t *master_node(const json_t *service)
 {
-        return ctl_find(json_object_get(service, "nodes"), "node", ctl_string(service, "holder"));
+        return ctl_node_in(service, text_at(service, "holder"));
 }
 
 static const json_t *master_member(const json_t *status, const json_t *service)
 {
-        return ctl_find(json_object_get(status, "members"), "name", ctl_string(service, "holder"));
+        return find_by(json_object_get(status, "members"), "name", text_at(service, "holder"));
 }
 
 static unsigned local_guards(const json_t *service, const json_t *member)
 {
         const json_t *watchdog = json_object_get(member, "watchdog");
-        bool has_gate = is(master_node(service), "gate", "on");
-        bool has_way_around = ctl_bool(service, "custom_agent") ||
-                              (!ctl_bool(service, "database") && ctl_has(service, "elastic_ips"));
+        bool has_gate = is_at(master_node(service), "gate", "on");
+        bool has_way_around = bool_at(service, "custom_agent") ||
+                              (!bool_at(service, "database") && has_value(service, "elastic_ips"));
         /* "unguarded" names only the first such service, so it casts doubt on all of them. */
-        bool is_guarded = ctl_bool(watchdog, "armed") && ctl_bool(watchdog, "usable") &&
-                          !ctl_has(watchdog, "unguarded");
+        bool is_guarded = bool_at(watchdog, "armed") && bool_at(watchdog, "usable") &&
+                          !has_value(watchdog, "unguarded");
 
         return when(has_gate, SOME_GATE) | when(has_gate && !has_way_around, GATE) |
                when(is_guarded, WATCHDOG) |
@@ -182,44 +177,45 @@ static unsigned fence_facts(const json_t *service, const json_t *member)
         const json_t *fencing = json_object_get(service, "fencing"), *node;
         const json_t *device = json_object_get(member, "fence");
         const json_t *tests = json_object_get(device, "tests");
-        bool is_tested = fencing && is(device, "state", "passed");
+        bool is_tested = fencing && is_at(device, "state", "passed");
         size_t i;
 
-        if (!device || is(fencing, "policy", "off"))
+        if (!device || is_at(fencing, "policy", "off"))
                 return 0;
         /* A node without a test lacks the fence block, or runs a version that does not fence. */
         json_array_foreach(json_object_get(service, "nodes"), i, node)
                 if (node != master_node(service) &&
-                    !is(ctl_find(tests, "by", ctl_string(node, "node")), "result", "on"))
+                    !is_at(find_by(tests, "by", text_at(node, "node")), "result", "on"))
                         is_tested = false;
         return FENCE | when(is_tested, FENCE_TESTED) |
-               when(ctl_string(ctl_find(tests, "result", "on"), "text")[0] != '\0', FENCE_VAGUE) |
-               when(is(fencing, "on_failure", "wait"), FENCE_WAITS) |
-               when(is(fencing, "policy", "always"), FENCE_ALWAYS);
+               when(text_at(find_by(tests, "result", "on"), "text")[0] != '\0', FENCE_VAGUE) |
+               when(is_at(fencing, "on_failure", "wait"), FENCE_WAITS) |
+               when(is_at(fencing, "policy", "always"), FENCE_ALWAYS);
 }
 
 static unsigned service_facts(const json_t *service)
 {
         const json_t *prospect = json_object_get(service, "can_failover");
         const json_t *replication = json_object_get(service, "replication");
-        int64_t candidates = ctl_number(prospect, "candidates");
-        bool is_kept = ctl_bool(service, "master_kept");
+        int64_t candidates = integer_at(prospect, "candidates");
+        bool is_kept = bool_at(service, "master_kept");
 
-        return (ctl_bool(service, "database") ? DATABASE : NO_DATABASE) |
-               when(ctl_bool(service, "observed"), OBSERVED) |
-               when(ctl_has(service, "elastic_ips"), ELASTIC) | when(is_kept, KEPT) |
-               when(is_kept || ctl_bool(service, "paused"), IN_PAUSE) |
-               when(is_kept || !ctl_bool(prospect, "possible"), NO_SUCCESSOR) |
-               when(candidates == 0 || is(service, "mode", "manual") ||
-                            is(service, "on_crash", "restart"),
+        return (bool_at(service, "database") ? DATABASE : NO_DATABASE) |
+               when(bool_at(service, "observed"), OBSERVED) |
+               when(has_value(service, "elastic_ips"), ELASTIC) | when(is_kept, KEPT) |
+               when(is_kept || bool_at(service, "paused"), IN_PAUSE) |
+               when(is_kept || !bool_at(prospect, "possible"), NO_SUCCESSOR) |
+               when(candidates == 0 || is_at(service, "mode", "manual") ||
+                            is_at(service, "on_crash", "restart"),
                     RESTARTS) |
-               when(!is(replication, "mode", "async") || ctl_bool(replication, "protected"), SYNC) |
-               when(ctl_bool(replication, "protected") &&
+               when(!is_at(replication, "mode", "async") || bool_at(replication, "protected"),
+                    SYNC) |
+               when(bool_at(replication, "protected") &&
                             json_array_size(json_object_get(replication, "escapes")) == 0,
                     IN_FORCE) |
-               when(ctl_bool(json_object_get(service, "possible_loss"), "promised"), PROMISED) |
-               when(is(replication, "mode", "strict") &&
-                            candidates <= ctl_number(replication, "wanted"),
+               when(bool_at(service, "possible_loss.promised"), PROMISED) |
+               when(is_at(replication, "mode", "strict") &&
+                            candidates <= integer_at(replication, "wanted"),
                     STRICT_WAITS);
 }
 
@@ -229,24 +225,24 @@ static const char *find_doubt(const json_t *status, const json_t *service)
         const json_t *prospect = json_object_get(service, "can_failover");
         const json_t *master = master_node(service);
 
-        if (!prospect || (ctl_has(service, "holder") && !ctl_has(service, "lease_ttl_ms")))
+        if (!prospect || (has_value(service, "holder") && !has_value(service, "lease_ttl_ms")))
                 return "the member runs an older version";
-        if (!ctl_has(prospect, "possible"))
-                return ctl_string(prospect, "reason");
-        if (!ctl_has(service, "holder"))
+        if (!has_value(prospect, "possible"))
+                return text_at(prospect, "reason");
+        if (!has_value(service, "holder"))
                 return "the service has no master";
         if (problems_node_is_silent(service, master) ||
-            !ctl_bool(master_member(status, service), "up"))
+            !bool_at(master_member(status, service), "up"))
                 return "the master is silent";
-        if (!is(master, "state", "master"))
+        if (!is_at(master, "state", "master"))
                 return "the master is taking over or giving up the service";
         if (json_array_size(json_object_get(service, "writable_without_lease")) > 0)
                 return "a node that is not the master accepts writes";
-        if (ctl_bool(service, "standby_cluster"))
+        if (bool_at(service, "standby_cluster"))
                 return "a standby cluster is not judged";
-        if (!ctl_has(master, "gate") &&
+        if (!has_value(master, "gate") &&
             (json_array_size(json_object_get(service, "vips")) > 0 ||
-             (ctl_bool(service, "database") && !ctl_bool(service, "custom_agent"))))
+             (bool_at(service, "database") && !bool_at(service, "custom_agent"))))
                 return "the master reports nothing of its gate, and may run an older version";
         return NULL;
 }
@@ -255,13 +251,13 @@ static const char *find_doubt(const json_t *status, const json_t *service)
 
 static json_t *lag_words(const json_t *loss)
 {
-        int64_t amount = ctl_number(loss, "amount");
-        const char *node = ctl_string(loss, "node");
+        int64_t amount = integer_at(loss, "amount");
+        const char *node = text_at(loss, "node");
         char bytes[32];
 
         if (!json_is_object(loss))
                 return json_string("the lag is unknown");
-        if (is(loss, "unit", "bytes"))
+        if (is_at(loss, "unit", "bytes"))
                 return json_sprintf("%s last lagged by %s", node,
                                     ctl_print_bytes((uint64_t)amount, bytes));
         return json_sprintf("%s last lagged by %" PRId64 " transaction%s", node, amount,
@@ -273,11 +269,10 @@ static json_t *words_of(const json_t *service)
         const json_t *prospect = json_object_get(service, "can_failover");
         char ttl[32];
 
-        return json_pack("{s:s, s:s, s:s, s:s, s:o}", "master", ctl_string(service, "holder"),
-                         "ttl", ctl_print_msec(ctl_number(service, "lease_ttl_ms"), ttl),
-                         "successor", ctl_string(prospect, "successor"), "obstacle",
-                         ctl_string(prospect, "reason"), "lag",
-                         lag_words(json_object_get(service, "possible_loss")));
+        return json_pack("{s:s, s:s, s:s, s:s, s:o}", "master", text_at(service, "holder"), "ttl",
+                         ctl_print_msec(integer_at(service, "lease_ttl_ms"), ttl), "successor",
+                         text_at(prospect, "successor"), "obstacle", text_at(prospect, "reason"),
+                         "lag", lag_words(json_object_get(service, "possible_loss")));
 }
 
 static json_t *fill_in(const char *text, const json_t *words)
@@ -347,12 +342,12 @@ json_t *ctl_safety_report(const json_t *status, const json_t *service)
         for (size_t i = 0; !doubt && i < sizeof(failure_names) / sizeof(failure_names[0]); i++) {
                 json_t *failure = judge_failure(i, facts, words);
 
-                if (!is(failure, "stopped", "yes") || (facts & NO_SUCCESSOR))
+                if (!is_at(failure, "stopped", "yes") || (facts & NO_SUCCESSOR))
                         verdict = "gaps";
                 (void)json_array_append_new(failures, failure);
         }
         return json_pack("{s:s, s:s, s:O?, s:s, s:s?, s:o, s:O?}", "service",
-                         ctl_string(service, "name"), "asked", ctl_string(status, "node"), "master",
+                         text_at(service, "name"), "asked", text_at(status, "node"), "master",
                          json_object_get(service, "holder"), "verdict", verdict, "reason", doubt,
                          "failures", failures, "drills", json_object_get(service, "drills"));
 }

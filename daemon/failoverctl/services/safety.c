@@ -31,7 +31,7 @@ static const struct {
 static const char *label_of(const json_t *o, const char *key)
 {
         for (size_t i = 0; i < sizeof(labels) / sizeof(labels[0]); i++)
-                if (strcmp(labels[i].name, ctl_string(o, key)) == 0)
+                if (strcmp(labels[i].name, text_at(o, key)) == 0)
                         return labels[i].words;
         return "";
 }
@@ -49,9 +49,9 @@ static void print_failure(const struct ctl *c, const json_t *failure)
                 const char *label = label_of(finding, "topic");
 
                 printf("  %-15s%s", strcmp(label, last) == 0 ? "" : label,
-                       ctl_string(finding, "text"));
-                if (ctl_has(finding, "page"))
-                        printf("; see %s", ctl_string(finding, "page"));
+                       text_at(finding, "text"));
+                if (has_value(finding, "page"))
+                        printf("; see %s", text_at(finding, "page"));
                 putchar('\n');
                 last = label;
         }
@@ -59,12 +59,12 @@ static void print_failure(const struct ctl *c, const json_t *failure)
 
 static void print_drill(const char *words, const json_t *drill)
 {
-        time_t seconds = (time_t)(ctl_number(drill, "time_ms") / 1000);
+        time_t seconds = (time_t)(integer_at(drill, "time_ms") / 1000);
         char date[32];
         struct tm tm;
 
         if (localtime_r(&seconds, &tm) && strftime(date, sizeof(date), "%F %R %Z", &tm))
-                printf("%s: %s (%s).\n", words, date, ctl_string(drill, "fault"));
+                printf("%s: %s (%s).\n", words, date, text_at(drill, "fault"));
 }
 
 static void print_report(const struct ctl *c, const json_t *report)
@@ -74,14 +74,12 @@ static void print_report(const struct ctl *c, const json_t *report)
         const json_t *failed = json_object_get(drills, "failed");
         size_t i;
 
-        if (ctl_has(report, "reason")) {
-                printf("%s: unknown: %s\n", ctl_string(report, "service"),
-                       ctl_string(report, "reason"));
+        if (has_value(report, "reason")) {
+                printf("%s: unknown: %s\n", text_at(report, "service"), text_at(report, "reason"));
                 return;
         }
-        printf("%s: what if the master %s fails now? (as %s sees it)\n",
-               ctl_string(report, "service"), ctl_string(report, "master"),
-               ctl_string(report, "asked"));
+        printf("%s: what if the master %s fails now? (as %s sees it)\n", text_at(report, "service"),
+               text_at(report, "master"), text_at(report, "asked"));
         json_array_foreach(json_object_get(report, "failures"), i, failure)
                 print_failure(c, failure);
         putchar('\n');
@@ -89,7 +87,7 @@ static void print_report(const struct ctl *c, const json_t *report)
                 print_drill("Last good drill", passed);
         else
                 puts("No drill has passed yet; see drill.md");
-        if (ctl_number(failed, "index") > ctl_number(passed, "index"))
+        if (integer_at(failed, "index") > integer_at(passed, "index"))
                 print_drill("The last drill FAILED", failed);
         puts(label_of(report, "verdict"));
 }
@@ -97,7 +95,7 @@ static void print_report(const struct ctl *c, const json_t *report)
 static enum ctl_exit tell(const struct ctl *c, const json_t *status, const json_t *service)
 {
         json_auto_t *report = ctl_safety_report(status, service);
-        const char *verdict = ctl_string(report, "verdict");
+        const char *verdict = text_at(report, "verdict");
 
         if (c->options.json)
                 ctl_print_json(report);
@@ -110,20 +108,13 @@ static enum ctl_exit tell(const struct ctl *c, const json_t *status, const json_
 
 enum ctl_exit ctl_safety(struct ctl *c)
 {
-        enum ctl_exit exit_status = CTL_USAGE;
         const char *name = c->options.arguments[0];
-        const json_t *service;
-        struct ctl_answer a;
+        const json_t *status = ctl_fetch_status(c), *service = ctl_service_in(status, name);
 
-        ctl_ask(c, &(struct ctl_question){ .path = "/v1/status", .timeout = c->options.timeout },
-                &a);
-        service = ctl_find(json_object_get(a.body, "services"), "name", name);
-        if (!ctl_is_good(&a))
-                exit_status = ctl_complain(c, &a);
-        else if (service)
-                exit_status = tell(c, a.body, service);
-        else
-                fprintf(stderr, "failoverctl: unknown service \"%s\"\n", name);
-        ctl_answer_done(&a);
-        return exit_status;
+        if (!ctl_is_good(&c->status))
+                return ctl_complain(c, &c->status);
+        if (service)
+                return tell(c, status, service);
+        fprintf(stderr, "failoverctl: unknown service \"%s\"\n", name);
+        return CTL_USAGE;
 }

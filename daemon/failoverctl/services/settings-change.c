@@ -62,14 +62,14 @@ static enum ctl_exit post(struct ctl *c, const char *verb, const json_t *body,
         enum ctl_exit exit_status = request(c, verb, body, &answer);
 
         if (exit_status == CTL_YES)
-                *ret_revision = ctl_number(answer, "revision");
+                *ret_revision = integer_at(answer, "revision");
         return exit_status;
 }
 
 /* @key is "current" or "proposed". */
 static bool is_in_state(const json_t *node, const char *key, const char *state)
 {
-        return strcmp(ctl_string(json_object_get(node, key), "state"), state) == 0;
+        return is_at(json_object_get(node, key), "state", state);
 }
 
 /* If no database is running, a stopped one has to try a proposal: it may be the repair. */
@@ -85,7 +85,7 @@ static bool awaits_verdict(const json_t *settings, const char *key, usec_t waite
 
                 has_verdict |= is_in_state(node, key, "ok") || is_in_state(node, key, "failed");
                 has_pending |= may_answer;
-                is_awaited |= may_answer && ctl_bool(node, "running");
+                is_awaited |= may_answer && bool_at(node, "running");
         }
         return is_awaited || (has_pending && !has_verdict);
 }
@@ -101,7 +101,7 @@ static enum ctl_exit wait_for_verdicts(struct ctl *c, const char *key, int64_t r
                 usec_t waited = ctl_now() - begun;
 
                 if (settings &&
-                    (ctl_number(json_object_get(settings, key), "revision") != revision ||
+                    (integer_at(json_object_get(settings, key), "revision") != revision ||
                      !awaits_verdict(settings, key, waited))) {
                         *ret = TAKE_PTR(settings);
                         return CTL_YES;
@@ -128,8 +128,7 @@ static enum ctl_exit tell_trials(const struct ctl *c, const json_t *settings)
                 has_failed |= is_in_state(node, "proposed", "failed");
                 if (is_in_state(node, "proposed", "failed"))
                         fprintf(stderr, "failoverctl: %s refuses the settings: %s\n",
-                                ctl_string(node, "node"),
-                                ctl_string(json_object_get(node, "proposed"), "error"));
+                                text_at(node, "node"), text_at(node, "proposed.error"));
         }
         if (has_passed && !has_failed)
                 return CTL_YES;
@@ -151,7 +150,7 @@ enum ctl_exit settings_check(struct ctl *c, const json_t *wanted, int64_t *ret_r
                 exit_status = wait_for_verdicts(c, "proposed", *ret_revision, &settings);
         if (exit_status != CTL_YES)
                 return exit_status;
-        if (ctl_number(json_object_get(settings, "proposed"), "revision") == *ret_revision)
+        if (integer_at(settings, "proposed.revision") == *ret_revision)
                 return tell_trials(c, settings);
         fputs("failoverctl: somebody else is changing the settings; nothing was changed, try again\n",
               stderr);
@@ -169,14 +168,14 @@ enum ctl_exit settings_apply(struct ctl *c, int64_t proposal, int64_t replaces,
 
 static void tell_node(const json_t *node)
 {
-        const char *pending = ctl_string(node, "pending_restart");
+        const char *pending = text_at(node, "pending_restart");
 
-        printf("# %s: ", ctl_string(node, "node"));
+        printf("# %s: ", text_at(node, "node"));
         if (is_in_state(node, "current", "ok"))
                 printf("applied%s%s\n", *pending ? "; needs a restart for " : "", pending);
         else if (is_in_state(node, "current", "failed"))
-                printf("not applied: %s\n", ctl_string(json_object_get(node, "current"), "error"));
-        else if (!ctl_bool(node, "running"))
+                printf("not applied: %s\n", text_at(node, "current.error"));
+        else if (!bool_at(node, "running"))
                 fputs("gets the settings when it is back in the service\n", stdout);
         else if (is_in_state(node, "current", "unknown"))
                 fputs("not applied: upgrade failoverd there\n", stdout);
@@ -191,10 +190,10 @@ enum ctl_exit settings_tell_nodes(const struct ctl *c, const json_t *settings)
         size_t i;
 
         json_array_foreach(json_object_get(settings, "nodes"), i, node) {
-                if (!ctl_has(node, "current"))
+                if (!has_value(node, "current"))
                         continue;
-                is_applied &= is_in_state(node, "current", "ok") || !ctl_bool(node, "running");
-                needs_restart |= ctl_string(node, "pending_restart")[0] != '\0';
+                is_applied &= is_in_state(node, "current", "ok") || !bool_at(node, "running");
+                needs_restart |= text_at(node, "pending_restart")[0] != '\0';
                 if (!c->options.json)
                         tell_node(node);
         }

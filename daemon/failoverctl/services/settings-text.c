@@ -42,7 +42,7 @@ char *settings_text_print(const json_t *version)
                 buffer_put_text(&b, i == 0 ? "[" : "\n[");
                 buffer_put_text(&b, sections[i]);
                 buffer_put_text(&b, "]\n");
-                for (const char *line = ctl_string(version, sections[i]); *line;
+                for (const char *line = text_at(version, sections[i]); *line;
                      line = next_line(line))
                         put_line(&b, line);
         }

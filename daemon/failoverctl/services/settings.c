@@ -105,7 +105,7 @@ static enum ctl_exit make_by_editor(struct edit *e)
 static enum ctl_exit make_by_arguments(struct edit *e)
 {
         const struct ctl_options *o = &e->ctl->options;
-        const char *before = ctl_string(e->current, "postgresql.conf");
+        const char *before = text_at(e->current, "postgresql.conf");
         _cleanup_(freep) char *conf = must_copy(before, strlen(before));
         bool is_set = strcmp(o->arguments[1], "set") == 0;
 
@@ -125,7 +125,7 @@ static enum ctl_exit make_by_arguments(struct edit *e)
                 conf = next;
         }
         e->wanted = json_pack("{s:s, s:s}", "postgresql.conf", conf, "pg_hba.conf",
-                              ctl_string(e->current, "pg_hba.conf"));
+                              text_at(e->current, "pg_hba.conf"));
         if (!e->wanted)
                 fputs("failoverctl: a value is not UTF-8\n", stderr);
         return e->wanted ? CTL_YES : CTL_USAGE;
@@ -190,7 +190,7 @@ static enum ctl_exit show(const struct ctl *c, const json_t *settings)
         _cleanup_(freep) char *text = settings_text_print(current);
 
         if (!c->options.json)
-                printf(REVISION_LINE "%" PRId64 "\n", ctl_number(current, "revision"));
+                printf(REVISION_LINE "%" PRId64 "\n", integer_at(current, "revision"));
         (void)settings_tell_nodes(c, settings); /* showing has succeeded in any case */
         if (!c->options.json)
                 fputs(text, stdout);
@@ -210,7 +210,7 @@ static enum ctl_exit change(struct edit *e, const struct verb *verb)
 {
         _cleanup_(freep) char *before = settings_text_print(e->current);
         _cleanup_(freep) char *after = settings_text_print(e->wanted);
-        int64_t proposal, revision = ctl_number(e->current, "revision");
+        int64_t proposal, revision = integer_at(e->current, "revision");
         struct ctl *c = e->ctl;
         enum ctl_exit exit_status;
 
@@ -272,7 +272,7 @@ enum ctl_exit ctl_settings(struct ctl *c)
         if (exit_status != CTL_YES || !verb)
                 return exit_status == CTL_YES ? show(c, settings) : exit_status;
         e.current = json_object_get(settings, "current");
-        e.replaces = ctl_number(e.current, "revision");
+        e.replaces = integer_at(e.current, "revision");
         exit_status = verb->make(&e);
         if (exit_status == CTL_YES)
                 exit_status = change(&e, verb);

@@ -12,13 +12,13 @@ enum { LINKS_PER_LINE = 3 };
 
 static bool has_quorum(const json_t *status)
 {
-        return ctl_has(json_object_get(status, "raft"), "leader");
+        return has_value(json_object_get(status, "raft"), "leader");
 }
 
 /* Whether the member that answers knows the present state of the services, and not that of an old log. */
 static bool is_current(const json_t *status)
 {
-        return ctl_bool(json_object_get(status, "raft"), "current");
+        return bool_at(json_object_get(status, "raft"), "current");
 }
 
 /* For people. */
@@ -38,20 +38,20 @@ static bool has_problem(const json_t *problems, enum problem_code code, const ch
         size_t i;
 
         json_array_foreach(problems, i, p)
-                if (problem_is(p, code) && strcmp(ctl_string(p, "node"), member) == 0)
+                if (problem_is(p, code) && strcmp(text_at(p, "node"), member) == 0)
                         return true;
         return false;
 }
 
 static void put_member(struct ctl_table *t, const json_t *status, const json_t *member, const json_t *problems)
 {
-        const char *name = ctl_string(member, "name");
-        bool leads = strcmp(ctl_string(json_object_get(status, "raft"), "leader"), name) == 0;
+        const char *name = text_at(member, "name");
+        bool leads = strcmp(text_at(json_object_get(status, "raft"), "leader"), name) == 0;
         struct ctl_cell *row = ctl_table_row(t);
 
         ctl_cell(&row[0], leads ? CTL_BOLD : CTL_PLAIN, "%s", name);
-        ctl_cell(&row[1], CTL_PLAIN, "%s", ctl_string(member, "address"));
-        ctl_cell(&row[2], CTL_PLAIN, "%s", ctl_string(member, "role"));
+        ctl_cell(&row[1], CTL_PLAIN, "%s", text_at(member, "address"));
+        ctl_cell(&row[2], CTL_PLAIN, "%s", text_at(member, "role"));
         if (has_problem(problems, PROBLEM_MEMBER_UNREACHABLE, name))
                 ctl_cell(&row[3], CTL_RED, "unreachable");
         else if (has_problem(problems, PROBLEM_MEMBER_SILENT, name))
@@ -86,11 +86,11 @@ static void print_round_trips(const json_t *status)
                 (void)json_unpack(json_object_get(link, "between"), "[ss]", &one, &other);
                 printf("%s%s to %s ", i == 0 ? "\n  Round trips: " : i % LINKS_PER_LINE ? ", " : ",\n    ", one, other);
                 if (json_integer_value(trip) > 0)
-                        printf("%" PRId64 " ms", ctl_number(link, "round_trip_ms"));
+                        printf("%" PRId64 " ms", integer_at(link, "round_trip_ms"));
                 else if (json_is_integer(trip))
                         printf("< 1 ms");
                 else
-                        printf("%s", strcmp(ctl_string(link, "state"), "down") == 0 ? "down" : "unknown");
+                        printf("%s", strcmp(text_at(link, "state"), "down") == 0 ? "down" : "unknown");
         }
         if (i > 0)
                 putchar('\n');
@@ -108,9 +108,9 @@ static enum ctl_color color_of_state(const char *state)
 /* Databases with GTIDs count transactions. */
 static const char *print_lag(const json_t *node, char ret[static 32])
 {
-        int64_t lag = ctl_number(node, "lag");
+        int64_t lag = integer_at(node, "lag");
 
-        if (!ctl_has(node, "gtid"))
+        if (!has_value(node, "gtid"))
                 return ctl_print_bytes((uint64_t)lag, ret);
         (void)snprintf(ret, 32, "%" PRId64 " transaction%s", lag, lag == 1 ? "" : "s");
         return ret;
@@ -119,47 +119,47 @@ static const char *print_lag(const json_t *node, char ret[static 32])
 static void put_database(struct ctl_cell *row, const json_t *service, const json_t *node)
 {
         char lag[32];
-        bool healthy = ctl_bool(node, "healthy") || problems_node_has(node, CONDITION_REJOINING);
+        bool healthy = bool_at(node, "healthy") || problems_node_has(node, CONDITION_REJOINING);
 
-        ctl_cell(&row[2], healthy ? CTL_PLAIN : CTL_RED, "%s", ctl_string(node, "database"));
-        ctl_cell(&row[3], CTL_PLAIN, "%s", ctl_string(node, "role"));
-        if (ctl_number(node, "timeline") > 0)
-                ctl_cell(&row[4], CTL_PLAIN, "%" PRId64, ctl_number(node, "timeline"));
-        ctl_cell(&row[5], CTL_PLAIN, "%s", ctl_string(node, "lsn"));
-        if (ctl_has(node, "lag") && !ctl_is_holder(service, node) &&
-            strcmp(ctl_string(node, "database"), "running") == 0)
+        ctl_cell(&row[2], healthy ? CTL_PLAIN : CTL_RED, "%s", text_at(node, "database"));
+        ctl_cell(&row[3], CTL_PLAIN, "%s", text_at(node, "role"));
+        if (integer_at(node, "timeline") > 0)
+                ctl_cell(&row[4], CTL_PLAIN, "%" PRId64, integer_at(node, "timeline"));
+        ctl_cell(&row[5], CTL_PLAIN, "%s", text_at(node, "lsn"));
+        if (has_value(node, "lag") && !ctl_is_holder(service, node) &&
+            strcmp(text_at(node, "database"), "running") == 0)
                 ctl_cell(&row[6], CTL_PLAIN, "%s", print_lag(node, lag));
         if (problems_node_is_silent(service, node)) {
                 ctl_cell(&row[2], CTL_RED, "unknown");
                 return;
         }
-        if (ctl_bool(node, "streaming"))
+        if (bool_at(node, "streaming"))
                 ctl_cell(&row[7], CTL_PLAIN, "streams from %s%s",
-                         ctl_has(node, "upstream") ? ctl_string(node, "upstream")
+                         has_value(node, "upstream") ? text_at(node, "upstream")
                          : ctl_is_holder(service, node) ? "the upstream" : "somewhere",
                          problems_node_is_delayed(node) ? ", replay delayed" : "");
-        else if (ctl_has(node, "commits_wait_for"))
+        else if (has_value(node, "commits_wait_for"))
                 ctl_cell(&row[7], CTL_RED, "commits wait");
-        else if (ctl_is_holder(service, node) && strcmp(ctl_string(node, "database"), "hung") == 0)
+        else if (ctl_is_holder(service, node) && strcmp(text_at(node, "database"), "hung") == 0)
                 ctl_cell(&row[7], CTL_RED, "does not answer");
-        else if (ctl_is_holder(service, node) && ctl_bool(node, "writable") &&
-                 ctl_bool(json_object_get(service, "replication"), "waits"))
+        else if (ctl_is_holder(service, node) && bool_at(node, "writable") &&
+                 bool_at(json_object_get(service, "replication"), "waits"))
                 ctl_cell(&row[7], CTL_RED, "commits wait");
         else if (ctl_is_holder(service, node))
                 ctl_cell(&row[7], CTL_PLAIN, "%s",
-                         ctl_bool(node, "writable") ? "writable" : "not writable");
+                         bool_at(node, "writable") ? "writable" : "not writable");
         else if (problems_node_has(node, CONDITION_REJOINING))
                 ctl_cell(&row[7], CTL_YELLOW, "rejoining");
 }
 
 static void put_node(struct ctl_table *t, const json_t *service, const json_t *node)
 {
-        const char *state = ctl_string(node, "state");
+        const char *state = text_at(node, "state");
         struct ctl_cell *row = ctl_table_row(t);
 
         ctl_cell(&row[0], ctl_is_holder(service, node) ? CTL_BOLD : CTL_PLAIN, "%s",
-                 ctl_string(node, "node"));
-        if (!ctl_bool(node, "known")) {
+                 text_at(node, "node"));
+        if (!bool_at(node, "known")) {
                 ctl_cell(&row[1], CTL_RED, "unknown");
                 return;
         }
@@ -167,15 +167,15 @@ static void put_node(struct ctl_table *t, const json_t *service, const json_t *n
                 ctl_cell(&row[1], CTL_RED, "silent, was %s", ctl_state_words(state));
         else if (ctl_was_master(service, node))
                 ctl_cell(&row[1], CTL_YELLOW, "was master");
-        else if (strcmp(state, "master") == 0 && ctl_bool(service, "standby_cluster"))
+        else if (strcmp(state, "master") == 0 && bool_at(service, "standby_cluster"))
                 ctl_cell(&row[1], CTL_GREEN, "leader");
         else
                 ctl_cell(&row[1], color_of_state(state), "%s", ctl_state_words(state));
-        if (ctl_bool(service, "database"))
+        if (bool_at(service, "database"))
                 put_database(row, service, node);
-        if (ctl_bool(service, "observed")) {
-                ctl_cell(&row[2], ctl_bool(node, "healthy") ? CTL_PLAIN : CTL_RED, "%s", ctl_string(node, "database"));
-                ctl_cell(&row[3], CTL_PLAIN, "%s", ctl_string(node, "role"));
+        if (bool_at(service, "observed")) {
+                ctl_cell(&row[2], bool_at(node, "healthy") ? CTL_PLAIN : CTL_RED, "%s", text_at(node, "database"));
+                ctl_cell(&row[3], CTL_PLAIN, "%s", text_at(node, "role"));
         }
 }
 
@@ -187,18 +187,18 @@ static void print_service_head(const struct ctl *c, const json_t *service, bool 
         size_t i;
 
         printf("\nService ");
-        ctl_print_colored(c, stdout, CTL_BOLD, "%s", ctl_string(service, "name"));
-        if (ctl_has(service, "holder")) {
-                printf(ctl_bool(service, "standby_cluster") ? ": standby cluster, leader " : ": master ");
-                ctl_print_colored(c, stdout, CTL_GREEN, "%s", ctl_string(service, "holder"));
-                printf(", lease %s", ctl_string(service, "lease"));
+        ctl_print_colored(c, stdout, CTL_BOLD, "%s", text_at(service, "name"));
+        if (has_value(service, "holder")) {
+                printf(bool_at(service, "standby_cluster") ? ": standby cluster, leader " : ": master ");
+                ctl_print_colored(c, stdout, CTL_GREEN, "%s", text_at(service, "holder"));
+                printf(", lease %s", text_at(service, "lease"));
                 if (ctl_master_trouble(service))
                         printf(" (the master %s)", ctl_master_trouble(service));
-                else if (ctl_number(service, "lease_left_ms") > 0)
-                        printf(" (%s left)", ctl_print_msec(ctl_number(service, "lease_left_ms"), left));
+                else if (integer_at(service, "lease_left_ms") > 0)
+                        printf(" (%s left)", ctl_print_msec(integer_at(service, "lease_left_ms"), left));
                 else
                         printf(" (no recent renewal)");
-                printf(", epoch %" PRId64, ctl_number(service, "epoch"));
+                printf(", epoch %" PRId64, integer_at(service, "epoch"));
         } else {
                 printf(": ");
                 ctl_print_colored(c, stdout, CTL_RED, is_known ? "no master" : "master unknown");
@@ -207,25 +207,25 @@ static void print_service_head(const struct ctl *c, const json_t *service, bool 
                 printf("%s%s", i == 0 ? ", address " : " ", json_string_value(vip));
         json_array_foreach(json_object_get(service, "elastic_ips"), i, vip)
                 printf("%s%s", i == 0 ? ", elastic IP " : " ", json_string_value(vip));
-        if (strcmp(ctl_string(service, "mode"), "manual") == 0)
+        if (strcmp(text_at(service, "mode"), "manual") == 0)
                 printf(", manual");
         if (json_array_size(json_object_get(service, "nodes")) == 1)
                 printf(", no standby");
-        if (ctl_bool(service, "paused"))
+        if (bool_at(service, "paused"))
                 ctl_print_colored(c, stdout, CTL_YELLOW, ", paused");
-        if (ctl_bool(service, "master_kept_pending"))
+        if (bool_at(service, "master_kept_pending"))
                 ctl_print_colored(c, stdout, CTL_YELLOW, ", --keep-master is not confirmed yet");
-        else if (ctl_bool(service, "master_kept"))
+        else if (bool_at(service, "master_kept"))
                 ctl_print_colored(c, stdout, CTL_YELLOW, ", %s",
-                                  ctl_bool(service, "paused") ? "master kept"
+                                  bool_at(service, "paused") ? "master kept"
                                                               : "no failover until the master confirms the resume");
         if (json_is_object(order))
                 ctl_print_colored(c, stdout, CTL_YELLOW, ", %s%s%s under way",
-                                  ctl_string(order, "type"), ctl_has(order, "to") ? " to " : "",
-                                  ctl_string(order, "to"));
+                                  text_at(order, "type"), has_value(order, "to") ? " to " : "",
+                                  text_at(order, "to"));
         if (scheduled)
-                printf(", switchover%s%s scheduled for %s", ctl_has(scheduled, "to") ? " to " : "",
-                       ctl_string(scheduled, "to"), ctl_string(scheduled, "at"));
+                printf(", switchover%s%s scheduled for %s", has_value(scheduled, "to") ? " to " : "",
+                       text_at(scheduled, "to"), text_at(scheduled, "at"));
         putchar('\n');
 }
 
@@ -241,13 +241,13 @@ static void print_checks(const struct ctl *c, const json_t *checks)
                 return;
         put_headings(&t, headings, 4);
         json_array_foreach(checks, i, check) {
-                const char *state = ctl_string(check, "state");
+                const char *state = text_at(check, "state");
                 struct ctl_cell *row = ctl_table_row(&t);
 
-                ctl_cell(&row[0], CTL_PLAIN, "%s", ctl_string(check, "name"));
+                ctl_cell(&row[0], CTL_PLAIN, "%s", text_at(check, "name"));
                 ctl_cell(&row[1], strcmp(state, "red") == 0 ? CTL_RED : CTL_PLAIN, "%s", state);
-                ctl_cell(&row[2], CTL_PLAIN, "%s", ctl_string(check, "result"));
-                ctl_cell(&row[3], CTL_PLAIN, "%s", ctl_string(check, "text"));
+                ctl_cell(&row[2], CTL_PLAIN, "%s", text_at(check, "result"));
+                ctl_cell(&row[3], CTL_PLAIN, "%s", text_at(check, "text"));
         }
         putchar('\n');
         ctl_table_print(c, &t, 2, stdout);
@@ -278,9 +278,9 @@ static void print_exclusions(const json_t *service)
 
                 if (!never_promoted && !never_synchronous)
                         continue;
-                printf("  %s ", ctl_string(node, "node"));
-                if (ctl_has(node, "delay_ms")) {
-                        duration_print((usec_t)ctl_number(node, "delay_ms") * USEC_PER_MSEC, delay, sizeof(delay));
+                printf("  %s ", text_at(node, "node"));
+                if (has_value(node, "delay_ms")) {
+                        duration_print((usec_t)integer_at(node, "delay_ms") * USEC_PER_MSEC, delay, sizeof(delay));
                         printf("replays with a delay of %s, so it ", delay);
                 }
                 printf("is %s%s%s.\n", never_promoted ? "never promoted" : "",
@@ -294,8 +294,8 @@ static void print_pending_restarts(const json_t *service)
         size_t i;
 
         json_array_foreach(json_object_get(service, "nodes"), i, node)
-                if (ctl_has(node, "pending_restart"))
-                        printf("  %s needs a restart to apply %s.\n", ctl_string(node, "node"), ctl_string(node, "pending_restart"));
+                if (has_value(node, "pending_restart"))
+                        printf("  %s needs a restart to apply %s.\n", text_at(node, "node"), text_at(node, "pending_restart"));
 }
 
 static void print_service(const struct ctl *c, const json_t *service, bool is_known)
@@ -304,13 +304,13 @@ static void print_service(const struct ctl *c, const json_t *service, bool is_kn
         const char *position = has_gtids(service) ? "TRANSACTIONS" : "LSN";
         const char *const headings[] = { "NODE", "STATE",  "DATABASE", "ROLE",
                                          era,    position, "LAG",      "ACTIVITY" };
-        bool has_database = ctl_bool(service, "database");
+        bool has_database = bool_at(service, "database");
         struct ctl_table t = { 0 };
         const json_t *node;
         size_t i;
 
-        print_service_head(c, service, is_known && !ctl_bool(service, "master_unknown"));
-        put_headings(&t, headings, has_database ? 8 : ctl_bool(service, "observed") ? 4 : 2);
+        print_service_head(c, service, is_known && !bool_at(service, "master_unknown"));
+        put_headings(&t, headings, has_database ? 8 : bool_at(service, "observed") ? 4 : 2);
         json_array_foreach(json_object_get(service, "nodes"), i, node)
                 put_node(&t, service, node);
         ctl_table_print(c, &t, 2, stdout);
@@ -341,16 +341,16 @@ static void print_evidence(const struct ctl *c, const json_t *status, const json
 
         put_headings(&t, headings, 6);
         json_array_foreach(evidence, i, piece) {
-                const char *state = ctl_string(piece, "state");
+                const char *state = text_at(piece, "state");
                 struct ctl_cell *row = ctl_table_row(&t);
 
-                ctl_cell(&row[0], CTL_PLAIN, "%s", ctl_string(piece, "service"));
-                ctl_cell(&row[1], CTL_PLAIN, "%s", ctl_string(piece, "node"));
-                ctl_cell(&row[2], CTL_PLAIN, "%s", ctl_string(piece, "kind"));
+                ctl_cell(&row[0], CTL_PLAIN, "%s", text_at(piece, "service"));
+                ctl_cell(&row[1], CTL_PLAIN, "%s", text_at(piece, "node"));
+                ctl_cell(&row[2], CTL_PLAIN, "%s", text_at(piece, "kind"));
                 ctl_cell(&row[3], color_of_evidence(state), "%s", state);
-                if (ctl_has(piece, "age_ms"))
-                        ctl_cell(&row[4], CTL_PLAIN, "%.1f s", (double)ctl_number(piece, "age_ms") / 1000);
-                ctl_cell(&row[5], CTL_PLAIN, "%s", ctl_string(piece, "text"));
+                if (has_value(piece, "age_ms"))
+                        ctl_cell(&row[4], CTL_PLAIN, "%.1f s", (double)integer_at(piece, "age_ms") / 1000);
+                ctl_cell(&row[5], CTL_PLAIN, "%s", text_at(piece, "text"));
         }
         putchar('\n');
         ctl_table_print(c, &t, 2, stdout);
@@ -364,17 +364,17 @@ static void print_status(const struct ctl *c, const json_t *status, const json_t
         size_t i;
 
         /* The tables would show the cluster as it was before the removal. */
-        if (has_problem(problems, PROBLEM_REMOVED, ctl_string(status, "node"))) {
+        if (has_problem(problems, PROBLEM_REMOVED, text_at(status, "node"))) {
                 ctl_print_problems(c, problems);
                 return;
         }
         printf("Cluster ");
-        ctl_print_colored(c, stdout, CTL_BOLD, "%s", ctl_string(status, "cluster"));
-        printf(", as %s sees it, ", ctl_string(status, "node"));
+        ctl_print_colored(c, stdout, CTL_BOLD, "%s", text_at(status, "cluster"));
+        printf(", as %s sees it, ", text_at(status, "node"));
         if (json_object_get(status, "etcd"))
-                printf("with etcd at %s\n\n", ctl_string(json_object_get(status, "etcd"), "endpoint"));
+                printf("with etcd at %s\n\n", text_at(json_object_get(status, "etcd"), "endpoint"));
         else
-                printf("term %" PRId64 "\n\n", ctl_number(json_object_get(status, "raft"), "term"));
+                printf("term %" PRId64 "\n\n", integer_at(json_object_get(status, "raft"), "term"));
         print_members(c, status, problems);
         print_round_trips(status);
         json_array_foreach(json_object_get(status, "services"), i, service)
@@ -401,7 +401,7 @@ static json_t *complaints_of(const json_t *problems)
         json_array_foreach(problems, i, p)
                 if (problem_severity(p) != PROBLEM_NOTICE)
                         (void)json_array_append_new(
-                                complaints, json_sprintf("%s; %s", ctl_string(p, "text"), ctl_string(p, "advice")));
+                                complaints, json_sprintf("%s; %s", text_at(p, "text"), text_at(p, "advice")));
         return complaints;
 }
 
@@ -442,12 +442,7 @@ static enum ctl_exit show(struct ctl *c, json_t *status)
 
 enum ctl_exit ctl_status(struct ctl *c)
 {
-        struct ctl_answer a;
-        enum ctl_exit exit_status;
+        json_t *status = ctl_fetch_status(c);
 
-        ctl_ask(c, &(struct ctl_question){ .path = "/v1/status", .timeout = c->options.timeout },
-                &a);
-        exit_status = a.status == 200 && a.body ? show(c, a.body) : ctl_complain(c, &a);
-        ctl_answer_done(&a);
-        return exit_status;
+        return c->status.status == 200 && status ? show(c, status) : ctl_complain(c, &c->status);
 }

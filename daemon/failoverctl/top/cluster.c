@@ -54,7 +54,7 @@ static void draw_counts(const json_t *problems, struct sheet *s)
 
 static void draw_blindness(const struct top_feed *f, struct sheet *s)
 {
-        int64_t since = ctl_number(json_object_get(f->status, "raft"), "leaderless_since_ms");
+        int64_t since = integer_at(f->status, "raft.leaderless_since_ms");
         char at[32];
 
         if (problem_is(top_feed_blinding(f), PROBLEM_NO_QUORUM) && since > 0)
@@ -62,7 +62,7 @@ static void draw_blindness(const struct top_feed *f, struct sheet *s)
                           "NO QUORUM since %s. The services may have changed since then.",
                           top_print_time((uint64_t)since * USEC_PER_MSEC, at));
         else
-                sheet_put(s, CTL_RED, "NOT CURRENT: %s", ctl_string(top_feed_blinding(f), "text"));
+                sheet_put(s, CTL_RED, "NOT CURRENT: %s", text_at(top_feed_blinding(f), "text"));
 }
 
 void top_draw_verdict(const struct top *t, struct sheet *s)
@@ -76,8 +76,8 @@ void top_draw_verdict(const struct top *t, struct sheet *s)
                 sheet_put(s, CTL_PLAIN, "%s", f->problem);
                 return;
         }
-        sheet_put(s, CTL_BOLD, "%s", ctl_string(f->status, "cluster"));
-        sheet_put(s, CTL_PLAIN, ", as %s saw it at %s %s", ctl_string(f->status, "node"),
+        sheet_put(s, CTL_BOLD, "%s", text_at(f->status, "cluster"));
+        sheet_put(s, CTL_PLAIN, ", as %s saw it at %s %s", text_at(f->status, "node"),
                   top_print_time(f->heard_wall, at), print_zone(zone));
         if (f->left[0])
                 sheet_put(s, CTL_DIM, " (moved from %s)", f->left);
@@ -94,11 +94,10 @@ static void draw_problem(const json_t *problem, struct sheet *s)
 {
         char advice[CTL_CELL_SIZE];
 
-        sheet_cell(s, severity_colors[problem_severity(problem)], 10,
-                   ctl_string(problem, "severity"));
-        sheet_wrap(s, CTL_PLAIN, ctl_string(problem, "text"));
-        (void)snprintf(advice, sizeof(advice), "[%s] %s", ctl_string(problem, "code"),
-                       ctl_string(problem, "advice"));
+        sheet_cell(s, severity_colors[problem_severity(problem)], 10, text_at(problem, "severity"));
+        sheet_wrap(s, CTL_PLAIN, text_at(problem, "text"));
+        (void)snprintf(advice, sizeof(advice), "[%s] %s", text_at(problem, "code"),
+                       text_at(problem, "advice"));
         s->column = 10;
         sheet_wrap(s, CTL_DIM, advice);
 }
@@ -113,8 +112,8 @@ void top_draw_problems(const struct top *t, struct sheet *s, const char *service
 
                 json_array_foreach(json_object_get(t->feed.status, "problems"), i, problem) {
                         if (problem_severity(problem) != severity ||
-                            (service && ctl_has(problem, "service") &&
-                             strcmp(ctl_string(problem, "service"), service) != 0))
+                            (service && has_value(problem, "service") &&
+                             !is_at(problem, "service", service)))
                                 continue;
                         if (is_first)
                                 sheet_heading(s, "Problems");
@@ -126,7 +125,7 @@ void top_draw_problems(const struct top *t, struct sheet *s, const char *service
 
 static const char *member_trouble(const json_t *member)
 {
-        if (!ctl_bool(member, "connected"))
+        if (!bool_at(member, "connected"))
                 return "unreachable";
         return json_is_false(json_object_get(member, "up")) ? "not responding" : NULL;
 }
@@ -141,11 +140,11 @@ void top_draw_quorum(const struct top *t, struct sheet *s)
                 n_up += !member_trouble(member);
         sheet_cell(s, CTL_DIM, 10, "Members");
         sheet_put(s, CTL_PLAIN, "%zu of %zu up; ", n_up, json_array_size(members));
-        if (ctl_has(raft, "leader") && ctl_has(t->feed.status, "etcd"))
+        if (has_value(raft, "leader") && has_value(t->feed.status, "etcd"))
                 sheet_put(s, CTL_PLAIN, "etcd answers");
-        else if (ctl_has(raft, "leader"))
+        else if (has_value(raft, "leader"))
                 sheet_put(s, CTL_PLAIN, "%s leads; %" PRId64 " more may fail",
-                          ctl_string(raft, "leader"), ctl_number(raft, "quorum_margin"));
+                          text_at(raft, "leader"), integer_at(raft, "quorum_margin"));
         else
                 sheet_put(s, CTL_RED, "no quorum");
         sheet_end_line(s);
@@ -155,18 +154,16 @@ static void draw_certificate(const json_t *tls, struct sheet *s)
 {
         char at[32];
 
-        if (ctl_has(tls, "expires"))
+        if (has_value(tls, "expires"))
                 sheet_put(s, CTL_PLAIN, "until %s",
-                          top_print_time((uint64_t)ctl_number(tls, "expires") * USEC_PER_SEC, at));
+                          top_print_time((uint64_t)integer_at(tls, "expires") * USEC_PER_SEC, at));
         else
-                sheet_put(s, CTL_DIM, "%s",
-                          strcmp(ctl_string(tls, "connection"), "none") == 0 ? "unknown" : "none");
+                sheet_put(s, CTL_DIM, "%s", is_at(tls, "connection", "none") ? "unknown" : "none");
 }
 
 void top_draw_members(const struct top *t, struct sheet *s)
 {
-        const json_t *tls = json_object_get(json_object_get(t->feed.status, "tls"), "members"),
-                     *member;
+        const json_t *tls = value_at(t->feed.status, "tls.members"), *member;
         size_t i;
 
         top_draw_quorum(t, s);
@@ -177,11 +174,11 @@ void top_draw_members(const struct top *t, struct sheet *s)
         json_array_foreach(json_object_get(t->feed.status, "members"), i, member) {
                 const char *trouble = member_trouble(member);
 
-                sheet_cell(s, CTL_BOLD, 15, ctl_string(member, "name"));
-                sheet_cell(s, CTL_PLAIN, 18, ctl_string(member, "address"));
-                sheet_cell(s, CTL_PLAIN, 9, ctl_string(member, "role"));
+                sheet_cell(s, CTL_BOLD, 15, text_at(member, "name"));
+                sheet_cell(s, CTL_PLAIN, 18, text_at(member, "address"));
+                sheet_cell(s, CTL_PLAIN, 9, text_at(member, "role"));
                 sheet_cell(s, trouble ? CTL_RED : CTL_GREEN, 15, trouble ? trouble : "up");
-                draw_certificate(ctl_find(tls, "name", ctl_string(member, "name")), s);
+                draw_certificate(find_by(tls, "name", text_at(member, "name")), s);
                 sheet_end_line(s);
         }
 }

@@ -11,13 +11,12 @@ void top_order_next_target(struct top *t)
         const json_t *service = top_service(t), *nodes = json_object_get(service, "nodes");
         size_t n = json_array_size(nodes), at = 0;
 
-        while (at < n &&
-               strcmp(ctl_string(json_array_get(nodes, at), "node"), t->order.target) != 0)
+        while (at < n && !is_at(json_array_get(nodes, at), "node", t->order.target))
                 at++;
         for (size_t i = 1; i <= n; i++) {
-                const char *name = ctl_string(json_array_get(nodes, (at + i) % n), "node");
+                const char *name = text_at(json_array_get(nodes, (at + i) % n), "node");
 
-                if (strcmp(name, ctl_string(service, "holder")) != 0) {
+                if (strcmp(name, text_at(service, "holder")) != 0) {
                         (void)snprintf(t->order.target, sizeof(t->order.target), "%s", name);
                         return;
                 }
@@ -32,10 +31,9 @@ void top_order_begin(struct top *t, enum ctl_exit (*run)(struct ctl *c))
                 return;
         t->order.run = run;
         memcpy(t->order.service, t->service, sizeof(t->order.service));
-        (void)snprintf(t->order.master, sizeof(t->order.master), "%s",
-                       ctl_string(service, "holder"));
+        (void)snprintf(t->order.master, sizeof(t->order.master), "%s", text_at(service, "holder"));
         (void)snprintf(t->order.target, sizeof(t->order.target), "%s",
-                       ctl_string(json_object_get(service, "can_failover"), "successor"));
+                       text_at(service, "can_failover.successor"));
         if (!t->order.target[0])
                 top_order_next_target(t);
 }
@@ -52,10 +50,9 @@ static const char *obstacle_on_target(const struct top *t)
 
         json_array_foreach(json_object_get(t->feed.status, "problems"), i, p)
                 for (size_t k = 0; k < sizeof(codes) / sizeof(codes[0]); k++)
-                        if (problem_is(p, codes[k]) &&
-                            strcmp(ctl_string(p, "service"), t->order.service) == 0 &&
-                            strcmp(ctl_string(p, "node"), t->order.target) == 0)
-                                return ctl_string(p, "text");
+                        if (problem_is(p, codes[k]) && is_at(p, "service", t->order.service) &&
+                            is_at(p, "node", t->order.target))
+                                return text_at(p, "text");
         return NULL;
 }
 
@@ -68,7 +65,7 @@ static const char *obstacle(const struct top *t)
                 return "this needs the role operate; start top with --token-file or --user";
         if (t->order.run != ctl_switchover)
                 return NULL;
-        if (strcmp(ctl_string(top_service(t), "holder"), t->order.master) != 0)
+        if (!is_at(top_service(t), "holder", t->order.master))
                 return "the master has changed meanwhile";
         return obstacle_on_target(t);
 }
@@ -93,22 +90,22 @@ static void draw_obstacle(const struct top *t, struct sheet *s)
 static void draw_switchover(const struct top *t, struct sheet *s)
 {
         const json_t *service = top_service(t);
-        const json_t *node = ctl_find(json_object_get(service, "nodes"), "node", t->order.target);
+        const json_t *node = ctl_node_in(service, t->order.target);
         char lag[32];
 
         sheet_put(s, CTL_BOLD, "Switch %s over from %s to %s?", t->order.service,
-                  ctl_has(service, "holder") ? ctl_string(service, "holder") : "no master",
+                  has_value(service, "holder") ? text_at(service, "holder") : "no master",
                   node ? t->order.target : "another node");
         sheet_end_line(s);
         sheet_wrap(
                 s, CTL_PLAIN,
-                ctl_bool(service, "database")
+                bool_at(service, "database")
                         ? "Expected loss: none. If the target does not receive everything, the master resumes."
                         : "Expected loss: none. Clients have to reconnect.");
-        if (ctl_has(node, "lag"))
+        if (has_value(node, "lag"))
                 sheet_put(s, CTL_PLAIN, "%s is %s behind%s. ", t->order.target,
-                          top_print_lag(node, ctl_number(node, "lag"), lag), top_replay_note(node));
-        sheet_wrap(s, CTL_YELLOW, ctl_string(node, "reason"));
+                          top_print_lag(node, integer_at(node, "lag"), lag), top_replay_note(node));
+        sheet_wrap(s, CTL_YELLOW, text_at(node, "reason"));
 }
 
 void top_draw_order(const struct top *t, struct sheet *s)
@@ -150,15 +147,17 @@ void top_order_run(struct top *t)
         if (t->feed.member != 0)
                 c.login.is_for_others = false;
         c.n_wakes = 0;
+        c.status = (struct ctl_answer){ 0 }; /* the copy fetches its own */
         c.options.arguments[0] = t->order.service;
         c.options.n_arguments = 1;
         c.options.to = t->order.run == ctl_switchover && t->order.target[0] ? t->order.target
                                                                             : NULL;
         (void)endwin(); /* the next refresh() returns to our screen */
-        printf("Sending the command to %s.\n", ctl_string(t->feed.status, "node"));
+        printf("Sending the command to %s.\n", text_at(t->feed.status, "node"));
         (void)fflush(stdout); /* nobody else could be told */
         /* The live view shows a pause and its end, but not a failure or the course of a switchover. */
         if (t->order.run(&c) != CTL_YES || t->order.run == ctl_switchover)
                 wait_for_enter();
+        ctl_answer_done(&c.status);
         t->order.run = NULL;
 }

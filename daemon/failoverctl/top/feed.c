@@ -14,7 +14,7 @@
 
 const json_t *top_service(const struct top *t)
 {
-        return ctl_find(json_object_get(t->feed.status, "services"), "name", t->service);
+        return ctl_service_in(t->feed.status, t->service);
 }
 
 static const json_t *blinding_of(const json_t *status)
@@ -61,12 +61,12 @@ static void learn_members(struct ctl *c, const json_t *status, bool has_tls)
         size_t i;
 
         json_array_foreach(json_object_get(status, "members"), i, member) {
-                struct endpoint at = { .port = (uint16_t)ctl_number(member, "api_port") };
+                struct endpoint at = { .port = (uint16_t)integer_at(member, "api_port") };
                 struct ctl_endpoint e = { .has_tls = has_tls };
 
-                if (address_parse(ctl_string(member, "address"), &at.address) < 0)
+                if (address_parse(text_at(member, "address"), &at.address) < 0)
                         continue;
-                (void)snprintf(e.name, sizeof(e.name), "%s", ctl_string(member, "name"));
+                (void)snprintf(e.name, sizeof(e.name), "%s", text_at(member, "name"));
                 endpoint_print(&at, e.host_port, sizeof(e.host_port));
                 if (c->n_endpoints < CTL_ENDPOINTS_MAX && !is_known(c, &e))
                         c->endpoints[c->n_endpoints++] = e;
@@ -75,11 +75,11 @@ static void learn_members(struct ctl *c, const json_t *status, bool has_tls)
 
 static void take_status(struct top_feed *f, struct ctl *c, struct ctl_answer *a)
 {
-        const char *clients = ctl_string(json_object_get(a->body, "tls"), "clients");
+        const char *clients = text_at(a->body, "tls.clients");
 
         if (a->endpoint != f->member) {
                 (void)snprintf(f->left, sizeof(f->left), "%s",
-                               a->endpoint == 0 ? "" : ctl_string(f->status, "node"));
+                               a->endpoint == 0 ? "" : text_at(f->status, "node"));
                 f->right_heard = 0;
                 f->is_read_only = false;
                 f->first_tried = ctl_now();
@@ -104,7 +104,7 @@ static void note_silence(struct top_feed *f, const struct ctl_answer *a)
                 (void)snprintf(f->problem, sizeof(f->problem), "%s", a->problem);
         else
                 (void)snprintf(f->problem, sizeof(f->problem), "HTTP status %d: %s", a->status,
-                               ctl_string(a->body, "error"));
+                               text_at(a->body, "error"));
 }
 
 /* Keeps @kept if there is no answer: the next question for the status will notice that too. */
@@ -145,9 +145,9 @@ static void ask_right(struct top_feed *f, struct ctl *c)
         if (f->right_heard != 0 && ctl_now() - f->right_heard < RIGHT_INTERVAL)
                 return;
         ask_service(f, c, "/v1/auth", &access);
-        if (ctl_has(access, "right"))
-                f->is_read_only = strcmp(ctl_string(access, "right"), "operate") != 0 &&
-                                  strcmp(ctl_string(access, "right"), "admin") != 0;
+        if (has_value(access, "right"))
+                f->is_read_only = !is_at(access, "right", "operate") &&
+                                  !is_at(access, "right", "admin");
         f->right_heard = ctl_now();
         json_decref(access);
 }

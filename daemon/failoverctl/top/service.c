@@ -10,14 +10,14 @@ enum { LABEL_WIDTH = 10, SITE_WIDTH_MAX = 22, BARS = 40, HOUR_MSEC = 3600 * 1000
 
 static bool is_suspended(const json_t *node)
 {
-        return strcmp(ctl_string(node, "state"), "suspended") == 0;
+        return is_at(node, "state", "suspended");
 }
 
 const char *top_replay_note(const json_t *node)
 {
-        const json_t *replay = json_object_get(json_object_get(node, "proofs"), "replay");
+        const json_t *replay = value_at(node, "proofs.replay");
 
-        if (strcmp(ctl_string(replay, "state"), "failed") == 0)
+        if (is_at(replay, "state", "failed"))
                 return ", replay stalled";
         return problems_node_is_delayed(node) ? ", replay delayed" : "";
 }
@@ -34,20 +34,19 @@ static void draw_addresses(const json_t *list, struct sheet *s)
 static void draw_master(const json_t *service, struct sheet *s)
 {
         sheet_cell(s, CTL_DIM, LABEL_WIDTH, "Service");
-        sheet_put(s, CTL_BOLD, "%s: ", ctl_string(service, "name"));
+        sheet_put(s, CTL_BOLD, "%s: ", text_at(service, "name"));
         if (ctl_master_trouble(service))
-                sheet_put(s, CTL_RED, "master %s %s", ctl_string(service, "holder"),
+                sheet_put(s, CTL_RED, "master %s %s", text_at(service, "holder"),
                           ctl_master_trouble(service));
-        else if (ctl_has(service, "holder"))
-                sheet_put(s, CTL_GREEN, "master %s", ctl_string(service, "holder"));
+        else if (has_value(service, "holder"))
+                sheet_put(s, CTL_GREEN, "master %s", text_at(service, "holder"));
         else
                 sheet_put(s, CTL_RED,
-                          ctl_bool(service, "master_unknown") ? "master unknown" : "no master");
-        if (ctl_bool(service, "paused"))
+                          bool_at(service, "master_unknown") ? "master unknown" : "no master");
+        if (bool_at(service, "paused"))
                 sheet_put(s, CTL_YELLOW, ", paused");
-        if (ctl_has(service, "order"))
-                sheet_put(s, CTL_YELLOW, ", %s under way",
-                          ctl_string(json_object_get(service, "order"), "type"));
+        if (has_value(service, "order"))
+                sheet_put(s, CTL_YELLOW, ", %s under way", text_at(service, "order.type"));
         draw_addresses(json_object_get(service, "vips"), s);
         draw_addresses(json_object_get(service, "elastic_ips"), s);
         sheet_end_line(s);
@@ -60,15 +59,15 @@ static void draw_prospect(const json_t *service, struct sheet *s)
         FILE *file;
 
         sheet_cell(s, CTL_DIM, LABEL_WIDTH, "Failover");
-        if (ctl_bool(prospect, "possible")) {
-                sheet_put(s, CTL_GREEN, "would work, to %s", ctl_string(prospect, "successor"));
+        if (bool_at(prospect, "possible")) {
+                sheet_put(s, CTL_GREEN, "would work, to %s", text_at(prospect, "successor"));
                 sheet_end_line(s);
         } else {
                 sheet_put(s, CTL_YELLOW, "%s",
-                          ctl_has(prospect, "possible") ? "no: " : "unknown: ");
-                sheet_wrap(s, CTL_PLAIN, ctl_string(prospect, "reason"));
+                          has_value(prospect, "possible") ? "no: " : "unknown: ");
+                sheet_wrap(s, CTL_PLAIN, text_at(prospect, "reason"));
         }
-        if (!ctl_has(service, "possible_loss") || !(file = fmemopen(loss, sizeof(loss) - 1, "w")))
+        if (!has_value(service, "possible_loss") || !(file = fmemopen(loss, sizeof(loss) - 1, "w")))
                 return;
         ctl_print_loss(file, json_object_get(service, "possible_loss"), "");
         (void)fclose(file); /* a text that is too long is cut */
@@ -80,27 +79,26 @@ static void draw_replication(const json_t *node, struct sheet *s)
 {
         char lag[32];
 
-        if (!ctl_bool(node, "streaming")) {
-                sheet_put(s, CTL_YELLOW, "not streaming, database %s",
-                          ctl_string(node, "database"));
+        if (!bool_at(node, "streaming")) {
+                sheet_put(s, CTL_YELLOW, "not streaming, database %s", text_at(node, "database"));
                 return;
         }
-        sheet_put(s, CTL_PLAIN, "%s %s", ctl_bool(node, "synchronous") ? "<==sync==" : "<--async--",
-                  ctl_has(node, "upstream") ? ctl_string(node, "upstream") : "somewhere");
-        if (ctl_has(node, "lag"))
+        sheet_put(s, CTL_PLAIN, "%s %s", bool_at(node, "synchronous") ? "<==sync==" : "<--async--",
+                  has_value(node, "upstream") ? text_at(node, "upstream") : "somewhere");
+        if (has_value(node, "lag"))
                 sheet_put(s, CTL_PLAIN, ", lag %s%s",
-                          top_print_lag(node, ctl_number(node, "lag"), lag), top_replay_note(node));
+                          top_print_lag(node, integer_at(node, "lag"), lag), top_replay_note(node));
 }
 
 static void draw_node(const json_t *service, const json_t *node, struct sheet *s)
 {
-        const char *state = ctl_string(node, "state");
+        const char *state = text_at(node, "state");
         const json_t *condition;
         size_t i;
 
         sheet_cell(s, ctl_is_holder(service, node) ? CTL_BOLD : CTL_PLAIN, 12,
-                   ctl_string(node, "node"));
-        if (!ctl_bool(node, "known") || problems_node_is_silent(service, node)) {
+                   text_at(node, "node"));
+        if (!bool_at(node, "known") || problems_node_is_silent(service, node)) {
                 sheet_put(s, CTL_RED, "silent%s%s", state[0] ? ", was " : "",
                           ctl_state_words(state));
                 sheet_end_line(s);
@@ -111,18 +109,17 @@ static void draw_node(const json_t *service, const json_t *node, struct sheet *s
                 sheet_put(s, CTL_RED, "clients wait");
         else if (strcmp(state, "fenced") == 0)
                 sheet_put(s, CTL_RED, "release unverified");
-        else if (!ctl_bool(service, "database"))
-                sheet_put(s, CTL_PLAIN, "%s", ctl_string(node, "role"));
-        else if (ctl_is_holder(service, node) && strcmp(ctl_string(node, "database"), "hung") == 0)
+        else if (!bool_at(service, "database"))
+                sheet_put(s, CTL_PLAIN, "%s", text_at(node, "role"));
+        else if (ctl_is_holder(service, node) && is_at(node, "database", "hung"))
                 sheet_put(s, CTL_RED, "does not answer");
         else if (ctl_is_holder(service, node))
                 sheet_put(s, CTL_PLAIN, "%s",
-                          ctl_bool(node, "writable") ? "writable" : "not writable");
+                          bool_at(node, "writable") ? "writable" : "not writable");
         else
                 draw_replication(node, s);
-        if (ctl_has(node, "checks"))
-                sheet_put(s, CTL_PLAIN, " [checks %s]",
-                          ctl_string(json_object_get(node, "checks"), "state"));
+        if (has_value(node, "checks"))
+                sheet_put(s, CTL_PLAIN, " [checks %s]", text_at(node, "checks.state"));
         json_array_foreach(json_object_get(node, "conditions"), i, condition)
                 sheet_put(s, CTL_YELLOW, " [%s]", json_string_value(condition));
         sheet_end_line(s);
@@ -135,16 +132,16 @@ static void draw_sites(const json_t *service, struct sheet *s)
         size_t i, k;
 
         json_array_foreach(nodes, i, node)
-                width = MAX(width, MIN((int)strlen(ctl_string(node, "site")) + 1, SITE_WIDTH_MAX));
+                width = MAX(width, MIN((int)strlen(text_at(node, "site")) + 1, SITE_WIDTH_MAX));
         sheet_end_line(s);
         json_array_foreach(nodes, i, first) {
-                const char *site = ctl_string(first, "site");
+                const char *site = text_at(first, "site");
 
-                if (ctl_find(nodes, "site", site) != first)
+                if (find_by(nodes, "site", site) != first)
                         continue;
                 sheet_cell(s, CTL_DIM, width, site[0] ? site : "Nodes");
                 json_array_foreach(nodes, k, node) {
-                        if (strcmp(ctl_string(node, "site"), site) != 0)
+                        if (!is_at(node, "site", site))
                                 continue;
                         s->column = width;
                         draw_node(service, node, s);
@@ -156,7 +153,7 @@ static void draw_sites(const json_t *service, struct sheet *s)
 static void draw_lag(const json_t *lag, const json_t *node, struct sheet *s)
 {
         const json_t *values = json_object_get(json_object_get(lag, "nodes"),
-                                               ctl_string(node, "node"));
+                                               text_at(node, "node"));
         size_t n = json_array_size(values);
         double levels[BARS], peak = -1;
         char text[32];
@@ -165,7 +162,7 @@ static void draw_lag(const json_t *lag, const json_t *node, struct sheet *s)
                 levels[i] = -1;
         for (size_t i = 0; i < n; i++) {
                 const json_t *value = json_array_get(values, n - 1 - i);
-                size_t ago = i * (size_t)ctl_number(lag, "step_ms") * BARS / HOUR_MSEC;
+                size_t ago = i * (size_t)integer_at(lag, "step_ms") * BARS / HOUR_MSEC;
 
                 if (ago < BARS && json_is_integer(value) &&
                     json_number_value(value) > levels[BARS - 1 - ago])
@@ -178,7 +175,7 @@ static void draw_lag(const json_t *lag, const json_t *node, struct sheet *s)
         for (size_t i = 0; peak > 0 && i < BARS; i++)
                 levels[i] /= peak;
         sheet_cell(s, CTL_DIM, LABEL_WIDTH, "Lag, 1 h");
-        sheet_cell(s, CTL_PLAIN, 12, ctl_string(node, "node"));
+        sheet_cell(s, CTL_PLAIN, 12, text_at(node, "node"));
         sheet_bars(s, levels, BARS);
         sheet_put(s, CTL_PLAIN, " peak %s", top_print_lag(node, (int64_t)peak, text));
         sheet_end_line(s);
@@ -186,12 +183,12 @@ static void draw_lag(const json_t *lag, const json_t *node, struct sheet *s)
 
 static void draw_check(const json_t *check, struct sheet *s)
 {
-        const char *state = ctl_string(check, "state");
+        const char *state = text_at(check, "state");
 
         sheet_cell(s, CTL_DIM, LABEL_WIDTH, "Check");
-        sheet_cell(s, CTL_PLAIN, 12, ctl_string(check, "name"));
+        sheet_cell(s, CTL_PLAIN, 12, text_at(check, "name"));
         sheet_cell(s, strcmp(state, "red") == 0 ? CTL_RED : CTL_PLAIN, 12, state);
-        sheet_put(s, CTL_PLAIN, "%s", ctl_string(check, "text"));
+        sheet_put(s, CTL_PLAIN, "%s", text_at(check, "text"));
         sheet_end_line(s);
 }
 

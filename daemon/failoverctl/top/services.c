@@ -7,7 +7,7 @@
 
 const char *top_print_lag(const json_t *node, int64_t lag, char ret[static 32])
 {
-        if (!ctl_has(node, "gtid"))
+        if (!has_value(node, "gtid"))
                 return ctl_print_bytes((uint64_t)lag, ret);
         (void)snprintf(ret, 32, "%" PRId64 " trx", lag);
         return ret;
@@ -20,7 +20,7 @@ static const json_t *problem_of(const struct top *t, const json_t *service)
         size_t i;
 
         json_array_foreach(json_object_get(t->feed.status, "problems"), i, problem)
-                if (strcmp(ctl_string(problem, "service"), ctl_string(service, "name")) == 0 &&
+                if (is_at(problem, "service", text_at(service, "name")) &&
                     (!worst || problem_severity(problem) > problem_severity(worst)))
                         worst = problem;
         return worst;
@@ -28,10 +28,10 @@ static const json_t *problem_of(const struct top *t, const json_t *service)
 
 static bool is_listed(const struct top *t, const json_t *service)
 {
-        return strcasestr(ctl_string(service, "name"), t->filter) ||
-               strcasestr(ctl_string(service, "holder"), t->filter) ||
-               strcasestr(ctl_string(problem_of(t, service), "severity"), t->filter) ||
-               strcasestr(ctl_string(problem_of(t, service), "code"), t->filter);
+        return strcasestr(text_at(service, "name"), t->filter) ||
+               strcasestr(text_at(service, "holder"), t->filter) ||
+               strcasestr(text_at(problem_of(t, service), "severity"), t->filter) ||
+               strcasestr(text_at(problem_of(t, service), "code"), t->filter);
 }
 
 /* A notice passes too quickly to move a row for it. */
@@ -63,12 +63,12 @@ void top_select(struct top *t, int by)
         int n = list_rows(t, rows), at = 0;
 
         for (int i = 0; i < n; i++)
-                if (strcmp(ctl_string(rows[i], "name"), t->service) == 0)
+                if (is_at(rows[i], "name", t->service))
                         at = i + by;
         if (at >= n)
                 at = n - 1;
         (void)snprintf(t->service, sizeof(t->service), "%s",
-                       n == 0 ? "" : ctl_string(rows[at < 0 ? 0 : at], "name"));
+                       n == 0 ? "" : text_at(rows[at < 0 ? 0 : at], "name"));
 }
 
 static void draw_state(const struct top *t, const json_t *service, struct sheet *s)
@@ -81,28 +81,27 @@ static void draw_state(const struct top *t, const json_t *service, struct sheet 
                 sheet_cell(s, CTL_GREEN, 9, "ok");
         else
                 sheet_cell(s, problem_severity(problem) == PROBLEM_CRITICAL ? CTL_RED : CTL_YELLOW,
-                           9, ctl_string(problem, "severity"));
+                           9, text_at(problem, "severity"));
 }
 
 static void draw_prospect(const json_t *service, struct sheet *s)
 {
         const json_t *prospect = json_object_get(service, "can_failover");
         const json_t *loss = json_object_get(service, "possible_loss");
-        const json_t *node = ctl_find(json_object_get(service, "nodes"), "node",
-                                      ctl_string(loss, "node"));
+        const json_t *node = ctl_node_in(service, text_at(loss, "node"));
         const char *lost = "";
         char amount[32];
 
-        if (!ctl_bool(prospect, "possible")) {
-                sheet_cell(s, CTL_YELLOW, 23, ctl_has(prospect, "possible") ? "no" : "unknown");
+        if (!bool_at(prospect, "possible")) {
+                sheet_cell(s, CTL_YELLOW, 23, has_value(prospect, "possible") ? "no" : "unknown");
                 return;
         }
         if (node)
-                lost = ctl_bool(loss, "promised")
+                lost = bool_at(loss, "promised")
                                ? "nothing"
-                               : top_print_lag(node, ctl_number(loss, "amount"), amount);
+                               : top_print_lag(node, integer_at(loss, "amount"), amount);
         sheet_put(s, CTL_PLAIN, "to ");
-        sheet_cell(s, CTL_PLAIN, 10, ctl_string(prospect, "successor"));
+        sheet_cell(s, CTL_PLAIN, 10, text_at(prospect, "successor"));
         sheet_cell(s, CTL_PLAIN, 10, lost);
 }
 
@@ -113,8 +112,8 @@ static int name_width(const struct top *t)
         const json_t *service;
 
         json_array_foreach(json_object_get(t->feed.status, "services"), i, service)
-                if (strlen(ctl_string(service, "name")) > width)
-                        width = strlen(ctl_string(service, "name"));
+                if (strlen(text_at(service, "name")) > width)
+                        width = strlen(text_at(service, "name"));
         return (int)width + 2;
 }
 
@@ -134,15 +133,15 @@ int top_draw_services(const struct top *t, struct sheet *s)
         for (int i = 0; i < n; i++) {
                 const json_t *service = rows[i];
 
-                s->is_selected = strcmp(ctl_string(service, "name"), t->service) == 0;
+                s->is_selected = is_at(service, "name", t->service);
                 if (s->is_selected)
                         selected = s->line;
-                sheet_cell(s, CTL_BOLD, width, ctl_string(service, "name"));
+                sheet_cell(s, CTL_BOLD, width, text_at(service, "name"));
                 draw_state(t, service, s);
                 sheet_cell(s, CTL_PLAIN, 11,
-                           ctl_has(service, "holder") ? ctl_string(service, "holder") : "none");
+                           has_value(service, "holder") ? text_at(service, "holder") : "none");
                 draw_prospect(service, s);
-                sheet_put(s, CTL_PLAIN, "%-20s", ctl_string(problem_of(t, service), "code"));
+                sheet_put(s, CTL_PLAIN, "%-20s", text_at(problem_of(t, service), "code"));
                 sheet_end_line(s);
         }
         s->is_selected = false;

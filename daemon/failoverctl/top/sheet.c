@@ -1,12 +1,11 @@
 /* Puts text on the screen of ncurses. */
-#include "daemon/failoverctl/top/sheet.h"
-
 #include <curses.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <wchar.h>
 
+#include "daemon/failoverctl/top/top.h"
 #include "election/base/charset.h"
 
 bool sheet_start_colors(void)

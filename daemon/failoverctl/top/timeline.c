@@ -8,7 +8,7 @@ static const char *time_of(const json_t *entry, char ret[static 32])
 {
         struct tm tm = { 0 };
 
-        if (!strptime(ctl_string(entry, "at"), "%Y-%m-%dT%H:%M:%S", &tm))
+        if (!strptime(text_at(entry, "at"), "%Y-%m-%dT%H:%M:%S", &tm))
                 return "";
         return top_print_time((uint64_t)timegm(&tm) * USEC_PER_SEC, ret);
 }
@@ -18,38 +18,38 @@ static void draw_step(const json_t *step, struct sheet *s)
         char took[32];
 
         s->column = 11;
-        sheet_cell(s, CTL_PLAIN, 12, ctl_string(step, "node"));
-        sheet_cell(s, CTL_PLAIN, 20, ctl_string(step, "name"));
-        sheet_put(s, CTL_PLAIN, "%8s", ctl_print_msec(ctl_number(step, "took_ms"), took));
-        sheet_put(s, CTL_RED, "%s", ctl_bool(step, "ok") ? "" : "  failed");
+        sheet_cell(s, CTL_PLAIN, 12, text_at(step, "node"));
+        sheet_cell(s, CTL_PLAIN, 20, text_at(step, "name"));
+        sheet_put(s, CTL_PLAIN, "%8s", ctl_print_msec(integer_at(step, "took_ms"), took));
+        sheet_put(s, CTL_RED, "%s", bool_at(step, "ok") ? "" : "  failed");
         sheet_end_line(s);
 }
 
 /* A takeover begins when the lease is free. Clients have also waited for its expiry. */
 static void describe_change(const json_t *change, char *ret, size_t size)
 {
-        const json_t *expiry = ctl_find(json_object_get(change, "steps"), "name", "lease_expiry");
+        const json_t *expiry = find_by(json_object_get(change, "steps"), "name", "lease_expiry");
         char waited[32], took[32];
 
         (void)snprintf(
-                ret, size, "%s is master after %s%s%s of takeover: %s", ctl_string(change, "node"),
-                expiry ? ctl_print_msec(ctl_number(expiry, "took_ms"), waited) : "",
+                ret, size, "%s is master after %s%s%s of takeover: %s", text_at(change, "node"),
+                expiry ? ctl_print_msec(integer_at(expiry, "took_ms"), waited) : "",
                 expiry ? " of lease expiry and " : "",
-                ctl_print_msec(ctl_number(change, "took_ms"), took), ctl_string(change, "text"));
+                ctl_print_msec(integer_at(change, "took_ms"), took), text_at(change, "text"));
 }
 
 static void draw_entry(const json_t *entry, struct sheet *s, bool is_detailed)
 {
         char text[2 * CTL_CELL_SIZE], at[32];
-        bool is_change = !ctl_has(entry, "kind");
+        bool is_change = !has_value(entry, "kind");
         const json_t *step;
         size_t i;
 
         if (is_change)
                 describe_change(entry, text, sizeof(text));
         else
-                (void)snprintf(text, sizeof(text), "%s, %s: %s", ctl_string(entry, "kind"),
-                               ctl_string(entry, "node"), ctl_string(entry, "text"));
+                (void)snprintf(text, sizeof(text), "%s, %s: %s", text_at(entry, "kind"),
+                               text_at(entry, "node"), text_at(entry, "text"));
         sheet_put(s, CTL_DIM, "%s  ", time_of(entry, at));
         if (!is_detailed) {
                 sheet_put(s, is_change ? CTL_BOLD : CTL_PLAIN, "%s", text);
@@ -74,7 +74,7 @@ void top_draw_history(const json_t *history, struct sheet *s, size_t n_max, bool
                                                      : NULL;
                 const json_t *event = n_events > 0 ? json_array_get(events, n_events - 1) : NULL;
 
-                if (change && strcmp(ctl_string(change, "at"), ctl_string(event, "at")) >= 0) {
+                if (change && strcmp(text_at(change, "at"), text_at(event, "at")) >= 0) {
                         draw_entry(change, s, is_detailed);
                         n_changes--;
                 } else {

@@ -138,7 +138,7 @@ static json_t *report_on(const struct example *e)
 
 static const json_t *failure_in(const json_t *report, const char *name)
 {
-        return ctl_find(json_object_get(report, "failures"), "failure", name);
+        return find_by(json_object_get(report, "failures"), "failure", name);
 }
 
 static void each_claim_needs_its_facts(void **state)
@@ -152,11 +152,10 @@ static void each_claim_needs_its_facts(void **state)
                 size_t k;
 
                 (void)snprintf(got, sizeof(got), "%s",
-                               failure ? ctl_string(failure, "stopped")
-                                       : ctl_string(report, "verdict"));
+                               failure ? text_at(failure, "stopped") : text_at(report, "verdict"));
                 json_array_foreach(json_object_get(failure, "findings"), k, f)
                         (void)snprintf(got + strlen(got), sizeof(got) - strlen(got), " %s",
-                                       ctl_string(f, "code"));
+                                       text_at(f, "code"));
                 if (strcmp(got, e->wanted) != 0)
                         fail_msg("example %zu: \"%s\" instead of \"%s\"", i, got, e->wanted);
         }
@@ -167,7 +166,7 @@ static void assert_text(const char *service, const char *topic, const char *want
         json_auto_t *report = report_on(&(struct example){ .service = service });
         const json_t *findings = json_object_get(failure_in(report, "machine_dead"), "findings");
 
-        assert_string_equal(ctl_string(ctl_find(findings, "topic", topic), "text"), wanted);
+        assert_string_equal(text_at(find_by(findings, "topic", topic), "text"), wanted);
 }
 
 static void sentences_have_the_granted_ttl_and_the_lag(void **state)

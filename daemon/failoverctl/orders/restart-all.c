@@ -7,17 +7,17 @@
 
 #include "daemon/failoverctl/ctl.h"
 #include "daemon/problems/problems.h"
+#include "election/base/status/facts.h"
+#include "election/base/words.h"
 
 #define POLL_INTERVAL (100 * USEC_PER_MSEC)
 #define RESTART_TIMEOUT (3600 * USEC_PER_SEC) /* of one node, with its checkpoint */
 #define RETURN_TIMEOUT (60 * USEC_PER_SEC) /* until a restarted standby is fit again */
 
-/* NULL if the member here does not answer, or has no such service. It lives as long as @ret_answer. */
-static const json_t *ask_service(struct ctl *c, struct ctl_answer *ret_answer)
+/* NULL if the member here does not answer, or has no such service. */
+static const json_t *fetch_service(struct ctl *c)
 {
-        ctl_ask_one(c, 0, &(struct ctl_question){ .path = "/v1/status" }, ret_answer);
-        return ctl_find(json_object_get(ret_answer->body, "services"), "name",
-                        c->options.arguments[0]);
+        return ctl_service_in(ctl_fetch_status_here(c), c->options.arguments[0]);
 }
 
 static enum ctl_exit tell(const struct ctl *c, const char *node, enum ctl_exit exit_status,
@@ -42,19 +42,18 @@ static bool look(struct ctl *c, const json_t *service, const char *name, usec_t 
                  enum ctl_exit *ret)
 {
         const json_t *restart = json_object_get(service, "restart");
-        const json_t *node = ctl_find(json_object_get(service, "nodes"), "node", name);
-        const char *stage = ctl_string(restart, "stage");
-        bool is_back = ctl_bool(node, "healthy") &&
-                       (ctl_bool(node, "streaming") ||
-                        strcmp(ctl_string(service, "holder"), name) == 0);
+        const json_t *node = ctl_node_in(service, name);
+        const char *stage = text_at(restart, "stage");
+        bool is_back = bool_at(node, "healthy") &&
+                       (bool_at(node, "streaming") || is_at(service, "holder", name));
 
-        if (strcmp(ctl_string(restart, "node"), name) != 0)
+        if (!is_at(restart, "node", name))
                 *ret = tell(c, name, CTL_NO,
                             "no answer; check that failoverd runs there and has the same version");
         else if (strcmp(stage, "failed") == 0)
-                *ret = tell(c, name, CTL_NO, ctl_string(restart, "text"));
+                *ret = tell(c, name, CTL_NO, text_at(restart, "text"));
         else if (strcmp(stage, "ok") == 0 && is_back)
-                *ret = tell(c, name, CTL_YES, ctl_string(restart, "text"));
+                *ret = tell(c, name, CTL_YES, text_at(restart, "text"));
         else if (strcmp(stage, "ok") == 0 && *deadline > ctl_now() + RETURN_TIMEOUT)
                 *deadline = ctl_now() + RETURN_TIMEOUT;
         return *ret != CTL_TIMED_OUT;
@@ -77,11 +76,9 @@ static enum ctl_exit restart_one(struct ctl *c, const char *name)
                 return exit_status;
         exit_status = CTL_TIMED_OUT;
         while (ctl_now() < deadline) {
-                const json_t *service = ask_service(c, &a);
-                bool has_ended = service && look(c, service, name, &deadline, &exit_status);
+                const json_t *service = fetch_service(c);
 
-                ctl_answer_done(&a);
-                if (has_ended)
+                if (service && look(c, service, name, &deadline, &exit_status))
                         return exit_status;
                 ctl_pause(POLL_INTERVAL);
         }
@@ -93,68 +90,74 @@ static const char *why_skipped(const json_t *service, const json_t *node)
 {
         if (problems_node_is_silent(service, node))
                 return "skipped, because failoverd does not answer there";
-        if (ctl_has(node, "delay_ms"))
+        if (has_value(node, "delay_ms"))
                 return "skipped, because it is a delayed standby";
-        if (ctl_bool(node, "other_database") || strcmp(ctl_string(node, "database"), "absent") == 0)
+        if (bool_at(node, "other_database") || is_at(node, "database", "absent"))
                 return "skipped, because it is not cloned yet";
         return NULL;
 }
 
-/* The five limits of a standby all begin like this. */
+/* Whether one of the settings that a standby cannot have lower than its master needs a restart. */
 static bool awaits_limit(const json_t *node)
 {
-        return strstr(ctl_string(node, "pending_restart"), "max_") != NULL;
+        static const char *const limits[] = {
+                "max_connections", "max_locks_per_transaction", "max_prepared_transactions",
+                "max_wal_senders", "max_worker_processes",
+        };
+        char list[FACT_TEXT_SIZE], *rest = list;
+        const char *name;
+
+        words_print(list, sizeof(list), "%s", text_at(node, "pending_restart"));
+        if (words_are_cut(list))
+                return true; /* the rest may have one */
+        while ((name = strsep(&rest, ", ")))
+                for (size_t i = 0; i < sizeof(limits) / sizeof(limits[0]); i++)
+                        if (strcmp(name, limits[i]) == 0)
+                                return true;
+        return false;
 }
 
 /* Whether that still holds by a probe of @name that is newer than @since, while it streams. */
 static bool still_awaits_limit(struct ctl *c, const char *name, usec_t since)
 {
         usec_t deadline = ctl_now() + RETURN_TIMEOUT;
-        bool awaits = false, is_known = false;
 
-        while (!is_known && ctl_now() < deadline) {
+        for (; ctl_now() < deadline; ctl_pause(POLL_INTERVAL)) {
                 usec_t passed = ctl_now() - since;
-                struct ctl_answer a;
-                const json_t *node = ctl_find(json_object_get(ask_service(c, &a), "nodes"), "node",
-                                              name);
-                const json_t *probe = json_object_get(json_object_get(node, "proofs"), "settings");
+                const json_t *node = ctl_node_in(fetch_service(c), name);
+                const json_t *probe = value_at(node, "proofs.settings");
 
-                is_known = ctl_bool(node, "streaming") &&
-                           strcmp(ctl_string(probe, "state"), "pending") != 0 &&
-                           (usec_t)ctl_number(probe, "age_ms") * USEC_PER_MSEC < passed;
-                awaits = is_known && awaits_limit(node);
-                ctl_answer_done(&a);
-                if (!is_known)
-                        ctl_pause(POLL_INTERVAL);
+                if (bool_at(node, "streaming") && !is_at(probe, "state", "pending") &&
+                    (usec_t)integer_at(probe, "age_ms") * USEC_PER_MSEC < passed)
+                        return awaits_limit(node);
         }
-        return awaits;
+        return false;
 }
 
 static enum ctl_exit restart_master(struct ctl *c, const char *master)
 {
-        struct ctl_answer a;
-        const json_t *service = ask_service(c, &a);
+        json_t *service = json_deep_copy(fetch_service(c)); /* outlives the next status */
         const json_t *nodes = json_object_get(service, "nodes"), *node;
-        const json_t *before = ctl_find(nodes, "node", master);
-        bool may_lower = ctl_has(before, "settings") && awaits_limit(before);
+        const json_t *before = find_by(nodes, "node", master);
+        bool may_lower = has_value(before, "settings") && awaits_limit(before);
         enum ctl_exit exit_status = restart_one(c, master);
         usec_t since = ctl_now();
         size_t i;
 
         json_array_foreach(nodes, i, node) {
-                const char *name = ctl_string(node, "node");
+                const char *name = text_at(node, "node");
 
                 if (exit_status == CTL_YES && may_lower && node != before &&
                     !why_skipped(service, node) && still_awaits_limit(c, name, since))
                         exit_status = restart_one(c, name);
         }
-        ctl_answer_done(&a);
+        json_decref(service);
         return exit_status;
 }
 
 static bool is_protected(const json_t *service)
 {
-        return ctl_bool(json_object_get(service, "replication"), "protected");
+        return bool_at(service, "replication.protected");
 }
 
 /* A standby that has restarted cannot take over until it is synchronous again. */
@@ -162,11 +165,7 @@ static bool await_protection(struct ctl *c)
 {
         for (usec_t deadline = ctl_now() + RETURN_TIMEOUT; ctl_now() < deadline;
              ctl_pause(POLL_INTERVAL)) {
-                struct ctl_answer a;
-                bool is_done = is_protected(ask_service(c, &a));
-
-                ctl_answer_done(&a);
-                if (is_done)
+                if (is_protected(fetch_service(c)))
                         return true;
         }
         return false;
@@ -174,18 +173,18 @@ static bool await_protection(struct ctl *c)
 
 static enum ctl_exit restart_each(struct ctl *c, const json_t *service)
 {
-        const char *master = ctl_string(service, "holder");
+        const char *master = text_at(service, "holder");
         const json_t *node;
         size_t i;
 
-        if (!ctl_bool(service, "database") || master[0] == '\0') {
+        if (!bool_at(service, "database") || master[0] == '\0') {
                 fprintf(stderr,
                         "failoverctl: %s is not a database service, or has no master; see \"failoverctl status\"\n",
                         c->options.arguments[0]);
                 return CTL_REFUSED;
         }
         json_array_foreach(json_object_get(service, "nodes"), i, node) {
-                const char *name = ctl_string(node, "node");
+                const char *name = text_at(node, "node");
                 enum ctl_exit exit_status = CTL_YES;
 
                 if (strcmp(name, master) == 0)
@@ -205,11 +204,10 @@ static enum ctl_exit restart_each(struct ctl *c, const json_t *service)
 
 enum ctl_exit ctl_restart_all(struct ctl *c)
 {
-        struct ctl_answer a;
-        const json_t *service = ask_service(c, &a);
-        enum ctl_exit exit_status = a.status == 200 ? restart_each(c, service)
-                                                    : ctl_complain(c, &a);
+        json_t *service = json_deep_copy(fetch_service(c)); /* outlives the next status */
+        enum ctl_exit exit_status = c->status.status == 200 ? restart_each(c, service)
+                                                            : ctl_complain(c, &c->status);
 
-        ctl_answer_done(&a);
+        json_decref(service);
         return exit_status;
 }

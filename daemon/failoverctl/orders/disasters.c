@@ -1,0 +1,221 @@
+/* promote and secede: the ways on after a site or a majority is lost. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "daemon/failoverctl/orders/orders.h"
+
+#define PROMOTION_PATIENCE (60 * USEC_PER_SEC) /* for a dead replication connection to end */
+#define PROMOTION_RETRY USEC_PER_SEC /* each attempt is in the audit log */
+
+/* A leader takes some seconds to notice that its upstream is gone, and a lost leader to be replaced. */
+static enum ctl_exit request_promotion(struct waiting *w)
+{
+        char url[CTL_URL_SIZE];
+
+        order_url(url, w->service, "promote");
+        for (bool is_first = true;; is_first = false) {
+                _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+
+                order_ask(w->c, CTL_POST, url, &a);
+                if (!bool_at(a.body, "refused") || waiting_elapsed(w) >= PROMOTION_PATIENCE ||
+                    waiting_is_late(w) || !bool_at(waiting_fetch(w), "standby_cluster"))
+                        return order_was_accepted(&a) ? CTL_YES : ctl_complain(w->c, &a);
+                if (is_first && !w->c->options.json) {
+                        waiting_begin_line(w);
+                        printf("waiting: %s\n", text_at(a.body, "error"));
+                        (void)fflush(stdout); /* for people who watch */
+                }
+                ctl_pause(PROMOTION_RETRY);
+        }
+}
+
+static enum ctl_exit await_writable(struct waiting *w)
+{
+        char text[256];
+
+        for (; !waiting_is_late(w); ctl_pause(POLL_INTERVAL)) {
+                const json_t *service = waiting_fetch(w);
+                const json_t *master = ctl_node_in(service, text_at(service, "holder"));
+
+                waiting_show_progress(w, service);
+                if (!is_at(master, "state", "master") || !bool_at(master, "may_write"))
+                        continue;
+                (void)snprintf(text, sizeof(text), "%s is the master of %s, on timeline %" PRId64,
+                               text_at(master, "node"), w->service, integer_at(master, "timeline"));
+                return waiting_end(w, CTL_YES, text);
+        }
+        return waiting_end_late(w);
+}
+
+/* What only the operator can do about the old side. */
+static enum ctl_exit remind(const struct ctl *c, enum ctl_exit exit_status, const char *text)
+{
+        if (exit_status == CTL_YES)
+                fputs(text, c->options.json ? stderr : stdout);
+        return exit_status;
+}
+
+enum ctl_exit ctl_promote(struct ctl *c)
+{
+        struct waiting w;
+        enum ctl_exit exit_status;
+
+        if (!ctl_is_confirmed(
+                    c,
+                    "Commits that have not arrived here will be lost. Is the old primary off, and will it stay off?",
+                    "this loses all commits that have not arrived here, and the old primary must stay off"))
+                return CTL_REFUSED;
+        w = waiting_begin(c, SETUP_TIMEOUT);
+        waiting_for_cluster(&w);
+        exit_status = request_promotion(&w);
+        return remind(
+                c, exit_status == CTL_YES ? await_writable(&w) : exit_status,
+                "Keep clients away from the old site, and disable the start of its databases or of failoverd there.\n"
+                "If it runs failoverd, it stops for good when this cluster reaches it through the option upstream,\n"
+                "so leave that option as it is. Until then it accepts writes if it boots.\n");
+}
+
+static void tell_given_up(const json_t *status, const json_t *service)
+{
+        const char *here = text_at(status, "node"), *master = text_at(service, "holder");
+        const json_t *own = ctl_node_in(service, here), *member;
+        size_t i;
+
+        printf("%s will be the only member of the cluster, and the master of %s. You will lose:\n- the members",
+               here, text_at(service, "name"));
+        json_array_foreach(json_object_get(status, "members"), i, member)
+                if (!is_at(member, "name", here))
+                        printf(" %s", text_at(member, "name"));
+        printf(", which must stay off until they are added again\n"
+               "- changes of keys and accounts that have not arrived here\n");
+        if (!bool_at(service, "database") || strcmp(master, here) == 0)
+                return;
+        printf("- all commits that have not arrived here");
+        if (has_value(own, "lsn") && is_at(own, "database", "running"))
+                printf("; this database is at %s", text_at(own, "lsn"));
+        if (has_value(ctl_node_in(service, master), "lsn"))
+                printf(", and %s last reported %s", master,
+                       text_at(ctl_node_in(service, master), "lsn"));
+        putchar('\n');
+        if (is_at(service, "replication.mode", "strict"))
+                puts("With replication = strict, commits wait until there is a standby again.");
+}
+
+static enum ctl_exit confirm_secession(struct waiting *w)
+{
+        enum ctl_exit exit_status = CTL_YES;
+        const json_t *service = waiting_fetch(w), *status = w->c->status.body;
+        const json_t *own = ctl_node_in(service, text_at(status, "node"));
+
+        if (w->c->status.status != 200)
+                exit_status = ctl_complain(w->c, &w->c->status);
+        else if (!own)
+                exit_status = waiting_end(w, CTL_REFUSED,
+                                          "this node is not a member of that service");
+        else if (is_at(own, "database", "absent"))
+                exit_status = waiting_end(w, CTL_REFUSED, "this node has no database");
+        else if (!w->c->options.json && !has_value(status, "raft.leader"))
+                tell_given_up(status, service);
+        (void)fflush(stdout); /* before the question */
+        if (exit_status == CTL_YES &&
+            !ctl_is_confirmed(w->c, "Are all other members off, and will they stay off?",
+                              "there will be two masters if another member still runs"))
+                return CTL_REFUSED;
+        return exit_status;
+}
+
+/* Whether the service needs an order now to come to this node, which is the only member; @url is that order. */
+static bool needs_order(struct waiting *w, const json_t *status, char url[static CTL_URL_SIZE])
+{
+        const json_t *service = ctl_service_in(status, w->service),
+                     *raft = json_object_get(status, "raft");
+        const json_t *own = ctl_node_in(service, text_at(status, "node"));
+        bool is_ready;
+
+        if (!bool_at(raft, "current") || !has_value(raft, "leader"))
+                return false;
+        if (bool_at(service, "paused") || bool_at(service, "master_kept")) {
+                order_url(url, w->service, "resume");
+                ctl_url_add(url, "master", "off");
+                return true;
+        }
+        /* A database that recovers from a crash takes longer than the order would wait. */
+        is_ready = is_at(service, "lease", "free") && w->epoch != integer_at(service, "epoch") &&
+                   (!bool_at(service, "database") || is_at(own, "database", "running"));
+        if (!is_ready && !is_at(service, "lease", "unused"))
+                return false;
+        w->epoch = integer_at(service, "epoch");
+        order_url(url, w->service, "failover");
+        ctl_url_add(url, "to", text_at(status, "node"));
+        return true;
+}
+
+/* The node may take the free lease by itself before the order arrives, so only a lease that stays free is a failure. */
+static enum ctl_exit take_over_alone(struct waiting *w)
+{
+        char url[CTL_URL_SIZE], text[256];
+        enum ctl_exit exit_status = CTL_YES;
+
+        for (; !waiting_is_late(w); ctl_pause(POLL_INTERVAL)) {
+                const json_t *service = waiting_fetch(w), *status = w->c->status.body;
+
+                waiting_show_progress(w, service);
+                if (needs_order(w, status, url))
+                        exit_status = order_post(w->c, url);
+                else if (has_value(status, "raft.leader") &&
+                         setup_is_master_here(status, service, text))
+                        return waiting_end(w, CTL_YES, text);
+                if (exit_status != CTL_YES ||
+                    (is_at(service, "lease", "free") && move_has_ended(w, &exit_status)))
+                        return exit_status;
+        }
+        return waiting_end_late(w);
+}
+
+/* With a quorum that is as it should be, and the daemon refuses. */
+static bool streams_without_quorum(struct waiting *w)
+{
+        const json_t *service = waiting_fetch(w), *status = w->c->status.body;
+        const json_t *own = ctl_node_in(service, text_at(status, "node"));
+
+        return bool_at(own, "streaming") && has_value(own, "upstream") &&
+               !has_value(status, "raft.leader");
+}
+
+/* A master that still feeds this database is not off. A dead connection takes some seconds to end. */
+static bool is_master_gone(struct waiting *w)
+{
+        while (streams_without_quorum(w)) {
+                if (waiting_elapsed(w) >= PROMOTION_PATIENCE || waiting_is_late(w))
+                        return false;
+                ctl_pause(POLL_INTERVAL);
+        }
+        return true;
+}
+
+enum ctl_exit ctl_secede(struct ctl *c)
+{
+        struct waiting w = waiting_begin(c, SETUP_TIMEOUT);
+        enum ctl_exit exit_status;
+
+        if (c->conf && conf_uses_etcd(c->conf))
+                return waiting_end(
+                        &w, CTL_REFUSED,
+                        "this cluster uses etcd, so its last node needs no secession; see docs/etcd.md");
+        waiting_for_cluster(&w);
+        exit_status = confirm_secession(&w);
+        if (exit_status != CTL_YES)
+                return exit_status;
+        w.began = ctl_now();
+        if (!is_master_gone(&w))
+                return waiting_end(
+                        &w, CTL_REFUSED,
+                        "this database still replicates from the master; power the master off, and try again");
+        w.before = move_result_number(&w);
+        exit_status = order_post(c, "/v1/secede");
+        return remind(
+                c, exit_status == CTL_YES ? take_over_alone(&w) : exit_status,
+                "Keep the former members off, or apart from clients, until they can reach this node. They stop for good\n"
+                "then; before that, a majority of them would elect a second master. To reuse one, move its\n"
+                "directory raft away, and run failoverctl member add.\n");
+}

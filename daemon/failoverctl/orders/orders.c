@@ -1,0 +1,206 @@
+/* Sends an order to the member here, and shows how it goes on. */
+#include "daemon/failoverctl/orders/orders.h"
+
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "daemon/problems/problems.h"
+
+#define START_MAX                                                                                  \
+        (10 *                                                                                      \
+         USEC_PER_SEC) /* until a member that was just started knows what the cluster has decided */
+
+void order_url(char url[static CTL_URL_SIZE], const char *service, const char *verb)
+{
+        (void)snprintf(url, CTL_URL_SIZE, "/v1/services/"); /* fits */
+        ctl_url_append(url, service, false);
+        ctl_url_append(url, "/", true);
+        ctl_url_append(url, verb, false);
+}
+
+void order_ask(struct ctl *c, enum ctl_method method, const char *url, struct ctl_answer *ret)
+{
+        ctl_ask_one(c, 0, &(struct ctl_question){ .method = method, .path = url }, ret);
+}
+
+bool order_was_accepted(const struct ctl_answer *a)
+{
+        return a->status == 202 || a->status == 200;
+}
+
+enum ctl_exit order_post(struct ctl *c, const char *url)
+{
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+
+        order_ask(c, CTL_POST, url, &a);
+        return order_was_accepted(&a) ? CTL_YES : ctl_complain(c, &a);
+}
+
+enum ctl_exit order_send(struct ctl *c, const char *verb, const char *done)
+{
+        char url[CTL_URL_SIZE];
+        enum ctl_exit exit_status = CTL_YES;
+        struct ctl_answer a;
+
+        order_url(url, c->options.arguments[0], verb);
+        if (c->options.to)
+                ctl_url_add(url, "to", c->options.to);
+        if (c->options.at != 0) {
+                char seconds[24];
+
+                (void)snprintf(seconds, sizeof(seconds), "%" PRIu64, c->options.at);
+                ctl_url_add(url, "at", seconds);
+        }
+        if (c->options.master_is_off)
+                ctl_url_add(url, "master", "off");
+        order_ask(c, CTL_POST, url, &a);
+        if (!order_was_accepted(&a))
+                exit_status = ctl_complain(c, &a);
+        else if (done && c->options.json)
+                ctl_print_json(a.body);
+        else if (done)
+                printf("%s %s%s%s\n", c->options.arguments[0], done,
+                       has_value(a.body, "text") ? ": " : "", text_at(a.body, "text"));
+        ctl_answer_done(&a);
+        return exit_status;
+}
+
+enum ctl_exit ctl_cancel(struct ctl *c)
+{
+        return order_send(c, "cancel", "no longer has a pending operation");
+}
+
+bool ctl_is_confirmed(const struct ctl *c, const char *question, const char *risk)
+{
+        char line[16];
+
+        if (c->options.yes)
+                return true;
+        if (!isatty(STDIN_FILENO)) {
+                fprintf(stderr, "failoverctl: %s; repeat with --yes to confirm\n", risk);
+                return false;
+        }
+        printf("%s Type \"yes\": ", question);
+        (void)fflush(stdout); /* for people who watch */
+        return fgets(line, sizeof(line), stdin) && strcmp(line, "yes\n") == 0;
+}
+
+/* Following. */
+
+struct waiting waiting_begin(struct ctl *c, usec_t timeout)
+{
+        return (struct waiting){ .c = c,
+                                 .service = c->options.arguments[0],
+                                 .began = ctl_now(),
+                                 .timeout = c->options.timeout ? c->options.timeout : timeout };
+}
+
+const json_t *waiting_fetch(struct waiting *w)
+{
+        return ctl_service_in(ctl_fetch_status_here(w->c), w->service);
+}
+
+usec_t waiting_elapsed(const struct waiting *w)
+{
+        return ctl_now() - w->began;
+}
+
+bool waiting_is_late(const struct waiting *w)
+{
+        return waiting_elapsed(w) >= w->timeout;
+}
+
+void waiting_begin_line(struct waiting *w)
+{
+        if (w->is_open)
+                fputs("\r\033[K", stdout);
+        w->is_open = false;
+        printf("%8.3f s  ", (double)waiting_elapsed(w) / USEC_PER_SEC);
+}
+
+/* What the next master waits for, or keeps a database from running, if that is known. */
+static const char *trouble_of(const json_t *node)
+{
+        const char *database = text_at(node, "database");
+
+        return is_at(node, "state", "promoting") || strcmp(database, "down") == 0 ||
+                               strcmp(database, "crashed") == 0
+                       ? text_at(node, "reason")
+                       : "";
+}
+
+static const char *state_of(const json_t *service, const json_t *node)
+{
+        if (!bool_at(node, "known"))
+                return "unknown";
+        return problems_node_is_silent(service, node) ? "silent"
+                                                      : ctl_state_words(text_at(node, "state"));
+}
+
+void waiting_show_progress(struct waiting *w, const json_t *service)
+{
+        char states[sizeof(w->seen)] = "";
+        const json_t *node;
+        size_t i;
+
+        json_array_foreach(json_object_get(service, "nodes"), i, node) {
+                size_t n = strlen(states);
+
+                (void)snprintf(states + n, sizeof(states) - n, "%s%s %s%s%s", n > 0 ? ", " : "",
+                               text_at(node, "node"), state_of(service, node),
+                               *trouble_of(node) ? ": " : "", trouble_of(node));
+        }
+        if (!states[0] || strcmp(states, w->seen) == 0)
+                return; /* nothing new, or nobody answered */
+        memcpy(w->seen, states, sizeof(states));
+        if (!w->c->options.json) {
+                waiting_begin_line(w);
+                puts(states);
+        }
+        (void)fflush(stdout); /* for people who watch; the end is checked by the exit status */
+}
+
+void waiting_for_cluster(struct waiting *w)
+{
+        for (; !waiting_is_late(w) && waiting_elapsed(w) < START_MAX; ctl_pause(POLL_INTERVAL)) {
+                const json_t *service = waiting_fetch(w), *status = w->c->status.body;
+
+                if (w->c->status.status != 200)
+                        return;
+                if (bool_at(status, "raft.current") &&
+                    !(w->needs_positions && ctl_awaits_position(service)))
+                        return;
+        }
+}
+
+enum ctl_exit waiting_end(struct waiting *w, enum ctl_exit exit_status, const char *text)
+{
+        if (w->c->options.json) {
+                json_t *o = json_pack("{s:s, s:b, s:s, s:I, s:i}", "service", w->service, "ok",
+                                      exit_status == CTL_YES, "text", text, "took_ms",
+                                      (json_int_t)(waiting_elapsed(w) / USEC_PER_MSEC), "exit",
+                                      (int)exit_status);
+
+                ctl_print_json(o);
+                json_decref(o);
+        } else if (exit_status == CTL_YES) {
+                waiting_begin_line(w);
+                ctl_print_colored(w->c, stdout, CTL_GREEN, "%s", text);
+                putchar('\n');
+        } else {
+                if (w->is_open)
+                        putchar('\n');
+                (void)fflush(stdout); /* before the reason, where both go to one place */
+                fprintf(stderr, "failoverctl: %s (after %.3f s)\n", text,
+                        (double)waiting_elapsed(w) / USEC_PER_SEC);
+        }
+        return exit_status;
+}
+
+enum ctl_exit waiting_end_late(struct waiting *w)
+{
+        return waiting_end(
+                w, CTL_TIMED_OUT,
+                "timed out; the operation may still complete: see \"failoverctl status\"");
+}

@@ -1,0 +1,64 @@
+/* What the commands share that send an order and wait for its end. */
+#pragma once
+
+#include "daemon/failoverctl/ctl.h"
+
+#define SETUP_TIMEOUT (USEC_PER_SEC * 3600 * 24)
+#define POLL_INTERVAL (50 * USEC_PER_MSEC)
+#define LOSS "this can lose data that the new master does not have"
+
+/* An order that is being carried out, as this program follows it. */
+struct waiting {
+        struct ctl *c;
+        const char *service;
+        usec_t began;
+        usec_t timeout;
+        int64_t epoch; /* of the mastership when it was ordered */
+        int64_t before; /* number of the last result, or of the last step, before the order */
+        const char *step; /* that carries it out, and may end another one; NULL: any */
+        const char *command; /* the name for that step in a failure; NULL: its own */
+        bool needs_positions; /* of the databases, to compare them before the order */
+        char seen[512]; /* states as they were last shown */
+        int64_t said; /* number of the agent's last line that was shown */
+        bool is_open; /* the cursor stands behind a figure that will be replaced */
+        usec_t figure_at; /* when one was last shown */
+        usec_t unhealthy_since; /* of the restarted database, or 0 */
+};
+
+/* orders.c */
+
+void order_url(char url[static CTL_URL_SIZE], const char *service, const char *verb);
+/* Orders go to the member here (or to the one that --endpoint names): others refuse them. */
+void order_ask(struct ctl *c, enum ctl_method method, const char *url, struct ctl_answer *ret);
+bool order_was_accepted(const struct ctl_answer *a);
+/* Complains if the order is not accepted. */
+enum ctl_exit order_post(struct ctl *c, const char *url);
+/* Sends an order that is done at once. Without @done, only a failure is printed. */
+enum ctl_exit order_send(struct ctl *c, const char *verb, const char *done);
+/* Starts the clock for the service that the command line names. --timeout overrides @timeout. */
+struct waiting waiting_begin(struct ctl *c, usec_t timeout);
+/* Fetches the status here. Returns the service in it, or NULL; see ctl_fetch_status_here(). */
+const json_t *waiting_fetch(struct waiting *w);
+usec_t waiting_elapsed(const struct waiting *w);
+bool waiting_is_late(const struct waiting *w);
+/* Begins a line of progress, with the time. */
+void waiting_begin_line(struct waiting *w);
+/* A line whenever the states of the nodes have changed. */
+void waiting_show_progress(struct waiting *w, const json_t *service);
+/* The member here may have been started by the command before this one. If it takes longer, its answer says why. */
+void waiting_for_cluster(struct waiting *w);
+/* Prints the last line, and returns @exit_status. */
+enum ctl_exit waiting_end(struct waiting *w, enum ctl_exit exit_status, const char *text);
+enum ctl_exit waiting_end_late(struct waiting *w);
+
+/* moves.c */
+
+/* The index of the last result of a move. */
+int64_t move_result_number(struct waiting *w);
+/* Returns whether the order has ended, with the exit status. */
+bool move_has_ended(struct waiting *w, enum ctl_exit *ret);
+
+/* setup.c */
+
+/* Whether this node serves as the master; @text says so in either case. */
+bool setup_is_master_here(const json_t *status, const json_t *service, char text[static 256]);

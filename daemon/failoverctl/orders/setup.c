@@ -1,0 +1,267 @@
+/* bootstrap, restore, clone, restart. The end of their step shows in the status of this node. */
+#include <string.h>
+#include <unistd.h>
+
+#include "daemon/failoverctl/machine/manager.h"
+#include "daemon/failoverctl/orders/orders.h"
+#include "daemon/problems/problems.h"
+
+#define FIGURE_INTERVAL (10 * USEC_PER_SEC)
+#define UNHEALTHY_MAX (10 * USEC_PER_SEC) /* of a restarted standby that is no longer rejoining */
+
+static int64_t step_number(const json_t *service)
+{
+        return integer_at(service, "step_here.number");
+}
+
+/* Whether @service is as it was ordered; the text for people is written into @text. */
+typedef bool is_set_up(const json_t *status, const json_t *service, char text[static 256]);
+
+bool setup_is_master_here(const json_t *status, const json_t *service, char text[static 256])
+{
+        const char *here = text_at(status, "node");
+
+        (void)snprintf(text, 256, "%s is the %s %s", here,
+                       bool_at(service, "standby_cluster") ? "leader of the standby cluster"
+                                                           : "master of",
+                       text_at(service, "name"));
+        return is_at(service, "holder", here) &&
+               is_at(ctl_node_in(service, here), "state", "master");
+}
+
+static bool is_recovered_here(const json_t *status, const json_t *service, char text[static 256])
+{
+        (void)status;
+        (void)snprintf(text, 256,
+                       "to make this database the master, run: failoverctl restore %s --open",
+                       text_at(service, "name"));
+        return true;
+}
+
+static bool is_streaming_here(const json_t *status, const json_t *service, char text[static 256])
+{
+        const char *here = text_at(status, "node");
+        const json_t *node = ctl_node_in(service, here);
+
+        (void)snprintf(text, 256, "%s streams from %s", here, text_at(node, "upstream"));
+        return bool_at(node, "streaming") && bool_at(node, "healthy");
+}
+
+static bool is_restarted_here(const json_t *status, const json_t *service, char text[static 256])
+{
+        const json_t *step = json_object_get(service, "step_here");
+        const char *here = text_at(status, "node"), *master = text_at(service, "holder");
+        const json_t *node = ctl_node_in(service, here);
+        bool follows = master[0] && strcmp(master, here) != 0;
+
+        (void)snprintf(text, 256, "the database on %s has restarted: %s", here,
+                       text_at(step, "text"));
+        return !follows || (bool_at(node, "streaming") && bool_at(node, "healthy"));
+}
+
+/* A step has ended since the order, and not just one that had to make way for it. */
+static bool has_ended(const struct waiting *w, const json_t *service)
+{
+        bool is_ours = !w->step || is_at(service, "step_here.name", w->step);
+
+        return step_number(service) > w->before + (is_ours ? 0 : 1);
+}
+
+/* Without that, all may be as it was before the order. */
+static bool has_succeeded(const struct waiting *w, const json_t *service)
+{
+        return has_ended(w, service) && bool_at(service, "step_here.ok");
+}
+
+/* The step itself has ended, and badly. */
+static bool has_failed(const struct waiting *w, const json_t *service, char text[static 256])
+{
+        const json_t *step = json_object_get(service, "step_here");
+
+        if (!has_ended(w, service) || bool_at(step, "ok"))
+                return false;
+        (void)snprintf(text, 256, "%s failed: %s", w->command ? w->command : text_at(step, "name"),
+                       text_at(step, "text"));
+        return true;
+}
+
+/* The restart is over, but waiting will not make the standby healthy. */
+static bool stays_unhealthy(struct waiting *w, const json_t *status, const json_t *service,
+                            char text[static 256])
+{
+        const char *here = text_at(status, "node");
+        const json_t *node = ctl_node_in(service, here);
+        const char *reason = text_at(node, "reason");
+
+        if (!has_succeeded(w, service) || !is_at(node, "database", "running") ||
+            bool_at(node, "healthy") || problems_node_has(node, CONDITION_REJOINING)) {
+                w->unhealthy_since = 0;
+                return false;
+        }
+        if (w->unhealthy_since == 0)
+                w->unhealthy_since = ctl_now();
+        (void)snprintf(text, 256, "the database on %s has restarted, but is unhealthy%s%s", here,
+                       reason[0] ? ": " : "", reason);
+        return ctl_now() - w->unhealthy_since >= UNHEALTHY_MAX;
+}
+
+/* A figure stays on its line on a terminal, and comes seldom elsewhere. */
+static void show_figure(struct waiting *w, const char *text)
+{
+        bool is_terminal = isatty(STDOUT_FILENO);
+
+        if (!is_terminal && w->figure_at != 0 && ctl_now() - w->figure_at < FIGURE_INTERVAL)
+                return;
+        w->figure_at = ctl_now();
+        waiting_begin_line(w);
+        fputs(text, stdout);
+        if (!is_terminal)
+                putchar('\n');
+        w->is_open = is_terminal;
+}
+
+/* What the agent here has said since the last look; only counted, unless @show. */
+static void hear_agent(struct waiting *w, bool show)
+{
+        char url[CTL_URL_SIZE];
+        struct ctl_answer a;
+        const json_t *line;
+        size_t i;
+
+        order_url(url, w->service, "progress");
+        order_ask(w->c, CTL_GET, url, &a);
+        json_array_foreach(json_object_get(a.body, "lines"), i, line) {
+                if (integer_at(line, "number") <= w->said)
+                        continue;
+                w->said = integer_at(line, "number");
+                if (!show || w->c->options.json)
+                        continue;
+                if (bool_at(line, "passing")) {
+                        show_figure(w, text_at(line, "text"));
+                } else {
+                        waiting_begin_line(w);
+                        puts(text_at(line, "text"));
+                }
+        }
+        (void)fflush(stdout); /* for people who watch */
+        ctl_answer_done(&a);
+}
+
+static enum ctl_exit follow_set_up(struct waiting *w, is_set_up *is_done)
+{
+        char text[256];
+
+        for (; !waiting_is_late(w); ctl_pause(POLL_INTERVAL)) {
+                const json_t *service = waiting_fetch(w), *status = w->c->status.body;
+
+                hear_agent(w, true);
+                waiting_show_progress(w, service);
+                if (!service)
+                        continue;
+                if (has_succeeded(w, service) && is_done(status, service, text))
+                        return waiting_end(w, CTL_YES, text);
+                if (has_failed(w, service, text) ||
+                    (is_done == is_restarted_here && stays_unhealthy(w, status, service, text)))
+                        return waiting_end(w, CTL_NO, text);
+        }
+        return waiting_end_late(w);
+}
+
+/* Debian's unit of the database saw its server end without having stopped it. */
+static void tidy_unit(const struct ctl *c, const char *service)
+{
+        const struct conf_service *s = c->conf ? conf_service_by_name(c->conf, service) : NULL;
+        char unit[NAME_SIZE + 64], name[NAME_SIZE];
+        unsigned version;
+
+        if (!s || !conf_service_postgres(s) ||
+            sscanf(s->database->data_dir, "/var/lib/postgresql/%u/%63[^/]", &version, name) != 2)
+                return;
+        (void)snprintf(unit, sizeof(unit), "postgresql@%u-%s.service", version, name);
+        manager_forget_failure(unit);
+}
+
+static enum ctl_exit set_up(struct ctl *c, const char *verb, const char *method, is_set_up *is_done)
+{
+        struct waiting w = waiting_begin(c, SETUP_TIMEOUT);
+        enum ctl_exit exit_status;
+        char url[CTL_URL_SIZE];
+        const json_t *service;
+
+        w.step = is_done == is_streaming_here ? "clone" : NULL;
+        w.command = is_done == is_recovered_here || c->options.open ? "restore" : NULL;
+        w.needs_positions = method != NULL;
+        waiting_for_cluster(&w);
+        service = waiting_fetch(&w);
+        w.before = step_number(service);
+        if (is_done == setup_is_master_here &&
+            !ctl_may_be_first(c, service, text_at(c->status.body, "node")))
+                return CTL_REFUSED;
+        hear_agent(&w, false);
+        order_url(url, w.service, verb);
+        if (method)
+                ctl_url_add(url, "method", method);
+        if (c->options.yes)
+                ctl_url_add(url, "confirmed", "true");
+        exit_status = order_post(c, url);
+        if (exit_status == CTL_YES)
+                exit_status = follow_set_up(&w, is_done);
+        if (exit_status == CTL_YES)
+                tidy_unit(c, w.service);
+        return exit_status;
+}
+
+/* The reason of a failure is one thing; there may be more. */
+static enum ctl_exit point_to_preflight(const struct ctl *c, enum ctl_exit exit_status)
+{
+        if (exit_status == CTL_NO && !c->options.json)
+                fprintf(stderr,
+                        "failoverctl: to see all that is missing here, run: failoverctl preflight %s\n",
+                        c->options.arguments[0]);
+        return exit_status;
+}
+
+enum ctl_exit ctl_bootstrap(struct ctl *c)
+{
+        if (c->options.standby ? c->options.initdb || c->options.restart
+                               : c->options.initdb == c->options.adopt) {
+                fputs("failoverctl: give either --initdb or --adopt, or else --standby with or without --adopt\n",
+                      stderr);
+                return CTL_USAGE;
+        }
+        if (c->options.standby)
+                return set_up(c, "bootstrap", c->options.adopt ? "follow-adopt" : "follow-clone",
+                              setup_is_master_here);
+        return point_to_preflight(c, set_up(c, "bootstrap",
+                                            c->options.initdb    ? "initdb"
+                                            : c->options.restart ? "adopt-restart"
+                                                                 : "adopt",
+                                            setup_is_master_here));
+}
+
+enum ctl_exit ctl_restore(struct ctl *c)
+{
+        const json_t *service;
+        enum ctl_exit exit_status;
+
+        if (!c->options.open)
+                return set_up(c, "bootstrap", "recover", is_recovered_here);
+        exit_status = set_up(c, "bootstrap", "adopt-recovered", setup_is_master_here);
+        if (exit_status != CTL_YES)
+                return exit_status;
+        /* Until a renewal has recorded the new timeline, a failover could choose a standby and undo the restore. */
+        service = ctl_service_in(ctl_fetch_status_here(c), c->options.arguments[0]);
+        ctl_pause((usec_t)integer_at(service, "ttl_ms") * USEC_PER_MSEC / 2);
+        return order_send(c, "resume",
+                          c->options.json ? NULL : "is resumed, and its standbys are rejoining");
+}
+
+enum ctl_exit ctl_clone(struct ctl *c)
+{
+        return point_to_preflight(c, set_up(c, "clone", NULL, is_streaming_here));
+}
+
+enum ctl_exit ctl_restart(struct ctl *c)
+{
+        return c->options.all ? ctl_restart_all(c) : set_up(c, "restart", NULL, is_restarted_here);
+}
