@@ -20,6 +20,7 @@
 #include "actions/cloud/pace.h"
 #include "election/base/endpoint.h"
 #include "election/base/try.h"
+#include "system/json.h"
 
 enum { WHY_SIZE = 256 };
 
@@ -116,16 +117,15 @@ const char *cloud_prefix(struct cloud *c);
 
 /* --- document.c: Answers of clouds as trees, in which anything may be missing. */
 
-/* What is at @path, keys and indexes with dots between them: "items.0.name". If nothing is: NULL, "", 0. */
-json_t *at(const json_t *tree, const char *path);
-const char *text_at(const json_t *tree, const char *path);
-uint64_t number_at(const json_t *tree, const char *path); /* also from digits */
-bool is_at(const json_t *tree, const char *path, const char *text);
+static inline json_t *at(const json_t *tree, const char *path)
+{
+        return value_at(tree, path);
+}
 
-/* The first element of @list that has @text at @path, or NULL. */
-json_t *find_by(const json_t *list, const char *path, const char *text);
+/* Unlike integer_at(), it also reads digits in a string, and takes a negative integer as 0. */
+uint64_t number_at(const json_t *tree, const char *path);
 
-/* A new list of all the others. */
+/* A new list of the elements that do not have @text at @path. */
 json_t *all_but(const json_t *list, const char *path, const char *text);
 
 /* Both take @value over, and do nothing if the container is of another type. Memory as in memory.h. */

@@ -1,6 +1,4 @@
 /* The life of the engine's process. */
-#include "daemon/executor/engine-child.h"
-
 #include <assert.h>
 #include <errno.h>
 #include <signal.h>
@@ -8,7 +6,6 @@
 #include "daemon/base/journal.h"
 #include "daemon/base/systemd.h"
 #include "daemon/executor/internal.h"
-#include "daemon/executor/summary.h"
 #include "system/clock.h"
 
 /* From when it is ready on, the engine says each second that it lives; after such a silence it is replaced. */
@@ -142,12 +139,12 @@ void engine_child_forgive_silence(struct executor *x, usec_t length)
                 x->engine.last_alive = instant_after(x->engine.last_alive, length);
 }
 
-int engine_child_new(struct executor *x, const struct engine_events *events)
+void engine_child_new(struct executor *x, const struct engine_events *events)
 {
         static const struct supervisor_events life = { on_due, on_message, on_closed, on_ended };
 
         x->engine.events = events;
-        return supervisor_init(&x->engine.supervisor, x->base, &life, x);
+        supervisor_init(&x->engine.supervisor, x->base, &life, x);
 }
 
 void engine_child_done(struct executor *x)

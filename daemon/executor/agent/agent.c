@@ -6,7 +6,6 @@
 #include "daemon/executor/agent/agent.h"
 
 #include <assert.h>
-#include <errno.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -19,11 +18,9 @@
 #include "daemon/base/journal.h"
 #include "daemon/executor/agent/agent-hello.h"
 #include "daemon/executor/agent/agent-program.h"
-#include "daemon/executor/agent/cluster.h"
 #include "daemon/executor/agent/database.h"
 #include "daemon/executor/agent/steps.h"
 #include "daemon/executor/child.h"
-#include "daemon/executor/engine-child.h"
 #include "daemon/executor/grip.h"
 #include "daemon/executor/holding.h"
 #include "daemon/executor/internal.h"
@@ -547,8 +544,7 @@ int agent_new(struct service *s, const struct conf_database *database)
                 holding_add(s, &agent_holding, &a->holding);
         a->steps.service = s;
         a->killer.pid_fd = -1;
-        if (supervisor_init(&a->supervisor, s->executor->base, &events, a) < 0)
-                return -ENOMEM;
+        supervisor_init(&a->supervisor, s->executor->base, &events, a);
         r = geteuid() == 0 ? user_lookup(database->user, &a->user) : user_self(&a->user);
         return r < 0 ? log_error(r, "cannot look up the user \"%s\" of %s", database->user, s->conf->name)
                      : 0;
