@@ -61,6 +61,7 @@ static enum ctl_exit follow_move(struct waiting *w)
         while (!waiting_is_late(w)) {
                 const json_t *service = waiting_fetch(w);
                 bool gone = service && !has_value(service, "order");
+                bool has_moved = integer_at(service, "epoch") > w->epoch;
 
                 waiting_show_progress(w, service);
                 if (move_has_ended(w, &exit_status))
@@ -70,6 +71,8 @@ static enum ctl_exit follow_move(struct waiting *w)
                         gone_since = 0;
                 else if (gone_since == 0)
                         gone_since = ctl_now();
+                else if (ctl_now() - gone_since > RESULT_GRACE && has_moved)
+                        break; /* a slow promotion has outlasted the order */
                 else if (ctl_now() - gone_since > RESULT_GRACE)
                         return waiting_end(
                                 w, CTL_TIMED_OUT,
