@@ -31,7 +31,7 @@ struct agent {
         struct event_base *base;
         struct link *link;
         struct settings settings;
-        struct server *server; /* what only the database's own room knows */
+        struct server *server; /* what only the database's module knows */
         bool greeted; /* the executor's hello has come */
         bool locked; /* ours is the agent that acts */
         bool input_ended;

@@ -1,5 +1,5 @@
 /*
- * What an agent has to know of its database, to do what all agents do. The room of a database defines one of these, and
+ * What an agent has to know of its database, to do what all agents do. A database's module defines one of these, and
  * for itself: struct server (what it knows of the server), own_settings, details and findings (of jobs), notes (of
  * steps). The agent only carries those. A function that may be NULL says so.
  */
@@ -34,7 +34,7 @@ struct position {
 /* Where a commit is written. */
 struct commit_log {
         char dir[PATH_SIZE];
-        uint64_t file_size; /* bytes of one of its files: the room that a server may need at once */
+        uint64_t file_size; /* bytes of one of its files: the space a server may need at once */
 };
 
 struct database {

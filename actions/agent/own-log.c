@@ -1,4 +1,4 @@
-/* Rotates a server's log. It shares its disk with the cluster's log, which must never run out of room. */
+/* Rotates a server's log. It shares its disk with the cluster's log, which must never run out of space. */
 #include "actions/agent/own-log.h"
 
 #include <errno.h>

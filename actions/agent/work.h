@@ -93,7 +93,7 @@ void work_log(const char *level, const char *format, ...) __attribute__((format(
 void work_path(const struct work *w, const char *name, char ret[static PATH_SIZE]);
 void work_state_path(const struct work *w, const char *name, char ret[static PATH_SIZE]);
 
-/* A string that lasts until the job's process ends, so not one for a polling loop. */
+/* A string that lasts until the job's process ends. Not for a polling loop, or for the agent's own process. */
 const char *work_text(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 /* The paths of work_path() and work_state_path() as such strings. */

@@ -123,7 +123,6 @@ enum progress stage_start(struct agent *a, struct step *s)
 
 enum progress stage_inspect(struct agent *a, struct step *s)
 {
-        (void)s;
         if (a->watch.state != WATCH_NONE)
                 return STEP_NEXT;
         if (s->fresh)

@@ -85,7 +85,7 @@ struct suspension {
 /* The hold has ended. Returns false if the server must be shut down instead. */
 bool suspension_begin(struct agent *a);
 
-/* Goes on with a suspension, if there is one, or ends it as the hold now says. Returns the same. */
+/* Continues or ends a suspension, as the hold now says. Returns false if the server must be shut down. */
 bool suspension_advance(struct agent *a);
 
 /* The server is to be shut down. Returns whether it must be killed, because it may not run again. */

@@ -159,30 +159,31 @@ static int take(const struct place *p)
         return take_in_steps(p);
 }
 
-static int end(struct work *w, const struct place *p, place_rest *rest, int error, const char *mark)
+static int end(struct work *w, const struct place *p, place_rest *rest, int error,
+               const char *marker)
 {
         if (error < 0)
                 return work_fail_errno(w, error, "cannot replace %s with the clone", p->data);
         if (rest)
                 TRY(rest(w, p));
-        return work_remove(w, mark);
+        return work_remove(w, marker);
 }
 
 int place_take(struct work *w, const struct place *p, place_rest *rest)
 {
-        const char *mark = work_state_file(w, PLACE_TAKING_MARK);
+        const char *marker = work_state_file(w, PLACE_TAKING_MARK);
 
         /* If we are cut off after this, only place_finish() may go on. */
-        TRY(work_touch(w, mark));
-        return end(w, p, rest, take(p), mark);
+        TRY(work_touch(w, marker));
+        return end(w, p, rest, take(p), marker);
 }
 
 bool place_is_unfinished(const struct work *w)
 {
-        char mark[PATH_SIZE];
+        char marker[PATH_SIZE];
 
-        work_state_path(w, PLACE_TAKING_MARK, mark);
-        return file_exists(mark);
+        work_state_path(w, PLACE_TAKING_MARK, marker);
+        return file_exists(marker);
 }
 
 int place_finish(struct work *w, place_rest *rest)

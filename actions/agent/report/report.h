@@ -47,7 +47,7 @@ void status_repeat(struct agent *a);
 /* --- health.c */
 
 /*
- * Whether the server is well. The database's own room looks at it; `fall` bad looks in a row make it ill, and `rise`
+ * Whether the server is well. The database's module looks at it; `fall` bad looks in a row make it ill, and `rise`
  * good ones well again.
  */
 

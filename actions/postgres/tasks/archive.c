@@ -30,7 +30,7 @@ static void on_kept(struct agent *a, struct task *t, const struct work_result *r
         struct archive *x = &a->server->archive;
 
         x->is_kept = result->ok && !result->found->wal_waits;
-        x->lacks_room = !result->ok;
+        x->lacks_space = !result->ok;
         x->n_looks++;
         if (result->ok && x->n_looks < QUICK_LOOKS)
                 t->again = instant_after(clock_now(), LOOK_AGAIN);
@@ -58,7 +58,7 @@ static void on_archived(struct agent *a, struct task *t, const struct work_resul
                 pause = LOOK_AGAIN;
         }
         t->again = instant_after(clock_now(), pause);
-        if (!result->ok || !x->lacks_room)
+        if (!result->ok || !x->lacks_space)
                 agent_warn(a, x->warning, result->ok ? "" : result->error);
         status_send(a, false);
 }
@@ -102,7 +102,7 @@ static void let_go(struct agent *a)
 {
         struct archive *x = &a->server->archive;
 
-        x->is_kept = x->lacks_room = false;
+        x->is_kept = x->lacks_space = false;
         x->n_looks = 0;
         archive_soon(a);
 }

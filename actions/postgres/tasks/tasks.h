@@ -50,7 +50,7 @@ const char *access_trouble(const struct agent *a);
 
 struct archive {
         bool is_kept; /* nothing of that kind is left there */
-        bool lacks_room; /* or cannot be kept for another reason */
+        bool lacks_space; /* or cannot be kept for another reason */
         unsigned n_looks; /* at this server */
         unsigned n_failed; /* in a row */
         struct instant retry_at; /* of a command that has failed */

@@ -310,7 +310,7 @@ int parts_settle(struct work *w, const struct place *p);
 
 /*
  * What belongs to @replaced, which the data directory @dir has replaced, leaves the places. With @keep, tablespaces stay
- * beside their directories where that is possible; WAL does not, because its disk needs the room.
+ * beside their directories where that is possible; WAL does not, because its disk needs the space.
  */
 void parts_put_away(struct work *w, const char *dir, const char *replaced, bool keep);
 

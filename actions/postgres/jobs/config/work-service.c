@@ -14,7 +14,7 @@
 #include "system/files.h"
 
 /* In the state directory, from before a change of the files until the server has read them. */
-#define RELOAD_MARK "reload-due"
+#define RELOAD_MARKER "reload-due"
 
 /* The file that has the last word on each setting, apart from what failoverd sets for one node. */
 static const char sources_sql[] =
@@ -127,11 +127,11 @@ static int reload(struct work *w, PGconn *conn)
 
 static int write_and_reload(struct work *w, PGconn *conn, const struct changes *c)
 {
-        const char *mark = work_state_file(w, RELOAD_MARK);
+        const char *marker = work_state_file(w, RELOAD_MARKER);
 
         if (c->conf.text || c->hba.text)
-                TRY(work_touch(w, mark));
-        if (!file_exists(mark))
+                TRY(work_touch(w, marker));
+        if (!file_exists(marker))
                 return 0;
         TRY(work_include_conf(w, w->settings->data_dir));
         TRY(carry_out(w, &c->conf));
@@ -139,7 +139,7 @@ static int write_and_reload(struct work *w, PGconn *conn, const struct changes *
         /* One mistake anywhere, and the server ignores all changes. */
         TRY(work_check_conf(w));
         TRY(reload(w, conn));
-        (void)file_remove(mark); /* or it reloads once more */
+        (void)file_remove(marker); /* or it reloads once more */
         return 0;
 }
 

@@ -20,7 +20,7 @@ enum {
 
 /* In the state directory: what has happened last, and how far the server's log was read. */
 #define NOTE "escaped"
-#define LOG_MARK "log-read"
+#define LOG_OFFSET_FILE "log-read"
 
 #define BELOW_ON "(off|local|remote_write|false|no|0)"
 
@@ -65,10 +65,10 @@ static void add_note(const struct work *w, char escape[static TEXT_SIZE])
 }
 
 /* Where the last look has ended; this one ends at the end of @log. The first one reads nothing. */
-static off_t move_mark(const struct work *w, const struct stat *log)
+static off_t advance_offset(const struct work *w, const struct stat *log)
 {
         _cleanup_(freep) char *before = NULL;
-        const char *path = work_state_file(w, LOG_MARK);
+        const char *path = work_state_file(w, LOG_OFFSET_FILE);
         char now[48], *rest;
         off_t from = log->st_size;
 
@@ -93,7 +93,7 @@ static bool tells_of_cancel(const struct work *w, const char *path)
 
         if (stat(path, &st) < 0 || !S_ISREG(st.st_mode) || !(log = fopen(path, "re")))
                 return false;
-        if (fseeko(log, move_mark(w, &st), SEEK_SET) == 0)
+        if (fseeko(log, advance_offset(w, &st), SEEK_SET) == 0)
                 while (!found && ftello(log) < st.st_size && fgets(line, sizeof(line), log))
                         found = strstr(line, "canceling wait for synchronous replication due to") !=
                                 NULL;
@@ -120,8 +120,8 @@ void escapes_begin(struct work *w, PGconn *conn)
 {
         struct stat st;
 
-        if (stat(work_state_file(w, LOG_MARK), &st) < 0)
-                (void)look_at_log(w, conn); /* on failure, the first search sets the mark */
+        if (stat(work_state_file(w, LOG_OFFSET_FILE), &st) < 0)
+                (void)look_at_log(w, conn); /* on failure, the first search saves the offset */
 }
 
 int escapes_find(struct work *w, PGconn *conn)

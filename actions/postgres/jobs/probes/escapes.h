@@ -8,7 +8,7 @@
 /* Something has happened that leaves no trace in the server: it is told for a while. */
 void escapes_note(struct work *w, const char *text);
 
-/* Marks where the search of the server's log begins, unless there is a mark. Call it before commits start to wait. */
+/* Saves the offset from which the log is searched, unless there is one. Call it before commits start to wait. */
 void escapes_begin(struct work *w, PGconn *conn);
 
 /* All that is found, into w->sync_found.escape. Returns 0, or fails the job. */

@@ -41,7 +41,7 @@ int work_compare_copy(struct work *w)
                 " (SELECT oid, dattablespace" IS_LISTED " AND NOT" HAS_FILES " LIMIT 8) missing";
         _cleanup_(PQfinishp) PGconn *conn = NULL;
         _cleanup_(PQclearp) PGresult *missing = NULL;
-        const char *mark = work_state_file(w, WORK_UNCHECKED_MARK);
+        const char *marker = work_state_file(w, WORK_UNCHECKED_MARK);
         char suspects[TEXT_SIZE] = "";
 
         TRY(work_connect_locally(w, NULL, NULL, &conn));
@@ -51,9 +51,9 @@ int work_compare_copy(struct work *w)
                 TRY(ask_primary(w, suspects, "true", &missing));
         if (missing && !PQgetisnull(missing, 0, 0)) {
                 w->found->is_incomplete = true;
-                (void)file_touch(mark); /* this agent remembers it anyway */
+                (void)file_touch(marker); /* this agent remembers it anyway */
                 return work_fail(w, "the clone lacks databases that %s has: %s",
                                  w->order.primary.name, PQgetvalue(missing, 0, 0));
         }
-        return work_remove(w, mark);
+        return work_remove(w, marker);
 }

@@ -1,4 +1,4 @@
-/* Looking at this machine and at the primary before a copy: programs, versions, room, what is to be replaced. */
+/* Looking at this machine and at the primary before a copy: programs, versions, space, what is to be replaced. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -16,7 +16,7 @@
 #include "system/files.h"
 #include "system/postgres-paths.h"
 
-#define ROOM_SPARE (UINT64_C(64) << 20) /* beside the database: its log while it is copied */
+#define SPACE_SPARE (UINT64_C(64) << 20) /* beside the database: its log while it is copied */
 
 static int check_programs(struct work *w)
 {
@@ -116,17 +116,17 @@ static int check_target(struct work *w, const struct target *t, const struct tar
                         bool tell)
 {
         char size_text[32], free_text[32];
-        uint64_t size = 0, room;
+        uint64_t size = 0, available;
         struct statvfs fs;
 
         for (size_t i = 0; i < n; i++)
                 size += all[i].stat.st_dev == t->stat.st_dev ? all[i].bytes : 0;
         if (statvfs(t->dir, &fs) < 0)
                 return work_fail_errno(w, -errno, "cannot inspect %s", t->dir);
-        room = (uint64_t)fs.f_bavail * fs.f_frsize;
+        available = (uint64_t)fs.f_bavail * fs.f_frsize;
         size_print_rounded(size, size_text, sizeof(size_text));
-        size_print_rounded(room, free_text, sizeof(free_text));
-        if (room < size + ROOM_SPARE)
+        size_print_rounded(available, free_text, sizeof(free_text));
+        if (available < size + SPACE_SPARE)
                 return work_fail(
                         w,
                         "%s has %s, but only %s are free in %s (the existing data is kept until the clone streams)",
@@ -138,7 +138,7 @@ static int check_target(struct work *w, const struct target *t, const struct tar
 }
 
 /* Databases that the replication user may not measure are no reason to do without a copy. */
-static int check_room(struct work *w, const struct parts *parts, bool tell)
+static int check_space(struct work *w, const struct parts *parts, bool tell)
 {
         struct target targets[1 + PARTS_MAX] = { 0 };
         struct place p = { 0 };
@@ -165,7 +165,7 @@ int work_ready_to_clone(struct work *w, bool tell, struct source *ret_source,
         TRY(check_what_is_here(w, ret_source, tell, &fresh));
         TRY(work_outside_look(w, fresh, ret_outside));
         TRY(parts_find(w, ret_parts));
-        return check_room(w, ret_parts, tell);
+        return check_space(w, ret_parts, tell);
 }
 
 int work_check_clone(struct work *w)

@@ -131,7 +131,7 @@ static int write_missing_conf(struct work *w, PGconn *conn, char ret_missing[sta
         _cleanup_(freep)
         char *before = NULL;
         char path[PATH_SIZE];
-        int r = 0;
+        int r;
 
         work_path(w, WORK_SHARED_CONF, path);
         buffer_put_text(&b, file_read(path, &before) == 0 ? before : SHARED_HEAD);

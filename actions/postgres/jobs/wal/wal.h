@@ -47,7 +47,7 @@ int archive_save(struct work *w, const struct source *s);
 /* The same before a start as a standby, as far as a moment allows: work_keep_unarchived() does the rest. */
 void archive_save_some(struct work *w, const struct source *s);
 
-/* Behind a rewind, which brings the marks of the source, too: what waits there is not for this server to archive. */
+/* A rewind also copies the archive status of its source: what waits there is not for this server to archive. */
 void archive_leave_to_source(struct work *w);
 
 /* --- work-logical.c */
@@ -72,7 +72,7 @@ work_job work_keep_pause;
 
 /* --- work-restore.c */
 
-/* A backup that somebody has restored into the data directory, with recovery.signal and its recovery settings. */
+/* Recovers a restored backup, by its recovery.signal and its recovery settings. */
 
 /* Leaves the recovery to the administrator's settings alone, and finds out whether they have a target. */
 int restore_prepare(struct work *w);

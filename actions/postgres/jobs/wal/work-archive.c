@@ -26,7 +26,7 @@
 enum {
         SEGMENT_NAME = 24, /* characters of a segment's name */
         FILE_PATH_SIZE = PATH_SIZE + 300,
-        ROOM_PART = 10, /* of the disk, one in so many bytes stays free */
+        FREE_PART = 10, /* of the disk, one in so many bytes stays free */
         WORDS_MAX = 100, /* characters of what a command says, in a reason */
         ENVIRONMENT_MAX = 5,
 };
@@ -87,31 +87,31 @@ static void path_of(const char *dir, const char *name, const char *suffix,
         snprintf(ret, FILE_PATH_SIZE, "%s/%s%s", dir, name, suffix);
 }
 
-static void mark_of(const char *dir, const char *name, const char *suffix,
-                    char ret[static FILE_PATH_SIZE])
+static void status_path(const char *dir, const char *name, const char *suffix,
+                        char ret[static FILE_PATH_SIZE])
 {
         snprintf(ret, FILE_PATH_SIZE, "%s/archive_status/%s%s", dir, name, suffix);
 }
 
-static bool has_mark(const char *dir, const char *name, const char *suffix)
+static bool has_status(const char *dir, const char *name, const char *suffix)
 {
         char path[FILE_PATH_SIZE];
 
-        mark_of(dir, name, suffix, path);
+        status_path(dir, name, suffix, path);
         return file_exists(path);
 }
 
 /*
- * A machine that crashes may lose the mark of a segment; what this server wrote waits then, too. A copy comes with
+ * A machine that crashes may lose the status of a segment; what this server wrote waits then, too. A copy comes with
  * segments that have none, and of those the primary has taken care.
  */
 static bool is_waiting(const struct work *w, const struct places *p, const char *name)
 {
         uint32_t timeline;
 
-        if (has_mark(p->wal, name, ".done"))
+        if (has_status(p->wal, name, ".done"))
                 return false;
-        return has_mark(p->wal, name, ".ready") ||
+        return has_status(p->wal, name, ".ready") ||
                (strlen(name) == SEGMENT_NAME && sscanf(name, "%8" SCNx32, &timeline) == 1 &&
                 work_wrote_timeline(w, timeline));
 }
@@ -121,8 +121,8 @@ static int mark_done(const struct places *p, const char *name)
 {
         char ready[FILE_PATH_SIZE], done[FILE_PATH_SIZE];
 
-        mark_of(p->wal, name, ".ready", ready);
-        mark_of(p->wal, name, ".done", done);
+        status_path(p->wal, name, ".ready", ready);
+        status_path(p->wal, name, ".done", done);
         if (rename(ready, done) < 0)
                 return errno == ENOENT ? file_touch(done) : -errno;
         return file_sync_parent(done);
@@ -165,22 +165,22 @@ static int archiver_open(struct work *w, struct archiver *x)
 
 /* --- Keeping */
 
-static bool has_room(const char *dir)
+static bool has_space(const char *dir)
 {
         struct statvfs fs;
 
-        return statvfs(dir, &fs) == 0 && fs.f_bavail > fs.f_blocks / ROOM_PART;
+        return statvfs(dir, &fs) == 0 && fs.f_bavail > fs.f_blocks / FREE_PART;
 }
 
 static int make_kept(const struct work *w, const struct places *p)
 {
-        char top[PATH_SIZE], marks[FILE_PATH_SIZE];
+        char top[PATH_SIZE], status_dir[FILE_PATH_SIZE];
 
         work_state_path(w, KEPT, top);
-        path_of(p->kept, "archive_status", "", marks);
+        path_of(p->kept, "archive_status", "", status_dir);
         if ((mkdir(top, 0700) < 0 && errno != EEXIST) ||
             (mkdir(p->kept, 0700) < 0 && errno != EEXIST) ||
-            (mkdir(marks, 0700) < 0 && errno != EEXIST))
+            (mkdir(status_dir, 0700) < 0 && errno != EEXIST))
                 return -errno;
         return 0;
 }
@@ -188,17 +188,17 @@ static int make_kept(const struct work *w, const struct places *p)
 /* The copy becomes ours when the server has let go of the file. Two jobs may do that at once. */
 static int take_over(const struct places *p, const char *name)
 {
-        char arriving[FILE_PATH_SIZE], path[FILE_PATH_SIZE], mark[FILE_PATH_SIZE];
+        char arriving[FILE_PATH_SIZE], path[FILE_PATH_SIZE], ready[FILE_PATH_SIZE];
         int r;
 
         path_of(p->kept, name, ARRIVING, arriving);
         path_of(p->kept, name, "", path);
-        mark_of(p->kept, name, ".ready", mark);
-        r = file_touch(mark);
+        status_path(p->kept, name, ".ready", ready);
+        r = file_touch(ready);
         if (r == 0 && rename(arriving, path) < 0)
                 r = -errno;
         if (r == -ENOENT)
-                return file_remove(mark);
+                return file_remove(ready);
         return r < 0 ? r : file_sync_parent(path);
 }
 
@@ -209,7 +209,7 @@ static int keep(const struct places *p, const char *name)
 
         path_of(p->wal, name, "", from);
         path_of(p->kept, name, ARRIVING, arriving);
-        r = has_room(p->kept) ? file_copy(from, arriving) : -ENOSPC;
+        r = has_space(p->kept) ? file_copy(from, arriving) : -ENOSPC;
         if (r == 0)
                 r = mark_done(p, name);
         if (r == 0)
@@ -231,7 +231,7 @@ static void finish_keeping(const struct places *p)
                 if (!suffix)
                         continue;
                 *suffix = '\0';
-                if (has_mark(p->wal, name, ".done"))
+                if (has_status(p->wal, name, ".done"))
                         (void)take_over(p, name); /* tried again next time */
         }
 }
@@ -357,7 +357,7 @@ static void look_at_rest(struct work *w, const struct places *p, uint32_t timeli
         for (int i = 0; i < l.n; i++) {
                 const char *name = l.entries[i]->d_name;
 
-                if (sscanf(name, "%8" SCNx32, &other) != 1 || !has_mark(p->wal, name, ".ready"))
+                if (sscanf(name, "%8" SCNx32, &other) != 1 || !has_status(p->wal, name, ".ready"))
                         continue;
                 if (!is_ours && !is_left_to_us(w))
                         return;
@@ -440,13 +440,13 @@ static const char *last_words(char *output)
         const char *last = "no output", *error = NULL;
 
         while (rest && (line = strsep(&rest, "\n"))) {
-                const char *mark = strstr(line, "ERROR: ");
+                const char *label = strstr(line, "ERROR: ");
 
                 line += strspn(line, " \t");
                 if (*line != '\0')
                         last = line;
-                if (mark)
-                        error = mark + strlen("ERROR: ");
+                if (label)
+                        error = label + strlen("ERROR: ");
         }
         return error ? error : last;
 }
@@ -505,12 +505,12 @@ static int archiver_send(struct work *w, struct archiver *x, const char *dir, co
 
 static int forget(const struct places *p, const char *name)
 {
-        char path[FILE_PATH_SIZE], mark[FILE_PATH_SIZE];
+        char path[FILE_PATH_SIZE], ready[FILE_PATH_SIZE];
 
         path_of(p->kept, name, "", path);
-        mark_of(p->kept, name, ".ready", mark);
+        status_path(p->kept, name, ".ready", ready);
         TRY(file_remove(path));
-        return file_remove(mark);
+        return file_remove(ready);
 }
 
 static bool is_kept(const char *name)
