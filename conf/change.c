@@ -15,7 +15,6 @@
 
 enum {
         VALUE_SHOWN_MAX = 80, /* characters of a value in a sentence */
-
 };
 
 /* What to type, for all but a reload. */
