@@ -12,9 +12,11 @@ import pytest
 from agents import BIN, clock
 from executor.host import LONG_TTL, add_address, catch_up, hold, pass_instant, run
 from executor.machine import has_address, process_state
-from expect import check, kill_pids, wait_for
+from expect import LIMIT, check, equal, kill_pids, wait_for
 
 RENEWAL_SECONDS = 0.3
+MEMORY_EXIT_STATUS = 86
+BALLAST = [{}] * 15000  # fits into one message, and takes megabytes to parse
 
 
 class Renewer:
@@ -183,6 +185,40 @@ def test_with_a_stopped_executor_agent_and_kernel_let_go_in_time(host):
     check(clock() < close_by, "in time")
     os.kill(host.process.pid, signal.SIGCONT)
     check(engine.hear("closed")["ok"], "the executor learns it")
+
+
+def deny_memory(host, pid, user):
+    """Acts as the user of the process, because root may lack CAP_SYS_RESOURCE in a container."""
+    if b"__asan_init" in host.program.read_bytes():
+        pytest.skip("AddressSanitizer cannot run under a memory limit")
+    subprocess.run(["prlimit", f"--pid={pid}", "--data=1"], user=user, group=user, check=True)
+
+
+@pytest.mark.timing
+def test_an_executor_without_memory_exits_and_the_hold_ends_in_time(host):
+    engine, renewer = make_primary(host, ttl=3)
+    renewer.stop()
+    _, close_by = hold(engine)
+    catch_up(engine)
+    deny_memory(host, host.process.pid, "root")
+    run(engine, "position", ballast=BALLAST)
+    equal(host.process.wait(LIMIT), MEMORY_EXIT_STATUS, "the exit status")
+    wait_for("all is closed", lambda: refuses_writes(host) and not has_address())
+    check(clock() < close_by, "in time")
+
+
+@pytest.mark.timing
+def test_an_agent_without_memory_exits_and_the_hold_ends_in_time(host):
+    engine, renewer = make_primary(host, ttl=3)
+    psql = client(host)
+    renewer.stop()
+    _, close_by = hold(engine)
+    deny_memory(host, host.agent_pid(), "postgres")
+    run(engine, "position", ballast=BALLAST)
+    host.wait_logged("it was out of memory")
+    equal(insert(psql), "written", "a write during the hold")
+    wait_for("all is closed", lambda: refuses_writes(host) and not has_address())
+    check(clock() < close_by, "in time")
 
 
 @pytest.mark.timing

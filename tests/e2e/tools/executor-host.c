@@ -4,10 +4,19 @@
  */
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "conf/conf.h"
 #include "daemon/executor/executor.h"
 #include "daemon/executor/scripts/child-guard.h"
+#include "election/base/memory.h"
+#include "system/loop.h"
+
+void memory_end(size_t size)
+{
+        (void)size;
+        _exit(MEMORY_EXIT_STATUS);
+}
 
 int main(int argc, char **argv)
 {
@@ -15,6 +24,7 @@ int main(int argc, char **argv)
         struct conf *conf = NULL;
         int r;
 
+        loop_set_allocators();
         child_guard_main(argc, argv);
         if (argc < 3) {
                 fprintf(stderr, "usage: %s CONFIG ENGINE [ARGUMENT]...\n", argv[0]);
