@@ -19,8 +19,8 @@ struct program {
 
         /* Both run in the child, which has its standard streams by then. */
         int (*prepare)(const struct program *p); /* returns 0 or a negative errno; may be NULL */
-        void (*complain)(const struct program *p,
-                         int r); /* prints why it cannot run; it exits with 127 */
+        /* Prints why it cannot run. The child then exits with 127. */
+        void (*complain)(const struct program *p, int r);
         void *userdata;
 };
 
@@ -41,7 +41,10 @@ struct program_io {
         usec_t timeout;
 };
 
-/* Returns the status as of waitpid(), -ETIMEDOUT, or another negative errno. */
+/*
+ * Returns the status as of waitpid(), -ETIMEDOUT, or another negative errno. Resets the caller's
+ * SIGCHLD to its default action.
+ */
 int program_run(const struct program *p, const struct program_io *io);
 
 /* Only starts it, with @fds as its standard streams. Returns 0 or a negative errno. */

@@ -118,7 +118,7 @@ void peer_lose_out(struct peer *peer, const char *reason)
         pause = half + random_below(&peer->p->random, half + 1);
         /* An attempt that has waited in vain was a pause too. */
         loop_timer_start(&peer->retry, usec_longer(instant_until(instant_after(peer->tried_at, pause), clock_now()),
-                                           BACKOFF_MIN_USEC / 2));
+                                                   BACKOFF_MIN_USEC / 2));
         peer->backoff = backoff_next(peer->backoff, BACKOFF_MAX_USEC);
         (void)snprintf(peer->status.reason, sizeof(peer->status.reason), "%s", reason);
         peer->status.lacks_us = false;

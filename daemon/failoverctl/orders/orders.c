@@ -7,9 +7,8 @@
 
 #include "daemon/problems/problems.h"
 
-#define START_MAX                                                                                  \
-        (10 *                                                                                      \
-         USEC_PER_SEC) /* until a member that was just started knows what the cluster has decided */
+/* Until a member that was just started knows what the cluster has decided. */
+#define START_MAX (10 * USEC_PER_SEC)
 
 void order_url(char url[static CTL_URL_SIZE], const char *service, const char *verb)
 {
