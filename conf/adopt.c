@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "conf/complete.h"
+#include "conf/internal.h"
 #include "conf/options.h"
 #include "election/base/memory.h"
 

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "conf/complaint.h"
+#include "conf/internal.h"
 #include "conf/options.h"
 #include "election/base/memory.h"
 #include "election/base/words.h"

@@ -1,5 +1,5 @@
 /* Complaints and warnings: file, line and a sentence. */
-#include "conf/complaint.h"
+#include "conf/internal.h"
 
 #include <errno.h>
 #include <stdarg.h>

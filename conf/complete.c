@@ -1,14 +1,12 @@
 /* Defaults first, then what can be said only when all blocks are known. */
-#include "conf/complete.h"
+#include "conf/internal.h"
 
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "conf/checks/check.h"
-#include "conf/complaint.h"
 #include "conf/options.h"
-#include "conf/reader.h"
 #include "election/base/memory.h"
 #include "system/postgres-paths.h"
 

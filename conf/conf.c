@@ -5,12 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "conf/complaint.h"
-#include "conf/complete.h"
-#include "conf/files.h"
+#include "conf/internal.h"
 #include "conf/options.h"
-#include "conf/reader.h"
-#include "conf/source.h"
 #include "election/base/crc32c.h"
 #include "election/base/memory.h"
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "conf/checks/check.h"
-#include "conf/complete.h"
+#include "conf/internal.h"
 #include "conf/values.h"
 
 /* The form is http://HOST:PORT or the same with https. A final slash is dropped. */

@@ -1,12 +1,11 @@
 /* The main file and the directory beside it. */
-#include "conf/files.h"
+#include "conf/internal.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "conf/complaint.h"
 #include "election/base/memory.h"
 #include "system/io.h"
 

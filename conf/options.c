@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "conf/checks/check.h"
-#include "conf/complete.h"
+#include "conf/internal.h"
 
 #define MSEC(n) ((n)*USEC_PER_MSEC)
 #define SEC(n) ((n)*USEC_PER_SEC)

@@ -1,5 +1,5 @@
 /* A list of places; short enough (SERVICES_MAX blocks of some options) to be searched in order. */
-#include "conf/places.h"
+#include "conf/internal.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* libconfuse as a source of events: a block was opened, an option was set, something is wrong. */
-#include "conf/reader.h"
+#include "conf/internal.h"
 
 #include <assert.h>
 #include <confuse.h>
@@ -8,9 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "conf/complaint.h"
-#include "conf/source.h"
-#include "conf/suggest.h"
 #include "election/base/memory.h"
 #include "election/base/typography.h"
 

@@ -1,5 +1,5 @@
 /* Reading a file and preparing its text. */
-#include "conf/source.h"
+#include "conf/internal.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -10,7 +10,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "conf/complaint.h"
 #include "conf/options.h"
 #include "election/base/charset.h"
 #include "election/base/typography.h"

@@ -1,5 +1,5 @@
 /* Levenshtein's distance (1966), with one row of the matrix. */
-#include "conf/suggest.h"
+#include "conf/internal.h"
 
 #include <ctype.h>
 #include <limits.h>

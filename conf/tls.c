@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "conf/checks/check.h"
-#include "conf/complete.h"
+#include "conf/internal.h"
 #include "conf/values.h"
 
 static int parse_domain(const struct conf_option *o, const char *value, void *field)

@@ -1,12 +1,10 @@
 /* Addresses of the host: read from the kernel's messages, and compared with what is ours. */
-#include "netlink/address.h"
+#include "netlink/internal.h"
 
 #include <errno.h>
 #include <linux/if_addr.h>
 #include <linux/rtnetlink.h>
 #include <string.h>
-
-#include "netlink/message.h"
 
 static const struct attribute_rule address_rules[] = {
         { .type = IFA_ADDRESS, .size_min = sizeof(struct in_addr) },

@@ -3,9 +3,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "netlink/link.h"
-#include "netlink/packet-socket.h"
-#include "netlink/packet.h"
+#include "netlink/internal.h"
 
 struct announcer {
         struct netlink *nl; /* borrowed */

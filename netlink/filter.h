@@ -2,8 +2,8 @@
 #pragma once
 
 #include "netlink/gate.h"
+#include "netlink/internal.h"
 #include "netlink/nftables.h"
-#include "netlink/socket.h"
 
 struct netlink_filter {
         struct netlink *tables; /* nf_tables */

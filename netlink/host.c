@@ -1,13 +1,10 @@
-/* The addresses of this host; see host.h. */
-#include "netlink/host.h"
+/* The addresses of this host. */
+#include "netlink/internal.h"
 
 #include <errno.h>
 #include <linux/rtnetlink.h>
 #include <stdlib.h>
 #include <sys/socket.h>
-
-#include "netlink/address.h"
-#include "netlink/socket.h"
 
 enum {
         NEWS_BUFFER = 1024 * 1024, /* bytes that may wait for us; beyond it all is read again */

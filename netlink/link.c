@@ -1,5 +1,5 @@
 /* Links: index, state and hardware addresses of an interface. */
-#include "netlink/link.h"
+#include "netlink/internal.h"
 
 #include <errno.h>
 #include <linux/ip.h>
@@ -8,8 +8,6 @@
 #include <net/ethernet.h>
 #include <string.h>
 #include <sys/ioctl.h>
-
-#include "netlink/socket.h"
 
 static const struct attribute_rule link_rules[] = {
         { .type = IFLA_IFNAME, .is_string = true, .size_min = 2 },

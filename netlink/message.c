@@ -1,5 +1,5 @@
 /* Netlink messages: writing with a limit, reading with a check of each attribute. */
-#include "netlink/message.h"
+#include "netlink/internal.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -4,9 +4,7 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
-#include "netlink/address.h"
-#include "netlink/link.h"
-#include "netlink/socket.h"
+#include "netlink/internal.h"
 
 enum {
         MONITOR_BUFFER = 1024 * 1024, /* bytes of events that may wait for us */

@@ -7,7 +7,7 @@
 #include <linux/netfilter/nf_tables.h>
 #include <linux/netfilter/nfnetlink.h>
 
-#include "netlink/socket.h"
+#include "netlink/internal.h"
 
 enum { NFT_BATCH_SIZE = 96 * 1024 }; /* bytes; enough for the largest gate */
 

@@ -1,5 +1,5 @@
 /* Packet sockets: open before they are needed, bound to no interface, told each time where to. */
-#include "netlink/packet-socket.h"
+#include "netlink/internal.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

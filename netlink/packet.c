@@ -1,5 +1,5 @@
 /* Packets that tell who owns an address: their bytes, as pure functions. */
-#include "netlink/packet.h"
+#include "netlink/internal.h"
 
 #include <arpa/inet.h>
 #include <stddef.h>

@@ -7,8 +7,7 @@
 #include <string.h>
 
 #include "election/base/try.h"
-#include "netlink/link.h"
-#include "netlink/socket.h"
+#include "netlink/internal.h"
 
 /* Behind the routes that others make for the same network, whenever they come. */
 #define METRIC 0xfa0000

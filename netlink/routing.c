@@ -6,8 +6,7 @@
 
 #include "election/base/memory.h"
 #include "election/base/try.h"
-#include "netlink/link.h"
-#include "netlink/socket.h"
+#include "netlink/internal.h"
 
 static void put_address(struct netlink_message *m, uint16_t type, const struct address *a)
 {

@@ -1,5 +1,5 @@
 /* The request socket: one question to the kernel at a time, and its answer within a bounded wait. */
-#include "netlink/socket.h"
+#include "netlink/internal.h"
 
 #include <errno.h>
 #include <linux/netlink.h>

@@ -4,9 +4,7 @@
 #include <linux/rtnetlink.h>
 #include <string.h>
 
-#include "netlink/address.h"
-#include "netlink/link.h"
-#include "netlink/socket.h"
+#include "netlink/internal.h"
 
 enum {
         COPIES_MAX = 32, /* of one address on a host: by interfaces and prefixes */

@@ -1,5 +1,5 @@
 /* The options go to standard input, so that no secret is on a command line. */
-#include "actions/fence/agent.h"
+#include "actions/fence/fence.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -13,9 +13,7 @@
 #include <sys/prctl.h>
 #include <sys/wait.h>
 
-#include "actions/fence/agent.h"
-#include "actions/fence/options.h"
-#include "actions/fence/suspension.h"
+#include "actions/fence/fence.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
 #include "election/base/version.h"

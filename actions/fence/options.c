@@ -1,5 +1,5 @@
 /* Reads the options, compares them with an agent's metadata, and keeps secrets out of messages. */
-#include "actions/fence/options.h"
+#include "actions/fence/fence.h"
 
 #include <expat.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* What is known of the agents is from their sources, in fence-agents 4.12 and, for Nutanix, later. */
-#include "actions/fence/suspension.h"
+#include "actions/fence/fence.h"
 
 #include <string.h>
 #include <strings.h>

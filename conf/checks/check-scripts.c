@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "conf/checks/check.h"
-#include "conf/complete.h"
+#include "conf/internal.h"
 #include "conf/options.h"
 
 static bool is_blank(const char *command)

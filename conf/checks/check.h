@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "conf/loading.h"
+#include "conf/internal.h"
 
 int check_cluster(const struct loading *l, const void *block); /* check-cluster.c */
 int check_member(const struct loading *l, const void *block);

@@ -1,5 +1,5 @@
 /* Items are 'LABEL'=NUMBER[UNIT];... They follow a bar in the first line, and the first bar in the other lines. */
-#include "daemon/checks/perfdata.h"
+#include "daemon/checks/internal.h"
 
 #include <math.h>
 #include <stdbool.h>

@@ -6,7 +6,7 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
-#include "daemon/checks/probe.h"
+#include "daemon/checks/internal.h"
 #include "system/io.h"
 #include "system/proc.h"
 

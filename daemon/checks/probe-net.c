@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "daemon/checks/probe.h"
+#include "daemon/checks/internal.h"
 #include "system/clock.h"
 
 enum { ANSWER_MAX = 4096 }; /* bytes that are read: a short page whole, so that we close in order */

@@ -3,7 +3,7 @@
 #include <string.h>
 #include <systemd/sd-bus.h>
 
-#include "daemon/checks/probe.h"
+#include "daemon/checks/internal.h"
 
 #define SYSTEMD "org.freedesktop.systemd1"
 

@@ -1,5 +1,5 @@
 /* The thread of a probe, and the probes of files: their age, and the programs of hooks. */
-#include "daemon/checks/probe.h"
+#include "daemon/checks/internal.h"
 
 #include <errno.h>
 #include <pthread.h>

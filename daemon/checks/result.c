@@ -1,5 +1,5 @@
 /* Reads what plugins and servers say. */
-#include "daemon/checks/result.h"
+#include "daemon/checks/internal.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* UNKNOWN is no vote: it neither counts nor interrupts a row. */
-#include "daemon/checks/tally.h"
+#include "daemon/checks/internal.h"
 
 #include <stdio.h>
 

@@ -3,8 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/etcd/connection.h"
-#include "daemon/etcd/gateway.h"
+#include "daemon/etcd/internal.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
 #include "system/clock.h"

@@ -2,7 +2,7 @@
  * HTTP by libcurl. It is loaded on first use: the executor is the same program, and the library
  * would bring thirty others into that privileged process, on every machine and at every start.
  */
-#include "daemon/etcd/connection.h"
+#include "daemon/etcd/internal.h"
 
 #include <curl/curl.h>
 #include <dlfcn.h>

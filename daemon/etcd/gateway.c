@@ -2,14 +2,13 @@
  * The gateway ignores names that it does not know, and leaves out what is zero, false or empty.
  * Bytes are base64, and 64-bit numbers are strings.
  */
-#include "daemon/etcd/gateway.h"
+#include "daemon/etcd/internal.h"
 
 #include <inttypes.h>
 #include <openssl/evp.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/etcd/connection.h"
 #include "election/base/cleanup.h"
 #include "election/base/crc32c.h"
 #include "election/base/memory.h"

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/etcd/connection.h"
+#include "daemon/etcd/internal.h"
 
 #define TIMEOUT (3 * USEC_PER_SEC)
 #define VALUE_MAX 1e18

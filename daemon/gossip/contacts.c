@@ -1,5 +1,5 @@
 /* Names of hosts as endpoints, by libevent's resolver. */
-#include "daemon/gossip/contacts.h"
+#include "daemon/gossip/internal.h"
 
 #include <event2/dns.h>
 #include <event2/event.h>

@@ -1,5 +1,5 @@
 /* Label, then seal. The label is not secret, but the seal vouches for it. */
-#include "daemon/gossip/envelope.h"
+#include "daemon/gossip/internal.h"
 
 #include <errno.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* "alive: NAME ADDRESS:PORT", "clock: N", "event-clock: N", "query-clock: N", one a line. */
-#include "daemon/gossip/memory.h"
+#include "daemon/gossip/internal.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -2,7 +2,7 @@
  * Seals are: version, nonce, text, tag. Version 0 pads the text to whole blocks, version 1 does not;
  * we write the second one and open both.
  */
-#include "daemon/gossip/seal.h"
+#include "daemon/gossip/internal.h"
 
 #include <errno.h>
 #include <fcntl.h>

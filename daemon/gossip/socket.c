@@ -1,5 +1,5 @@
 /* One UDP socket for all: errors are told from one another by IP_RECVERR (ip(7)). */
-#include "daemon/gossip/socket.h"
+#include "daemon/gossip/internal.h"
 
 #include <errno.h>
 #include <linux/errqueue.h>

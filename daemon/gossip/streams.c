@@ -2,7 +2,7 @@
  * Connections are libevent's: what they have said is looked at each time that more has come. What ends
  * one is told to the core from the loop, never within its own call.
  */
-#include "daemon/gossip/streams.h"
+#include "daemon/gossip/internal.h"
 
 #include <errno.h>
 #include <event2/buffer.h>

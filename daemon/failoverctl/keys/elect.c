@@ -3,8 +3,7 @@
 #include <string.h>
 
 #include "daemon/failoverctl/ctl.h"
-#include "daemon/failoverctl/keys/lock.h"
-#include "daemon/failoverctl/keys/ticket.h"
+#include "daemon/failoverctl/keys/keys.h"
 
 #define RETRY_PAUSE (200 * USEC_PER_MSEC)
 

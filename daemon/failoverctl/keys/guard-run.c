@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include "daemon/failoverctl/ctl.h"
-#include "daemon/failoverctl/keys/guard.h"
+#include "daemon/failoverctl/keys/keys.h"
 #include "system/clock.h"
 #include "system/fork.h"
 

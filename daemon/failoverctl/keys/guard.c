@@ -1,5 +1,5 @@
 /* The guard, as failoverctl sees it. */
-#include "daemon/failoverctl/keys/guard.h"
+#include "daemon/failoverctl/keys/keys.h"
 
 #include <errno.h>
 #include <signal.h>

@@ -14,9 +14,7 @@
 #include <unistd.h>
 
 #include "daemon/failoverctl/ctl.h"
-#include "daemon/failoverctl/keys/guard.h"
-#include "daemon/failoverctl/keys/lock.h"
-#include "daemon/failoverctl/keys/ticket.h"
+#include "daemon/failoverctl/keys/keys.h"
 #include "election/base/chain.h"
 #include "system/clock.h"
 

@@ -1,5 +1,5 @@
-/* Job control; see terminal.h, and "Implementing a Shell" in the manual of the GNU C library. */
-#include "daemon/failoverctl/keys/terminal.h"
+/* Job control; see keys.h, and "Implementing a Shell" in the manual of the GNU C library. */
+#include "daemon/failoverctl/keys/keys.h"
 
 #include <fcntl.h>
 #include <signal.h>

@@ -1,5 +1,5 @@
 /* Tickets, as requests to the key store. */
-#include "daemon/failoverctl/keys/ticket.h"
+#include "daemon/failoverctl/keys/keys.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -1,5 +1,5 @@
 /* Synchronous replication and the possible loss, for status and why-not. */
-#include "daemon/failoverctl/services/replication.h"
+#include "daemon/failoverctl/services/services.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "daemon/failoverctl/ctl.h"
-#include "daemon/failoverctl/services/safety.h"
+#include "daemon/failoverctl/services/services.h"
 #include "daemon/problems/problems.h"
 
 enum failure {

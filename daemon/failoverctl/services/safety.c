@@ -1,5 +1,5 @@
 /* safety: prints what each kind of failure would do to a service. */
-#include "daemon/failoverctl/services/safety.h"
+#include "daemon/failoverctl/services/services.h"
 
 #include <string.h>
 #include <time.h>

@@ -1,5 +1,5 @@
 /* Propose, wait for the members' trials, apply, and wait again. */
-#include "daemon/failoverctl/services/settings-change.h"
+#include "daemon/failoverctl/services/services.h"
 
 #include <string.h>
 

@@ -1,5 +1,5 @@
 /* What "failoverctl settings" shows and reads. Only the server judges the lines themselves. */
-#include "daemon/failoverctl/services/settings-text.h"
+#include "daemon/failoverctl/services/services.h"
 
 #include <string.h>
 

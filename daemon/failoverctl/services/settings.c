@@ -8,8 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "daemon/failoverctl/services/settings-change.h"
-#include "daemon/failoverctl/services/settings-text.h"
+#include "daemon/failoverctl/services/services.h"
 #include "election/base/memory.h"
 #include "system/files.h"
 

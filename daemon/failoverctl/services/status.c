@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "daemon/failoverctl/ctl.h"
-#include "daemon/failoverctl/services/replication.h"
+#include "daemon/failoverctl/services/services.h"
 #include "daemon/problems/problems.h"
 #include "election/base/units.h"
 

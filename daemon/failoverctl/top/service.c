@@ -2,7 +2,7 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "daemon/failoverctl/services/replication.h"
+#include "daemon/failoverctl/services/services.h"
 #include "daemon/failoverctl/top/top.h"
 #include "daemon/problems/problems.h"
 

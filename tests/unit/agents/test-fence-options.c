@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "actions/fence/options.h"
+#include "actions/fence/fence.h"
 
 #define PARAMETERS                                                                                 \
         "<parameters><parameter name='action'/><parameter name='ip'/><parameter name='password'/>" \

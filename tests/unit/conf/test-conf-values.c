@@ -11,9 +11,8 @@
 
 #include <cmocka.h>
 
-#include "conf/complaint.h"
+#include "conf/internal.h"
 #include "conf/options.h"
-#include "conf/suggest.h"
 #include "conf/values.h"
 
 /* Accepts what the type can express. */

@@ -8,8 +8,7 @@
 
 #include <cmocka.h>
 
-#include "daemon/checks/perfdata.h"
-#include "daemon/checks/tally.h"
+#include "daemon/checks/internal.h"
 
 static const struct conf_check web = { .name = "web", .rise = 2, .fall = 3 };
 

@@ -17,7 +17,7 @@
 #include <event2/dns_struct.h>
 #include <event2/event.h>
 
-#include "daemon/gossip/contacts.h"
+#include "daemon/gossip/internal.h"
 #include "election/base/names.h"
 #include "tests/lib/deadline.h"
 #include "tests/lib/namespace.h"

@@ -12,7 +12,7 @@
 #include <cmocka.h>
 
 #include "daemon/base/sockaddr.h"
-#include "daemon/gossip/streams.h"
+#include "daemon/gossip/internal.h"
 #include "election/gossip/wire/message.h"
 #include "tests/lib/deadline.h"
 

@@ -16,7 +16,7 @@
 
 #include "daemon/base/sockaddr.h"
 #include "daemon/gossip/gossip.h"
-#include "daemon/gossip/memory.h"
+#include "daemon/gossip/internal.h"
 #include "daemon/gossip/rpc.h"
 #include "election/gossip/wire/msgpack.h"
 #include "tests/lib/deadline.h"

@@ -13,7 +13,7 @@
 #include "daemon/api/base/form.h"
 #include "daemon/api/internal.h"
 #include "daemon/executor/scripts/handler.h"
-#include "daemon/gossip/streams.h"
+#include "daemon/gossip/internal.h"
 #include "daemon/http/http.h"
 #include "election/base/cleanup.h"
 #include "election/gossip/gossip.h"

@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "daemon/gossip/envelope.h"
+#include "daemon/gossip/internal.h"
 
 static struct raw text(const char *s)
 {

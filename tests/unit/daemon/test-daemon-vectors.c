@@ -15,7 +15,7 @@
 #include <cmocka.h>
 #include <jansson.h>
 
-#include "daemon/gossip/seal.h"
+#include "daemon/gossip/internal.h"
 #include "election/base/memory.h"
 #include "election/gossip/wire/lzw.h"
 #include "election/gossip/wire/message.h"

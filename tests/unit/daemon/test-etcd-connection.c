@@ -14,7 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "daemon/etcd/connection.h"
+#include "daemon/etcd/internal.h"
 
 #define TIMEOUT (500 * USEC_PER_MSEC)
 

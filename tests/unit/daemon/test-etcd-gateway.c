@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "daemon/etcd/gateway.h"
+#include "daemon/etcd/internal.h"
 
 enum { UNAVAILABLE = 503 };
 

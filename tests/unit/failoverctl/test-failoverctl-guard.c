@@ -15,7 +15,7 @@
 #include <cmocka.h>
 
 #include "daemon/failoverctl/ctl.h"
-#include "daemon/failoverctl/keys/guard.h"
+#include "daemon/failoverctl/keys/keys.h"
 #include "system/clock.h"
 
 #define LONG (30 * USEC_PER_SEC)

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "daemon/failoverctl/ctl.h"
-#include "daemon/failoverctl/services/safety.h"
+#include "daemon/failoverctl/services/services.h"
 
 enum { TEXT_SIZE = 1024 };
 

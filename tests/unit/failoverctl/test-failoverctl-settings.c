@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "daemon/failoverctl/services/settings-text.h"
+#include "daemon/failoverctl/services/services.h"
 
 static void expect(char *text, const char *wanted)
 {

@@ -16,7 +16,7 @@
 #include <cmocka.h>
 
 #include "netlink/netlink.h"
-#include "netlink/packet.h"
+#include "netlink/internal.h"
 #include "tests/lib/deadline.h"
 #include "tests/lib/namespace.h"
 

@@ -10,9 +10,7 @@
 
 #include <cmocka.h>
 
-#include "netlink/address.h"
-#include "netlink/link.h"
-#include "netlink/message.h"
+#include "netlink/internal.h"
 
 /* A message about 10.1.0.100/32 with what the caller puts behind it. */
 static struct ifaddrmsg *begin_address(struct netlink_message *m)

@@ -14,7 +14,7 @@
 
 #include <cmocka.h>
 
-#include "netlink/message.h"
+#include "netlink/internal.h"
 #include "netlink/netlink.h"
 #include "tests/lib/deadline.h"
 #include "tests/lib/namespace.h"

@@ -13,7 +13,7 @@
 #include <cmocka.h>
 
 #include "netlink/netlink.h"
-#include "netlink/socket.h"
+#include "netlink/internal.h"
 #include "tests/lib/deadline.h"
 #include "tests/lib/namespace.h"
 

@@ -1,8 +1,10 @@
-/* One HTTP connection to etcd, which is kept between requests. */
+/* The parts of the client for etcd. */
 #pragma once
 
 #include "daemon/etcd/etcd.h"
 #include "election/base/buffer.h"
+
+/* --- connection.c: One HTTP connection to etcd, which is kept between requests. */
 
 struct etcd_connection {
         const struct conf_etcd *conf;
@@ -31,3 +33,30 @@ void etcd_connection_done(struct etcd_connection *c);
 __attribute__((format(printf, 3, 4))) void etcd_trouble_set(struct etcd_trouble *t,
                                                             const char *advice, const char *format,
                                                             ...);
+
+/* --- gateway.c: Transactions, answers and errors as the JSON gateway writes them. */
+
+/* The pairs of an answer, and their values. Zero-initialise. */
+struct etcd_pairs {
+        struct etcd_pair *list;
+        size_t n, n_max;
+};
+
+void etcd_pairs_clear(struct etcd_pairs *pairs);
+
+json_t *etcd_transaction_json(const char *prefix, const struct etcd_transaction *t);
+
+/* Returns false if @body is no answer to a transaction. @ret points into @pairs. */
+bool etcd_answer_read(const char *prefix, const json_t *body, struct etcd_pairs *pairs,
+                      struct etcd_answer *ret);
+
+enum etcd_error {
+        ETCD_ERROR_OTHER,
+        ETCD_ERROR_REFUSAL, /* of this request; others may succeed */
+        ETCD_ERROR_TOKEN, /* it is missing or outdated */
+        ETCD_ERROR_NO_AUTHENTICATION, /* it is switched off */
+};
+
+/* Explains an answer with the HTTP @status and the text @body. */
+enum etcd_error etcd_error_read(const struct conf_etcd *conf, const char *endpoint, long status,
+                                const char *body, struct etcd_trouble *ret);

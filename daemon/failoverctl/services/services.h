@@ -1,0 +1,60 @@
+/* What the commands for a service share. */
+#pragma once
+
+#include <jansson.h>
+#include <stdio.h>
+
+#include "daemon/failoverctl/ctl.h"
+
+/*
+ * --- replication.c: What is promised of commits, in words. @service is one of the status, or the
+ * answer of why-not.
+ */
+
+/* A line on a service's "possible_loss". */
+void ctl_print_loss(FILE *file, const json_t *loss, const char *indent);
+
+/* A line on the promise and one on the possible loss, as far as there is something to say. */
+void ctl_print_replication(const json_t *service, const char *indent);
+
+/* The same, and the problems of replication, for why-not. */
+void ctl_explain_replication(const json_t *service);
+
+/*
+ * --- safety.c: What each kind of failure would do to a service, judged by a member's status alone.
+ */
+
+/* Returns a new object: the report on @service of @status, as docs/safety.md describes it. */
+json_t *ctl_safety_report(const json_t *status, const json_t *service);
+
+/* --- settings-change.c: Carries a change of a service's settings through the cluster. */
+
+/* Asks for the settings of the service that the first argument names. Complains; @ret is a new object. */
+enum ctl_exit settings_ask(struct ctl *c, json_t **ret);
+
+/* Says what is left to do on each node. Returns CTL_NO if a running database lacks the settings. */
+enum ctl_exit settings_tell_nodes(const struct ctl *c, const json_t *settings);
+
+/* Has the members try @wanted. @ret_revision is that of the proposal. */
+enum ctl_exit settings_check(struct ctl *c, const json_t *wanted, int64_t *ret_revision);
+
+/* Makes the proposal current, unless the current revision is no longer @replaces. */
+enum ctl_exit settings_apply(struct ctl *c, int64_t proposal, int64_t replaces,
+                             int64_t *ret_revision);
+
+/* Waits until the running databases have @revision, and says how it went. */
+enum ctl_exit settings_follow(struct ctl *c, int64_t revision);
+
+/*
+ * --- settings-text.c: The settings of a service as one text with two sections, and edits of single
+ * settings. Results are to be freed.
+ */
+
+/* @version has the strings "postgresql.conf" and "pg_hba.conf", or is NULL. */
+char *settings_text_print(const json_t *version);
+
+/* A new version, or NULL with the number of the first line that is wrong in @ret_line; 0: it is not UTF-8. */
+json_t *settings_text_parse(const char *text, unsigned *ret_line);
+
+/* @conf with one line for @name, in place of the first that it had. Without @value, it has none. */
+char *settings_text_set(const char *conf, const char *name, const char *value);
