@@ -8,14 +8,18 @@
 #include "actions/mysql/base/base.h"
 #include "actions/mysql/stages.h"
 #include "actions/mysql/tasks/tasks.h"
+#include "election/base/memory.h"
 #include "system/proc.h"
 
 /* --- The agent begins and ends */
 
 static int init(struct agent *a)
 {
-        a->server = calloc(1, sizeof(*a->server));
-        return a->server && probe_init(a) == 0 && login_init(a) == 0 ? view_init(a) : -ENOMEM;
+        a->server = must_alloc(1, sizeof(*a->server));
+        probe_init(a);
+        login_init(a);
+        view_init(a);
+        return 0;
 }
 
 static void done(struct agent *a)

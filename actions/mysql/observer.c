@@ -11,6 +11,7 @@
 #include "actions/mysql/formats/formats.h"
 #include "system/clock.h"
 #include "system/link.h"
+#include "system/loop.h"
 
 /* In the words of the agent protocol. */
 struct finding {
@@ -187,17 +188,15 @@ static int run(struct observer *o)
         static const struct link_events link_events = { .message = on_message,
                                                         .closed = on_closed };
         static const struct session_events session_events = { .on_ready = begin_look };
-        int r;
 
+        loop_set_allocators();
         o->base = event_base_new();
         o->tick = o->base ? event_new(o->base, -1, EV_PERSIST, on_tick, o) : NULL;
         if (!o->tick)
                 return -ENOMEM;
-        r = session_new(o->base, &o->settings, NULL, &session_events, o, &o->session);
-        if (r == 0)
-                r = link_new_between(o->base, STDIN_FILENO, STDOUT_FILENO, &link_events, o,
-                                     &o->link);
-        return r == 0 && event_base_dispatch(o->base) < 0 ? -EIO : r;
+        o->session = session_new(o->base, &o->settings, NULL, &session_events, o);
+        TRY(link_new_between(o->base, STDIN_FILENO, STDOUT_FILENO, &link_events, o, &o->link));
+        return event_base_dispatch(o->base) < 0 ? -EIO : 0;
 }
 
 int observer_main(void)

@@ -11,6 +11,7 @@
 #include "election/base/charset.h"
 #include "election/base/memory.h"
 #include "system/clock.h"
+#include "system/loop.h"
 
 enum session_state {
         SESSION_CLOSED,
@@ -43,7 +44,7 @@ struct session {
         MYSQL *mysql;
         int waits; /* what the call under way waits for, MYSQL_WAIT_...; 0: there is none */
         struct event *socket;
-        struct event *timeout;
+        struct loop_timer timeout;
         char *sql; /* the library reads it while it sends */
         session_answer *answer;
         void *answer_userdata;
@@ -92,7 +93,7 @@ static void drop(struct session *s)
         if (s->socket)
                 event_free(s->socket);
         s->socket = NULL;
-        event_del(s->timeout);
+        loop_timer_stop(&s->timeout);
         if (s->mysql) {
                 end_call(s);
                 mysql_close(s->mysql);
@@ -139,7 +140,7 @@ static void finish(struct session *s, MYSQL_RES *result, int error)
 {
         session_answer *answer = s->answer;
 
-        event_del(s->timeout);
+        loop_timer_stop(&s->timeout);
         s->answer = NULL;
         s->state = SESSION_FREE;
         free(s->sql);
@@ -157,7 +158,7 @@ static void on_connected(struct session *s, int error)
                 lose(s, -ECONNRESET);
                 return;
         }
-        event_del(s->timeout);
+        loop_timer_stop(&s->timeout);
         s->error = 0;
         s->trouble[0] = '\0';
         s->state = SESSION_FREE;
@@ -211,46 +212,36 @@ static void on_socket(evutil_socket_t fd, short what, void *userdata)
                 lose(s, -ENOMEM);
 }
 
-static void on_timeout(evutil_socket_t fd, short what, void *userdata)
+static void on_timeout(void *userdata)
 {
         struct session *s = userdata;
 
-        (void)fd;
-        (void)what;
         snprintf(s->trouble, sizeof(s->trouble), "%s",
                  s->state == SESSION_CONNECTING ? "connecting timed out" : "a query timed out");
         s->error = 0;
         lose(s, -ETIMEDOUT);
 }
 
-int session_new(struct event_base *base, const struct settings *settings, const char *setup,
-                const struct session_events *events, void *userdata, struct session **ret)
+struct session *session_new(struct event_base *base, const struct settings *settings,
+                            const char *setup, const struct session_events *events, void *userdata)
 {
-        _cleanup_(session_freep) struct session *s = NULL;
+        struct session *s = must_alloc(1, sizeof(*s));
 
-        s = malloc(sizeof(*s));
-        if (!s)
-                return -ENOMEM;
         *s = (struct session){ .base = base,
                                .settings = settings,
                                .setup = setup,
                                .events = *events,
                                .userdata = userdata };
-        s->timeout = event_new(base, -1, 0, on_timeout, s);
-        if (!s->timeout)
-                return -ENOMEM;
-        *ret = TAKE_PTR(s);
-        return 0;
+        loop_timer_init(&s->timeout, base, on_timeout, s);
+        return s;
 }
 
 void session_free(struct session *s)
 {
         if (!s)
                 return;
-        if (s->timeout) {
-                drop(s);
-                event_free(s->timeout);
-        }
+        drop(s);
+        loop_timer_done(&s->timeout);
         free(s);
 }
 
@@ -273,18 +264,17 @@ static int begin_connecting(struct session *s, MYSQL **ret)
 
 void session_ensure(struct session *s)
 {
-        struct timeval tv = timeval_of(s->settings->health_timeout);
         MYSQL *connected;
 
         if (s->state != SESSION_CLOSED)
                 return;
         s->mysql = mysql_init(NULL);
         if (!s->mysql || mysql_options(s->mysql, MYSQL_OPT_NONBLOCK, 0) != 0 ||
-            (s->setup && mysql_options(s->mysql, MYSQL_INIT_COMMAND, s->setup) != 0) ||
-            event_add(s->timeout, &tv) < 0) {
+            (s->setup && mysql_options(s->mysql, MYSQL_INIT_COMMAND, s->setup) != 0)) {
                 drop(s);
                 return;
         }
+        loop_timer_start(&s->timeout, s->settings->health_timeout);
         s->state = SESSION_CONNECTING;
         s->waits = begin_connecting(s, &connected);
         if (s->waits == 0)
@@ -348,7 +338,6 @@ void session_try_admin(struct session *s, const struct admin_login *login)
 int session_query(struct session *s, const char *sql, usec_t timeout, session_answer *answer,
                   void *userdata)
 {
-        struct timeval tv = timeval_of(timeout);
         int error;
 
         if (s->state < SESSION_FREE)
@@ -356,8 +345,7 @@ int session_query(struct session *s, const char *sql, usec_t timeout, session_an
         s->admin_tries = 0;
         if (s->state != SESSION_FREE)
                 return -EBUSY;
-        if (event_add(s->timeout, &tv) < 0)
-                return -EIO;
+        loop_timer_start(&s->timeout, timeout);
         s->sql = must_copy(sql, strlen(sql));
         s->state = SESSION_ASKING;
         s->answer = answer;

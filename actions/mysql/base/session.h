@@ -35,13 +35,12 @@ struct session_events {
 
 /*
  * Does not connect yet. Each connection first runs @setup, unless that is NULL. @s and @setup must
- * outlive the session. Returns 0 or -ENOMEM.
+ * outlive the session.
  */
-int session_new(struct event_base *base, const struct settings *s, const char *setup,
-                const struct session_events *events, void *userdata, struct session **ret);
+struct session *session_new(struct event_base *base, const struct settings *s, const char *setup,
+                            const struct session_events *events, void *userdata);
 
 void session_free(struct session *s);
-DEFINE_CLEANUP(struct session *, session_free)
 
 /* Begins to connect if it is not connected or connecting. */
 void session_ensure(struct session *s);
@@ -75,7 +74,7 @@ bool session_is_crowded_out(const struct session *s);
 /* The next few tries to connect go this way, until one succeeds. */
 void session_try_admin(struct session *s, const struct admin_login *login);
 
-/* Sends one statement. Returns 0, -ENOTCONN, -EBUSY, or -EIO; only after 0 the callback comes. */
+/* Sends one statement. Returns 0, -ENOTCONN or -EBUSY; only after 0 the callback comes. */
 int session_query(struct session *s, const char *sql, usec_t timeout, session_answer *answer,
                   void *userdata);
 

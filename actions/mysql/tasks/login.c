@@ -36,12 +36,11 @@ static void on_ready(void *userdata)
                 session_reset(s);
 }
 
-int login_init(struct agent *a)
+void login_init(struct agent *a)
 {
         const struct session_events events = { .on_ready = on_ready };
 
-        return session_new(a->base, &a->settings, SESSION_SETUP, &events, a,
-                           &a->server->login.session);
+        a->server->login.session = session_new(a->base, &a->settings, SESSION_SETUP, &events, a);
 }
 
 void login_done(struct agent *a)

@@ -82,12 +82,11 @@ static void on_answer(MYSQL_RES *result, int error, const char *why, void *userd
                 session_reset(p->session); /* rolls back */
 }
 
-int probe_init(struct agent *a)
+void probe_init(struct agent *a)
 {
         const struct session_events none = { 0 };
 
-        return session_new(a->base, &a->settings, SESSION_SETUP, &none, a,
-                           &a->server->probe.session);
+        a->server->probe.session = session_new(a->base, &a->settings, SESSION_SETUP, &none, a);
 }
 
 void probe_done(struct agent *a)

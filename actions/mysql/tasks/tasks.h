@@ -118,7 +118,7 @@ struct login {
         char refusal[TEXT_SIZE]; /* why the server does not let us work; empty if it does */
 };
 
-int login_init(struct agent *a);
+void login_init(struct agent *a);
 void login_done(struct agent *a);
 
 /* Logs in to a standby anew if it is time, as its promotion will have to. */
@@ -151,7 +151,7 @@ struct probe {
         char refusal_text[TEXT_SIZE];
 };
 
-int probe_init(struct agent *a);
+void probe_init(struct agent *a);
 void probe_done(struct agent *a);
 
 /* Begins the next write if it is time. */
@@ -274,7 +274,7 @@ struct pulse {
         bool hurry; /* looks again as soon as the session is free */
 };
 
-int view_init(struct agent *a);
+void view_init(struct agent *a);
 void view_done(struct agent *a);
 /* Asks the server how it is. */
 void view_look(struct agent *a);

@@ -411,14 +411,13 @@ void view_forget(struct agent *a)
         a->server->pulse = (struct pulse){ 0 };
 }
 
-int view_init(struct agent *a)
+void view_init(struct agent *a)
 {
         const struct session_events events = { .on_ready = on_ready, .on_lost = on_lost };
         struct server *s = a->server;
 
-        TRY(session_new(a->base, &a->settings, SESSION_SETUP, &events, a, &s->watching));
+        s->watching = session_new(a->base, &a->settings, SESSION_SETUP, &events, a);
         loop_timer_init(&s->retry, a->base, on_retry, a);
-        return 0;
 }
 
 void view_done(struct agent *a)

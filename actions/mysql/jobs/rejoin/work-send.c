@@ -130,12 +130,10 @@ static int begin_backup(struct work *w, int fd_out, struct backup *ret)
 /* Until the program has said all. */
 static int pass_on(struct work *w, int fd_in, int fd_out)
 {
-        _cleanup_(freep) char *bytes = malloc(TRANSFER_BYTES_MAX);
+        _cleanup_(freep) char *bytes = must_malloc(TRANSFER_BYTES_MAX);
         ssize_t n;
         int r = 0;
 
-        if (!bytes)
-                return -ENOMEM;
         while (r == 0 && (n = read(fd_in, bytes, TRANSFER_BYTES_MAX)) != 0) {
                 if (n < 0 && errno != EINTR)
                         return work_fail_errno(w, -errno, "cannot read the base backup");
