@@ -359,7 +359,7 @@ static const struct master_rule rules[] = {
         { FAILOVER_SWITCHING,   MASTER_TARGET_LOST,    stay,           FAILOVER_MASTER,      "the target failed before anything was shut down" },
         { FAILOVER_SWITCHING,   MASTER_DATABASE_RESTARTABLE, stay,     FAILOVER_MASTER,      "the database failed before the switchover had shut it down" },
         { FAILOVER_SWITCHING,   MASTER_VETOED,         stay,           FAILOVER_MASTER,      "before_demote failed, and nothing was shut down" },
-        { FAILOVER_SWITCHING,   MASTER_CHECKPOINT_LATE, stay,          FAILOVER_MASTER,      "the checkpoint took too long, and nothing was shut down" },
+        { FAILOVER_SWITCHING,   MASTER_CHECKPOINT_LATE, stay,          FAILOVER_MASTER,      "the checkpoint or the wait for the target took too long, and nothing was shut down" },
         { FAILOVER_SWITCHING,   MASTER_STEPS_FAILED,   demote,         FAILOVER_DEMOTING,    "the switchover failed during the shutdown" },
         { FAILOVER_SWITCHING,   MASTER_TIMED_OUT,      undo_handover,  FAILOVER_RESTARTING,  "the target did not receive all data in time" },
         { FAILOVER_SWITCHING,   MASTER_CLOSE_LATE,     undo_handover,  FAILOVER_RESTARTING,  "the database did not shut down in time" },

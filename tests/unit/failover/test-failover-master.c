@@ -905,7 +905,7 @@ static void switchover_with_a_late_checkpoint_closes_nothing(void **state)
         end_step(&w, FAILOVER_STEP_CHECKPOINT, false, 0);
         assert_int_equal(failover_state(w.f), FAILOVER_MASTER);
         assert_string_equal(find(&w, FAILOVER_END_ORDER)->text,
-                            "undone: the checkpoint took too long, and nothing was shut down");
+                            "undone: the checkpoint or the wait for the target took too long, and nothing was shut down");
         failover_free(w.f);
 }
 

@@ -258,13 +258,13 @@ static void order_that_the_master_refuses_does_not_stand_in_the_way_of_the_next(
 
 static void switchover_outlives_a_checkpoint_that_takes_too_long(void **state)
 {
-        char expected[80];
+        char expected[100];
         struct bench b;
 
         (void)state;
         start_databases(&b);
         b.machines[1].endless = FAILOVER_STEP_CHECKPOINT;
-        (void)snprintf(expected, sizeof(expected), "%" PRIu64 " failed undone: the checkpoint took too long",
+        (void)snprintf(expected, sizeof(expected), "%" PRIu64 " failed undone: the checkpoint or the wait for the target took too long",
                        bench_lease(&b, 3)->epoch);
         b.cut[3][1] = true; /* the master learns of it a little later */
         (void)bench_order(&b, 3, NODE_ORDER_SWITCHOVER, 2);
