@@ -308,8 +308,9 @@ class World:
         assert all(code in (0, -signal.SIGKILL) for code in codes), codes
 
     def signal(self, pids, number):
-        """To those of @pids that are servers of ours."""
-        for pid in set(pids) & set(processes_in(self.dir)):
+        """To those of @pids that are servers of ours. The oldest comes first: a postmaster that saw a child die could
+        exit by itself, and remove its pid file."""
+        for pid in sorted(set(pids) & set(processes_in(self.dir))):
             try:
                 os.kill(pid, number)
             except OSError:
