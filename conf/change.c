@@ -427,9 +427,10 @@ static void take_block(const struct conf_section *section, void *now, void *next
                                     o->type->size);
         for (size_t i = 0; i < conf_n_sections; i++) {
                 const struct conf_section *inner = &conf_sections[i];
+                const struct block_rule *rule = rule_for(inner);
 
-                if (conf_section_is_inside(inner, section) && rule_for(inner)->take)
-                        rule_for(inner)->take(inner, now, next);
+                if (conf_section_is_inside(inner, section) && rule->take)
+                        rule->take(inner, now, next);
         }
 }
 
