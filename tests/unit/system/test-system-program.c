@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "system/program.h"
+#include "tests/lib/skip.h"
 
 static void complain(const struct program *p, int r)
 {
@@ -64,10 +65,13 @@ static void a_late_program_is_killed(void **state)
 {
         struct buffer out = { 0 };
         const struct program_io io = { .output = &out, .timeout = 10 * USEC_PER_MSEC };
+        int r = run("/bin/sh", "exec sleep 600", io);
 
         (void)state;
-        assert_int_equal(run("/bin/sh", "exec sleep 600", io), -ETIMEDOUT);
         buffer_done(&out);
+        if (r == -ENOSYS)
+                skip_because("valgrind knows no pidfd");
+        assert_int_equal(r, -ETIMEDOUT);
 }
 
 static void a_missing_program_says_so(void **state)
