@@ -80,9 +80,9 @@ void login_describe(const struct agent *a, struct status *status)
 {
         const char *refusal = a->server->login.refusal;
 
-        if (refusal[0] == '\0' || !status->healthy)
+        if (refusal[0] == '\0' || !(status->healthy || status->facts.unsure))
                 return;
-        status->healthy = false;
+        status->healthy = status->facts.unsure = false;
         snprintf(status->reason, sizeof(status->reason), "%.120s; see: failoverctl grants %s",
                  refusal, a->settings.service);
 }
