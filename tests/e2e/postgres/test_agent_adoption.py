@@ -19,7 +19,7 @@ def test_existing_primary_is_adopted(w):
     subprocess.run([BIN + "/initdb", "-D", node.data, "-k", "--auth=peer"], **run)
     with open(node.data + "/postgresql.conf", "a") as f:
         f.write("port = %d\nunix_socket_directories = '%s'\nlisten_addresses = '127.0.0.1'\n"
-                "max_wal_senders = 1\n" % (node.port, w.dir))
+                "max_wal_senders = 1\nlog_statement = all\n" % (node.port, w.dir))
     subprocess.run([BIN + "/pg_ctl", "-w", "-D", node.data, "-l", node.state + "/log", "start"],
                    **run)
     node.sql("CREATE TABLE t (id int PRIMARY KEY)")
@@ -29,6 +29,8 @@ def test_existing_primary_is_adopted(w):
     done = agent.run("bootstrap", 1, method="adopt", ok=False)
     assert "max_wal_senders is 1" in done["error"] and "restart" in done["error"], done
     assert node.postmaster() == pid, "it was restarted without being asked to"
+    log = Path(node.state, "log").read_text()
+    assert "PASSWORD 'SCRAM-SHA-256$" in log and "secret" not in log
     agent.run("bootstrap", 1, method="adopt-restart")
     agent.hold(1)
     agent.run("promote", 1)

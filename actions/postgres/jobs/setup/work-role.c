@@ -55,6 +55,23 @@ static int find_password(struct work *w, char **ret)
         return 0;
 }
 
+/*
+ * Statements get into logs, so the server is sent only the SCRAM verifier. libpq wants a connection
+ * for its error message alone, and one with an invalid connection string never opens a socket.
+ */
+static int quote_verifier(struct work *w, const char *password, char **ret)
+{
+        _cleanup_(PQfinishp) PGconn *none = PQconnectStart("=");
+        _cleanup_(freep) char *verifier = NULL;
+
+        verifier = PQencryptPasswordConn(none, password, w->settings->replication_user,
+                                         "scram-sha-256");
+        if (!verifier)
+                return work_fail(w, "cannot hash the password: %s", PQerrorMessage(none));
+        *ret = text_sql_quote(verifier);
+        return 0;
+}
+
 int work_make_role_sql(struct work *w, char **ret)
 {
         _cleanup_(freep) char *name = text_sql_quote(w->settings->replication_user);
@@ -64,10 +81,9 @@ int work_make_role_sql(struct work *w, char **ret)
         _cleanup_(buffer_done) struct buffer b = { 0 };
 
         TRY(find_password(w, &password));
-        quoted = text_sql_quote(password ? password : "");
+        if (password)
+                TRY(quote_verifier(w, password, &quoted));
         buffer_put_text(&b, "SET client_min_messages = warning;\n");
-        /* As our lines of pg_hba.conf want it; until 13 the default is another. */
-        buffer_put_text(&b, "SET password_encryption = 'scram-sha-256';\n");
         buffer_put_text(
                 &b,
                 "DO $role$ BEGIN IF NOT EXISTS (SELECT FROM pg_catalog.pg_roles WHERE rolname = ");
@@ -77,7 +93,7 @@ int work_make_role_sql(struct work *w, char **ret)
         buffer_put_text(&b, "; END IF; END $role$;\nALTER ROLE ");
         buffer_put_text(&b, role);
         buffer_put_text(&b, " LOGIN REPLICATION");
-        if (password) {
+        if (quoted) {
                 buffer_put_text(&b, " PASSWORD ");
                 buffer_put_text(&b, quoted);
         }
