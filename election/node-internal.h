@@ -768,7 +768,7 @@ void node_members_ask(struct node *n, struct node_request *q);
 void node_members_asked(struct node *n, node_id from, struct reader *r);
 void node_members_answered(struct node *n, node_id from, struct reader *r);
 /* Makes this node the only member, without a quorum. Returns NULL, or why not. */
-const char *node_members_secede(struct node *n);
+const char *node_members_secede(struct node *n, bool is_dry_run);
 void node_members_look(struct node *n);
 struct instant node_members_deadline(const struct node *n);
 

@@ -503,7 +503,7 @@ static bool hears_another_member(const struct node *n)
         return false;
 }
 
-const char *node_members_secede(struct node *n)
+const char *node_members_secede(struct node *n, bool is_dry_run)
 {
         const struct member *self = members_by_id(&n->members, n->config.self);
         struct members next = { .id_last = n->members.id_last };
@@ -525,6 +525,8 @@ const char *node_members_secede(struct node *n)
                 return "a database on this node still replicates from another member; power that off, and try again";
         if (hears_another_member(n))
                 return "another member still answers; power it off, and try again";
+        if (is_dry_run)
+                return NULL;
         (void)members_add(&next, self); /* the list is empty */
         members_encode(&next, &b);
         m = (struct raft_membership){ .members = members_for_raft(&next), .context = b.bytes, .n_context = b.n };

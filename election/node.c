@@ -451,10 +451,10 @@ static void take_word_for_repair(struct node *n, const struct node_event *event)
 static void take_order(struct node *n, const struct node_event *event)
 {
         if (event->order.type == NODE_ORDER_SECEDE) {
-                backend_answer(n, event->request, node_members_secede(n));
+                backend_answer(n, event->request, node_members_secede(n, event->order.is_dry_run));
                 return;
         }
-        if (event->order.type == NODE_ORDER_MASTER_IS_OFF && node_etcd_awaited(n) != 0) {
+        if (event->order.type == NODE_ORDER_MASTER_IS_OFF && !event->order.is_dry_run && node_etcd_awaited(n) != 0) {
                 take_word_for_repair(n, event);
                 return;
         }

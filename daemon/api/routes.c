@@ -251,11 +251,24 @@ static void call_handler(struct api *a, struct http_request *r, const struct rou
                 api_health(a, r, route->check, t, form);
 }
 
+/* A dry run of an order is a GET, and nothing else. */
+static bool refuses_method(struct http_request *r, const struct route *route,
+                           const struct form *form)
+{
+        bool is_dry_run = (route->order || route->form == api_secede) &&
+                          form_value(form, "dry_run");
+        unsigned methods = is_dry_run ? BIT(GET) : route->methods.mask;
+
+        if (!methods || methods & 1U << r->method)
+                return false;
+        api_reply_not_allowed(r, is_dry_run ? "GET" : route->methods.allow);
+        return true;
+}
+
 void route_serve(void *api, struct http_request *r)
 {
         const struct route_match m = route_find(r->path);
         const char *service = names_service(m.route) ? m.name : NULL;
-        unsigned methods = m.route->methods.mask;
         struct api_target t;
         bool has_service = api_find_service(api, service, &t);
         struct form form;
@@ -268,8 +281,6 @@ void route_serve(void *api, struct http_request *r)
                 api_reply_error(r, HTTP_NOTFOUND, API_UNKNOWN_SERVICE, service);
         else if (m.has_extra_slash)
                 api_reply_unknown_path(r);
-        else if (methods && !(methods & 1U << r->method))
-                api_reply_not_allowed(r, m.route->methods.allow);
-        else
+        else if (!refuses_method(r, m.route, &form))
                 call_handler(api, r, &m, has_service ? &t : NULL, &form);
 }

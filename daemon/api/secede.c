@@ -25,7 +25,8 @@ static void on_answer(struct call *c, const struct node_effect *answer)
 
 void api_secede(struct api *a, struct http_request *r, const struct form *form)
 {
-        const struct node_order order = { .type = NODE_ORDER_SECEDE };
+        const struct node_order order = { .type = NODE_ORDER_SECEDE,
+                                          .is_dry_run = r->method != HTTP_POST };
         struct call *c;
 
         (void)form;

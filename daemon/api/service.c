@@ -272,7 +272,8 @@ static enum node_order_type variant_of(enum node_order_type verb, const struct f
 void api_order(struct api *a, struct http_request *r, enum node_order_type verb,
                const struct api_target *t, const struct form *form)
 {
-        struct node_order order = { .type = variant_of(verb, form), .service = t->service };
+        struct node_order order = { .type = variant_of(verb, form), .service = t->service,
+                                    .is_dry_run = r->method != HTTP_POST };
 
         if (form_value(form, "master") && order.type == verb) {
                 api_reply_error(r, HTTP_BADREQUEST, "use pause?master=keep or resume?master=off");

@@ -27,16 +27,20 @@ static const struct ctl_command commands[] = {
           0, 0, CTL_OPTION_VERBOSE, false, true, ctl_status,
           "Shows the view of one member: the local one, or else the first one that answers.\n"
           "Exit status: 0 all is well, 1 there are problems, 3 no majority or no answer." },
+        { "wait", "quorum|master|well [SERVICE]", "wait for a quorum, a master, or the end of all problems",
+          1, 2, 0, false, true, ctl_wait,
+          "Asks only the local member, and also waits for it to start. Exit status: 0 reached,\n"
+          "5 not reached within --timeout, by default 5 min." },
         { "top", "[SERVICE]", "watch the cluster live in a terminal",
           0, 1, 0, false, true, ctl_top,
           "Uses another member while its own is gone or has no quorum. The last line lists the keys." },
         { "switchover", "SERVICE [--to NODE] [--at TIME]", "move the master without losing data",
-          1, 1, CTL_OPTION_TO | CTL_OPTION_AT, false, true, ctl_switchover,
+          1, 1, CTL_OPTION_TO | CTL_OPTION_AT | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_switchover,
           "Without --to, the best candidate becomes master. Waits until it is done, refused or undone.\n"
           "With --at, the master switches over at that time, unless \"failoverctl cancel\" is run before.\n"
           "Exit status: 0 done, 1 failed and undone, 4 refused for safety, 5 timed out." },
         { "failover", "SERVICE --to NODE", "make NODE the master, even if that loses data",
-          1, 1, CTL_OPTION_TO | CTL_OPTION_YES, false, true, ctl_failover,
+          1, 1, CTL_OPTION_TO | CTL_OPTION_YES | CTL_OPTION_DRY_RUN, false, true, ctl_failover,
           "Use this if the master is lost and no node can take over automatically. Run why-not first.\n"
           "Asks for confirmation; --yes skips the question." },
         { "cancel", "SERVICE", "cancel a switchover or failover that has not begun",
@@ -67,7 +71,7 @@ static const struct ctl_command commands[] = {
           "Judges by the running state, and changes nothing. Exit status: 0 the old master is stopped in every\n"
           "failure and another node would take over, 1 there is a gap, 3 the member cannot tell." },
         { "drill", "SERVICE crash|isolate|blip", "cause a real fault, and measure the outage and the loss",
-          2, 2, CTL_OPTION_YES | CTL_OPTION_LOSS, false, true, ctl_drill,
+          2, 2, CTL_OPTION_YES | CTL_OPTION_LOSS | CTL_OPTION_DRY_RUN, false, true, ctl_drill,
           "Run it as root on the master. crash kills the database server. isolate cuts this machine off from\n"
           "the cluster and its clients until another node serves. blip does so for a quarter of the TTL, and\n"
           "nothing may fail over. The kernel ends an isolation by itself; Ctrl-C ends it at once. Prints what\n"
@@ -89,7 +93,7 @@ static const struct ctl_command commands[] = {
           0, 1, 0, false, true, ctl_lost,
           "They are known once the old master is back. Run this as root on that node to list each transaction." },
         { "bootstrap", "SERVICE --initdb|--adopt|--standby", "make this node the first master",
-          1, 1, CTL_OPTION_BOOTSTRAP | CTL_OPTION_YES, false, true, ctl_bootstrap,
+          1, 1, CTL_OPTION_BOOTSTRAP | CTL_OPTION_YES | CTL_OPTION_DRY_RUN, false, true, ctl_bootstrap,
           "--initdb creates a new database, --adopt uses the one in the data directory. If new settings\n"
           "require a restart of its server, --restart allows that; without it, the command reports what is\n"
           "missing. If another node's database has seen more writes, it asks first; --yes skips the question.\n"
@@ -97,28 +101,28 @@ static const struct ctl_command commands[] = {
           "--standby makes the service a standby cluster, from a clone of its upstream or, with --adopt, from the\n"
           "database that is here. Waits until this node is the master, or prints what failed." },
         { "promote", "SERVICE", "make a standby cluster accept writes",
-          1, 1, CTL_OPTION_YES, false, true, ctl_promote,
+          1, 1, CTL_OPTION_YES | CTL_OPTION_DRY_RUN, false, true, ctl_promote,
           "Refused while the leader streams from its upstream. Asks for confirmation; --yes skips the question.\n"
           "Exit status: 0 the service accepts writes, 4 refused, 5 timed out." },
         { "secede", "SERVICE", "make the last surviving node the master, in a cluster of its own",
-          1, 1, CTL_OPTION_YES, false, true, ctl_secede,
+          1, 1, CTL_OPTION_YES | CTL_OPTION_DRY_RUN, false, true, ctl_secede,
           "Removes all other members without a quorum, and ends a pause. If one of them still runs, there will\n"
           "be two masters. Prints what will be lost, and asks for confirmation; --yes skips the question." },
         { "restore", "SERVICE [--open]", "recover a restored PostgreSQL backup to a point in time",
-          1, 1, CTL_OPTION_OPEN | CTL_OPTION_YES, false, true, ctl_restore,
+          1, 1, CTL_OPTION_OPEN | CTL_OPTION_YES | CTL_OPTION_DRY_RUN, false, true, ctl_restore,
           "Pause the service, stop the master's database, and put the backup with its recovery settings in\n"
           "place. The command recovers it to the target, where you can inspect it. --open then makes it the\n"
           "master and resumes the service; the standbys lose all later data. It asks first; --yes skips that." },
         { "clone", "SERVICE", "make this node a standby by cloning the master's database",
-          1, 1, 0, false, true, ctl_clone,
+          1, 1, CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_clone,
           "Waits until the local database streams from the master, or prints what failed." },
         { "restart", "SERVICE [--all]", "restart this node's database without a failover",
-          1, 1, CTL_OPTION_ALL, false, true, ctl_restart,
+          1, 1, CTL_OPTION_ALL | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_restart,
           "Applies settings that need a restart. A checkpoint runs first, so a master is unavailable\n"
           "for only a fraction of a second. If the server's configuration has an error, nothing is stopped.\n"
           "Also restarts the database of a paused service, which stays paused, and starts a stopped one." },
         { "settings", "SERVICE [COMMAND]", "show or change the PostgreSQL settings of all nodes",
-          1, CTL_ARGUMENTS_MAX, CTL_OPTION_YES, false, true, ctl_settings,
+          1, CTL_ARGUMENTS_MAX, CTL_OPTION_YES | CTL_OPTION_DRY_RUN, false, true, ctl_settings,
           "edit                 opens $EDITOR on the lines for postgresql.conf and pg_hba.conf\n"
           "set NAME=VALUE...    changes settings; unset NAME... removes them\n"
           "load FILE            replaces all lines; check FILE only checks them\n"

@@ -4,7 +4,7 @@
 enum { OPTION_COLUMN = 28 };
 
 /* The options that have a bit of @command_options, or with 0 those of all commands. */
-static void print_options(FILE *file, unsigned command_options)
+static void print_options(FILE *file, uint64_t command_options)
 {
         const struct ctl_option_row *o;
 

@@ -269,6 +269,8 @@ static const struct ctl_option_row rows[] = {
         { "at",              0,   CTL_OPTION_AT,        TAKE(take_at),       "TIME",           "switch over at this time, as in \"2026-03-01 02:00\"; a zone may follow" },
         { "all",             0,   CTL_OPTION_ALL,       FLAG(all),           NULL,             "restart each node's database in turn, the master's last" },
         { "yes",             0,   CTL_OPTION_YES,       FLAG(yes),           NULL,             "do not ask for confirmation" },
+        { "dry-run",         0,   CTL_OPTION_DRY_RUN,   FLAG(dry_run),       NULL,             "check, print the steps, and change nothing" },
+        { "force",           0,   CTL_OPTION_FORCE,     FLAG(force),         NULL,             "go on even if that can cause an outage" },
         { "accept-loss",     0,   CTL_OPTION_LOSS,      TAKE(take_accepted_loss), "DURATION",  "the commits of this much time may be lost; default: none" },
         { "initdb",          0,   CTL_OPTION_BOOTSTRAP, FLAG(initdb),        NULL,             "create a new database" },
         { "adopt",           0,   CTL_OPTION_BOOTSTRAP, FLAG(adopt),         NULL,             "use the existing database" },
@@ -382,7 +384,7 @@ static int take_option(struct ctl_options *o, int option, const char *value)
 
 static int check_options(const struct ctl_options *o, const struct ctl_command *command)
 {
-        unsigned wrong = o->given & ~command->options;
+        uint64_t wrong = o->given & ~command->options;
 
         for (size_t i = 0; i < N_ROWS; i++) {
                 if (rows[i].command_option & wrong)

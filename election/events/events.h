@@ -65,6 +65,7 @@ enum node_order_type {
 /* An operator's command, as it travels from the API to the services. */
 struct node_order {
         enum node_order_type type;
+        bool is_dry_run; /* only answer whether it would be accepted */
         size_t service;
         node_id target;
         enum failover_bootstrap bootstrap;

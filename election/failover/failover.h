@@ -471,6 +471,9 @@ uint64_t failover_errant(const struct failover *f, const char **ret_text);
 
 /* The node whose restore a failover would undo, or NODE_NOBODY. */
 node_id failover_find_restore(const struct failover_config *c, const struct failover_view *v);
+/* Whether the master would begin a switchover to @target, or to anybody. Any member may ask. */
+bool failover_would_switch(const struct failover_config *c, const struct failover_view *v,
+                           node_id target, char ret_why_not[static FAILOVER_REASON_SIZE]);
 /* Which of CONDITION_UNCONFIRMED and CONDITION_FOREIGN_ACKS are the case. */
 unsigned failover_sync_conditions(const struct failover *f);
 /* Whether CONDITION_REJOIN_FAILS is the case. */

@@ -109,6 +109,23 @@ bool target_find(const struct failover *f, const struct failover_view *v, node_i
         return false;
 }
 
+bool failover_would_switch(const struct failover_config *c, const struct failover_view *v,
+                           node_id target, char ret_why_not[static FAILOVER_REASON_SIZE])
+{
+        /* With an order, the choice depends on nothing that only the master knows. */
+        struct failover master = { .config = *c };
+        struct failover_view ordered = *v;
+
+        if (v->holder == NODE_NOBODY || !rank_is_fresh(c, v, v->holder))
+                return object(ret_why_not, "the master does not answer");
+        master.config.self = v->holder;
+        ordered.order = (struct failover_order){ .type = FAILOVER_ORDER_SWITCHOVER,
+                                                 .epoch = v->epoch,
+                                                 .target = target };
+        return target == NODE_NOBODY ? target_find(&master, &ordered, &target, ret_why_not)
+                                     : target_is_fit(&master, &ordered, target, ret_why_not);
+}
+
 bool target_is_rejoining(const struct failover *f, const struct failover_view *v, node_id target)
 {
         for (unsigned i = 0; i < f->config.n_members; i++) {

@@ -274,13 +274,7 @@ static enum failover_event_type local_event(enum node_order_type order)
 
 static void local_order(struct service_node *n, const struct node_event *event)
 {
-        const char *objection;
-
-        service_refresh(n, event->order.service);
-        objection = local_objection(n, event);
-        answer(n, event, objection);
-        if (objection)
-                return;
+        answer(n, event, NULL);
         service_step(n, event->order.service,
                      &(struct failover_event){ .type = local_event(event->order.type),
                                                .bootstrap = event->order.bootstrap });
@@ -436,14 +430,7 @@ static void cancel(struct service_node *n, const struct node_event *event)
 static void ordered_move(struct service_node *n, const struct node_event *event)
 {
         bool forced = event->order.type == NODE_ORDER_FAILOVER;
-        const char *objection;
 
-        service_refresh(n, event->order.service);
-        objection = move_objection(n, event);
-        if (objection) {
-                answer(n, event, objection);
-                return;
-        }
         if (event->order.due != 0) {
                 store_schedule(n, event);
                 return;
@@ -451,45 +438,67 @@ static void ordered_move(struct service_node *n, const struct node_event *event)
         store_order(n, event, forced ? FAILOVER_ORDER_FAILOVER : FAILOVER_ORDER_SWITCHOVER);
 }
 
-static void keep_master(struct service_node *n, const struct node_event *event)
-{
-        const char *objection = service_pause_objection(n, event->order.service);
-
-        if (objection)
-                answer(n, event, objection);
-        else
-                set_key(n, event, SERVICE_KEY_PAUSED, SERVICE_PUT);
-}
-
 /* A standby would take over, with the data from before the restore. */
-static bool refuses_resume(struct service_node *n, const struct node_event *event)
+static const char *resume_objection(struct node_service *s)
 {
-        struct node_service *s = &n->services[event->order.service];
-        node_id node;
+        node_id node = failover_find_restore(&s->config.failover, &s->view);
 
-        service_refresh(n, event->order.service);
-        node = failover_find_restore(&s->config.failover, &s->view);
         if (node == NODE_NOBODY)
-                return false;
+                return NULL;
         words_print(s->objection, sizeof(s->objection),
                     "a backup is being restored on %s: finish that, or stop failoverd there to give it up",
                     s->config.failover.names[node]);
-        answer(n, event, s->objection);
-        return true;
+        return s->objection;
 }
 
-static void promote(struct service_node *n, const struct node_event *event)
+static const char *promote_objection(struct service_node *n, size_t service)
 {
-        struct node_service *s = &n->services[event->order.service];
-        struct failover_config judge = service_judge(n, event->order.service);
+        struct node_service *s = &n->services[service];
+        struct failover_config judge = service_judge(n, service);
 
-        service_refresh(n, event->order.service);
         if (!n->current)
-                answer(n, event, "this node has not caught up with the cluster yet");
-        else if (failover_objects_to_promotion(&judge, &s->view, s->objection))
-                answer(n, event, s->objection);
-        else
-                set_key(n, event, SERVICE_KEY_FOLLOWS, SERVICE_DELETE);
+                return "this node has not caught up with the cluster yet";
+        return failover_objects_to_promotion(&judge, &s->view, s->objection) ? s->objection : NULL;
+}
+
+/* What the store and the master would say to a move that this member accepts. */
+static const char *foresee_move(struct node_service *s, const struct node_order *order)
+{
+        if (order->due != 0 ? s->deferred.schedule_id != 0 : s->view.order.type != FAILOVER_ORDER_NONE)
+                return "another operation is in progress";
+        if (order->type == NODE_ORDER_SWITCHOVER && order->due == 0 &&
+            !failover_would_switch(&s->config.failover, &s->view, order->target, s->objection))
+                return s->objection;
+        return NULL;
+}
+
+/* NULL if the order may be carried out, or why not. Changes nothing, so a dry run ends after it. */
+static const char *objection_to(struct service_node *n, const struct node_event *event)
+{
+        const struct node_order *order = &event->order;
+        struct node_service *s = &n->services[order->service];
+        const char *objection;
+
+        switch (order->type) {
+        case NODE_ORDER_SWITCHOVER:
+        case NODE_ORDER_FAILOVER:
+                objection = move_objection(n, event);
+                return objection || !order->is_dry_run ? objection : foresee_move(s, order);
+        case NODE_ORDER_RESUME:
+        case NODE_ORDER_MASTER_IS_OFF:
+                return resume_objection(s);
+        case NODE_ORDER_KEEP_MASTER:
+                return service_pause_objection(n, order->service);
+        case NODE_ORDER_PROMOTE:
+                return promote_objection(n, order->service);
+        case NODE_ORDER_BOOTSTRAP:
+        case NODE_ORDER_CLONE:
+                return local_objection(n, event);
+        case NODE_ORDER_RESTART:
+                return order->target == NODE_NOBODY ? local_objection(n, event) : NULL;
+        default:
+                return NULL;
+        }
 }
 
 /* Rules K4, E9 and P3. */
@@ -516,12 +525,20 @@ static void forget_master(struct service_node *n, const struct node_event *event
 
 void service_order_take(struct service_node *n, const struct node_event *event)
 {
+        const char *objection;
+
         if (event->order.type == NODE_ORDER_DRAIN) {
                 service_drain_begin(n, event);
                 answer(n, event, NULL);
                 return;
         }
         assert(event->order.service < n->config.n_services);
+        service_refresh(n, event->order.service);
+        objection = objection_to(n, event);
+        if (objection || event->order.is_dry_run) {
+                answer(n, event, objection);
+                return;
+        }
         switch (event->order.type) {
         case NODE_ORDER_SWITCHOVER:
         case NODE_ORDER_FAILOVER:
@@ -531,21 +548,17 @@ void service_order_take(struct service_node *n, const struct node_event *event)
                 cancel(n, event);
                 break;
         case NODE_ORDER_PAUSE:
+        case NODE_ORDER_KEEP_MASTER:
                 set_key(n, event, SERVICE_KEY_PAUSED, SERVICE_PUT);
                 break;
         case NODE_ORDER_RESUME:
-                if (!refuses_resume(n, event))
-                        set_key(n, event, SERVICE_KEY_PAUSED, SERVICE_DELETE);
-                break;
-        case NODE_ORDER_KEEP_MASTER:
-                keep_master(n, event);
+                set_key(n, event, SERVICE_KEY_PAUSED, SERVICE_DELETE);
                 break;
         case NODE_ORDER_MASTER_IS_OFF:
-                if (!refuses_resume(n, event))
-                        forget_master(n, event);
+                forget_master(n, event);
                 break;
         case NODE_ORDER_PROMOTE:
-                promote(n, event);
+                set_key(n, event, SERVICE_KEY_FOLLOWS, SERVICE_DELETE);
                 break;
         case NODE_ORDER_BOOTSTRAP:
         case NODE_ORDER_CLONE:

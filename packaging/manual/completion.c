@@ -14,7 +14,7 @@ void completion_daemon_options(FILE *file)
                 fprintf(file, "%s--%s", i > 0 ? " " : "", o->name);
 }
 
-static void write_ctl_options(FILE *file, const char *command, unsigned command_options)
+static void write_ctl_options(FILE *file, const char *command, uint64_t command_options)
 {
         const struct ctl_option_row *o;
 

@@ -36,7 +36,7 @@ void manual_daemon_options(FILE *file)
 }
 
 /* Those with a bit of @command_options, or with 0 those of all commands. */
-static void write_ctl_options(FILE *file, unsigned command_options)
+static void write_ctl_options(FILE *file, uint64_t command_options)
 {
         const struct ctl_option_row *o;
 

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "daemon/failoverctl/ctl.h"
+#include "election/base/words.h"
 
 void ctl_answer_done(struct ctl_answer *a)
 {
@@ -55,6 +56,23 @@ static void print_problem_json(const struct ctl_answer *a)
 
         ctl_print_json(o);
         json_decref(o);
+}
+
+enum ctl_exit ctl_fail(const struct ctl *c, enum ctl_exit exit_status, const char *format, ...)
+{
+        json_auto_t *o = NULL;
+        char text[1024];
+        va_list ap;
+
+        va_start(ap, format);
+        words_vprint(text, sizeof(text), format, ap);
+        va_end(ap);
+        o = json_pack("{s:s, s:o*}", "error", text, "refused",
+                      exit_status == CTL_REFUSED ? json_true() : NULL);
+        if (c->options.json)
+                ctl_print_json(o);
+        fprintf(stderr, "failoverctl: %s\n", text);
+        return exit_status;
 }
 
 /* The words of our own answers, and of etcd's other paths. */

@@ -55,18 +55,33 @@ static enum ctl_exit remind(const struct ctl *c, enum ctl_exit exit_status, cons
         return exit_status;
 }
 
+static void describe_promotion(struct plan *p, const json_t *service)
+{
+        /* request_promotion() outwaits a standby cluster's objections. */
+        if (bool_at(service, "standby_cluster") && !p->c->options.dry_run)
+                p->order = NULL;
+        plan_step(p, "record that %s no longer follows its upstream", text_at(service, "name"));
+        plan_step(p, "promote the database on %s", text_at(service, "holder"));
+        plan_risk(
+                p,
+                "this loses all commits that have not arrived here, and the old primary must stay off");
+        p->question =
+                "Commits that have not arrived here will be lost. Is the old primary off, and will it stay off?";
+}
+
 enum ctl_exit ctl_promote(struct ctl *c)
 {
-        struct waiting w;
+        struct waiting w = waiting_begin(c, SETUP_TIMEOUT);
+        char url[CTL_URL_SIZE];
+        struct plan plan = { .c = c, .order = url };
         enum ctl_exit exit_status;
 
-        if (!ctl_is_confirmed(
-                    c,
-                    "Commits that have not arrived here will be lost. Is the old primary off, and will it stay off?",
-                    "this loses all commits that have not arrived here, and the old primary must stay off"))
-                return CTL_REFUSED;
-        w = waiting_begin(c, SETUP_TIMEOUT);
+        order_url(url, w.service, "promote");
         waiting_for_cluster(&w);
+        exit_status = plan_make(&plan, describe_promotion);
+        if (exit_status != CTL_YES || !plan_approve(&plan, &exit_status))
+                return exit_status;
+        w.began = ctl_now();
         exit_status = request_promotion(&w);
         return remind(
                 c, exit_status == CTL_YES ? await_writable(&w) : exit_status,
@@ -101,7 +116,7 @@ static void tell_given_up(const json_t *status, const json_t *service)
                 puts("With replication = strict, commits wait until there is a standby again.");
 }
 
-static enum ctl_exit confirm_secession(struct waiting *w)
+static enum ctl_exit describe_secession(struct waiting *w, struct plan *p)
 {
         enum ctl_exit exit_status = CTL_YES;
         const json_t *service = waiting_fetch(w), *status = w->c->status.body;
@@ -116,11 +131,11 @@ static enum ctl_exit confirm_secession(struct waiting *w)
                 exit_status = waiting_end(w, CTL_REFUSED, "this node has no database");
         else if (!w->c->options.json && !has_value(status, "raft.leader"))
                 tell_given_up(status, service);
-        (void)fflush(stdout); /* before the question */
-        if (exit_status == CTL_YES &&
-            !ctl_is_confirmed(w->c, "Are all other members off, and will they stay off?",
-                              "there will be two masters if another member still runs"))
-                return CTL_REFUSED;
+        plan_step(p, "remove all other members");
+        plan_step(p, "end any pause, and make %s the master of %s", text_at(status, "node"),
+                  w->service);
+        plan_risk(p, "there will be two masters if another member still runs");
+        p->question = "Are all other members off, and will they stay off?";
         return exit_status;
 }
 
@@ -196,6 +211,7 @@ static bool is_master_gone(struct waiting *w)
 enum ctl_exit ctl_secede(struct ctl *c)
 {
         struct waiting w = waiting_begin(c, SETUP_TIMEOUT);
+        struct plan plan = { .c = c, .order = "/v1/secede" };
         enum ctl_exit exit_status;
 
         if (c->conf && conf_uses_etcd(c->conf))
@@ -203,7 +219,7 @@ enum ctl_exit ctl_secede(struct ctl *c)
                         &w, CTL_REFUSED,
                         "this cluster uses etcd, so its last node needs no secession; see docs/etcd.md");
         waiting_for_cluster(&w);
-        exit_status = confirm_secession(&w);
+        exit_status = describe_secession(&w, &plan);
         if (exit_status != CTL_YES)
                 return exit_status;
         w.began = ctl_now();
@@ -211,8 +227,11 @@ enum ctl_exit ctl_secede(struct ctl *c)
                 return waiting_end(
                         &w, CTL_REFUSED,
                         "this database still replicates from the master; power the master off, and try again");
+        if (!plan_approve(&plan, &exit_status))
+                return exit_status;
+        w.began = ctl_now();
         w.before = move_result_number(&w);
-        exit_status = order_post(c, "/v1/secede");
+        exit_status = order_post(c, plan.order);
         return remind(
                 c, exit_status == CTL_YES ? take_over_alone(&w) : exit_status,
                 "Keep the former members off, or apart from clients, until they can reach this node. They stop for good\n"

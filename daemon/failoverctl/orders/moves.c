@@ -1,6 +1,7 @@
 /* switchover and failover. The result of such an order is a key with an index of its own. */
 #include "daemon/failoverctl/orders/orders.h"
 #include "election/base/status/outcome.h"
+#include "election/base/words.h"
 #include "system/clock.h"
 
 #define MOVE_TIMEOUT (90 * USEC_PER_SEC) /* longer than the order itself lives */
@@ -82,17 +83,35 @@ static enum ctl_exit follow_move(struct waiting *w)
         return waiting_end_late(w);
 }
 
-static enum ctl_exit move(struct ctl *c, const char *verb)
+static enum ctl_exit schedule(struct ctl *c)
+{
+        char at[WALL_TEXT_SIZE], done[WALL_TEXT_SIZE + 64];
+
+        (void)snprintf(done, sizeof(done),
+                       "will switch over at %s; \"failoverctl cancel\" withdraws this",
+                       clock_print_wall((uint64_t)c->options.at * USEC_PER_SEC, at)); /* fits */
+        return order_send(c, "switchover", done);
+}
+
+static enum ctl_exit move(struct ctl *c, const char *verb,
+                          void (*describe)(struct plan *p, const json_t *service))
 {
         struct waiting w = waiting_begin(c, MOVE_TIMEOUT);
         _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
         char url[CTL_URL_SIZE];
+        struct plan plan = { .c = c, .order = url };
+        enum ctl_exit exit_status;
 
+        order_url_by_options(url, c, verb);
         waiting_for_cluster(&w);
+        exit_status = plan_make(&plan, describe);
+        if (exit_status != CTL_YES || !plan_approve(&plan, &exit_status))
+                return exit_status;
+        if (c->options.at != 0)
+                return schedule(c);
+        if (plan.risk[0] && !c->options.yes)
+                w.began = ctl_now(); /* the operator has taken time to answer */
         w.before = move_result_number(&w);
-        order_url(url, w.service, verb);
-        if (c->options.to)
-                ctl_url_add(url, "to", c->options.to);
         order_ask(c, CTL_POST, url, &a);
         if (!order_was_accepted(&a))
                 return ctl_complain(c, &a);
@@ -102,38 +121,75 @@ static enum ctl_exit move(struct ctl *c, const char *verb)
         return follow_move(&w);
 }
 
+static void describe_takeover(struct plan *p, const json_t *service, const char *to)
+{
+        plan_step(p, "give the lease and the addresses to %s", to);
+        if (!bool_at(service, "database"))
+                return;
+        plan_step(p, "promote the database on %s", to);
+        plan_step(p, "let the other databases follow %s%s", to,
+                  bool_at(service, "paused") ? " when the service is resumed" : "");
+}
+
+/* Copies the name of the best candidate other than the master to @ret, if there is one. */
+static void find_best(struct ctl *c, const json_t *service, char ret[static NAME_SIZE])
+{
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+        char url[CTL_URL_SIZE];
+        const json_t *verdict;
+        size_t i;
+
+        order_url(url, text_at(service, "name"), "why-not");
+        order_ask(c, CTL_GET, url, &a);
+        json_array_foreach(value_at(a.body, "verdicts"), i, verdict) {
+                if (bool_at(verdict, "eligible") && !ctl_is_holder(service, verdict)) {
+                        words_print(ret, NAME_SIZE, "%s", text_at(verdict, "node"));
+                        return;
+                }
+        }
+}
+
+/* The master itself refuses a target that is unhealthy or behind, but does not heed the probes. */
+static void describe_switchover(struct plan *p, const json_t *service)
+{
+        const struct ctl_options *o = &p->c->options;
+        char best[NAME_SIZE] = "the best candidate", at[WALL_TEXT_SIZE];
+        const char *to = o->to ? o->to : best, *master = text_at(service, "holder");
+
+        if (o->at != 0) {
+                plan_step(p, "wait until %s", clock_print_wall(o->at * USEC_PER_SEC, at));
+        } else {
+                if (!o->to)
+                        find_best(p->c, service, best);
+                plan_avoid(p, to, PROBLEM_STANDBY_STALLED);
+                plan_avoid(p, to, PROBLEM_REPLAY_STALLED);
+                plan_avoid(p, to, PROBLEM_CANNOT_PROMOTE);
+        }
+        if (bool_at(service, "database"))
+                plan_step(p, "wait until %s has caught up with %s", to, master);
+        plan_step(p, "stop serving on %s; clients pause", master);
+        describe_takeover(p, service, to);
+}
+
 enum ctl_exit ctl_switchover(struct ctl *c)
 {
-        char at[WALL_TEXT_SIZE], done[WALL_TEXT_SIZE + 64];
-
-        if (c->options.at == 0)
-                return move(c, "switchover");
-        (void)snprintf(done, sizeof(done),
-                       "will switch over at %s; \"failoverctl cancel\" withdraws this",
-                       clock_print_wall((uint64_t)c->options.at * USEC_PER_SEC, at)); /* fits */
-        return order_send(c, "switchover", done);
+        return move(c, "switchover", describe_switchover);
 }
 
 /* A failover to a node that waits for a fence device states that the old master is off (F6). */
-static bool confirms_failover(struct ctl *c)
+static void describe_failover(struct plan *p, const json_t *service)
 {
-        const char *name = c->options.arguments[0], *to = c->options.to, *victim;
-        char question[512], risk[256] = LOSS;
-        const json_t *service = ctl_service_in(ctl_fetch_status_here(c), name);
+        const char *to = p->c->options.to, *victim = text_at(service, "fencing.powering_off");
 
-        (void)snprintf(question, sizeof(question),
-                       "Make %s the master of %s, and lose all data that it does not have?", to,
-                       name);
-        victim = text_at(service, "fencing.powering_off");
+        plan_risk(p, LOSS);
         if (victim[0] && is_at(service, "holder", to)) {
-                (void)snprintf(risk, sizeof(risk),
-                               "unless %s is off, this can make two masters; also, " LOSS, victim);
-                (void)snprintf(question, sizeof(question),
-                               "Unless %s is off, %s can have two masters. Is it off, and "
-                               "do you accept the loss of all data that %s does not have?",
-                               victim, name, to);
+                plan_risk(p, "unless %s is off, this can make two masters; also, " LOSS, victim);
+                plan_step(p, "stop waiting for the fence device of %s", victim);
+        } else if (has_text(service, "holder")) {
+                plan_step(p, "wait until %s has stopped serving, or its lease has expired",
+                          text_at(service, "holder"));
         }
-        return ctl_is_confirmed(c, question, risk);
+        describe_takeover(p, service, to);
 }
 
 enum ctl_exit ctl_failover(struct ctl *c)
@@ -142,5 +198,5 @@ enum ctl_exit ctl_failover(struct ctl *c)
                 fputs("failoverctl: name the new master with --to NODE\n", stderr);
                 return CTL_USAGE;
         }
-        return c->options.yes || confirms_failover(c) ? move(c, "failover") : CTL_REFUSED;
+        return move(c, "failover", describe_failover);
 }

@@ -3,7 +3,6 @@
 
 #include <inttypes.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "daemon/problems/problems.h"
 
@@ -36,12 +35,8 @@ enum ctl_exit order_post(struct ctl *c, const char *url)
         return order_was_accepted(&a) ? CTL_YES : ctl_complain(c, &a);
 }
 
-enum ctl_exit order_send(struct ctl *c, const char *verb, const char *done)
+void order_url_by_options(char url[static CTL_URL_SIZE], const struct ctl *c, const char *verb)
 {
-        char url[CTL_URL_SIZE];
-        enum ctl_exit exit_status = CTL_YES;
-        struct ctl_answer a;
-
         order_url(url, c->options.arguments[0], verb);
         if (c->options.to)
                 ctl_url_add(url, "to", c->options.to);
@@ -53,6 +48,15 @@ enum ctl_exit order_send(struct ctl *c, const char *verb, const char *done)
         }
         if (c->options.master_is_off)
                 ctl_url_add(url, "master", "off");
+}
+
+enum ctl_exit order_send(struct ctl *c, const char *verb, const char *done)
+{
+        char url[CTL_URL_SIZE];
+        enum ctl_exit exit_status = CTL_YES;
+        struct ctl_answer a;
+
+        order_url_by_options(url, c, verb);
         order_ask(c, CTL_POST, url, &a);
         if (!order_was_accepted(&a))
                 exit_status = ctl_complain(c, &a);
@@ -68,21 +72,6 @@ enum ctl_exit order_send(struct ctl *c, const char *verb, const char *done)
 enum ctl_exit ctl_cancel(struct ctl *c)
 {
         return order_send(c, "cancel", "no longer has a pending operation");
-}
-
-bool ctl_is_confirmed(const struct ctl *c, const char *question, const char *risk)
-{
-        char line[16];
-
-        if (c->options.yes)
-                return true;
-        if (!isatty(STDIN_FILENO)) {
-                fprintf(stderr, "failoverctl: %s; repeat with --yes to confirm\n", risk);
-                return false;
-        }
-        printf("%s Type \"yes\": ", question);
-        (void)fflush(stdout); /* for people who watch */
-        return fgets(line, sizeof(line), stdin) && strcmp(line, "yes\n") == 0;
 }
 
 /* Following. */
@@ -176,7 +165,7 @@ void waiting_for_cluster(struct waiting *w)
 enum ctl_exit waiting_end(struct waiting *w, enum ctl_exit exit_status, const char *text)
 {
         if (w->c->options.json) {
-                json_t *o = json_pack("{s:s, s:b, s:s, s:I, s:i}", "service", w->service, "ok",
+                json_t *o = json_pack("{s:s?, s:b, s:s, s:I, s:i}", "service", w->service, "ok",
                                       exit_status == CTL_YES, "text", text, "took_ms",
                                       (json_int_t)(waiting_elapsed(w) / USEC_PER_MSEC), "exit",
                                       (int)exit_status);

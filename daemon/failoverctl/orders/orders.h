@@ -1,7 +1,7 @@
 /* What the commands share that send an order and wait for its end. */
 #pragma once
 
-#include "daemon/failoverctl/ctl.h"
+#include "daemon/failoverctl/orders/plan.h"
 
 #define SETUP_TIMEOUT (USEC_PER_SEC * 3600 * 24)
 #define POLL_INTERVAL (50 * USEC_PER_MSEC)
@@ -28,6 +28,8 @@ struct waiting {
 /* orders.c */
 
 void order_url(char url[static CTL_URL_SIZE], const char *service, const char *verb);
+/* The same for the service of the command line, with the parameters that its options ask for. */
+void order_url_by_options(char url[static CTL_URL_SIZE], const struct ctl *c, const char *verb);
 /* Orders go to the member here (or to the one that --endpoint names): others refuse them. */
 void order_ask(struct ctl *c, enum ctl_method method, const char *url, struct ctl_answer *ret);
 bool order_was_accepted(const struct ctl_answer *a);
@@ -50,6 +52,15 @@ void waiting_for_cluster(struct waiting *w);
 /* Prints the last line, and returns @exit_status. */
 enum ctl_exit waiting_end(struct waiting *w, enum ctl_exit exit_status, const char *text);
 enum ctl_exit waiting_end_late(struct waiting *w);
+
+/* elsewhere.c */
+
+/* Sets the risk if the database @here would become the service's in the place of another one. */
+void elsewhere_find_risk(struct plan *p, const json_t *service, const char *here);
+
+/* restart-all.c */
+
+void restart_describe_node(struct plan *p, const json_t *service, const char *name);
 
 /* moves.c */
 

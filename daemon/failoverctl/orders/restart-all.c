@@ -5,12 +5,11 @@
  */
 #include <string.h>
 
-#include "daemon/failoverctl/ctl.h"
+#include "daemon/failoverctl/orders/orders.h"
 #include "daemon/problems/problems.h"
 #include "election/base/status/facts.h"
 #include "election/base/words.h"
 
-#define POLL_INTERVAL (100 * USEC_PER_MSEC)
 #define RESTART_TIMEOUT (3600 * USEC_PER_SEC) /* of one node, with its checkpoint */
 #define RETURN_TIMEOUT (60 * USEC_PER_SEC) /* until a restarted standby is fit again */
 
@@ -50,6 +49,8 @@ static bool look(struct ctl *c, const json_t *service, const char *name, usec_t 
         if (!is_at(restart, "node", name))
                 *ret = tell(c, name, CTL_NO,
                             "no answer; check that failoverd runs there and has the same version");
+        else if (problems_node_is_silent(service, node))
+                *ret = tell(c, name, CTL_NO, "failoverd has stopped answering there");
         else if (strcmp(stage, "failed") == 0)
                 *ret = tell(c, name, CTL_NO, text_at(restart, "text"));
         else if (strcmp(stage, "ok") == 0 && is_back)
@@ -62,16 +63,12 @@ static bool look(struct ctl *c, const json_t *service, const char *name, usec_t 
 static enum ctl_exit restart_one(struct ctl *c, const char *name)
 {
         usec_t deadline = ctl_now() + (c->options.timeout ? c->options.timeout : RESTART_TIMEOUT);
-        char url[CTL_URL_SIZE] = "/v1/services/";
+        char url[CTL_URL_SIZE];
         enum ctl_exit exit_status;
-        struct ctl_answer a;
 
-        ctl_url_append(url, c->options.arguments[0], false);
-        ctl_url_append(url, "/restart", true);
+        order_url(url, c->options.arguments[0], "restart");
         ctl_url_add(url, "to", name);
-        ctl_ask_one(c, 0, &(struct ctl_question){ .method = CTL_POST, .path = url }, &a);
-        exit_status = a.status == 202 ? CTL_YES : ctl_complain(c, &a);
-        ctl_answer_done(&a);
+        exit_status = order_post(c, url);
         if (exit_status != CTL_YES)
                 return exit_status;
         exit_status = CTL_TIMED_OUT;
@@ -171,21 +168,60 @@ static bool await_protection(struct ctl *c)
         return false;
 }
 
-static enum ctl_exit restart_each(struct ctl *c, const json_t *service)
+void restart_describe_node(struct plan *p, const json_t *service, const char *name)
+{
+        plan_step(p, "check the configuration of the database on %s, and restart it%s", name,
+                  is_at(service, "holder", name) ? "; clients pause" : "");
+}
+
+static void describe(struct plan *p, const json_t *service)
 {
         const char *master = text_at(service, "holder");
         const json_t *node;
         size_t i;
 
-        if (!bool_at(service, "database") || master[0] == '\0') {
-                fprintf(stderr,
-                        "failoverctl: %s is not a database service, or has no master; see \"failoverctl status\"\n",
-                        c->options.arguments[0]);
-                return CTL_REFUSED;
+        json_array_foreach(value_at(service, "nodes"), i, node) {
+                const char *name = text_at(node, "node");
+
+                if (problems_node_is_silent(service, node))
+                        plan_hazard(
+                                p,
+                                "failoverd does not answer on %s, which would keep its old settings and could not take over",
+                                name);
+                if (why_skipped(service, node)) {
+                        plan_step(p, "%s is %s", name, why_skipped(service, node));
+                        continue;
+                }
+                plan_avoid(p, name, PROBLEM_SETTINGS_INVALID);
+                plan_avoid(p, name, PROBLEM_CREDENTIALS_FAIL);
+                if (!ctl_is_holder(service, node))
+                        restart_describe_node(p, service, name);
         }
+        restart_describe_node(p, service, master);
+}
+
+/* The standbys may have taken long, so the checks are made again. */
+static enum ctl_exit check_again(struct ctl *c, const char *master)
+{
+        struct plan plan = { .c = c };
+        enum ctl_exit exit_status = plan_make(&plan, describe);
+
+        if (exit_status != CTL_YES)
+                return exit_status;
+        if (!is_at(fetch_service(c), "holder", master))
+                return tell(c, master, CTL_NO, "it is no longer the master");
+        return plan.hazard[0] && !c->options.force ? tell(c, master, CTL_NO, plan.hazard) : CTL_YES;
+}
+
+static enum ctl_exit restart_each(struct ctl *c, const json_t *service)
+{
+        const char *master = text_at(service, "holder");
+        enum ctl_exit exit_status = CTL_YES;
+        const json_t *node;
+        size_t i;
+
         json_array_foreach(json_object_get(service, "nodes"), i, node) {
                 const char *name = text_at(node, "node");
-                enum ctl_exit exit_status = CTL_YES;
 
                 if (strcmp(name, master) == 0)
                         continue;
@@ -199,15 +235,24 @@ static enum ctl_exit restart_each(struct ctl *c, const json_t *service)
         if (is_protected(service) && !await_protection(c))
                 return tell(c, master, CTL_TIMED_OUT,
                             "not restarted, because no standby has become synchronous again");
-        return restart_master(c, master);
+        exit_status = check_again(c, master);
+        return exit_status == CTL_YES ? restart_master(c, master) : exit_status;
 }
 
 enum ctl_exit ctl_restart_all(struct ctl *c)
 {
-        json_t *service = json_deep_copy(fetch_service(c)); /* outlives the next status */
-        enum ctl_exit exit_status = c->status.status == 200 ? restart_each(c, service)
-                                                            : ctl_complain(c, &c->status);
+        const char *name = c->options.arguments[0];
+        struct plan plan = { .c = c };
+        enum ctl_exit exit_status = plan_make(&plan, describe);
+        json_auto_t *service = json_deep_copy(
+                ctl_service_in(c->status.body, name)); /* outlives the next status */
 
-        json_decref(service);
-        return exit_status;
+        if (exit_status != CTL_YES)
+                return exit_status;
+        if (!bool_at(service, "database") || !has_text(service, "holder"))
+                return ctl_fail(
+                        c, CTL_REFUSED,
+                        "%s is not a database service, or has no master; see \"failoverctl status\"",
+                        name);
+        return plan_approve(&plan, &exit_status) ? restart_each(c, service) : exit_status;
 }

@@ -181,31 +181,104 @@ static void tidy_unit(const struct ctl *c, const char *service)
         manager_forget_failure(unit);
 }
 
-static enum ctl_exit set_up(struct ctl *c, const char *verb, const char *method, is_set_up *is_done)
+static void describe_first(struct plan *p, const json_t *service)
+{
+        const struct ctl_options *o = &p->c->options;
+        const char *here = text_at(p->c->status.body, "node");
+
+        if (o->initdb)
+                plan_step(p, "create a new database on %s", here);
+        else if (o->open)
+                plan_step(p, "end the recovery on %s", here);
+        else if (o->adopt)
+                plan_step(p, "set up the database on %s for replication%s", here,
+                          o->restart ? ", and restart it if its settings need that" : "");
+        else
+                plan_step(p, "replace the database on %s with a clone of the upstream", here);
+        plan_step(p, "give the lease and the addresses to %s", here);
+        plan_step(p, "shut down the service's writable databases on other nodes");
+        if (o->open)
+                plan_step(p, "resume the service, and rewind or clone its standbys");
+        elsewhere_find_risk(p, service, here);
+}
+
+static void describe_recovery(struct plan *p, const json_t *service)
+{
+        const char *here = text_at(p->c->status.body, "node");
+
+        if (is_at(service, "holder", here))
+                plan_step(p, "give up the lease and the addresses");
+        plan_step(p, "recover the backup on %s to its target, and keep it read-only", here);
+}
+
+static void describe_clone(struct plan *p, const json_t *service)
+{
+        const char *here = text_at(p->c->status.body, "node");
+        const json_t *own = ctl_node_in(service, here), *node;
+        bool has_other = false;
+        size_t i;
+
+        json_array_foreach(value_at(service, "nodes"), i, node)
+                has_other |= node != own && bool_at(node, "streaming") &&
+                             !problems_node_is_silent(service, node) &&
+                             !problems_node_has(node, CONDITION_NEVER_SYNCHRONOUS);
+        if (is_at(service, "replication.mode", "strict") && bool_at(own, "synchronous") &&
+            bool_at(own, "streaming") && !has_other)
+                plan_hazard(
+                        p,
+                        "with replication = strict, all commits would wait until %s is a standby again",
+                        here);
+        plan_step(p, "copy the database of %s to %s", text_at(service, "holder"), here);
+        if (!is_at(own, "database", "absent"))
+                plan_step(p, "replace the database on %s with the copy", here);
+        plan_step(p, "start the copy as a standby");
+}
+
+static void describe_restart(struct plan *p, const json_t *service)
+{
+        const char *here = text_at(p->c->status.body, "node");
+
+        /* A real restart reads the files as they are now. */
+        if (p->c->options.dry_run)
+                plan_avoid(p, here, PROBLEM_SETTINGS_INVALID);
+        restart_describe_node(p, service, here);
+}
+
+struct set_up_kind {
+        const char *verb;
+        void (*describe)(struct plan *p, const json_t *service);
+        is_set_up *is_done;
+};
+
+static const struct set_up_kind first = { "bootstrap", describe_first, setup_is_master_here };
+static const struct set_up_kind recovery = { "bootstrap", describe_recovery, is_recovered_here };
+static const struct set_up_kind cloning = { "clone", describe_clone, is_streaming_here };
+static const struct set_up_kind restart = { "restart", describe_restart, is_restarted_here };
+
+static enum ctl_exit set_up(struct ctl *c, const struct set_up_kind *kind, const char *method)
 {
         struct waiting w = waiting_begin(c, SETUP_TIMEOUT);
         enum ctl_exit exit_status;
         char url[CTL_URL_SIZE];
-        const json_t *service;
+        struct plan plan = { .c = c, .order = url };
 
-        w.step = is_done == is_streaming_here ? "clone" : NULL;
-        w.command = is_done == is_recovered_here || c->options.open ? "restore" : NULL;
+        w.step = kind == &cloning ? "clone" : NULL;
+        w.command = kind == &recovery || c->options.open ? "restore" : NULL;
         w.needs_positions = method != NULL;
-        waiting_for_cluster(&w);
-        service = waiting_fetch(&w);
-        w.before = step_number(service);
-        if (is_done == setup_is_master_here &&
-            !ctl_may_be_first(c, service, text_at(c->status.body, "node")))
-                return CTL_REFUSED;
-        hear_agent(&w, false);
-        order_url(url, w.service, verb);
+        order_url(url, w.service, kind->verb);
         if (method)
                 ctl_url_add(url, "method", method);
         if (c->options.yes)
                 ctl_url_add(url, "confirmed", "true");
+        waiting_for_cluster(&w);
+        exit_status = plan_make(&plan, kind->describe);
+        if (exit_status != CTL_YES || !plan_approve(&plan, &exit_status))
+                return exit_status;
+        w.before = step_number(waiting_fetch(&w));
+        hear_agent(&w, false);
         exit_status = order_post(c, url);
         if (exit_status == CTL_YES)
-                exit_status = follow_set_up(&w, is_done);
+                exit_status = follow_set_up(&w, kind->is_done);
         if (exit_status == CTL_YES)
                 tidy_unit(c, w.service);
         return exit_status;
@@ -230,13 +303,11 @@ enum ctl_exit ctl_bootstrap(struct ctl *c)
                 return CTL_USAGE;
         }
         if (c->options.standby)
-                return set_up(c, "bootstrap", c->options.adopt ? "follow-adopt" : "follow-clone",
-                              setup_is_master_here);
-        return point_to_preflight(c, set_up(c, "bootstrap",
+                return set_up(c, &first, c->options.adopt ? "follow-adopt" : "follow-clone");
+        return point_to_preflight(c, set_up(c, &first,
                                             c->options.initdb    ? "initdb"
                                             : c->options.restart ? "adopt-restart"
-                                                                 : "adopt",
-                                            setup_is_master_here));
+                                                                 : "adopt"));
 }
 
 enum ctl_exit ctl_restore(struct ctl *c)
@@ -245,9 +316,9 @@ enum ctl_exit ctl_restore(struct ctl *c)
         enum ctl_exit exit_status;
 
         if (!c->options.open)
-                return set_up(c, "bootstrap", "recover", is_recovered_here);
-        exit_status = set_up(c, "bootstrap", "adopt-recovered", setup_is_master_here);
-        if (exit_status != CTL_YES)
+                return set_up(c, &recovery, "recover");
+        exit_status = set_up(c, &first, "adopt-recovered");
+        if (exit_status != CTL_YES || c->options.dry_run)
                 return exit_status;
         /* Until a renewal has recorded the new timeline, a failover could choose a standby and undo the restore. */
         service = ctl_service_in(ctl_fetch_status_here(c), c->options.arguments[0]);
@@ -258,10 +329,10 @@ enum ctl_exit ctl_restore(struct ctl *c)
 
 enum ctl_exit ctl_clone(struct ctl *c)
 {
-        return point_to_preflight(c, set_up(c, "clone", NULL, is_streaming_here));
+        return point_to_preflight(c, set_up(c, &cloning, NULL));
 }
 
 enum ctl_exit ctl_restart(struct ctl *c)
 {
-        return c->options.all ? ctl_restart_all(c) : set_up(c, "restart", NULL, is_restarted_here);
+        return c->options.all ? ctl_restart_all(c) : set_up(c, &restart, NULL);
 }

@@ -211,13 +211,15 @@ static enum ctl_exit change(struct edit *e, const struct verb *verb)
         _cleanup_(freep) char *after = settings_text_print(e->wanted);
         int64_t proposal, revision = integer_at(e->current, "revision");
         struct ctl *c = e->ctl;
+        bool applies = verb->applies && !c->options.dry_run;
         enum ctl_exit exit_status;
 
+        c->options.dry_run = false; /* the check stores a proposal */
         if (strcmp(before, after) == 0) {
                 drop_draft(e);
                 if (!c->options.json)
                         puts("There is nothing to change.");
-                return verb->applies ? settings_follow(c, revision) : CTL_YES;
+                return applies ? settings_follow(c, revision) : CTL_YES;
         }
         if (!c->options.json)
                 print_difference(before, after);
@@ -229,12 +231,12 @@ static enum ctl_exit change(struct edit *e, const struct verb *verb)
                         e->replaces);
                 return CTL_REFUSED;
         }
-        if (!is_confirmed(e))
+        if (applies && !is_confirmed(e))
                 return CTL_NO;
         exit_status = settings_check(c, e->wanted, &proposal);
-        if (exit_status == CTL_YES && !verb->applies && !c->options.json)
+        if (exit_status == CTL_YES && !applies && !c->options.json)
                 puts("The settings have passed the check. Nothing was changed.");
-        if (exit_status != CTL_YES || !verb->applies)
+        if (exit_status != CTL_YES || !applies)
                 return exit_status;
         exit_status = settings_apply(c, proposal, e->replaces, &revision);
         if (exit_status != CTL_YES)

@@ -42,7 +42,8 @@ def test_a_clone_of_the_only_standby_acknowledges_nothing(lab):
     primary, standby = lab.wait_whole()
     wait_protected(primary, [standby])
     lab.slow.touch()
-    lab.follow_program(standby.namespace, standby.build + "/failoverctl", "-c", standby.conf, "clone", SERVICE)
+    lab.follow_program(standby.namespace, standby.build + "/failoverctl", "-c", standby.conf, "clone", SERVICE,
+                       "--force")
     streamer = ("SELECT sync_state FROM pg_stat_replication JOIN pg_replication_slots ON pid = active_pid"
                 " WHERE temporary AND flush_lsn IS NOT NULL")
     equal(wait_for("the WAL stream of the base backup", lambda: primary.sql(streamer), LIMIT, POLL), "async")

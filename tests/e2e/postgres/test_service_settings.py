@@ -144,6 +144,12 @@ def test_an_edit_does_not_overwrite_one_that_came_in_between(lab):
     assert shown(lab, "temp_buffers") + shown(lab, "work_mem") == ["9MB", "9MB", "3MB", "3MB"]
 
 
+def test_a_dry_run_only_checks(lab):
+    before = lab.db1.ctl_json("settings", SERVICE)["current"]
+    assert "passed the check" in settings(lab.db1, "set", "work_mem=17MB", "--dry-run")
+    assert lab.db1.ctl_json("settings", SERVICE)["current"] == before
+
+
 @pytest.mark.long
 def test_a_member_that_was_away_or_is_cloned_gets_the_settings(lab):
     primary, standby = lab.wait_whole()
@@ -153,7 +159,7 @@ def test_a_member_that_was_away_or_is_cloned_gets_the_settings(lab):
     assert standby.name + ": gets the settings when" in load(lab, "work_mem = 5MB", SHOP)
     wait_for("the silence", lambda: any(
         node["age_ms"] > service(primary)["ttl_ms"] for node in service(primary)["nodes"]), poll=0.5)
-    assert standby.name + ": skipped" in primary.ctl("restart", SERVICE, "--all", timeout=200)
+    assert standby.name + ": skipped" in primary.ctl("restart", SERVICE, "--all", "--force", timeout=200)
     standby.boot()
     wait_for("the settings", lambda: shown(lab, "work_mem") == ["5MB", "5MB"] and admits_shop(standby), poll=0.5)
     lab.wait_whole()

@@ -6,9 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
-#include "daemon/failoverctl/ctl.h"
+#include "daemon/failoverctl/orders/orders.h"
 
 #define MORE (UINT64_C(4) << 20) /* bytes of WAL, */
 #define TRANSACTION 4096 /* of which one has about so many */
@@ -56,31 +55,26 @@ bool ctl_awaits_position(const json_t *service)
         return false;
 }
 
-bool ctl_may_be_first(const struct ctl *c, const json_t *service, const char *here)
+void elsewhere_find_risk(struct plan *p, const json_t *service, const char *here)
 {
         bool is_first = is_at(service, "lease", "unused");
         const json_t *other = find_other(service, here);
-        char line[16];
 
         /* Outside a pause the member refuses to replace a database. */
-        if (c->options.yes || (is_first ? !other : !bool_at(service, "paused")))
-                return true;
+        if (is_first ? !other : !bool_at(service, "paused"))
+                return;
         if (is_first)
-                fprintf(stderr,
-                        "failoverctl: the database on %s has seen more writes than the one here, and would be shut down. To keep "
-                        "it, run\nthis command there instead.\n",
+                plan_risk(
+                        p,
+                        "the database on %s has seen more writes than the one here, and would be shut down. "
+                        "To keep it, run this command there instead",
                         text_at(other, "node"));
-        else if (c->options.standby)
-                fputs("failoverctl: this cluster would follow its upstream, and lose all transactions that the upstream lacks.\n",
-                      stderr);
+        else if (p->c->options.standby)
+                plan_risk(
+                        p,
+                        "this cluster would follow its upstream, and lose all transactions that the upstream lacks");
         else
-                fputs("failoverctl: this node's database would replace the service's database. Any data that it lacks\n"
-                      "would be lost.\n",
-                      stderr);
-        if (!isatty(STDIN_FILENO)) {
-                fputs("failoverctl: to do that anyway, repeat with --yes\n", stderr);
-                return false;
-        }
-        fputs("Do that anyway? Type \"yes\": ", stderr);
-        return fgets(line, sizeof(line), stdin) && strcmp(line, "yes\n") == 0;
+                plan_risk(
+                        p,
+                        "this node's database would replace the service's database. Any data that it lacks would be lost");
 }

@@ -1,0 +1,42 @@
+/*
+ * What a command does before it changes roles or data: it describes the change in a plan, and goes
+ * on only if plan_approve() agrees. Such a command has CTL_OPTION_DRY_RUN, and CTL_OPTION_FORCE if
+ * it knows a hazard.
+ */
+#pragma once
+
+#include "daemon/failoverctl/ctl.h"
+#include "daemon/problems/problems.h"
+
+enum { PLAN_TEXT_SIZE = 512, PLAN_STEPS_SIZE = 16 * 1024 };
+
+struct plan {
+        struct ctl *c;
+        const char *order; /* its URL, so that the member can object beforehand; or NULL */
+        char hazard[PLAN_TEXT_SIZE]; /* why clients could suffer an outage, or "" */
+        char risk[PLAN_TEXT_SIZE]; /* what the operator must confirm, or "" */
+        const char *question; /* on a terminal; NULL: the risk, and whether to go on */
+        char steps[PLAN_STEPS_SIZE]; /* one on each line */
+};
+
+#define PLAN_PRINTF __attribute__((format(printf, 2, 3)))
+void plan_step(struct plan *p, const char *format, ...) PLAN_PRINTF;
+/* Only the first hazard is kept. */
+void plan_hazard(struct plan *p, const char *format, ...) PLAN_PRINTF;
+void plan_risk(struct plan *p, const char *format, ...) PLAN_PRINTF;
+/* Makes it a hazard if the last status has this problem for @node in the command's service. */
+void plan_avoid(struct plan *p, const char *node, enum problem_code code);
+
+/*
+ * Fetches the status here, and lets @describe fill the plan for the service that the command line
+ * names. A hazard may rest on an old probe, so this is repeated for some seconds while there is one.
+ * Complains if the member does not answer, or does not know the service.
+ */
+enum ctl_exit plan_make(struct plan *p, void (*describe)(struct plan *p, const json_t *service));
+
+/*
+ * Returns whether to go on. If not, all is said, and @ret is the exit status. In this order: the
+ * member objects to the order or its arguments; there is a hazard and no --force; --dry-run prints
+ * the steps; the risk is not confirmed.
+ */
+bool plan_approve(const struct plan *p, enum ctl_exit *ret);

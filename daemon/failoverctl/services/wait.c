@@ -1,0 +1,102 @@
+/* wait: until the member here, which may still be starting, sees a quorum, a master or no problem. */
+#include <string.h>
+
+#include "daemon/failoverctl/orders/orders.h"
+#include "election/base/words.h"
+
+#define WAIT_TIMEOUT (300 * USEC_PER_SEC)
+#define WAIT_INTERVAL (200 * USEC_PER_MSEC)
+
+static bool hinders_quorum(const json_t *problem)
+{
+        return problem_is(problem, PROBLEM_REMOVED) || problem_is(problem, PROBLEM_NO_QUORUM) ||
+               problem_is(problem, PROBLEM_NOT_CURRENT);
+}
+
+static bool hinders_master(const json_t *problem)
+{
+        return hinders_quorum(problem) || problem_is(problem, PROBLEM_NO_MASTER) ||
+               problem_is(problem, PROBLEM_MASTER_NOT_SERVING) ||
+               problem_is(problem, PROBLEM_NOT_WRITABLE);
+}
+
+/* Some proofs never come, for example without clients. */
+static bool hinders_well(const json_t *problem)
+{
+        return !problem_is(problem, PROBLEM_EVIDENCE_UNPROVED);
+}
+
+static const struct goal {
+        const char *name;
+        bool (*is_hindered_by)(const json_t *problem);
+        bool needs_master;
+        const char *reached;
+} goals[] = {
+        { "quorum", hinders_quorum, false, "there is a quorum" },
+        { "master", hinders_master, true, "a master is serving" },
+        { "well", hinders_well, true, "no fault is known" },
+};
+
+static bool is_served(const json_t *service)
+{
+        const json_t *master = ctl_node_in(service, text_at(service, "holder"));
+
+        return is_at(service, "lease", "held") && is_at(master, "state", "master") &&
+               !problems_node_is_silent(service, master) &&
+               (!has_value(master, "database") || is_at(master, "database", "running"));
+}
+
+/* NULL if the goal is reached. */
+static const char *find_obstacle(const struct waiting *w, const struct goal *goal,
+                                 const json_t *problems)
+{
+        const struct ctl_answer *a = &w->c->status;
+        const json_t *item;
+        size_t i;
+
+        if (!ctl_is_good(a))
+                return a->status == 0 ? a->problem : text_at(a->body, "error");
+        json_array_foreach(problems, i, item)
+                if (goal->is_hindered_by(item) && (!w->service || !has_text(item, "service") ||
+                                                   is_at(item, "service", w->service)))
+                        return text_at(item, "text");
+        if (!has_value(a->body, "raft.leader") || !bool_at(a->body, "raft.current"))
+                return "this member has not caught up with a quorum";
+        json_array_foreach(value_at(a->body, "services"), i, item)
+                if (goal->needs_master && (!w->service || is_at(item, "name", w->service)) &&
+                    !is_served(item))
+                        return "a service has no master that is serving";
+        return NULL;
+}
+
+static enum ctl_exit await(struct ctl *c, const struct goal *goal)
+{
+        struct waiting w = waiting_begin(c, WAIT_TIMEOUT);
+        char text[PLAN_TEXT_SIZE + 16];
+
+        w.service = c->options.arguments[1];
+        for (;; ctl_pause(WAIT_INTERVAL)) {
+                const json_t *status = ctl_fetch_status_here(c);
+                json_auto_t *problems = ctl_is_good(&c->status) ? ctl_problems(status) : NULL;
+                const char *obstacle = find_obstacle(&w, goal, problems);
+
+                if (c->status.status / 100 == 4)
+                        return ctl_complain(c, &c->status);
+                if (problems && w.service && !ctl_service_in(status, w.service))
+                        return ctl_fail(c, CTL_USAGE, "unknown service \"%s\"", w.service);
+                if (!obstacle)
+                        return waiting_end(&w, CTL_YES, goal->reached);
+                words_print(text, sizeof(text), "timed out: %s", obstacle);
+                if (waiting_is_late(&w))
+                        return waiting_end(&w, CTL_TIMED_OUT, text);
+        }
+}
+
+enum ctl_exit ctl_wait(struct ctl *c)
+{
+        for (size_t i = 0; i < sizeof(goals) / sizeof(goals[0]); i++)
+                if (strcmp(c->options.arguments[0], goals[i].name) == 0)
+                        return await(c, &goals[i]);
+        return ctl_fail(c, CTL_USAGE, "wait takes quorum, master or well, not \"%s\"",
+                        c->options.arguments[0]);
+}
