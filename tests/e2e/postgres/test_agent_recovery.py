@@ -66,6 +66,9 @@ def test_recovering_primary_says_where_its_wal_ends(w):
         began = clock()
         write_wal(node, 200)  # so that recovery takes a moment
         node.sql("INSERT INTO t VALUES (%d)" % round_number)
+        for number in range(200):  # new files, of which pg_waldump must not take one as its sample
+            with open("%s/pg_wal/00000002%08X%08X" % (node.data, 9 + round_number, number), "wb") as f:
+                f.truncate(1 << 24)
         with real_time():
             w.signal([process_called(node, "checkpointer")], signal.SIGKILL)
             startup = stop_recovery(node)

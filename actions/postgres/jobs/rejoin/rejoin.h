@@ -89,6 +89,12 @@ struct wal_reader {
 /* Whether the file is there in which @span begins. */
 bool wal_has_begin(const struct work *w, const struct wal_span *span);
 
+/*
+ * The last two arguments of pg_waldump, if the files of @span exist. Without them it takes the size
+ * of segments from any file, and gives up if that is a new one, all zeros.
+ */
+void wal_name_files(const struct work *w, const struct wal_span *span, const char *ret[static 2]);
+
 /* Gives the records of @span to @reader. Returns whether those were all of them. */
 bool wal_read(struct work *w, const struct wal_span *span, const struct wal_reader *reader);
 

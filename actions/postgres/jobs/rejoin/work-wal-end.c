@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "actions/postgres/formats/formats.h"
-#include "actions/postgres/jobs/jobs.h"
+#include "actions/postgres/jobs/rejoin/rejoin.h"
 #include "election/base/cleanup.h"
 
 enum {
@@ -34,10 +34,14 @@ static uint64_t last_position(const char *text)
 int work_find_end(struct work *w)
 {
         char from[LSN_SIZE], timeline[16], folder[PATH_SIZE];
-        const char *const args[] = { "-z", "-p", folder, "-t", timeline, "-s", from, NULL };
+        const char *args[] = { "-z", "-p", folder, "-t", timeline, "-s", from, NULL, NULL, NULL };
+        const struct wal_span span = { w->order.details->timeline, w->order.details->lsn, WAL_END };
         _cleanup_(freep) char *output = NULL;
         uint64_t end;
 
+        TRY(work_look(w, w->settings->data_dir));
+        if (w->found->control.segment_size > 0)
+                wal_name_files(w, &span, &args[7]);
         work_path(w, "pg_wal", folder);
         lsn_print(w->order.details->lsn, from);
         snprintf(timeline, sizeof(timeline), "%" PRIu32, w->order.details->timeline);

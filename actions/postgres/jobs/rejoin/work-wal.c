@@ -203,12 +203,21 @@ static bool name_segments(const struct work *w, const struct wal_span *span, con
         return find_highest(wal, ret);
 }
 
+void wal_name_files(const struct work *w, const struct wal_span *span, const char *ret[static 2])
+{
+        struct segments files = { 0 };
+
+        if (!name_segments(w, span, work_file(w, "pg_wal"), &files))
+                return;
+        ret[0] = work_text("%s", files.first);
+        ret[1] = work_text("%s", files.last);
+}
+
 /* Its output and its complaints; NULL if it cannot be started. */
 static FILE *start_waldump(const struct work *w, const struct wal_span *span, const char *manager,
                            pid_t *ret)
 {
         char program[PATH_SIZE + 16], wal[PATH_SIZE], timeline[16], begin[LSN_SIZE], end[LSN_SIZE];
-        struct segments files = { 0 };
         const char *args[13] = { "-p", wal, "-t", timeline, "-s", begin };
         struct work in_utc = *w;
         size_t n = 6;
@@ -228,11 +237,7 @@ static FILE *start_waldump(const struct work *w, const struct wal_span *span, co
                 args[n++] = "-r";
                 args[n++] = manager;
         }
-        /* Without names it takes the size of segments from any file, and gives up if that is a new one, all zeros. */
-        if (name_segments(w, span, wal, &files)) {
-                args[n++] = files.first;
-                args[n] = files.last;
-        }
+        wal_name_files(w, span, &args[n]);
         if (pipe2(fds, O_CLOEXEC) < 0)
                 return NULL;
         r = work_begin_program(&in_utc, program, args,
