@@ -266,3 +266,13 @@ def test_copy_that_was_started_to_follow_nobody_rejoins(w):
     assert not a2.done(start)["ok"]
     a2.wait_status(state="running", role="standby", streaming=True)
     w.caught_up(one, two)
+
+
+def test_a_clone_keeps_group_access(w):
+    one, a1, _ = w.primary()
+    a1.run("demote", 1, mode="fast")
+    os.chmod(one.data, 0o750)
+    a1.run("restart", 1)
+    two = w.nodes[1]
+    two.start_agent().run("clone", 1, primary=one.member())
+    assert two.sql("SHOW data_directory_mode") == "0750"

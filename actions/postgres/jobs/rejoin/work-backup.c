@@ -1,6 +1,7 @@
 /* Runs clone_command, and checks what it has left. */
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -16,9 +17,12 @@ static int run_command(struct work *w, const char *dir)
         const char *variable = work_text("PGDATA=%s", dir);
         const char *const args[] = { variable, "/bin/sh", "-c", w->settings->own->clone_command,
                                      NULL };
+        _cleanup_(PQclearp) PGresult *mode = NULL;
         char why[TEXT_SIZE];
 
-        if (mkdir(dir, 0700) < 0)
+        TRY(source_ask(w, "SHOW data_directory_mode", 1, &mode));
+        if (mkdir(dir, 0700) < 0 ||
+            chmod(dir, (mode_t)strtoul(PQgetvalue(mode, 0, 0), NULL, 8)) < 0)
                 return work_fail_errno(w, -errno, "cannot create %s", dir);
         if (work_run_path(w, "/usr/bin/env", args, NULL, NULL) == 0)
                 return 0;

@@ -126,6 +126,17 @@ static int make(struct work *w, const struct place *p, const struct parts *parts
         return r;
 }
 
+/* PostgreSQL takes the modes of its files from the directory. Nobody starts a server while parts of it are replaced. */
+static int set_mode(struct work *w, const struct place *p)
+{
+        const char *dir = p->stays ? p->data : p->made;
+        struct stat made, st;
+
+        if (stat(p->made, &made) < 0 || stat(dir, &st) < 0 || chmod(dir, ((made.st_mode | st.st_mode) & 0750) | 0701) < 0)
+                return work_fail_errno(w, -errno, "cannot change the mode of %s", dir);
+        return 0;
+}
+
 static int take_place(struct work *w, const struct place *p)
 {
         char mark[PATH_SIZE];
@@ -135,9 +146,7 @@ static int take_place(struct work *w, const struct place *p)
         r = w->found->from_backup ? file_touch(mark) : 0;
         if (r < 0)
                 return work_fail_errno(w, r, "cannot write %s", mark);
-        /* As in the directory of before: nobody starts a server while parts of it are replaced. */
-        if (chmod(p->made, 0701) < 0)
-                return work_fail_errno(w, -errno, "cannot change the mode of %s", p->made);
+        TRY(set_mode(w, p));
         return place_take(w, p, parts_settle);
 }
 
