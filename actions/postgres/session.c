@@ -272,7 +272,7 @@ static void leave_other_database(struct session *s)
 void session_ensure(struct session *s)
 {
         const struct settings *settings = s->settings;
-        char port[8], options[sizeof(session_options) + 64];
+        char port[8], options[sizeof(session_options) + 96];
         const char *dbname = s->goes_elsewhere ? "template1" : settings->own->dbname;
         const char *const keywords[] = { "host",       "port",    "user",
                                          "dbname",     "options", "application_name",
@@ -290,7 +290,8 @@ void session_ensure(struct session *s)
         s->is_elsewhere = s->goes_elsewhere;
         s->goes_elsewhere = false;
         snprintf(port, sizeof(port), "%u", settings->port);
-        snprintf(options, sizeof(options), "%s -c statement_timeout=%llu", session_options,
+        snprintf(options, sizeof(options), "%s%s -c statement_timeout=%llu", session_options,
+                 version_session_options(settings->own->facts),
                  (unsigned long long)(s->statement_timeout / USEC_PER_MSEC));
         s->conn = PQconnectStartParams(keywords, values, 0);
         s->state = SESSION_CONNECTING;

@@ -70,8 +70,8 @@ static bool look_at_the_rest(struct agent *a)
 /* A shutdown that has ended all who could write has these left. */
 static bool has_clients(const struct agent *a)
 {
-        static const char *const others[] = { "checkpointer", "walsender", "archiver", "logger",
-                                              "stats collector" };
+        static const char *const others[] = { "checkpointer", "walsender",       "archiver",
+                                              "logger",       "stats collector", "io worker" };
         pid_t pids[CLUSTER_PROCESSES_MAX];
         int n = cluster_processes(&postgres_signs, a->watch.data_dir, pids);
 

@@ -12,9 +12,13 @@ struct version_facts {
         /* primary_conninfo names a database: for slots that are kept on standbys */
         bool conninfo_dbname;
         bool archive_library; /* may stand in the place of archive_command */
+        bool transaction_timeout; /* the setting exists */
         bool terminate_waits; /* pg_terminate_backend() can wait for the end */
         const char *crash_sync; /* a setting by which a crashed server starts faster, or "" */
 };
 
 /* NULL for a version that is not supported. */
 const struct version_facts *version_facts(unsigned major);
+
+/* Options for a session of ours, so that the limit for clients' transactions does not end it. */
+const char *version_session_options(const struct version_facts *facts);

@@ -11,7 +11,7 @@ import time
 
 import pytest
 
-from agents import BIN
+from agents import BIN, VERSION
 from expect import run, wait_for
 
 STARVED_SECONDS = 0.3  # for which an agent gets no processor
@@ -177,3 +177,33 @@ def test_shutdown_that_was_cut_short_names_no_end(w):
     done = agent.run("demote", 1, seconds=10, mode="fast")
     agent.wait_status(state="crashed", clean=False)
     assert (done["timeline"], done["lsn"]) == (0, 0), done
+
+
+@contextlib.contextmanager
+def slow_checkpoint(node, agent):
+    """It begins a second after the end of the block."""
+    agent.run("checkpoint", 1)  # so that the checkpointer holds no lock
+    pid = int(node.sql("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'"))
+    os.kill(pid, signal.SIGSTOP)
+    yield
+    time.sleep(1)
+    node.world.signal([pid], signal.SIGCONT)
+
+
+@pytest.mark.skipif(VERSION < 17, reason="needs transaction_timeout")
+def test_transaction_timeout_does_not_end_a_checkpoint(w):
+    node, agent, _ = w.primary()
+    with slow_checkpoint(node, agent):
+        node.sql("ALTER ROLE postgres SET transaction_timeout = 200")
+        number = agent.begin("checkpoint", 1)
+    assert agent.done(number)["ok"]
+
+
+@pytest.mark.timing
+@pytest.mark.skipif(VERSION < 18, reason="needs io workers")
+def test_io_workers_are_not_taken_for_clients(w):
+    node, agent, _ = w.primary()
+    with slow_checkpoint(node, agent):
+        agent.send({"type": "release", "epoch": 1})
+        number = agent.begin("demote", 1, mode="fast")
+    assert agent.done(number)["ok"] and not agent.logged("an immediate shutdown")

@@ -81,7 +81,7 @@ static void rig_init(struct rig *r)
 
         *r = (struct rig){
                 .base = event_base_new(),
-                .own = { .dbname = "postgres" },
+                .own = { .dbname = "postgres", .facts = version_facts(VERSION_NEWEST) },
                 .settings = { .own = &r->own, .port = 5432, .user = "me", .health_timeout = LIMIT },
         };
         r->session = session_new(r->base, &r->settings, 0, &events, r);

@@ -40,7 +40,9 @@ static int connect_as(struct work *w, const struct login *login, enum refusal *r
         text_conninfo_put(&b, "host", s->own->socket_dir);
         text_conninfo_put(&b, "port", port);
         text_conninfo_put(&b, "user", s->user);
-        text_conninfo_put(&b, "options", login->options);
+        text_conninfo_put(
+                &b, "options",
+                work_text("%s%s", login->options, version_session_options(s->own->facts)));
         text_conninfo_put(&b, "application_name", login->name);
         buffer_put_u8(&b, '\0');
         if (login->dbname)
