@@ -289,17 +289,18 @@ static void let_go(struct holding *h, enum let_go how)
 
 /*
  * G3: the sockets go before the gate. An orderly handover has held nothing back, so it spares other
- * programs' connections, which continue if the address returns.
+ * programs' connections, which continue if the address returns. Readers would wait in vain.
  */
 static void released(struct holding *h)
 {
         struct service_gate *g = &h->service->gate;
+        bool resets_all = g->is_lost || h->service->conf->reads_from[0] != '\0';
 
         g->is_held = g->guards_server = false;
         g->keeps_connections = g->stops_members = false;
         g->n_listeners = 0;
         if (g->is_present)
-                g->owed |= GATE_SCOPE_PORTS | (g->is_lost ? GATE_SCOPE_VIPS : 0);
+                g->owed |= GATE_SCOPE_PORTS | (resets_all ? GATE_SCOPE_VIPS : 0);
         g->is_lost = false;
         g->retry_at = INSTANT_NEVER;
         /* The addresses of other services may have the same deadline. */

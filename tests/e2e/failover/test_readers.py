@@ -1,13 +1,14 @@
 """Standbys with a purpose: one has the address for readers, one is never promoted or never synchronous, and a
 synchronous one leaves in good order."""
 import contextlib
+import subprocess
 import time
 
 from addresses.holders import without_service_manager
 from expect import equal, now, run, wait_for
 from harness.labs import shared_lab
 from harness.selection import databases
-from lab import SERVICE, timeline
+from lab import PORT, SERVICE, timeline
 from synclab import LIMIT, service, wait_for_writes, wait_protected, wait_until_told
 
 on_both = databases(long=["postgres", "mariadb"])
@@ -99,6 +100,24 @@ def test_the_address_for_readers_leaves_a_standby_that_lags(lab, database):
     wait_until_read_on(lab, standby)
     master.ctl("switchover", SERVICE)
     wait_until_read_on(lab, master)
+
+
+@databases(long=["postgres"])
+def test_a_reader_gets_an_error_when_the_address_moves(lab, database):
+    master, standby = lab.wait_whole()
+    wait_until_read_on(lab, standby)
+    with subprocess.Popen(["ip", "netns", "exec", lab.client, lab.bin + "/psql", "-Xc", "SELECT pg_sleep(3600)",
+                           "host=%s port=%d user=app dbname=postgres" % (READERS, PORT)]) as reader:
+        try:
+            query = "SELECT pid FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
+            backend = wait_for("the query", lambda: standby.sql(query), poll=0.1)
+            with applying_nothing(standby, database):
+                commit(master, database, 99)
+                wait_until_read_on(lab, master)
+                equal(reader.wait(LIMIT), 2, "psql's status for a lost connection")
+            standby.sql("SELECT pg_terminate_backend(%s)" % backend)
+        finally:
+            reader.kill()
 
 
 @on_both
