@@ -40,18 +40,6 @@ json_t *api_drills_json(struct api *a, const char *service)
                          last_drill(a, service, "failed"));
 }
 
-static void on_written(struct call *c, const struct node_effect *answer)
-{
-        if (answer->outcome != NODE_OK || !answer->result)
-                api_reply_outcome(c->request, answer);
-        else if (answer->result->error == STORE_OK)
-                api_reply_json(c->request, HTTP_OK, json_object());
-        else
-                api_reply_error(c->request, HTTP_INTERNAL, "%s",
-                                store_error_message(answer->result->error));
-        call_end(c);
-}
-
 struct report {
         const char *service, *fault, *outcome, *text;
         json_int_t took_msec;
@@ -63,14 +51,11 @@ static void keep_date(struct api *a, struct http_request *r, const struct report
                                        "fault", report->fault);
         _cleanup_(freep) char *value = json_dumps(drill, JSON_COMPACT);
         char path[HISTORY_PATH_SIZE];
-        const struct store_key_command command = {
-                .action = STORE_SET, .path = path, .value = value, .system = true
-        };
-        struct call *c = call_new(a, r, on_written, NULL, NULL);
 
         (void)snprintf(path, sizeof(path), KEY_FORMAT, report->service, report->outcome);
-        if (c && !call_started(c, engine_write(a->engine, &command, call_answered, c)))
-                on_written(c, &(struct node_effect){ .outcome = NODE_OVERLOADED });
+        call_write_own_key(
+                a, r,
+                (struct store_key_command){ .action = STORE_SET, .path = path, .value = value });
 }
 
 static void add_event(struct api *a, const struct report *report, const json_t *body)

@@ -53,6 +53,9 @@ void api_order(struct api *a, struct http_request *r, enum node_order_type verb,
 /* drill.c */
 service_handler api_drill;
 
+/* maintenance.c */
+form_handler api_maintenance_begin, api_maintenance_restart, api_maintenance_end;
+
 /* settings.c */
 service_handler api_settings, api_settings_propose, api_settings_apply;
 

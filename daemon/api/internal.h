@@ -109,6 +109,8 @@ bool api_may_wait(const struct http_request *r, size_t n, size_t max);
 void call_answered(void *call, const struct node_effect *answer);
 /* Returns false if there was no place: the caller answers and ends it by call_end(). */
 bool call_started(struct call *c, uint64_t number);
+/* Sets or deletes a key below STORE_SYSTEM_DIRECTORY, and answers @r with an empty object. */
+void call_write_own_key(struct api *a, struct http_request *r, struct store_key_command command);
 void call_end(struct call *c);
 
 /* Takes @body, which may be NULL without memory. */

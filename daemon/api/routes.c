@@ -90,6 +90,9 @@ const struct route routes[] = {
         { "/v1/history",            GET_HEAD,    ASK(READ),    CLOSED,         .form = api_cluster_history },
         { "/v1/who-is-master",      GET_HEAD,    ASK(READ),    CLOSED,         .form = api_who_is_master },
         { "/v1/drain",              GET_POST,    ASK(READ),    ORDER(OPERATE), .form = api_drain },
+        { "/v1/maintenance/begin",  POST,        ASK(READ),    ORDER(OPERATE), .form = api_maintenance_begin },
+        { "/v1/maintenance/restart", POST,       ASK(READ),    ORDER(OPERATE), .form = api_maintenance_restart },
+        { "/v1/maintenance/end",    POST,        ASK(READ),    ORDER(OPERATE), .form = api_maintenance_end },
         { "/v1/secede",             POST,        ASK(READ),    ORDER(ADMIN),   .form = api_secede },
         { "/v1/backup",             POST,        ASK(READ),    ORDER(ADMIN),   .form = api_backup },
 

@@ -43,6 +43,11 @@ static const struct ctl_command commands[] = {
           1, 1, CTL_OPTION_TO | CTL_OPTION_YES | CTL_OPTION_DRY_RUN, false, true, ctl_failover,
           "Use this if the master is lost and no node can take over automatically. Run why-not first.\n"
           "Asks for confirmation; --yes skips the question." },
+        { "maintenance", "begin|end [NODE]", "keep all services away from this node, or end that",
+          1, 2, CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_maintenance,
+          "begin drains this node, and keeps it from taking over, even after a reboot. It is refused if the\n"
+          "cluster cannot do without the node. end first waits up to 5 min until the node is ready.\n"
+          "Exit status: 0 done, 1 a service has stayed, 4 refused, 5 timed out." },
         { "cancel", "SERVICE", "cancel a switchover or failover that has not begun",
           1, 1, 0, false, true, ctl_cancel, NULL },
         { "drain", "", "switch over all services that this node is master of",

@@ -45,6 +45,11 @@ void problems_of_fencing(const struct subject *s, const json_t *status, const js
 void problems_of_replication(const struct subject *s, const json_t *replication);
 /* Lowers the severity of problems that are in the list already. */
 void problems_excuse_planned_work(const struct subject *s, const json_t *service);
+/* Makes a notice of @problem, which @work such as "a restart on" @node causes. */
+void problem_excuse(json_t *problem, const char *work, const char *node);
+/* Comes last, because it lowers what the absence of a member has put on the list. */
+void problems_of_maintenance(json_t *list, const json_t *status);
+const json_t *problems_node_named(const json_t *service, const char *name);
 
 /* NULL if the member or its agent knows nothing of it. */
 /* Whether the node of @s has to give that proof. */

@@ -4,7 +4,7 @@
  */
 #include "daemon/problems/internal.h"
 
-static const json_t *node_named(const json_t *service, const char *name)
+const json_t *problems_node_named(const json_t *service, const char *name)
 {
         const json_t *node;
         size_t i;
@@ -57,7 +57,7 @@ static bool is_expected(const json_t *problem, const json_t *service, const json
                 return is_expected_on(problem, worker);
         if (has_text(problem, "node"))
                 return switches && problem_is(problem, PROBLEM_MASTER_NOT_SERVING) &&
-                       is_taking_over(node_named(service, text_at(problem, "node")));
+                       is_taking_over(problems_node_named(service, text_at(problem, "node")));
         if (problem_is(problem, PROBLEM_CANNOT_FAIL_OVER))
                 return takes_standby && integer_at(service, "can_failover.candidates") == 0;
         if (problem_is(problem, PROBLEM_COMMITS_BLOCKED))
@@ -65,18 +65,14 @@ static bool is_expected(const json_t *problem, const json_t *service, const json
         return switches && problem_is(problem, PROBLEM_NO_MASTER);
 }
 
-static void excuse(json_t *problem, const json_t *worker)
+void problem_excuse(json_t *problem, const char *work, const char *node)
 {
-        const char *work = problems_node_has(worker, CONDITION_SWITCHOVER) ? "switchover from"
-                                                                           : "restart on";
-
         (void)json_object_update_new(
-                problem,
-                json_pack("{s:s, s:b, s:o, s:s}", "severity", problem_severity_name(PROBLEM_NOTICE),
-                          "planned", true, "text",
-                          json_sprintf("%s (a %s %s is under way)", text_at(problem, "text"), work,
-                                       text_at(worker, "node")),
-                          "advice", "wait a few seconds")); /* or it stays */
+                problem, json_pack("{s:s, s:b, s:o, s:s}", "severity",
+                                   problem_severity_name(PROBLEM_NOTICE), "planned", true, "text",
+                                   json_sprintf("%s (%s %s is under way)", text_at(problem, "text"),
+                                                work, node),
+                                   "advice", "wait until that work is done")); /* or it stays */
 }
 
 static bool does_planned_work(const json_t *service, const json_t *node)
@@ -104,7 +100,11 @@ void problems_excuse_planned_work(const struct subject *s, const json_t *service
                 json_array_foreach(s->list, k, problem)
                         if (is_at(problem, "service", s->service) && is_alarm(problem) &&
                             is_expected(problem, service, node))
-                                excuse(problem, node);
+                                problem_excuse(problem,
+                                               problems_node_has(node, CONDITION_SWITCHOVER)
+                                                       ? "a switchover from"
+                                                       : "a restart on",
+                                               text_at(node, "node"));
         }
 }
 

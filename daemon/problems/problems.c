@@ -24,6 +24,7 @@ static const struct {
         [PROBLEM_MEMBER_UNREACHABLE]  = { "member_unreachable",  WARNING,  "check the network, that machine, and failoverd on it; with TLS, also see \"failoverctl tls status\"" },
         [PROBLEM_MEMBER_SILENT]       = { "member_silent",       WARNING,  "check whether that machine is frozen or overloaded" },
         [PROBLEM_MEMBER_DUPLICATED]   = { "member_duplicated",   CRITICAL, "power off the copy; \"failoverctl status\" on each of the two says which one is kept out" },
+        [PROBLEM_MAINTENANCE]         = { "maintenance",         WARNING,  "run \"failoverctl maintenance end\" there when the work is done" },
         [PROBLEM_LINK]                = { "link",                WARNING,  "check the routes and firewalls between those two machines" },
         [PROBLEM_MEMBERS_DIFFER]      = { "members_differ",      WARNING,  "correct the configuration files" },
         [PROBLEM_CONFIG_INVALID]      = { "config_invalid",      WARNING,  "run \"failoverctl config check\" there, and correct the files" },
@@ -199,5 +200,6 @@ json_t *problems_find(const json_t *status)
         problems_of_cluster(list, status);
         json_array_foreach(json_object_get(status, "services"), i, service)
                 problems_of_service(list, status, service);
+        problems_of_maintenance(list, status);
         return list;
 }

@@ -22,6 +22,7 @@ enum problem_code {
         PROBLEM_MEMBER_UNREACHABLE,
         PROBLEM_MEMBER_SILENT,
         PROBLEM_MEMBER_DUPLICATED,
+        PROBLEM_MAINTENANCE,
         PROBLEM_LINK,
         PROBLEM_MEMBERS_DIFFER,
         PROBLEM_CONFIG_INVALID,
@@ -129,7 +130,7 @@ const char *problem_code_name(enum problem_code code);
 const char *problem_severity_name(enum problem_severity severity);
 
 bool problem_is(const json_t *problem, enum problem_code code);
-/* Whether it is a notice only because a restart or a switchover causes it. */
+/* Whether it is a notice only because planned work causes it. */
 bool problem_is_planned(const json_t *problem);
 /* A severity of a later version counts as a warning. */
 enum problem_severity problem_severity(const json_t *problem);

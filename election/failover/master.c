@@ -191,11 +191,13 @@ bool is_stopping(const struct failover *f, const struct failover_view *v)
 /* The checkpoint comes first, while clients are still served: a stop leaves half of its time for the rest. */
 static void hand_over(struct failover *f, const struct failover_view *v)
 {
+        bool is_wanted = f->handover.is_ordered || v->drain != FAILOVER_DRAIN_NONE;
+
         assert(holds_lease(v) && f->handover.target != f->config.self);
         f->change.began = v->now;
         f->handover.closed = (struct failover_position){ 0 };
         f->handover.awaits_target = false;
-        planned_begin(f, v, f->handover.is_ordered ? CONDITION_SWITCHOVER : 0);
+        planned_begin(f, v, is_wanted && f->handover.target != NODE_NOBODY ? CONDITION_SWITCHOVER : 0);
         plan_handover(f, v);
         set_deadline(f, v, FAILOVER_STEP_LIMIT);
         if (is_stopping(f, v))

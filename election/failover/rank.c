@@ -124,6 +124,8 @@ static bool fit(const struct failover_config *c, const struct failover_view *v,
 
         if (v->deposed)
                 return reject(ret, REASON_DEPOSED);
+        if ((r->conditions & CONDITION_MAINTENANCE) && !is_exempt(v, ret->node))
+                return reject(ret, "it is in maintenance, until \"failoverctl maintenance end\"");
         if (!r->known && ret->node != c->self)
                 return reject(ret, "has never reported");
         if (!rank_is_fresh(c, v, ret->node))

@@ -25,6 +25,8 @@ void service_key_path(enum service_key key, const char *service,
                 [SERVICE_KEY_SYNC] = "sync",
                 [SERVICE_KEY_FENCING] = "fencing",
                 [SERVICE_KEY_HISTORY] = "history",
+                [SERVICE_KEY_MAINTENANCE] = "maintenance",
+                [SERVICE_KEY_RESTARTING] = "restarting",
         };
         /* clang-format on */
 

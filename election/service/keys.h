@@ -16,6 +16,8 @@
  *      fencing/SERVICE         EPOCH NODE END SUCCESSOR_EPOCH TURN FAILURES
  *                                                              struct fencing_record
  *      history/SERVICE/NUMBER  EPOCH NODE WALL TOOK TEXT       a change of master; times in microseconds
+ *      maintenance/NODE        1                               that member takes no service
+ *      restarting/NODE         1                               with a TTL: failoverd restarts there; for monitoring
  *
  * The TEXT of a change begins with "[CAUSE] ", unless it is one of the sentences that imply their cause. Earlier
  * versions write only those sentences, and show the prefix as part of the text.
@@ -50,6 +52,8 @@ enum service_key {
         SERVICE_KEY_SYNC,
         SERVICE_KEY_FENCING,
         SERVICE_KEY_HISTORY, /* a directory */
+        SERVICE_KEY_MAINTENANCE, /* these two are named after a member */
+        SERVICE_KEY_RESTARTING,
 };
 
 void service_key_path(enum service_key key, const char *service,

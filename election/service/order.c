@@ -128,6 +128,7 @@ void service_order_read_all(struct service_node *n)
         if (n->has_read_keys)
                 return;
         n->has_read_keys = true;
+        service_maintenance_read(n);
         for (size_t i = 0; i < n->config.n_services; i++) {
                 struct node_service *s = &n->services[i];
                 struct service_value order = system_key(n, SERVICE_KEY_ORDER, s);

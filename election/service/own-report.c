@@ -168,6 +168,7 @@ void service_own_report(struct service_node *n, struct node_service *s)
                 r->healthy = r->streaming = false;
         if (!s->config.failover.has_database || r->state == FAILOVER_SUSPENDED)
                 r->writable = r->state == FAILOVER_MASTER;
-        r->conditions = conditions_of(n, s) | r->checks.conditions;
+        r->conditions = conditions_of(n, s) | r->checks.conditions |
+                        service_maintenance_of(n, n->config.self);
         explain(n, s, errant, r);
 }

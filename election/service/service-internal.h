@@ -184,6 +184,7 @@ struct service_node {
                 char why_unusable[FAILOVER_REASON_SIZE];
         } watchdog;
         struct node_drain drain;
+        node_set maintenance; /* the members that are in it */
         struct node_history_entry *history; /* what the store does not have yet, oldest first */
         struct node_service services[];
 };
@@ -290,6 +291,11 @@ void service_suspend_ended(struct service_node *n, const struct node_service *s,
 /* What the history should say of the suspension of @s if this process ended now. */
 struct history_event service_suspend_cut_short(const struct service_node *n,
                                                const struct node_service *s);
+
+/* maintenance.c */
+void service_maintenance_read(struct service_node *n);
+/* The conditions that its maintenance gives to member @id, or 0. */
+unsigned service_maintenance_of(const struct service_node *n, node_id id);
 
 /* drain.c */
 void service_drain_begin(struct service_node *n, const struct node_event *event);

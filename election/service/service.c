@@ -373,6 +373,7 @@ void service_reported(struct service_node *n, node_id from, size_t service,
         s->view.reports[from] = *report;
         s->view.reports[from].heard = n->now;
         s->view.reports[from].heard_wall = n->wall;
+        s->view.reports[from].conditions |= service_maintenance_of(n, from);
         if (would_promote(n, s, from)) {
                 s->view.reports[from].healthy = false;
                 words_print(s->view.reports[from].reason, FAILOVER_REASON_SIZE, "%s",

@@ -24,7 +24,7 @@ groups:
 
       - alert: FailoverdPeerDown
         expr: >-
-          max by (cluster, peer) (label_replace(failoverd_problem{code=~"member_unreachable|member_silent"},
+          max by (cluster, peer) (label_replace(failoverd_problem{code=~"member_unreachable|member_silent", severity!="notice"},
           "peer", "$1", "node", "(.+)") and on (instance, cluster) failoverd_raft_has_leader == 1)
           or min by (cluster, peer) (failoverd_peer_up and on (instance, cluster) failoverd_raft_has_leader == 1) == 0
           unless on (cluster) failoverd_problems
@@ -66,7 +66,7 @@ groups:
 
       - alert: FailoverdCannotFailOver
         expr: >-
-          max by (cluster, service) (failoverd_problem{code="cannot_fail_over"})
+          max by (cluster, service) (failoverd_problem{code="cannot_fail_over", severity!="notice"})
           or min by (cluster, service) (failoverd_can_failover == 0 and failoverd_automatic == 1
           and failoverd_paused == 0)
           unless on (cluster) failoverd_problems
@@ -88,7 +88,7 @@ groups:
 
       - alert: FailoverdUnprotected
         expr: >-
-          max by (cluster, service) (failoverd_problem{code="unprotected"})
+          max by (cluster, service) (failoverd_problem{code="unprotected", severity!="notice"})
           or min by (cluster, service) (failoverd_sync_guarantee and failoverd_sync_wanted == 1) == 0
           unless on (cluster) failoverd_problems
         for: 2m
@@ -127,6 +127,13 @@ groups:
         annotations:
           summary: "Service {{ $labels.service }} is still paused"
 
+      - alert: FailoverdMaintenance
+        expr: max by (cluster, node) (failoverd_problem{code="maintenance"})
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.node }} is still in maintenance"
+
       # Every critical problem that has no critical alert of its own, including those of later versions.
       - alert: FailoverdCriticalProblem
         expr: >-
@@ -146,7 +153,7 @@ groups:
           max by (cluster, service, node, code) (failoverd_problem{severity="warning",
           code!~"no_quorum|not_voting|member_unreachable|member_silent|log_disk|database_disk|two_masters|fenced",
           code!~"no_master|paused|cannot_fail_over|commits_blocked|unprotected|sync_bypassed|standby_lags|diverged",
-          code!~"database_down|database_unhealthy|check_failing|check_ignored|disk_low|clock_offset"}
+          code!~"database_down|database_unhealthy|check_failing|check_ignored|disk_low|clock_offset|maintenance"}
           and on (instance, cluster) failoverd_raft_has_leader == 1)
         for: 5m
         labels: {severity: warning}
@@ -219,7 +226,7 @@ groups:
 
       - alert: FailoverdDatabaseUnhealthy
         expr: >-
-          max without (code, severity, node) (failoverd_problem{code=~"database_absent|database_down|database_unhealthy"}
+          max without (code, severity, node) (failoverd_problem{code=~"database_absent|database_down|database_unhealthy", severity!="notice"}
           and on (instance, cluster, node) failoverd_build_info)
           or failoverd_database_healthy == 0
           unless on (instance, cluster) failoverd_problems
@@ -231,7 +238,7 @@ groups:
       - alert: FailoverdStandbyLags
         expr: >-
           max by (cluster, service, node) (failoverd_replication_lag_seconds > 30
-          and on (instance, cluster, service, node) failoverd_problem{code="standby_lags"})
+          and on (instance, cluster, service, node) failoverd_problem{code="standby_lags", severity!="notice"})
           or max by (cluster, service, node) (failoverd_replication_lag_seconds) > 30
           unless on (cluster) failoverd_problems
         for: 2m

@@ -2,6 +2,7 @@
 witness. Clients write to it all the time, so that each step can be judged by what they were told."""
 
 import contextlib
+import copy
 import glob
 import os
 import re
@@ -41,17 +42,17 @@ apt-cache -o Dir::Cache::pkgcache=pkgcache.bin -o Dir::Cache::srcpkgcache=srcpkg
 """
 
 
-def read_readme():
-    """The commands of its way to three real machines, by the number of their step."""
-    with open(os.path.join(ROOT, "README.md"), encoding="utf-8") as file:
-        text = file.read().split("## Three real machines in five minutes\n")[1].split("\n## ")[0]
+def read_steps(page, heading):
+    """The commands of a section of the manual, by the number of their step."""
+    with open(os.path.join(ROOT, page), encoding="utf-8") as file:
+        text = file.read().split("## %s\n" % heading)[1].split("\n## ")[0]
     steps = {}
     for number, step in re.findall(r"^\*\*(\d)\. (.*?)(?=^\*\*|\Z)", text, re.M | re.S):
         steps[int(number)] = "".join(line[4:] for line in step.splitlines(True) if line.startswith("    "))
     return steps
 
 
-README = read_readme()
+README = read_steps("README.md", "Three real machines in five minutes")
 
 
 class Image:
@@ -64,7 +65,13 @@ class Image:
             self.wrapper = ["tests/lib/postgres.sh", POSTGRESQL]
         self.package = self.build_package()
         depends = run("dpkg-deb", "-f", self.package, "Depends").strip()
-        self.layers = [debian.with_packages(PACKAGES.format(depends=depends, version=POSTGRESQL)), debian.bare_system()]
+        self.script = PACKAGES.format(depends=depends, version=POSTGRESQL)
+        self.layers = [debian.with_packages(self.script), debian.bare_system()]
+
+    def with_packages(self, script):
+        other = copy.copy(self)
+        other.layers = [debian.with_packages(script + self.script), debian.bare_system()]
+        return other
 
     def build_package(self, version=None):
         return build_package(self.build, version, self.wrapper)

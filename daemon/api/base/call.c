@@ -77,3 +77,24 @@ bool call_started(struct call *c, uint64_t number)
                 return false;
         return true;
 }
+
+static void on_written(struct call *c, const struct node_effect *answer)
+{
+        if (answer->outcome != NODE_OK || !answer->result)
+                api_reply_outcome(c->request, answer);
+        else if (answer->result->error == STORE_OK || answer->result->error == STORE_KEY_NOT_FOUND)
+                api_reply_json(c->request, HTTP_OK, json_object());
+        else
+                api_reply_error(c->request, HTTP_INTERNAL, "%s",
+                                store_error_message(answer->result->error));
+        call_end(c);
+}
+
+void call_write_own_key(struct api *a, struct http_request *r, struct store_key_command command)
+{
+        struct call *c = call_new(a, r, on_written, NULL, NULL);
+
+        command.system = true;
+        if (c && !call_started(c, engine_write(a->engine, &command, call_answered, c)))
+                on_written(c, &(struct node_effect){ .outcome = NODE_OVERLOADED });
+}

@@ -127,6 +127,8 @@ bool health_is_replica(const struct health_question *q, char reason[static HEALT
                 return false;
         if (!q->service->database)
                 return no(reason, "the service has no database");
+        if (own->conditions & CONDITION_MAINTENANCE)
+                return no(reason, "this node is in maintenance");
         if (!health_is_up(q, reason))
                 return false;
         if (own->role != FAILOVER_ROLE_STANDBY)

@@ -4,6 +4,7 @@
 
 #include "daemon/api/internal.h"
 #include "election/base/version.h"
+#include "election/service/keys.h"
 #include "system/clock.h"
 
 static void set(json_t *o, const char *key, json_t *value)
@@ -317,6 +318,15 @@ static void add_watchdog(const struct api *a, json_t *member, node_id id)
                               "softdog", (int)w->is_softdog));
 }
 
+static bool has_key(struct api *a, enum service_key key, node_id id)
+{
+        char path[SERVICE_KEY_PATH_SIZE];
+        const struct store_node *found;
+
+        service_key_path(key, api_member_name(a, id), path);
+        return store_get(api_store(a), path, &found) == STORE_OK;
+}
+
 void api_add_vitals(struct api *a, json_t *status, struct instant now)
 {
         json_t *o;
@@ -342,6 +352,10 @@ void api_add_vitals(struct api *a, json_t *status, struct instant now)
                 bool is_up = engine_is_up(a->engine, id);
 
                 set(o, "up", json_boolean(is_up));
+                if (has_key(a, SERVICE_KEY_MAINTENANCE, id))
+                        set(o, "maintenance", json_true());
+                if (has_key(a, SERVICE_KEY_RESTARTING, id))
+                        set(o, "restarting", json_true());
                 if (node_uses_other_store(engine_node(a->engine), id))
                         set(o, "other_store", json_true());
                 else if (is_up && conf_uses_etcd(a->conf))

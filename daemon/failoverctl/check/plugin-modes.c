@@ -157,18 +157,19 @@ static void judge_standby_lag(struct plugin *p, const json_t *node)
         const char *name = text_at(node, "node"), *reason = text_at(node, "reason");
         const char *unit = has_value(node, "gtid") ? "transactions" : "bytes";
         const json_t *rejoin = problem_of(p, node, ONLY(PROBLEM_REJOINING));
+        const json_t *first = problem_of(p, node, ANY_CODE);
         double behind = seconds(integer_at(node, "lag_ms"));
         char label[2 * NAME_SIZE];
         enum plugin_state state;
 
-        if (!has_value(node, "lag_ms") && rejoin) {
-                report(p, state_of(rejoin), rejoin);
+        if (!has_value(node, "lag_ms") && (rejoin || problem_is_planned(first))) {
+                report(p, PLUGIN_OK, rejoin ? rejoin : first);
                 return;
         }
         if (!has_value(node, "lag_ms")) {
                 plugin_find(p, PLUGIN_UNKNOWN, "%s reports no position to compare%s%s", name,
                             reason[0] ? ": " : "", reason);
-                plugin_add_code(p, PLUGIN_UNKNOWN, problem_of(p, node, ANY_CODE));
+                plugin_add_code(p, PLUGIN_UNKNOWN, first);
                 return;
         }
         state = plugin_measure(p, name, behind);

@@ -312,6 +312,8 @@ static bool plan_restart(struct draining *d)
         if (d->c->conf)
                 ctl_list_abandoned(a.body, d->c->conf, d->only);
         has_short_lease = ctl_restart_needs_drain(a.body);
+        if (has_text(a.body, "raft.leader"))
+                ctl_announce_restart(d->c);
         ctl_answer_done(&a);
         d->is_stop = d->only[0] != '\0';
         if (has_short_lease) {

@@ -59,7 +59,8 @@ enum ctl_exit plan_make(struct plan *p, void (*describe)(struct plan *p, const j
         struct waiting w = waiting_begin(p->c, CTL_FOREVER);
 
         for (;; ctl_pause(HAZARD_INTERVAL)) {
-                const json_t *service = waiting_fetch(&w);
+                const json_t *service = p->is_of_node ? ctl_fetch_status_here(p->c)
+                                                      : waiting_fetch(&w);
 
                 if (!ctl_is_good(&p->c->status))
                         return ctl_complain(p->c, &p->c->status);

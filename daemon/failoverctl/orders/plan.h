@@ -12,6 +12,7 @@ enum { PLAN_TEXT_SIZE = 512, PLAN_STEPS_SIZE = 16 * 1024 };
 
 struct plan {
         struct ctl *c;
+        bool is_of_node; /* no service is named, so plan_make() passes the whole status */
         const char *order; /* its URL, so that the member can object beforehand; or NULL */
         char hazard[PLAN_TEXT_SIZE]; /* why clients could suffer an outage, or "" */
         char risk[PLAN_TEXT_SIZE]; /* what the operator must confirm, or "" */

@@ -273,7 +273,8 @@ static void print_exclusions(const json_t *service)
         size_t i;
 
         json_array_foreach(json_object_get(service, "nodes"), i, node) {
-                bool never_promoted = problems_node_has(node, CONDITION_NEVER_PROMOTED);
+                bool never_promoted = problems_node_has(node, CONDITION_NEVER_PROMOTED) &&
+                                      !problems_node_has(node, CONDITION_MAINTENANCE);
                 bool never_synchronous = problems_node_has(node, CONDITION_NEVER_SYNCHRONOUS);
 
                 if (!never_promoted && !never_synchronous)

@@ -32,6 +32,8 @@ const char *condition_name(enum condition condition)
                 return "rejoining";
         case CONDITION_REJOIN_FAILS:
                 return "rejoin_fails";
+        case CONDITION_MAINTENANCE:
+                return "maintenance";
         case CONDITION_AHEAD:
                 return "ahead";
         case CONDITION_BARRED:

@@ -24,7 +24,8 @@ enum condition {
         CONDITION_FOREIGN_ACKS = 1 << 16, /* something that is no standby can acknowledge commits */
         CONDITION_RESTORING = 1 << 17, /* in a pause, a backup takes the place of its database */
         CONDITION_REJOIN_FAILS = 1 << 18, /* again and again */
-        CONDITION_LAST = CONDITION_REJOIN_FAILS,
+        CONDITION_MAINTENANCE = 1 << 19, /* comes with CONDITION_NEVER_PROMOTED */
+        CONDITION_LAST = CONDITION_MAINTENANCE,
 };
 
 /*

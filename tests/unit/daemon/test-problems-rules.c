@@ -45,6 +45,7 @@ static const char healthy[] =
 
 #define DEVICE(result) "'fence': {'state': 'passed', 'tests': [{'by': 'b', 'result': '" result "'}]}"
 #define MEMBER(name, keys) "'members': [{'name': '" name "', 'connected': true, " keys "}]"
+#define AWAY(name, why) "'members': [{'name': '" name "', '" why "': true}]"
 #define ETCD(keys) "'etcd': {'state': 'ready', 'quota': 100, " keys "}"
 #define FENCING(keys) "'can_failover': {'successor': 'b'}, 'fencing': {'policy': 'unverified', " keys "}"
 
@@ -265,6 +266,16 @@ static const struct example {
         { "cannot_fail_over!",       .service = "'can_failover': {'possible': false}", .standby = RESTART },
         { "commits_blocked@a!",      .master = WAITS("lock"), .standby = RESTART },
         { "no_master!",              .service = "'holder': null, 'addresses_here': false", .master = "'streaming': true", .standby = RESTART },
+
+        /* So does the maintenance of a member. */
+        { "member_unreachable@b? node_silent@b? cannot_fail_over? unprotected? maintenance@b", .status = AWAY("b", "maintenance"), .service = NO_STANDBY ", 'replication': {'copies': 0}", .standby = "'known': false" },
+        { "member_unreachable@b? cannot_fail_over?", .status = AWAY("b", "restarting"), .service = NO_STANDBY },
+        { "member_unreachable@b? commits_blocked! maintenance@b", .status = AWAY("b", "maintenance"), .service = "'replication': {'waits': true}" },
+        { "member_unreachable@a? node_silent@a! maintenance@a", .status = AWAY("a", "maintenance"), .master = "'known': false" },
+        { "member_unreachable@w? cannot_fail_over? maintenance@w", .status = AWAY("w", "maintenance"), .service = "'can_failover': {'possible': false}" },
+        { "member_unreachable@w? node_silent@b cannot_fail_over! maintenance@w", .status = AWAY("w", "maintenance"), .service = NO_STANDBY, .standby = "'known': false" },
+        { "no_quorum@a? maintenance@w", .status = "'raft': {'leader': null, 'leaderless_since_ms': 4000}", .witness = "'maintenance': true" },
+        { "no_quorum@a! maintenance@w", .status = "'raft': {'leader': null, 'leaderless_since_ms': 3000}", .witness = "'maintenance': true" },
 
         /* The wording decides nothing, unless the daemon is too old to list conditions. */
         { "database_warning@b",      .standby = "'reason': 'address already in use'" },

@@ -1,0 +1,206 @@
+/* maintenance: takes this node out of service, and gives it back when it is ready. */
+#include <string.h>
+
+#include "daemon/failoverctl/orders/orders.h"
+#include "election/base/words.h"
+
+#define ANNOUNCE_TIMEOUT (500 * USEC_PER_MSEC)
+#define RETURN_TIMEOUT (300 * USEC_PER_SEC)
+#define RETURN_INTERVAL (200 * USEC_PER_MSEC)
+
+static const json_t *member_named(const json_t *status, const char *name)
+{
+        const json_t *member;
+        size_t i;
+
+        json_array_foreach(value_at(status, "members"), i, member)
+                if (is_at(member, "name", name))
+                        return member;
+        return NULL;
+}
+
+/* A member in maintenance may go down at any moment. */
+static bool is_vote_needed(const json_t *status)
+{
+        json_int_t margin = integer_at(status, "raft.quorum_margin");
+        const json_t *member;
+        size_t i;
+
+        json_array_foreach(value_at(status, "members"), i, member)
+                if (bool_at(member, "up") &&
+                    (is_at(member, "role", "member") || is_at(member, "role", "witness")))
+                        margin -= bool_at(member, "maintenance") ||
+                                  is_at(member, "name", text_at(status, "node"));
+        return margin < 0;
+}
+
+/* Of the other nodes, one is the master. */
+static json_int_t count_remaining_standbys(const json_t *service, const char *here)
+{
+        const json_t *node;
+        json_int_t n = -1;
+        size_t i;
+
+        json_array_foreach(value_at(service, "nodes"), i, node)
+                if (!is_at(node, "node", here) && !problems_node_is_silent(service, node))
+                        n += ctl_is_holder(service, node) ||
+                             (bool_at(node, "streaming") &&
+                              !problems_node_has(node, CONDITION_MAINTENANCE) &&
+                              !problems_node_has(node, CONDITION_NEVER_SYNCHRONOUS));
+        return n;
+}
+
+static void describe_service(struct plan *p, const json_t *service, const char *here)
+{
+        const char *name = text_at(service, "name");
+
+        if (is_at(service, "replication.mode", "strict") &&
+            count_remaining_standbys(service, here) < integer_at(service, "replication.wanted"))
+                plan_hazard(
+                        p,
+                        "service %s has replication = strict, so its commits would wait while %s is down",
+                        name, here);
+        if (!is_at(service, "holder", here))
+                return;
+        if (bool_at(service, "paused") || integer_at(service, "can_failover.candidates") == 0)
+                plan_hazard(p, "service %s cannot move: %s", name,
+                            text_at(service, "can_failover.reason"));
+        plan_step(p, "switch %s over to the best standby", name);
+}
+
+static void describe_begin(struct plan *p, const json_t *status)
+{
+        const char *here = text_at(status, "node");
+        const json_t *service;
+        size_t i;
+
+        if (!bool_at(status, "raft.current"))
+                plan_hazard(p, "%s has not caught up with the cluster", here);
+        if (is_vote_needed(status))
+                plan_hazard(
+                        p,
+                        "without %s, too few members are up and out of maintenance to form a quorum",
+                        here);
+        plan_step(p, "keep %s from taking over any service", here);
+        json_array_foreach(value_at(status, "services"), i, service)
+                if (ctl_node_in(service, here))
+                        describe_service(p, service, here);
+}
+
+static enum ctl_exit begin(struct ctl *c)
+{
+        struct plan p = { .c = c, .is_of_node = true };
+        enum ctl_exit exit_status = plan_make(&p, describe_begin);
+
+        if (exit_status != CTL_YES || !plan_approve(&p, &exit_status))
+                return exit_status;
+        exit_status = order_post(c, "/v1/maintenance/begin");
+        if (exit_status != CTL_YES)
+                return exit_status;
+        /* Of two nodes that begin at the same moment, at least the later one sees the other now. */
+        if (!c->options.force && is_vote_needed(ctl_fetch_status_here(c))) {
+                (void)order_post(c, "/v1/maintenance/end"); /* it complains by itself */
+                return ctl_fail(c, CTL_REFUSED,
+                                "refused: another member has just gone down or into maintenance");
+        }
+        if (!c->options.json)
+                puts("this node takes over no service until \"failoverctl maintenance end\"");
+        return ctl_drain(c);
+}
+
+static bool shows_absence(const json_t *problem, const char *name)
+{
+        if (is_at(problem, "node", name))
+                return problem_is_planned(problem) || problem_is(problem, PROBLEM_REJOINING);
+        return problem_is_planned(problem) && problem_is(problem, PROBLEM_UNPROTECTED);
+}
+
+/* NULL if @name is ready, or cannot get ready because a service waits for a master. */
+static const char *why_not_back(const struct ctl_answer *a, const char *name)
+{
+        const char *why = NULL;
+        const json_t *problem;
+        size_t i;
+
+        if (!ctl_is_good(a))
+                return a->problem;
+        if (!bool_at(a->body, "raft.current") || !has_text(a->body, "raft.leader"))
+                return "this member has not caught up with a quorum";
+        json_array_foreach(value_at(a->body, "problems"), i, problem) {
+                if (problem_is(problem, PROBLEM_NO_MASTER))
+                        return NULL;
+                if (!why && shows_absence(problem, name))
+                        why = text_at(problem, "text");
+        }
+        return why;
+}
+
+static enum ctl_exit await_return(struct waiting *w, char name[static NAME_SIZE + 1])
+{
+        struct ctl *c = w->c;
+        const char *named = c->options.arguments[1], *why;
+
+        for (;; ctl_pause(RETURN_INTERVAL)) {
+                const json_t *status = ctl_fetch_status_here(c);
+
+                words_print(name, NAME_SIZE + 1, "%s", named ? named : text_at(status, "node"));
+                if (!ctl_is_good(&c->status) &&
+                    (c->status.status != 0 || c->options.force || c->options.dry_run))
+                        return ctl_complain(c, &c->status);
+                if (status && !member_named(status, name))
+                        return ctl_fail(c, CTL_USAGE, "\"%s\" is not a member of the cluster",
+                                        name);
+                why = why_not_back(&c->status, name);
+                if (!why || c->options.force || c->options.dry_run)
+                        return CTL_YES;
+                if (waiting_is_late(w))
+                        return ctl_fail(c, CTL_TIMED_OUT,
+                                        "timed out: %s; to end the maintenance anyway, add --force",
+                                        why);
+                if (!c->options.json && !w->seen[0]) {
+                        words_print(w->seen, sizeof(w->seen), "%s", why);
+                        fprintf(stderr, "waiting until the node is ready: %s\n", why);
+                }
+        }
+}
+
+static enum ctl_exit end(struct ctl *c)
+{
+        struct waiting w = waiting_begin(c, RETURN_TIMEOUT);
+        char name[NAME_SIZE + 1], url[CTL_URL_SIZE] = "/v1/maintenance/end";
+        enum ctl_exit exit_status = await_return(&w, name);
+        struct plan p = { .c = c };
+
+        w.service = NULL;
+        plan_step(&p, "wait until %s is ready, and let it take over services again", name);
+        if (exit_status != CTL_YES || !plan_approve(&p, &exit_status))
+                return exit_status;
+        if (is_at(c->status.body, "node", name))
+                ctl_announce_restart(c); /* some members may not have reconnected yet */
+        ctl_url_add(url, "node", name);
+        exit_status = order_post(c, url);
+        return exit_status == CTL_YES ? waiting_end(&w, CTL_YES, "the maintenance is over")
+                                      : exit_status;
+}
+
+void ctl_announce_restart(struct ctl *c)
+{
+        const struct ctl_question q = { .method = CTL_POST,
+                                        .path = "/v1/maintenance/restart",
+                                        .timeout = ANNOUNCE_TIMEOUT };
+        struct ctl_answer a;
+
+        ctl_ask_one(c, 0, &q, &a);
+        ctl_answer_done(&a);
+}
+
+enum ctl_exit ctl_maintenance(struct ctl *c)
+{
+        if (strcmp(c->options.arguments[0], "end") == 0)
+                return end(c);
+        if (strcmp(c->options.arguments[0], "begin") == 0 && c->options.n_arguments == 1)
+                return begin(c);
+        return ctl_fail(
+                c, CTL_USAGE,
+                "maintenance takes \"begin\", which you run on the node itself, or \"end [NODE]\"");
+}

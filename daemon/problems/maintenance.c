@@ -1,0 +1,139 @@
+/*
+ * A member is in maintenance, or restarts failoverd. The redundancy that its absence costs is a
+ * notice. What clients feel, and what another member adds, keeps its severity.
+ */
+#include "daemon/problems/internal.h"
+
+enum { ELECTION_MAX_MSEC = 2000 };
+
+struct absence {
+        const json_t *list, *status, *member;
+        const char *name;
+};
+
+static bool says_member_is_away(const json_t *problem)
+{
+        return problem_is(problem, PROBLEM_MEMBER_UNREACHABLE) ||
+               problem_is(problem, PROBLEM_MEMBER_SILENT);
+}
+
+static bool says_standby_is_away(const json_t *problem)
+{
+        return problem_is(problem, PROBLEM_NODE_SILENT) ||
+               problem_is(problem, PROBLEM_DATABASE_DOWN) ||
+               problem_is(problem, PROBLEM_DATABASE_UNHEALTHY) ||
+               problem_is(problem, PROBLEM_NOT_STREAMING) ||
+               problem_is(problem, PROBLEM_STANDBY_LAGS);
+}
+
+static bool is_about_redundancy(const json_t *problem)
+{
+        return problem_is(problem, PROBLEM_CANNOT_FAIL_OVER) ||
+               problem_is(problem, PROBLEM_UNPROTECTED) ||
+               problem_is(problem, PROBLEM_TOO_FEW_STANDBYS) ||
+               problem_is(problem, PROBLEM_ONE_SITE);
+}
+
+/* Whether somebody else has a fault that would explain the lack of votes, or of standbys. */
+static bool has_other_cause(const struct absence *a, const json_t *service, bool lacks_votes)
+{
+        const json_t *p;
+        size_t i;
+
+        json_array_foreach(a->list, i, p) {
+                if (!has_text(p, "node") || is_at(p, "node", a->name) ||
+                    problem_severity(p) == PROBLEM_NOTICE)
+                        continue;
+                if (says_member_is_away(p) ||
+                    (problem_is(p, PROBLEM_ETCD) && problem_severity(p) == PROBLEM_CRITICAL))
+                        return true;
+                if (!lacks_votes && is_at(p, "service", text_at(service, "name")) &&
+                    !is_at(p, "node", text_at(service, "holder")))
+                        return true;
+        }
+        return bool_at(service, "replication.foreign_acks");
+}
+
+/* A daemon that has just started has yet to ask its agent, and to renew the lease that it adopts. */
+static bool is_adopting(const json_t *problem, const json_t *node)
+{
+        if (problem_is(problem, PROBLEM_DATABASE_DOWN))
+                return is_at(node, "database", "unknown");
+        if (problem_is(problem, PROBLEM_DATABASE_UNHEALTHY))
+                return !has_text(node, "reason");
+        return problem_is(problem, PROBLEM_MASTER_NOT_SERVING) && bool_at(node, "writable");
+}
+
+static bool is_expected_of_service(const struct absence *a, const json_t *problem,
+                                   const json_t *service)
+{
+        const json_t *node = problems_node_named(service, a->name);
+        bool is_master = is_at(service, "holder", a->name);
+        bool lacks_votes = problem_is(problem, PROBLEM_CANNOT_FAIL_OVER) &&
+                           integer_at(service, "can_failover.candidates") > 0;
+
+        if (is_at(problem, "node", a->name))
+                return is_master ? bool_at(a->member, "restarting") && is_adopting(problem, node)
+                                 : says_standby_is_away(problem);
+        if (!is_about_redundancy(problem) || has_other_cause(a, service, lacks_votes))
+                return false;
+        return lacks_votes ? !bool_at(a->member, "up") : node && !is_master;
+}
+
+static bool is_expected(const struct absence *a, const json_t *problem)
+{
+        const json_t *service;
+        size_t i;
+
+        json_array_foreach(json_object_get(a->status, "services"), i, service)
+                if (is_at(problem, "service", text_at(service, "name")))
+                        return is_expected_of_service(a, problem, service);
+        if (problem_is(problem, PROBLEM_NO_QUORUM)) /* the leadership moves */
+                return integer_at(a->status, "raft.quorum_margin") >= 0 &&
+                       integer_at(a->status, "time_ms") -
+                                       integer_at(a->status, "raft.leaderless_since_ms") <
+                               ELECTION_MAX_MSEC;
+        return is_at(problem, "node", a->name) && says_member_is_away(problem);
+}
+
+/* Returns whether the member is in maintenance. Its reports say so a moment longer than the store. */
+static bool judge_maintenance(json_t *list, const struct absence *a)
+{
+        bool is_on = bool_at(a->member, "maintenance");
+        const char *held = "";
+        const json_t *service;
+        size_t i;
+
+        json_array_foreach(json_object_get(a->status, "services"), i, service) {
+                const json_t *node = problems_node_named(service, a->name);
+
+                is_on |= !problems_node_is_silent(service, node) &&
+                         problems_node_has(node, CONDITION_MAINTENANCE);
+                if (is_at(service, "holder", a->name))
+                        held = text_at(service, "name");
+        }
+        if (is_on)
+                problem_add(&(struct subject){ .list = list, .node = a->name }, PROBLEM_MAINTENANCE,
+                            "%s is in maintenance, %s%s", a->name,
+                            held[0] ? "but is the master of " : "and takes over no service", held);
+        return is_on;
+}
+
+void problems_of_maintenance(json_t *list, const json_t *status)
+{
+        struct absence a = { .list = list, .status = status };
+        json_t *problem;
+        size_t i, k;
+
+        json_array_foreach(json_object_get(status, "members"), i, a.member) {
+                const char *work = "maintenance of";
+
+                a.name = text_at(a.member, "name");
+                if (!judge_maintenance(list, &a))
+                        work = bool_at(a.member, "restarting") ? "a restart of failoverd on" : NULL;
+                json_array_foreach(list, k, problem)
+                        if (work && problem_severity(problem) != PROBLEM_NOTICE &&
+                            is_expected(&a, problem))
+                                problem_excuse(problem, work, a.name);
+        }
+}
