@@ -77,7 +77,10 @@ static bool is_expected_of_service(const struct absence *a, const json_t *proble
                                  : says_standby_is_away(problem);
         if (!is_about_redundancy(problem) || has_other_cause(a, service, lacks_votes))
                 return false;
-        return lacks_votes ? !bool_at(a->member, "up") : node && !is_master;
+        if (lacks_votes && !bool_at(a->member, "up"))
+                return true;
+        /* After a restart, a ready standby has yet to catch up with the store. */
+        return node && !is_master && (!lacks_votes || bool_at(a->member, "restarting"));
 }
 
 static bool is_expected(const struct absence *a, const json_t *problem)

@@ -102,6 +102,8 @@ def test_rolling_reboot_of_mariadb(build, image, ttl):
             lab.install(machine)
         lab.witness.run("systemctl", "disable", "--now", "mariadb")
         lab.on_each(lab.databases(), "bash", "-euc", re.sub("apt install.*", "", steps[1]) + steps[2])
+        # A clone cannot rename a folder of the image.
+        lab.db2.run("sh", "-ec", "rm -r /var/lib/mysql; install -d -o mysql -g mysql /var/lib/mysql")
         configure = steps[3].replace("mysql {", "ttl = %ds\nmysql {" % ttl).split("failoverctl preflight")[0]
         lab.on_each(lab.machines.values(), "bash", "-euc", configure)
         lab.db1.run("failoverctl", "bootstrap", "shop", "--adopt")
