@@ -196,6 +196,8 @@ struct conf_mysql {
         uint16_t copy_port;
         char *replication_user;
         char *passfile; /* "": none */
+        unsigned sslmode; /* see type_mysql_sslmode */
+        char *sslrootcert, *sslcert, *sslkey; /* "": none */
         char *stop_command; /* "": by a signal */
         unsigned rejoin; /* see type_mysql_rejoin */
 };

@@ -392,6 +392,8 @@ static const char *const watchdog_modes[] = { "off", "automatic", "required", NU
 static const char *const modes[] = { "automatic", "manual", NULL };
 static const char *const replications[] = { "async", "sync", "strict", NULL };
 static const char *const sslmodes[] = { "disable", "prefer", "require", "verify-ca", "verify-full", NULL };
+/* Their libraries cannot verify the CA without the address. */
+static const char *const mysql_sslmodes[] = { "disable", "prefer", "require", "verify-full", NULL };
 static const char *const sync_sites[] = { "any", "other", NULL };
 static const char *const on_crash[] = { "failover", "restart", NULL };
 static const char *const gossip_profiles[] = { "lan", "wan", "local", NULL };
@@ -538,6 +540,10 @@ const struct conf_type type_on_crash = {
 const struct conf_type type_rejoin = {
         .noun = "a rejoin method", .accepted = "manual, rewind, clone or \"rewind,clone\"",
         .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = rejoins,
+};
+const struct conf_type type_mysql_sslmode = {
+        .noun = "an sslmode", .accepted = "disable, prefer, require or verify-full",
+        .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = mysql_sslmodes, .is_bare = true,
 };
 const struct conf_type type_mysql_rejoin = {
         .noun = "a rejoin method", .accepted = "manual, clone, flashback or \"flashback,clone\"",

@@ -77,6 +77,7 @@ extern const struct conf_type type_fencing, type_fence_failure, type_watchdog_mo
 extern const struct conf_type type_replication;
 extern const struct conf_type type_sync_site;
 extern const struct conf_type type_sslmode;
+extern const struct conf_type type_mysql_sslmode;
 extern const struct conf_type type_rejoin; /* unsigned: bits of enum conf_rejoin */
 extern const struct conf_type type_mysql_rejoin; /* unsigned: the place of the word in its list */
 extern const struct conf_type type_gossip_profile;

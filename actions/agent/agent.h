@@ -43,6 +43,7 @@ struct agent {
         bool starts_standby; /* a job of ours starts the server, as a standby */
         bool promoting; /* the irreversible part of a promotion has begun */
         bool needs_rewind;
+        char password_warning[TEXT_SIZE]; /* why a new password is not in force; or empty */
         struct instant moved; /* a server that recovers, or is promoted, was last seen to go on */
         struct lock lock;
         struct epoch epoch;

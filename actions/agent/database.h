@@ -121,6 +121,8 @@ struct database {
         /* On the master. Sets @ret[i] if member i of the settings streams from it. */
         int (*find_streaming)(struct work *w, bool *ret);
 
+        const struct password_ways *passwords; /* for passwords_task */
+
         /* --- The disk (report/report.h) */
 
         const char *log_name; /* for people */

@@ -8,7 +8,7 @@
 
 #include "actions/agent/work.h"
 
-enum { TASKS_MAX = 20 };
+enum { TASKS_MAX = 24 };
 
 struct task {
         const struct task_kind *kind;

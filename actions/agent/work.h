@@ -52,6 +52,7 @@ struct work {
         const struct settings *settings; /* as they are here and now */
         /* variables of the programs that it runs, NULL at the end; or NULL */
         const char *const *environment;
+        const char *passfile; /* the only one to log in with; NULL: see passwords_find() */
         struct work_order order;
         const struct sync_wanted *sync;
         struct sync_found sync_found;

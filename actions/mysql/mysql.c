@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "actions/agent/passwords.h"
 #include "actions/mysql/base/base.h"
 #include "actions/mysql/stages.h"
 #include "actions/mysql/tasks/tasks.h"
@@ -182,7 +183,7 @@ const struct database mysql = {
         .tend = tend,
         .tasks = { &admin_port_task, &jam_task, &copies_task, &settle_task, &veto_task, &log_filter_task,
                    &filtered_task, &silence_task, &server_probe, &credentials_probe, &standbys_probe, &links_task,
-                   &errant_task, &log_task, &delayed_task },
+                   &errant_task, &log_task, &delayed_task, &passwords_task },
         .role = server_role,
         .position = server_position,
         .find_upstream = server_find_upstream,
@@ -203,6 +204,7 @@ const struct database mysql = {
         .synchronize = work_synchronize,
 
         .grants = work_grants,
+        .passwords = &mysql_passwords,
         .preflight = work_preflight,
         .verify = work_verify,
 

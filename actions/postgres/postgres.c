@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "actions/agent/passwords.h"
 #include "actions/postgres/stages.h"
 #include "actions/postgres/tasks/tasks.h"
 #include "actions/postgres/titles.h"
@@ -218,7 +219,7 @@ const struct database postgres = {
         .tasks = { &access_task, &fitness_task, &logical_task, &archive_keep_task, &archive_task,
                    &crash_task, &unit_task, &log_task, &starters_task, &commit_probe, &server_probe,
                    &credentials_probe, &standbys_probe, &service_trial_task, &service_apply_task,
-                   &upstream_task, &pause_task, &depose_task },
+                   &upstream_task, &pause_task, &depose_task, &passwords_task },
         .more_proofs = 1U << PROOF_STANDBYS | 1U << PROOF_RECEIVER,
         .role = server_role,
         .position = server_position,
@@ -240,6 +241,7 @@ const struct database postgres = {
         .inspected = inspected,
 
         .grants = work_grants,
+        .passwords = &postgres_passwords,
         .preflight = work_preflight,
 
         .try_login = work_try_login,

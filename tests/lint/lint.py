@@ -70,7 +70,7 @@ LIBRARIES = {
     "confuse.h": ["conf"],
     "systemd/": ["checks", "executor", "failoverctl"],
     "pthread.h": ["system", "checks", "disk", "etcd", "ground"],
-    "openssl/": ["access", "cloud", "etcd", "ground", "tls", "pool"],
+    "openssl/": ["access", "agent", "cloud", "etcd", "ground", "mysql", "tls", "pool"],
     "utlist.h": ["store", "gossip", "http", "pool", "api"],
     "pcre2.h": ["gossip"],
     "uthash.h": ["store", "engine", "api"],

@@ -65,9 +65,11 @@ static int run(const struct database *d, work_job *job, const json_t *hello, str
 {
         _cleanup_(freep) struct findings *found = must_alloc(1, d->findings_size + 1);
         static const struct sync_wanted no_order;
-        struct work w = {
-                .settings = s, .environment = d->environment, .sync = &no_order, .found = found
-        };
+        struct work w = { .database = d,
+                          .settings = s,
+                          .environment = d->environment,
+                          .sync = &no_order,
+                          .found = found };
         int r;
 
         w.order.deadline = instant_after(clock_now(), LIMIT);
@@ -75,6 +77,8 @@ static int run(const struct database *d, work_job *job, const json_t *hello, str
                                                     &w.order.primary) == 0;
         if (d->prepare)
                 d->prepare(&w, s);
+        if (job == d->preflight)
+                w.passfile = s->passfile;
         r = job(&w);
         return r < 0 ? fail(w.error[0] ? w.error : strerror(-r)) : 0;
 }

@@ -4,6 +4,7 @@
 
 #include "actions/agent/agent.h"
 #include "actions/agent/report/report.h"
+#include "election/base/status/conditions.h"
 #include "election/base/words.h"
 #include "system/listeners.h"
 
@@ -110,6 +111,8 @@ static struct status status_now(struct agent *a)
         if (s.reason[0] == '\0' && a->disk.state != DISK_WELL)
                 snprintf(s.reason, sizeof(s.reason), "%s", a->disk.reason);
         a->database->describe(a, &s);
+        if (s.healthy && (s.reason[0] == '\0' || (a->password_warning[0] != '\0' && strstr(s.reason, REASON_NOTE_PREFIX) == s.reason)))
+                memcpy(s.reason, a->password_warning, strlen(a->password_warning) + 1);
         if (a->watch.stuck)
                 fill_stuck(a, &s);
         fill_listeners(a, &s);

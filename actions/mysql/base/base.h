@@ -86,7 +86,16 @@ extern const struct cluster_signs mysql_signs;
 
 /* --- own-settings.c: What only MariaDB's agent reads from its hello. */
 
+enum tls_mode { TLS_DISABLE, TLS_PREFER, TLS_REQUIRE, TLS_VERIFY };
+
+/* For connections to other members. A path may be empty. */
+struct tls_files {
+        enum tls_mode mode;
+        char rootcert[PATH_SIZE], cert[PATH_SIZE], key[PATH_SIZE];
+};
+
 struct own_settings {
+        struct tls_files tls;
         char server[PATH_SIZE]; /* the program; empty: none was found */
         char socket[PATH_SIZE];
         char config_file[PATH_SIZE]; /* read instead of the usual option files; or empty */
@@ -94,6 +103,14 @@ struct own_settings {
 };
 
 extern const struct settings_kind mysql_settings;
+
+/* --- tls.c: TLS in the client library. */
+
+/* Before @m connects. Returns false without memory. */
+bool tls_apply(MYSQL *m, const struct tls_files *files, enum tls_mode mode);
+
+/* Whether a login has failed with @error because of TLS, or for the lack of it. */
+bool tls_is_error(unsigned error);
 
 /* --- rights.c: What our accounts may do in the database, and no more. */
 

@@ -30,6 +30,7 @@ static const struct dialect dialects[] = {
                 .host = "Master_Host",
                 .port = "Master_Port",
                 .user = "Master_User",
+                .uses_tls = "Master_SSL_Allowed",
                 .receiver = "Slave_IO_Running",
                 .receiver_state = "Slave_IO_State",
                 .applier = "Slave_SQL_Running",
@@ -64,8 +65,6 @@ static const struct dialect dialects[] = {
                 .source = "master",
                 .source_options = "master_use_gtid = slave_pos",
                 .options_beside_others = "master_use_gtid = current_pos",
-                /* From 11.4 on a server makes its own certificate, which a replica verifies by the password. */
-                .without_password = ", master_ssl_verify_server_cert = 0",
                 .network_timeout = "slave_net_timeout",
 
                 /* A receiver that stops first tries to take leave of its source, which may be dead. */
@@ -121,6 +120,7 @@ static const struct dialect dialects[] = {
                 .host = "Source_Host",
                 .port = "Source_Port",
                 .user = "Source_User",
+                .uses_tls = "Source_SSL_Allowed",
                 .receiver = "Replica_IO_Running",
                 .receiver_state = "Replica_IO_State",
                 .applier = "Replica_SQL_Running",

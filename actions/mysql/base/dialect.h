@@ -23,6 +23,10 @@
         " max_join_size = 18446744073709551615, group_concat_max_len = 1048576"                    \
         " /*M! , max_statement_time = 0, old_passwords = OFF */ /*!80000 , max_execution_time = 0 */"
 
+/* Before a statement with a password. Audit plugins mask it themselves, and so does MySQL's slow log. */
+#define GENERAL_LOG_OFF "SET SESSION sql_log_off = ON"
+#define SLOW_LOG_OFF "SET SESSION slow_query_log = OFF"
+
 /* The columns of state_sql. */
 enum state_column {
         STATE_IS_READ_ONLY,
@@ -81,7 +85,7 @@ struct dialect {
         /* a column, and what is in it when nothing is left to apply */
         const char *applier_state, *all_applied;
         const char *relay_file, *relay_place; /* where the applier is */
-        const char *receiver_state;
+        const char *receiver_state, *uses_tls;
         const char *source_file, *source_place; /* where the receiver is, in its source's log */
         const char *heartbeats, *heartbeat_period;
         const char *heartbeat_sql; /* has those two columns; NULL: sources_sql does */
@@ -112,7 +116,6 @@ struct dialect {
         const char *source_options; /* that only this one has */
         /* in their place while other channels run, and forbid take_position */
         const char *options_beside_others;
-        const char *without_password; /* more of them, for an account that has none; or NULL */
         const char *network_timeout;
 
         /* Semi-synchronous replication. */

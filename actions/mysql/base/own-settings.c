@@ -1,10 +1,13 @@
 /* Reading what only MariaDB's agent needs: where its programs and its socket are. */
 #include "actions/mysql/base/base.h"
 
+#include <errno.h>
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "election/base/memory.h"
+#include "election/base/try.h"
 
 #define PORT_DEFAULT 3306
 #define COPY_PORT_DEFAULT 4444
@@ -27,6 +30,27 @@ static void find_server(const struct settings *s, char ret[static PATH_SIZE])
         ret[0] = '\0';
 }
 
+static int read_tls(const json_t *config, struct tls_files *ret, char *why)
+{
+        static const char *const modes[] = { "disable", "prefer", "require", "verify-full" };
+        char mode[NAME_SIZE] = "prefer";
+
+        TRY(settings_text(config, "sslmode", mode, sizeof(mode), why));
+        TRY(settings_path(config, "sslrootcert", ret->rootcert, why));
+        TRY(settings_path(config, "sslcert", ret->cert, why));
+        TRY(settings_path(config, "sslkey", ret->key, why));
+        for (ret->mode = TLS_DISABLE; ret->mode <= TLS_VERIFY; ret->mode++)
+                if (strcmp(mode, modes[ret->mode]) == 0)
+                        return 0;
+        snprintf(why, TEXT_SIZE, "sslmode must be disable, prefer, require or verify-full");
+        return -EINVAL;
+}
+
+static void follow_own(struct own_settings *own, const struct own_settings *next)
+{
+        own->tls = next->tls;
+}
+
 static int read_own(const json_t *config, struct settings *s, char *why)
 {
         struct own_settings *own = must_alloc(1, sizeof(*own));
@@ -35,6 +59,7 @@ static int read_own(const json_t *config, struct settings *s, char *why)
 
         snprintf(own->socket, sizeof(own->socket), "/run/mysqld/mysqld.sock");
         s->own = own;
+        TRY(read_tls(config, &own->tls, why));
         r = settings_path(config, "socket", own->socket, why);
         if (r == 0)
                 r = settings_path(config, "config_file", own->config_file, why);
@@ -49,4 +74,6 @@ static int read_own(const json_t *config, struct settings *s, char *why)
         return 0;
 }
 
-const struct settings_kind mysql_settings = { .port = PORT_DEFAULT, .read_own = read_own };
+const struct settings_kind mysql_settings = { .port = PORT_DEFAULT,
+                                              .read_own = read_own,
+                                              .follow_own = follow_own };

@@ -3,6 +3,7 @@
 
 #include <errmsg.h>
 #include <errno.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -245,13 +246,25 @@ void session_free(struct session *s)
         free(s);
 }
 
+/* The library's TLS handshake blocks, also on a connection that does not. */
+static int await_handshake(my_socket fd, my_bool is_read, int msec)
+{
+        enum { HANDSHAKE_MSEC = 100 };
+
+        (void)msec;
+        return poll(&(struct pollfd){ .fd = fd, .events = is_read ? POLLIN : POLLOUT }, 1,
+                    HANDSHAKE_MSEC);
+}
+
 /* The replication account is let in from the members' addresses only. */
 static int begin_connecting(struct session *s, MYSQL **ret)
 {
         const struct settings *settings = s->settings;
         const struct member *self = settings_self(settings);
         bool as_admin = s->admin_tries > 0 && self &&
-                        mysql_options(s->mysql, MYSQL_OPT_BIND, self->address) == 0;
+                        mysql_options(s->mysql, MYSQL_OPT_BIND, self->address) == 0 &&
+                        mysql_optionsv(s->mysql, MARIADB_OPT_IO_WAIT, await_handshake) == 0 &&
+                        tls_apply(s->mysql, &settings->own->tls, s->admin.tls);
 
         s->admin_tries -= s->admin_tries > 0;
         if (as_admin)

@@ -26,6 +26,7 @@ typedef void session_answer(MYSQL_RES *result, int error, const char *why, void 
 struct admin_login {
         struct member where; /* port 0: there is none */
         char password[PASSWORD_SIZE];
+        enum tls_mode tls;
 };
 
 struct session_events {

@@ -96,3 +96,5 @@ work_job work_preflight; /* tells what the server lacks, and changes nothing */
 work_job work_find_admin_port; /* and tries to log in there */
 work_job work_verify; /* compares the tables of the standbys with those of order.primary */
 work_job work_bootstrap; /* our own tables and accounts in the running server */
+
+extern const struct password_ways mysql_passwords;

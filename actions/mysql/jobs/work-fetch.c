@@ -104,12 +104,15 @@ static int await_donor(struct work *w, MYSQL *m, const struct survey_answer *don
 static int fetch(struct work *w, MYSQL *m, const struct survey_answer *here,
                  const struct survey_answer *donor)
 {
+        _cleanup_(sql_closep) MYSQL *there = NULL;
+
         work_log("info", "fetching %" PRIu64 " transactions from %s, which has received more",
                  count_gain(here, donor), donor->member->name);
         w->found->has_fetched = true;
         TRY(await_donor(w, m, donor));
+        TRY(sql_connect_member(w, donor->member, &there));
         TRY(replica_stop(w, m));
-        TRY(replica_start_from(w, m, donor->member));
+        TRY(replica_start_from(w, m, there));
         return await_offer(w, m, donor);
 }
 

@@ -219,5 +219,5 @@ int work_follow(struct work *w)
         TRY(replica_stop(w, here));
         TRY(compare(w, here, there)); /* it has applied until now */
         TRY(prepare(w, here));
-        return replica_start_from(w, here, &w->order.primary);
+        return replica_start_from(w, here, there);
 }

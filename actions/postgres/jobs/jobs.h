@@ -149,3 +149,5 @@ work_job work_service_apply; /* puts own->service_files in force in the running 
 work_job work_grants; /* prints the statements that make our roles */
 work_job work_preflight; /* tells what the server lacks, and changes nothing */
 work_job work_bootstrap;
+
+extern const struct password_ways postgres_passwords;

@@ -2,6 +2,7 @@
 
 import os
 import signal
+from pathlib import Path
 
 from agents import missing
 from expect import wait_for
@@ -38,7 +39,7 @@ def test_changed_password_reaches_the_running_standby(w):
     assert any("choose a shorter one" in text for text in missing(two))
 
     set_password(w, "another")
-    wait_for("the new accounts", lambda: a1.done(a1.begin("slots", 1))["ok"], poll=POLL)
+    wait_for("the new accounts", lambda: has_told(a1, "changed the password"), 180)
     two.sql("STOP REPLICA IO_THREAD; START REPLICA IO_THREAD")
     wait_for("the refusal", lambda: "Access denied" in a2.status()["reason"])
     a2.run("rejoin", 1, primary=one.member())
@@ -50,15 +51,21 @@ def test_changed_password_reaches_the_running_standby(w):
 @on_both_long
 def test_preflight_names_the_policy_when_a_password_is_refused(w):
     policy = "validate_password" if w.is_mysql else "simple_password_check"
-    one, a1, _ = w.primary()
-    a1.run("slots", 1)
+    one, a1, _, _ = w.pair()
     one.sql("INSTALL PLUGIN {0} SONAME '{0}.so'".format(policy))
     assert policy not in warnings(one)
     set_password(w, "weak")
-    assert "policy" in a1.run("slots", 1, ok=False)["error"]
+    wait_reason(a1, "policy", healthy=True)
     one.sql("SET GLOBAL lc_messages = de_DE")
     assert "Zugriff" in warnings(one)
     assert "policy %s may refuse the password" % policy in warnings(one)
+
+    one.sql("SET GLOBAL general_log_file = 'general.log', GLOBAL general_log = ON")
+    set_password(w, "Strong-enough-42")
+    wait_for("the change", lambda: has_told(a1, "changed the password"), 180)
+    assert "Zugriff" not in warnings(one)
+    logs = [Path(one.data, "general.log"), *Path(one.data).glob("*bin*.0*")]
+    assert len(logs) > 1 and not [path for path in logs if b"Strong-enough" in path.read_bytes()]
 
 
 @on_both_long

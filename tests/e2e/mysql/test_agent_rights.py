@@ -130,18 +130,6 @@ def test_preflight_refuses_a_character_set_with_which_mysql_cannot_start_again(w
     assert [text.split()[0] for text in missing(node)] == ["character-set-server"] * has_tags
 
 
-@on_mysql
-def test_server_that_wants_tls_is_explained(w):
-    """Its accounts are as they should be, and stay. The MariaDB of these tests has no certificate."""
-    one, agent, _ = w.primary()
-    agent.run("slots", 1)
-    one.sql("SET GLOBAL require_secure_transport = ON")
-    written = one.written()
-    agent.run("slots", 1)
-    assert one.written() == written
-    assert ["REQUIRE SSL" in text for text in missing(one, primary=one.member())] == [True], missing(one)
-
-
 @on_both
 def test_failoverctl_prints_findings_and_statements(w, build):
     """Without a daemon. On a witness there is nothing to check."""

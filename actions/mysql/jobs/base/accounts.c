@@ -1,6 +1,8 @@
 /* Each change is a transaction that all standbys get, so only what differs is changed. */
 #include "actions/mysql/jobs/base/base.h"
 
+#include <errno.h>
+#include <openssl/sha.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -24,76 +26,112 @@ static int grant(struct work *w, MYSQL *m, const char *account)
         return grant_each(w, m, account, rights->monitor);
 }
 
-/* --- MariaDB */
+/* --- Passwords */
 
-static int has_account(struct work *w, MYSQL *m, const char *account, const char *password,
-                       bool *ret)
+enum { HASH_SIZE = 2 * SHA_DIGEST_LENGTH + 2 };
+
+/* As MariaDB's PASSWORD(). */
+static void hash_password(const char *password, char ret[static HASH_SIZE])
 {
-        char sql[1024], same[8];
-        int r;
+        unsigned char once[SHA_DIGEST_LENGTH], twice[SHA_DIGEST_LENGTH];
 
-        snprintf(
-                sql, sizeof(sql),
-                "SELECT count(*) FROM mysql.global_priv WHERE concat('''', user, '''@''', host, '''') = \"%s\""
-                " AND coalesce(json_value(priv, '$.authentication_string'), '') = password(%s)",
-                account, password);
-        r = sql_get(w, m, sql, same, sizeof(same));
-        *ret = strcmp(same, "0") != 0;
-        return r;
+        SHA1((const unsigned char *)password, strlen(password), once);
+        SHA1(once, sizeof(once), twice);
+        ret[0] = password[0] != '\0' ? '*' : '\0';
+        mysql_hex_string(ret + 1, (const char *)twice, sizeof(twice));
 }
-
-static int let_into_mariadb(struct work *w, MYSQL *m, const char *account, const char *password)
-{
-        bool is_there = false;
-
-        TRY(has_account(w, m, account, password, &is_there));
-        if (is_there)
-                return 0;
-        TRY(sql_run(w, m, "CREATE OR REPLACE USER %s IDENTIFIED BY %s %s", account, password,
-                    rights_mariadb.password_options));
-        return grant(w, m, account);
-}
-
-/* --- MySQL */
 
 /*
- * It keeps no password that can be compared, so this one is tried, from this machine. A server that
- * wants TLS refuses every account, and making them anew would not help.
+ * A password policy accepts no hash. Of the statements that take a password in clear, only
+ * SET PASSWORD keeps it out of MariaDB's binary log.
  */
-static bool is_let_in(struct work *w)
+static int identify_under_policy(struct work *w, MYSQL *m, const char *account, const char *quoted)
+{
+        char placeholder[PASSWORD_SIZE];
+
+        TRY(password_invent(w, placeholder));
+        TRY(sql_run(w, m, "CREATE USER IF NOT EXISTS %s IDENTIFIED BY '%s' ACCOUNT LOCK", account,
+                    placeholder));
+        return sql_run_secretly(w, m, "SET PASSWORD FOR %s = PASSWORD(%s)", account, quoted);
+}
+
+int accounts_identify(struct work *w, MYSQL *m, const char *account, const char *password)
+{
+        char quoted[2 * TEXT_SIZE + 3], hash[HASH_SIZE], policy[8];
+
+        sql_quote(m, password, quoted, sizeof(quoted));
+        /* It logs only the hash. If we sent that, it would skip the administrator's policy. */
+        if (sql_dialect(m)->family == FAMILY_MYSQL) {
+                TRY(sql_run_secretly(
+                        w, m, "CREATE USER IF NOT EXISTS %s IDENTIFIED BY %s %s ACCOUNT LOCK",
+                        account, quoted, rights_mysql.password_options));
+                return sql_run_secretly(w, m, "ALTER USER %s IDENTIFIED BY %s %s", account, quoted,
+                                        rights_mysql.password_options);
+        }
+        TRY(sql_get(w, m,
+                    "SELECT 1 FROM information_schema.plugins"
+                    " WHERE plugin_type = 'PASSWORD VALIDATION' AND plugin_status = 'ACTIVE'",
+                    policy, sizeof(policy)));
+        if (policy[0] != '\0')
+                return identify_under_policy(w, m, account, quoted);
+        hash_password(password, hash);
+        TRY(sql_run(w, m, "CREATE USER IF NOT EXISTS %s IDENTIFIED BY PASSWORD '%s' ACCOUNT LOCK",
+                    account, hash));
+        return sql_run(w, m, "ALTER USER %s IDENTIFIED BY PASSWORD '%s'", account, hash);
+}
+
+/* --- The members */
+
+#define IS_ACCOUNT "concat('''', user, '''@''', host, '''') = \"%s\""
+
+/* These two return 1 if it is unlocked and has the password, 0 if not, or fail the job. */
+static int mariadb_has(struct work *w, MYSQL *m, const char *account, const char *password)
+{
+        _cleanup_(freep) char *found = NULL;
+        char hash[HASH_SIZE];
+
+        TRY(sql_get_whole(
+                w, m, &found,
+                "SELECT coalesce(max(coalesce(json_value(priv, '$.authentication_string'), '')), 'none')"
+                " FROM mysql.global_priv WHERE " IS_ACCOUNT
+                " AND NOT json_contains(priv, '{\"account_locked\": true}')",
+                account));
+        hash_password(password, hash);
+        return strcmp(found, hash) == 0;
+}
+
+/* It keeps no hash that can be compared, so the password is tried. New accounts would not mend TLS. */
+static int mysql_has(struct work *w, MYSQL *m, const char *account)
 {
         const struct member *self = settings_self(w->settings);
-        _cleanup_(sql_closep) MYSQL *m = NULL;
-        bool wants_tls;
+        _cleanup_(sql_closep) MYSQL *login = NULL;
+        _cleanup_(freep) char *found = NULL;
+        int r;
 
-        if (self && sql_connect_member(w, self, &m) == 0)
-                return true;
-        wants_tls = self && sql_wants_tls(w->error);
-        w->error[0] = '\0';
-        return wants_tls;
-}
-
-/* One that was cut off on its way is locked. */
-static int let_into_mysql(struct work *w, MYSQL *m, const char *account, const char *password)
-{
-        char sql[512], is_there[8];
-
-        snprintf(
-                sql, sizeof(sql),
-                "SELECT count(*) FROM mysql.user WHERE concat('''', user, '''@''', host, '''') = \"%s\""
-                " AND account_locked = 'N'",
-                account);
-        TRY(sql_get(w, m, sql, is_there, sizeof(is_there)));
-        if (strcmp(is_there, "1") == 0 && is_let_in(w))
+        TRY(sql_get_whole(w, m, &found,
+                          "SELECT 1 FROM mysql.user WHERE " IS_ACCOUNT " AND account_locked = 'N'",
+                          account));
+        if (!self || found[0] == '\0')
                 return 0;
-        TRY(sql_run(w, m, "CREATE USER IF NOT EXISTS %s IDENTIFIED BY %s %s ACCOUNT LOCK", account,
-                    password, rights_mysql.password_options));
-        TRY(grant(w, m, account));
-        return sql_run(w, m, "ALTER USER %s IDENTIFIED BY %s %s ACCOUNT UNLOCK", account, password,
-                       rights_mysql.password_options);
+        r = sql_connect_member(w, self, &login);
+        w->error[0] = '\0';
+        return r == 0 || r == -EPROTO;
 }
 
-/* --- All */
+/* A new one that was cut off on its way is locked. An old one keeps what the administrator has added. */
+static int let_in(struct work *w, MYSQL *m, const char *account, const char *password)
+{
+        const struct dialect *d = sql_dialect(m);
+        int r = d->family == FAMILY_MYSQL ? mysql_has(w, m, account)
+                                          : mariadb_has(w, m, account, password);
+
+        if (r != 0)
+                return r;
+        TRY(accounts_identify(w, m, account, password));
+        TRY(grant(w, m, account));
+        return sql_run(w, m, "ALTER USER %s %s ACCOUNT UNLOCK", account,
+                       d->rights->password_options);
+}
 
 /* An administrator who keeps that to himself has made them by what "failoverctl grants" prints. */
 static int may_make(struct work *w, MYSQL *m, bool *ret)
@@ -114,10 +152,7 @@ static int check(struct work *w, MYSQL *m, const char *account)
 {
         char sql[512], is_there[8];
 
-        snprintf(
-                sql, sizeof(sql),
-                "SELECT count(*) FROM mysql.user WHERE concat('''', user, '''@''', host, '''') = \"%s\"",
-                account);
+        snprintf(sql, sizeof(sql), "SELECT count(*) FROM mysql.user WHERE " IS_ACCOUNT, account);
         TRY(sql_get(w, m, sql, is_there, sizeof(is_there)));
         if (strcmp(is_there, "0") != 0)
                 return 0;
@@ -128,15 +163,17 @@ static int check(struct work *w, MYSQL *m, const char *account)
 
 int accounts_make(struct work *w, MYSQL *m)
 {
-        char password[PASSWORD_SIZE], quoted[2 * TEXT_SIZE + 3],
-                account[NAME_SIZE + ADDRESS_SIZE + 8];
+        char password[PASSWORD_SIZE], account[NAME_SIZE + ADDRESS_SIZE + 8];
         const struct member *self = settings_self(w->settings), *member;
         const struct settings *s = w->settings;
         bool may = false;
+        int r;
 
         TRY(password_read_for(w, sql_dialect(m), password));
         TRY(may_make(w, m, &may));
-        sql_quote(m, password, quoted, sizeof(quoted));
+        r = self ? password_read_at(w, self, password) : 0;
+        if (r < 0 && r != -EKEYREJECTED)
+                return 0; /* during a change, and it is unknown which password is in force */
         /* Also for this machine, because whoever is copied from it has the same accounts; last, because it is the one tried. */
         for (size_t i = 0; i <= s->n_members; i++) {
                 member = i < s->n_members ? &s->members[i] : self;
@@ -144,14 +181,21 @@ int accounts_make(struct work *w, MYSQL *m)
                         continue;
                 snprintf(account, sizeof(account), "'%s'@'%s'", s->replication_user,
                          member->address);
-                if (!may)
-                        TRY(check(w, m, account));
-                else if (sql_dialect(m)->family == FAMILY_MYSQL)
-                        TRY(let_into_mysql(w, m, account, quoted));
-                else
-                        TRY(let_into_mariadb(w, m, account, quoted));
+                TRY(may ? let_in(w, m, account, password) : check(w, m, account));
         }
         return 0;
+}
+
+int accounts_change_password(struct work *w, MYSQL *m)
+{
+        bool may = false;
+
+        TRY(may_make(w, m, &may));
+        if (may)
+                return accounts_make(w, m);
+        return work_fail(
+                w, "all members have the new password; to set it, run: failoverctl grants %s | %s",
+                w->settings->service, sql_dialect(m)->rights->client);
 }
 
 /* --- The account of "failoverctl verify" */

@@ -18,6 +18,12 @@
 /* Makes those that are missing, or have another password. Returns 0, or fails the job. */
 int accounts_make(struct work *w, MYSQL *m);
 
+/* The same, but fails if that is left to the administrator. */
+int accounts_change_password(struct work *w, MYSQL *m);
+
+/* Sets a password, which no log gets. A missing account is created locked. */
+int accounts_identify(struct work *w, MYSQL *m, const char *account, const char *password);
+
 /* The temporary account of "failoverctl verify", and the lock that a run holds while it needs it. */
 #define ACCOUNTS_READER "failoverd_verify"
 
@@ -171,6 +177,7 @@ struct options {
         bool has_log; /* the binary log */
         bool has_server_id; /* one of its own */
         bool runs_events;
+        bool has_general_log;
         bool waits_for_standbys; /* with each commit */
         const char *missing; /* a line that the option files need; or NULL */
         char flaw[TEXT_SIZE]; /* an error that the program prints and goes on; or empty */
@@ -226,6 +233,13 @@ int password_read(struct work *w, char ret[static PASSWORD_SIZE]);
 
 /* The same, and fails the job if a replica of @d would not accept it. */
 int password_read_for(struct work *w, const struct dialect *d, char ret[static PASSWORD_SIZE]);
+
+/* Replaces @password by an earlier one if @m still wants that. Returns as passwords_find(). */
+int password_read_at(const struct work *w, const struct member *m,
+                     char password[static PASSWORD_SIZE]);
+
+/* A random one that the usual policies accept. */
+int password_invent(struct work *w, char ret[static PASSWORD_SIZE]);
 
 /*
  * --- persisted.c: Settings that MySQL keeps in its data directory. They count for more than option
@@ -300,7 +314,8 @@ struct replica {
         bool receives; /* or tries to */
         bool applies;
         bool is_connected;
-        bool is_denied; /* the source has refused the receiver's password */
+        bool is_denied; /* the source has refused the receiver's password, or TLS fails */
+        bool uses_tls;
         unsigned long delay_seconds; /* on purpose */
         const char *filter; /* by which it does not apply all that comes; or NULL */
         bool others_run; /* channels with a name, which are the administrator's */
@@ -325,8 +340,9 @@ int replica_run(struct work *w, MYSQL *m, const char *statement);
 /* Stops the channel, without waiting for the rest of a transaction whose source has failed. */
 int replica_stop(struct work *w, MYSQL *m);
 
-/* Lets the channel, which is stopped, replicate from @source, behind what is in the binary log. */
-int replica_start_from(struct work *w, MYSQL *m, const struct member *source);
+/* Lets the channel, which is stopped, replicate from @source, behind what is in the binary log.
+ * It logs in as that connection of ours has: with the same password, and with TLS or without. */
+int replica_start_from(struct work *w, MYSQL *m, MYSQL *source);
 
 /* Stops the channel; from its next start on it applies without delay what it has received. */
 int replica_end_delay(struct work *w, MYSQL *m);

@@ -335,6 +335,7 @@ int options_read(struct work *w, struct options *ret)
                                          w->settings->own->server);
         take_logs(w, output, ret);
         find_value(output, "server-id", id);
+        ret->has_general_log = is_on(output, "general-log");
         ret->runs_events = is_on(output, "event-scheduler");
         ret->waits_for_standbys = is_on(output, "rpl-semi-sync-master-enabled") ||
                                   is_on(output, "rpl-semi-sync-source-enabled");

@@ -1,10 +1,13 @@
 /* Reading a password from a file that a person has written. */
 #include "actions/mysql/jobs/base/base.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/random.h>
 #include <sys/stat.h>
 
+#include "actions/agent/passwords.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 
@@ -64,7 +67,7 @@ static char *find(char *text)
 
 int password_read(struct work *w, char ret[static PASSWORD_SIZE])
 {
-        const char *path = w->settings->passfile;
+        const char *path = w->passfile ? w->passfile : w->settings->passfile;
         _cleanup_(freep) char *text = NULL;
         char *password;
         struct stat st;
@@ -95,4 +98,27 @@ int password_read_for(struct work *w, const struct dialect *d, char ret[static P
                 w,
                 "the password in %s has %zu bytes, but %s replicates with at most %zu: choose a shorter one",
                 w->settings->passfile, strlen(ret), d->name, d->password_max);
+}
+
+int password_read_at(const struct work *w, const struct member *m,
+                     char password[static PASSWORD_SIZE])
+{
+        char path[PATH_SIZE];
+        struct work earlier = *w;
+        int r = passwords_find(w, m, path);
+
+        earlier.passfile = path;
+        if (r > 0)
+                TRY(password_read(&earlier, password));
+        return r;
+}
+
+int password_invent(struct work *w, char ret[static PASSWORD_SIZE])
+{
+        uint64_t random[2];
+
+        if (getrandom(random, sizeof(random), 0) != sizeof(random))
+                return work_fail(w, "cannot generate random numbers");
+        snprintf(ret, PASSWORD_SIZE, "AMZamz059+-.%016" PRIx64 "%016" PRIX64, random[0], random[1]);
+        return 0;
 }

@@ -26,12 +26,15 @@ static bool runs(const struct dialect *d, MYSQL_RES *result, MYSQL_ROW row)
 
 static void take(const struct dialect *d, MYSQL_RES *result, MYSQL_ROW row, struct replica *ret)
 {
+        unsigned error = (unsigned)strtoul(rows_text(result, row, "Last_IO_Errno"), NULL, 10);
+
         ret->has_source = true;
         ret->receives = strcmp(rows_text(result, row, d->receiver), "No") != 0;
         ret->applies = strcmp(rows_text(result, row, d->applier), "Yes") == 0;
         ret->is_connected = strcmp(rows_text(result, row, d->receiver), "Yes") == 0;
-        ret->is_denied = !ret->is_connected && strtoul(rows_text(result, row, "Last_IO_Errno"),
-                                                       NULL, 10) == ER_ACCESS_DENIED_ERROR;
+        ret->is_denied = !ret->is_connected &&
+                         (error == ER_ACCESS_DENIED_ERROR || tls_is_error(error));
+        ret->uses_tls = strcmp(rows_text(result, row, d->uses_tls), "Yes") == 0;
         ret->delay_seconds = strtoul(rows_text(result, row, "SQL_Delay"), NULL, 10);
         ret->filter = rows_find_filter(result, row);
         ret->port = (unsigned)strtoul(rows_text(result, row, d->port), NULL, 10);
@@ -129,21 +132,36 @@ static int sync_source_file(struct work *w)
         return fd >= 0 && fsync(fd) < 0 ? work_fail_errno(w, -errno, "cannot sync %s", path) : 0;
 }
 
-static int change_source(struct work *w, MYSQL *m, const struct member *p, const char *options)
+static const char *text_option(MYSQL *m, const char *name, const char *value)
+{
+        char quoted[2 * PATH_SIZE + 3];
+
+        sql_quote(m, value, quoted, sizeof(quoted));
+        return work_text("%s_%s = %s", sql_dialect(m)->source, name, quoted);
+}
+
+static const char *tls_options(const struct tls_files *tls, MYSQL *m, bool is_on)
+{
+        const char *source = sql_dialect(m)->source;
+        bool verifies = tls->mode == TLS_VERIFY;
+
+        return work_text("%s_ssl = %d, %s_ssl_verify_server_cert = %d, %s, %s, %s", source, is_on,
+                         source, verifies, text_option(m, "ssl_ca", verifies ? tls->rootcert : ""),
+                         text_option(m, "ssl_cert", tls->cert),
+                         text_option(m, "ssl_key", tls->key));
+}
+
+static int change_source(struct work *w, MYSQL *m, MYSQL *source, const char *options)
 {
         const struct dialect *d = sql_dialect(m);
-        char password[PASSWORD_SIZE], quoted[2 * TEXT_SIZE + 3];
 
-        TRY(password_read(w, password));
-        sql_quote(m, password, quoted, sizeof(quoted));
-        TRY(sql_run(
+        TRY(sql_run_secretly(
                 w, m,
-                "%s TO %s_host = '%s', %s_port = %u, %s_user = '%s', %s_password = %s, %s_connect_retry = 1,"
-                " %s_heartbeat_period = %d, %s%s%s",
-                d->change_source, d->source, p->address, d->source, p->port, d->source,
-                w->settings->replication_user, d->source, quoted, d->source, d->source,
-                HEARTBEAT_PERIOD_SECONDS, options,
-                password[0] == '\0' && d->without_password ? d->without_password : "",
+                "%s TO %s, %s_port = %u, %s, %s, %s_connect_retry = 1, %s_heartbeat_period = %d, %s, %s%s",
+                d->change_source, text_option(m, "host", source->host), d->source, source->port,
+                text_option(m, "user", source->user), text_option(m, "password", source->passwd),
+                d->source, d->source, HEARTBEAT_PERIOD_SECONDS,
+                tls_options(&w->settings->own->tls, m, mysql_get_ssl_cipher(source)), options,
                 d->our_channel));
         return sync_source_file(w);
 }
@@ -174,8 +192,7 @@ static int apply_as_configured(struct work *w, MYSQL *m)
 }
 
 /* A delay is named again, because a clone or RESET REPLICA has lost it. */
-static int start_from(struct work *w, MYSQL *m, const struct member *source,
-                      const struct replica *here)
+static int start_from(struct work *w, MYSQL *m, MYSQL *source, const struct replica *here)
 {
         const struct dialect *d = sql_dialect(m);
         bool is_beside_others = d->take_position && here->others_run;
@@ -198,7 +215,7 @@ static int start_from(struct work *w, MYSQL *m, const struct member *source,
         return replica_run(w, m, "START REPLICA");
 }
 
-int replica_start_from(struct work *w, MYSQL *m, const struct member *source)
+int replica_start_from(struct work *w, MYSQL *m, MYSQL *source)
 {
         const char *note = work_file(w, REPLICA_DELAY_NOTE);
         _cleanup_(freep) char *seconds = NULL;

@@ -61,24 +61,39 @@ static const char *explain(const char *error)
         }
 }
 
-static int connect_to(struct work *w, const char *whom, const char *host, const char *user,
-                      const char *password, unsigned port, const char *socket,
-                      struct timeouts timeouts, MYSQL **ret)
+struct target {
+        const struct member *member; /* or NULL for the socket */
+        const char *socket;
+        const char *user, *password;
+        struct timeouts timeouts;
+};
+
+static int connect_with(struct work *w, const struct target *t, enum tls_mode tls, MYSQL **ret)
 {
+        const char *whom = t->member ? t->member->name : "the local server";
         _cleanup_(sql_closep) MYSQL *m = mysql_init(NULL);
 
-        if (!m || mysql_options(m, MYSQL_OPT_CONNECT_TIMEOUT, &timeouts.connect) != 0 ||
+        if (!m || mysql_options(m, MYSQL_OPT_CONNECT_TIMEOUT, &t->timeouts.connect) != 0 ||
             mysql_options(m, MYSQL_INIT_COMMAND, SESSION_SETUP) != 0 ||
-            mysql_options(m, MYSQL_OPT_READ_TIMEOUT, &timeouts.answer) != 0 ||
-            mysql_optionsv(m, MARIADB_OPT_IO_WAIT, timeouts.wait) != 0)
+            mysql_options(m, MYSQL_OPT_READ_TIMEOUT, &t->timeouts.answer) != 0 ||
+            mysql_optionsv(m, MARIADB_OPT_IO_WAIT, t->timeouts.wait) != 0 ||
+            !tls_apply(m, &w->settings->own->tls, tls))
                 return work_fail(w, "out of memory for a connection");
         w->is_server_full = false;
-        if (!mysql_real_connect(m, host, user, password, NULL, port, socket, 0)) {
+        if (!mysql_real_connect(m, t->member ? t->member->address : NULL, t->user, t->password,
+                                NULL, t->member ? t->member->port : 0, t->socket, 0)) {
                 int r = work_fail(w, "cannot connect to %s: %s%s", whom, mysql_error(m),
                                   explain(mysql_error(m)));
 
                 w->is_server_full = is_connection_limit(mysql_errno(m));
+                if (tls_is_error(mysql_errno(m)))
+                        return -EPROTO;
                 return is_denial(mysql_errno(m)) ? -EKEYREJECTED : r;
+        }
+        /* The library insists on TLS only if it is to verify. */
+        if (tls >= TLS_REQUIRE && !mysql_get_ssl_cipher(m)) {
+                (void)work_fail(w, "%s offers no TLS, which sslmode requires", whom);
+                return -EPROTO;
         }
         if (!sql_dialect(m))
                 return work_fail(w, "%s has version %s: " DIALECTS, whom, mysql_get_server_info(m));
@@ -86,10 +101,21 @@ static int connect_to(struct work *w, const char *whom, const char *host, const 
         return 0;
 }
 
+static int connect_to(struct work *w, const struct target *t, MYSQL **ret)
+{
+        enum tls_mode tls = t->member ? w->settings->own->tls.mode : TLS_DISABLE;
+        int r = connect_with(w, t, tls, ret);
+
+        return r == -EPROTO && tls == TLS_PREFER ? connect_with(w, t, TLS_DISABLE, ret) : r;
+}
+
 int sql_connect_socket(struct work *w, const char *socket, MYSQL **ret)
 {
-        return connect_to(w, "the local server", NULL, w->settings->user, NULL, 0, socket,
-                          (struct timeouts){ CONNECT_SECONDS, 0, NULL }, ret);
+        const struct target t = { .socket = socket,
+                                  .user = w->settings->user,
+                                  .timeouts = { .connect = CONNECT_SECONDS } };
+
+        return connect_to(w, &t, ret);
 }
 
 int sql_connect_here(struct work *w, MYSQL **ret)
@@ -100,19 +126,28 @@ int sql_connect_here(struct work *w, MYSQL **ret)
 int sql_connect_here_within(struct work *w, unsigned seconds, MYSQL **ret)
 {
         const struct settings *s = w->settings;
+        const struct target t = { .socket = s->own->socket,
+                                  .user = s->user,
+                                  .timeouts = { CONNECT_SECONDS, seconds, NULL } };
 
-        return connect_to(w, "the local server", NULL, s->user, NULL, 0, s->own->socket,
-                          (struct timeouts){ CONNECT_SECONDS, seconds, NULL }, ret);
+        return connect_to(w, &t, ret);
 }
 
 static int connect_member(struct work *w, const struct member *m, unsigned seconds, sql_wait *wait,
                           MYSQL **ret)
 {
         char password[PASSWORD_SIZE];
+        const struct target t = { .member = m,
+                                  .user = w->settings->replication_user,
+                                  .password = password,
+                                  .timeouts = { seconds, ANSWER_SECONDS, wait } };
+        int r;
 
         TRY(password_read(w, password));
-        return connect_to(w, m->name, m->address, w->settings->replication_user, password, m->port,
-                          NULL, (struct timeouts){ seconds, ANSWER_SECONDS, wait }, ret);
+        r = connect_to(w, &t, ret);
+        if (r != -EKEYREJECTED || password_read_at(w, m, password) <= 0)
+                return r;
+        return connect_to(w, &t, ret);
 }
 
 int sql_connect_member(struct work *w, const struct member *m, MYSQL **ret)
@@ -128,8 +163,12 @@ int sql_connect_member_with(struct work *w, const struct member *m, sql_wait *wa
 int sql_connect_as(struct work *w, const struct member *m, const struct sql_login *login,
                    MYSQL **ret)
 {
-        return connect_to(w, m->name, m->address, login->user, login->password, m->port, NULL,
-                          (struct timeouts){ CONNECT_SECONDS, 0, NULL }, ret);
+        const struct target t = { .member = m,
+                                  .user = login->user,
+                                  .password = login->password,
+                                  .timeouts = { .connect = CONNECT_SECONDS } };
+
+        return connect_to(w, &t, ret);
 }
 
 int sql_probe_member(struct work *w, const struct member *m, MYSQL **ret)
@@ -140,11 +179,6 @@ int sql_probe_member(struct work *w, const struct member *m, MYSQL **ret)
 bool sql_is_out_of_reach(const char *error)
 {
         return strstr(error, "Can't connect to") || strstr(error, "Lost connection");
-}
-
-bool sql_wants_tls(const char *error)
-{
-        return strstr(error, "require_secure_transport");
 }
 
 int sql_query(struct work *w, MYSQL *m, const char *sql, MYSQL_RES **ret)
@@ -177,6 +211,36 @@ int sql_run(struct work *w, MYSQL *m, const char *format, ...)
         va_start(args, format);
         r = query_formatted(w, m, &result, format, args);
         va_end(args);
+        return r;
+}
+
+int sql_run_secretly(struct work *w, MYSQL *m, const char *format, ...)
+{
+        _cleanup_(sql_freep) MYSQL_RES *result = NULL;
+        bool is_mariadb = sql_dialect(m)->family == FAMILY_MARIADB;
+        bool is_hidden = mysql_query(m, GENERAL_LOG_OFF) == 0;
+        char logs[8] = "0";
+        va_list args;
+        int r;
+
+        if (!is_hidden)
+                TRY(sql_get(w, m, "SELECT @@global.general_log", logs, sizeof(logs)));
+        /* To refuse would leave the service without its standby. */
+        if (strcmp(logs, "0") != 0)
+                work_log(
+                        "warning",
+                        "the general log gets the password of %s; to prevent that: GRANT SUPER ON *.* TO %s@localhost",
+                        w->settings->replication_user, w->settings->user);
+        if (is_mariadb)
+                TRY(sql_run(w, m, SLOW_LOG_OFF));
+        va_start(args, format);
+        r = query_formatted(w, m, &result, format, args);
+        va_end(args);
+        /* Only a lost connection fails these. */
+        if (is_hidden)
+                (void)mysql_query(m, "SET SESSION sql_log_off = DEFAULT");
+        if (is_mariadb)
+                (void)mysql_query(m, "SET SESSION slow_query_log = DEFAULT");
         return r;
 }
 
@@ -231,8 +295,10 @@ int sql_is_read_only(struct work *w, MYSQL *m, bool *ret)
 
 void sql_quote(MYSQL *m, const char *text, char *ret, size_t size)
 {
-        char escaped[2 * TEXT_SIZE + 1];
+        char escaped[2 * PATH_SIZE + 1];
 
-        (void)mysql_real_escape_string(m, escaped, text, strnlen(text, TEXT_SIZE));
+        (void)mysql_real_escape_string(
+                m, escaped, text,
+                strnlen(text, (size < sizeof(escaped) ? size - 3 : sizeof(escaped) - 1) / 2));
         snprintf(ret, size, "'%s'", escaped);
 }

@@ -36,7 +36,10 @@ int sql_connect_here_within(struct work *w, unsigned seconds, MYSQL **ret);
 /* The same to a server of ours that has another socket. */
 int sql_connect_socket(struct work *w, const char *socket, MYSQL **ret);
 
-/* To a member's, as the replication user. Fails with -EKEYREJECTED for a wrong user or password. */
+/*
+ * To a member's, as the replication user, with TLS as sslmode says. The password that it has accepted
+ * is (*@ret)->passwd. Fails with -EKEYREJECTED for a wrong user or password, and -EPROTO for TLS.
+ */
 int sql_connect_member(struct work *w, const struct member *m, MYSQL **ret);
 
 /* The same; the library calls @wait whenever it waits for the member. That returns as poll() does. */
@@ -50,13 +53,15 @@ int sql_connect_as(struct work *w, const struct member *m, const struct sql_logi
 /* The same for a probe, which gives up sooner. */
 int sql_probe_member(struct work *w, const struct member *m, MYSQL **ret);
 
-/* Whether that has failed with @error because the server takes no connection without TLS. */
-bool sql_wants_tls(const char *error);
-/* Whether it says that no server answered, as opposed to a refused login. */
+/* Whether @error says that no server answered, as opposed to a refused login. */
 bool sql_is_out_of_reach(const char *error);
 
 /* Runs one statement and forgets its rows. Returns 0, or fails the job with the server's words. */
 int sql_run(struct work *w, MYSQL *m, const char *format, ...)
+        __attribute__((format(printf, 3, 4)));
+
+/* The same for one that needs a password in clear. It is kept out of the server's logs. */
+int sql_run_secretly(struct work *w, MYSQL *m, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
 
 /* Lets us write to a server that is closed to all clients; it stays closed to them. */

@@ -1,6 +1,7 @@
 /* Each member is asked by a child of the job, so that a dead machine holds up no other answer. */
 #include "actions/mysql/jobs/base/base.h"
 
+#include <fcntl.h>
 #include <poll.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -44,7 +45,8 @@ static int await_member(my_socket fd, my_bool is_read, int msec)
         struct itimerval alarm;
 
         (void)msec;
-        if (getitimer(ITIMER_REAL, &alarm) < 0)
+        /* With TLS, the library would otherwise wait in read(), and not here. */
+        if (fcntl(fd, F_SETFL, O_NONBLOCK) < 0 || getitimer(ITIMER_REAL, &alarm) < 0)
                 return -1;
         alarm.it_value = alarm.it_interval;
         return setitimer(ITIMER_REAL, &alarm, NULL) < 0 ? -1 : poll(&member, 1, -1);

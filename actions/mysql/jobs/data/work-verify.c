@@ -4,7 +4,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/random.h>
 
 #include "actions/agent/jobs/advice.h"
 #include "actions/mysql/jobs/base/base.h"
@@ -42,31 +41,25 @@ static int make_reader(struct verify *v)
 {
         struct work *w = v->work;
         const struct settings *s = w->settings;
-        uint64_t random[2];
-        int r;
+        int r = 0;
 
-        if (getrandom(random, sizeof(random), 0) != sizeof(random))
-                return work_fail(w, "cannot generate random numbers");
-        /* The beginning is for password policies. */
-        snprintf(v->reader.password, sizeof(v->reader.password),
-                 "AZaz09+-%016" PRIx64 "%016" PRIX64, random[0], random[1]);
-        r = accounts_drop_reader(w, v->here);
-        if (r < 0)
-                return r;
+        TRY(password_invent(w, v->reader.password));
+        TRY(accounts_drop_reader(w, v->here));
         for (size_t i = 0; r == 0 && i < s->n_members; i++) {
-                r = sql_run(w, v->here,
-                            "CREATE USER IF NOT EXISTS " ACCOUNTS_READER "@'%s' IDENTIFIED BY '%s'",
-                            s->members[i].address, v->reader.password);
+                const char *account = work_text(ACCOUNTS_READER "@'%s'", s->members[i].address);
+
+                r = accounts_identify(w, v->here, account, v->reader.password);
                 if (r == 0)
-                        r = sql_run(w, v->here, "GRANT " READ_RIGHTS " TO " ACCOUNTS_READER "@'%s'",
-                                    s->members[i].address);
+                        r = sql_run(w, v->here, "ALTER USER %s ACCOUNT UNLOCK", account);
+                if (r == 0)
+                        r = sql_run(w, v->here, "GRANT " READ_RIGHTS " TO %s", account);
         }
         if (r < 0)
                 return work_fail(
                         w,
                         "cannot create an account to read with (%.100s): GRANT " READ_RIGHTS
                         " to the accounts of %s",
-                        mysql_error(v->here), s->replication_user);
+                        work_text("%s", w->error), s->replication_user);
         v->reader.user = ACCOUNTS_READER;
         return 0;
 }
@@ -84,7 +77,8 @@ static int find_reader(struct verify *v)
                 answer, sizeof(answer)));
         if (strcmp(answer, "2") == 0) {
                 v->reader.user = w->settings->replication_user;
-                return password_read(w, v->reader.password);
+                snprintf(v->reader.password, sizeof(v->reader.password), "%s", v->master->passwd);
+                return 0;
         }
         if (strcmp(w->order.primary.name, w->settings->node) != 0)
                 return work_fail(w, "run this on the master, %s", w->order.primary.name);

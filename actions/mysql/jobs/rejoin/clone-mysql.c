@@ -127,20 +127,32 @@ static void show_progress(struct work *w, const struct helper *h)
         w->error[0] = '\0';
 }
 
-static int copy(struct work *w, const struct helper *h, MYSQL *m, const char *dir)
+static int set_path(struct work *w, MYSQL *m, const char *name, const char *path)
 {
+        char quoted[2 * PATH_SIZE + 3];
+
+        sql_quote(m, path, quoted, sizeof(quoted));
+        return path[0] == '\0' ? 0 : sql_run(w, m, "SET GLOBAL clone_ssl_%s = %s", name, quoted);
+}
+
+static int copy(struct work *w, const struct helper *h, MYSQL *m, const char *dir, MYSQL *there)
+{
+        const struct tls_files *tls = &w->settings->own->tls;
         const struct member *p = &w->order.primary;
-        char password[PASSWORD_SIZE], quoted[2 * TEXT_SIZE + 3], quoted_dir[2 * TEXT_SIZE + 3],
-                sql[4 * TEXT_SIZE + 512];
+        char quoted[2 * TEXT_SIZE + 3], quoted_dir[2 * TEXT_SIZE + 3], sql[4 * TEXT_SIZE + 512];
         struct pollfd wait = { .fd = mysql_get_socket(m), .events = POLLIN };
 
-        TRY(password_read(w, password));
         TRY(sql_run(w, m, "SET GLOBAL clone_valid_donor_list = '%s:%u'", p->address, p->port));
-        sql_quote(m, password, quoted, sizeof(quoted));
+        TRY(set_path(w, m, "ca", tls->mode == TLS_VERIFY ? tls->rootcert : ""));
+        TRY(set_path(w, m, "cert", tls->cert));
+        TRY(set_path(w, m, "key", tls->key));
+        TRY(sql_run(w, m, GENERAL_LOG_OFF));
+        sql_quote(m, there->passwd, quoted, sizeof(quoted));
         sql_quote(m, dir, quoted_dir, sizeof(quoted_dir));
         snprintf(sql, sizeof(sql),
-                 "CLONE INSTANCE FROM '%s'@'%s':%u IDENTIFIED BY %s DATA DIRECTORY = %s",
-                 w->settings->replication_user, p->address, p->port, quoted, quoted_dir);
+                 "CLONE INSTANCE FROM '%s'@'%s':%u IDENTIFIED BY %s DATA DIRECTORY = %s REQUIRE %s",
+                 w->settings->replication_user, p->address, p->port, quoted, quoted_dir,
+                 mysql_get_ssl_cipher(there) ? "SSL" : "NO SSL");
         w->found->has_copied = true;
         if (mysql_send_query(m, sql, strlen(sql)) != 0)
                 return work_fail(w, "cannot request a clone: %s", mysql_error(m));
@@ -163,7 +175,7 @@ int clone_mysql(struct work *w, MYSQL *there, const char *dir)
                 r = work_fail_errno(w, -errno, "cannot remove %s", dir);
         if (r == 0) {
                 work_log("info", "copying %s into %s", w->order.primary.name, dir);
-                r = copy(w, &h, m, dir);
+                r = copy(w, &h, m, dir, there);
         }
         end(&h);
         return r < 0 ? r : hazards_check_donor(w, there); /* a table may be new */

@@ -113,15 +113,23 @@ int transfer_make_secret(struct work *w, char ret[static SECRET_SIZE]);
 /* Returns a socket on @address and @port, or fails the job. */
 int transfer_listen(struct work *w, const char *address, unsigned port);
 
-/* Returns a connection of somebody who knew @secret; -EAGAIN if nobody came within a second. */
-int transfer_accept(int fd, const char *secret);
+struct transfer {
+        int fd;
+        struct ssl_st *tls; /* or NULL */
+};
 
-/* Returns a connection to the one who listens there and knows @secret, or fails the job. */
-int transfer_connect(struct work *w, const char *address, unsigned port, const char *secret);
+void transfer_done(struct transfer *t);
+
+/* Takes a connection of somebody who knows @secret; -EAGAIN if nobody came within a second. */
+int transfer_accept(const struct work *w, int fd, char *secret, struct transfer *ret);
+
+/* Connects to the one who listens there and knows @secret, or fails the job. */
+int transfer_connect(struct work *w, const char *address, unsigned port, char *secret,
+                     struct transfer *ret);
 
 /* Return 0 or a negative errno; -ECONNRESET if nothing more comes. */
-int transfer_send(int fd, enum transfer_type type, const void *bytes, size_t n);
-int transfer_receive(int fd, struct transfer_part *ret);
+int transfer_send(const struct transfer *t, enum transfer_type type, const void *bytes, size_t n);
+int transfer_receive(const struct transfer *t, struct transfer_part *ret);
 
 /* --- work-clone-receive.c: The way of a copy from the primary into a directory here. */
 

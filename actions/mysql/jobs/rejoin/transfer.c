@@ -5,7 +5,9 @@
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <openssl/ssl.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
@@ -23,6 +25,7 @@ enum {
         KEEPALIVE_SEC = 10,
         SILENCE_MSEC = 60 * 1000, /* of a side that takes nothing any more */
         WAIT_MSEC = 1000,
+        TLS_MARK = 't', /* begins the secret of a receiver that speaks TLS */
 };
 
 int transfer_make_secret(struct work *w, char ret[static SECRET_SIZE])
@@ -33,6 +36,8 @@ int transfer_make_secret(struct work *w, char ret[static SECRET_SIZE])
                 return work_fail(w, "cannot generate random numbers");
         for (size_t i = 0; i < sizeof(bytes); i++)
                 snprintf(ret + 2 * i, 3, "%02x", bytes[i]);
+        if (w->settings->own->tls.mode != TLS_DISABLE)
+                ret[0] = TLS_MARK;
         return 0;
 }
 
@@ -117,98 +122,166 @@ int transfer_listen(struct work *w, const char *address, unsigned port)
                       : fd;
 }
 
-static int receive_all(int fd, void *ret, size_t n)
+static int receive_all(const struct transfer *t, void *ret, size_t n)
 {
-        ssize_t r = n == 0 ? 0 : recv(fd, ret, n, MSG_WAITALL);
+        for (char *at = ret; n > 0;) {
+                ssize_t r = t->tls ? SSL_read(t->tls, at, (int)n) : recv(t->fd, at, n, 0);
 
-        if (r < 0)
-                return errno == EAGAIN ? -ETIMEDOUT : -errno;
-        return (size_t)r == n ? 0 : -ECONNRESET;
-}
-
-static int send_all(int fd, const char *bytes, size_t n)
-{
-        while (n > 0) {
-                ssize_t r = send(fd, bytes, n, MSG_NOSIGNAL);
-
-                if (r < 0 && errno != EINTR)
-                        return errno == EAGAIN ? -ETIMEDOUT : -errno;
-                bytes += r < 0 ? 0 : r;
-                n -= r < 0 ? 0 : (size_t)r;
+                if (r <= 0)
+                        return r < 0 && (errno == EAGAIN || errno == ETIMEDOUT) ? -ETIMEDOUT
+                                                                                : -ECONNRESET;
+                at += r;
+                n -= (size_t)r;
         }
         return 0;
+}
+
+static int send_all(const struct transfer *t, const char *bytes, size_t n)
+{
+        (void)signal(SIGPIPE, SIG_IGN); /* cannot fail */
+        if (!t->tls)
+                return write_all(t->fd, bytes, n);
+        return n == 0 || SSL_write(t->tls, bytes, (int)n) > 0 ? 0 : -ECONNRESET;
+}
+
+void transfer_done(struct transfer *t)
+{
+        SSL_free(t->tls);
+        closep(&t->fd);
+        *t = (struct transfer){ .fd = -1 };
+}
+
+/*
+ * --- TLS 1.3 with the secret as its pre-shared key, so that it needs no certificate. The keys of
+ * the session are ephemeral: whoever finds the secret in a log later cannot decrypt the copy.
+ */
+
+static unsigned give_key(SSL *tls, const char *identity, unsigned char *key, unsigned size)
+{
+        (void)identity;
+        if (size < SECRET_SIZE - 1)
+                return 0;
+        memcpy(key, SSL_get_app_data(tls), SECRET_SIZE - 1);
+        return SECRET_SIZE - 1;
+}
+
+static unsigned offer_key(SSL *tls, const char *hint, char *identity, unsigned identity_size,
+                          unsigned char *key, unsigned size)
+{
+        snprintf(identity, identity_size, "failoverd");
+        return give_key(tls, hint, key, size);
+}
+
+static bool begin_tls(struct transfer *t, char *secret, bool listens)
+{
+        SSL_CTX *context = SSL_CTX_new(TLS_method());
+
+        t->tls = context ? SSL_new(context) : NULL;
+        SSL_CTX_free(context);
+        if (!t->tls || !SSL_set_min_proto_version(t->tls, TLS1_3_VERSION) ||
+            !SSL_set_ciphersuites(t->tls, "TLS_AES_128_GCM_SHA256") ||
+            !SSL_set_num_tickets(t->tls, 0) || !SSL_set_app_data(t->tls, secret) ||
+            !SSL_set_fd(t->tls, t->fd))
+                return false;
+        if (listens) {
+                SSL_set_psk_server_callback(t->tls, give_key);
+                return SSL_accept(t->tls) == 1;
+        }
+        SSL_set_psk_client_callback(t->tls, offer_key);
+        SSL_set_verify(t->tls, SSL_VERIFY_PEER, NULL); /* with no CA: a certificate will not do */
+        return SSL_connect(t->tls) == 1;
+}
+
+/* A sender without TLS begins with the secret, which is text. */
+static bool accepts_transport(const struct work *w, struct transfer *t, char *secret)
+{
+        char first;
+
+        if (recv(t->fd, &first, 1, MSG_PEEK) != 1)
+                return false;
+        return first == SSL3_RT_HANDSHAKE ? begin_tls(t, secret, true)
+                                          : w->settings->own->tls.mode < TLS_REQUIRE;
 }
 
 /* --- The secret */
 
 /* Takes as long for a wrong one as for the right one. */
-static bool hears(int fd, const char *half)
+static bool hears(const struct transfer *t, const char *half)
 {
         char said[HALF_SIZE];
         int differs = 0;
 
-        if (receive_all(fd, said, sizeof(said)) < 0)
+        if (receive_all(t, said, sizeof(said)) < 0)
                 return false;
         for (size_t i = 0; i < sizeof(said); i++)
                 differs |= said[i] ^ half[i];
         return differs == 0;
 }
 
-int transfer_accept(int fd, const char *secret)
+int transfer_accept(const struct work *w, int fd, char *secret, struct transfer *ret)
 {
         struct pollfd p = { .fd = fd, .events = POLLIN };
-        int connection;
+        struct transfer t = { 0 };
 
         if (poll(&p, 1, WAIT_MSEC) <= 0)
                 return -EAGAIN;
-        connection = accept4(fd, NULL, NULL, SOCK_CLOEXEC);
-        if (connection < 0)
-                return -EAGAIN;
-        if (set_options(connection) == 0 && hears(connection, secret) &&
-            send_all(connection, secret + HALF_SIZE, HALF_SIZE) == 0 &&
-            set_limit(connection, 0) == 0)
-                return connection;
-        (void)close(connection); /* of a stranger */
+        t.fd = accept4(fd, NULL, NULL, SOCK_CLOEXEC);
+        if (t.fd >= 0 && set_options(t.fd) == 0 && accepts_transport(w, &t, secret) &&
+            hears(&t, secret) && send_all(&t, secret + HALF_SIZE, HALF_SIZE) == 0 &&
+            set_limit(t.fd, 0) == 0) {
+                *ret = t;
+                return 0;
+        }
+        transfer_done(&t);
         return -EAGAIN;
 }
 
-int transfer_connect(struct work *w, const char *address, unsigned port, const char *secret)
+int transfer_connect(struct work *w, const char *address, unsigned port, char *secret,
+                     struct transfer *ret)
 {
-        int fd = open_socket(address, port, false);
+        bool is_plain = secret[0] != TLS_MARK;
+        struct transfer t = { 0 };
 
-        if (fd < 0)
-                return work_fail_errno(w, fd, "cannot connect to %s, port %u (copy_port)", address,
-                                       port);
-        if (send_all(fd, secret, HALF_SIZE) == 0 && hears(fd, secret + HALF_SIZE) &&
-            set_limit(fd, 0) == 0)
-                return fd;
-        (void)close(fd); /* nothing was sent that matters */
+        if (is_plain && w->settings->own->tls.mode >= TLS_REQUIRE)
+                return work_fail(w,
+                                 "sslmode requires TLS on %s, but the receiver does not offer it",
+                                 w->settings->node);
+        t.fd = open_socket(address, port, false);
+        if (t.fd < 0)
+                return work_fail_errno(w, t.fd, "cannot connect to %s, port %u (copy_port)",
+                                       address, port);
+        if ((is_plain || begin_tls(&t, secret, false)) && send_all(&t, secret, HALF_SIZE) == 0 &&
+            hears(&t, secret + HALF_SIZE) && set_limit(t.fd, 0) == 0) {
+                *ret = t;
+                return 0;
+        }
+        transfer_done(&t);
         return work_fail(w, "the process listening on %s, port %u, did not request this clone",
                          address, port);
 }
 
 /* --- Parts */
 
-int transfer_send(int fd, enum transfer_type type, const void *bytes, size_t n)
+int transfer_send(const struct transfer *t, enum transfer_type type, const void *bytes, size_t n)
 {
         _cleanup_(buffer_done) struct buffer head = { 0 };
 
         buffer_put_u8(&head, (uint8_t)type);
         buffer_put_u32(&head, (uint32_t)n);
-        TRY(send_all(fd, (const char *)head.bytes, head.n));
-        return send_all(fd, bytes, n);
+        TRY(send_all(t, (const char *)head.bytes, head.n));
+        return send_all(t, bytes, n);
 }
 
-int transfer_receive(int fd, struct transfer_part *ret)
+int transfer_receive(const struct transfer *t, struct transfer_part *ret)
 {
         unsigned char bytes[HEAD_SIZE] = { 0 };
         struct reader head = reader_of(bytes, sizeof(bytes));
 
-        TRY(receive_all(fd, bytes, sizeof(bytes)));
+        TRY(receive_all(t, bytes, sizeof(bytes)));
         ret->type = (enum transfer_type)reader_get_u8(&head);
         ret->n = reader_get_u32(&head);
         if (ret->n > TRANSFER_BYTES_MAX)
                 return -EBADMSG;
         ret->bytes[ret->n] = '\0';
-        return receive_all(fd, ret->bytes, ret->n);
+        return receive_all(t, ret->bytes, ret->n);
 }

@@ -26,7 +26,7 @@
 #define ROOM_SPARE (UINT64_C(64) << 20) /* beside the database: its log while it is copied */
 
 struct copy {
-        int fd; /* to whom it comes from */
+        struct transfer from;
         int fd_out; /* to the program that unpacks it */
         uint64_t size, done;
         struct instant told;
@@ -60,13 +60,12 @@ static int look(struct work *w, MYSQL *there, const char *secret, bool *ret_firs
         return 0;
 }
 
-static int await(struct work *w, MYSQL *there, int fd_door, const char *secret)
+static int await(struct work *w, MYSQL *there, int fd_door, char *secret, struct transfer *ret)
 {
         struct instant since = clock_now();
         bool is_first = false;
-        int fd;
 
-        while ((fd = transfer_accept(fd_door, secret)) < 0) {
+        while (transfer_accept(w, fd_door, secret, ret) < 0) {
                 TRY(look(w, there, secret, &is_first));
                 if (!is_first)
                         since = clock_now(); /* others get theirs first */
@@ -76,11 +75,10 @@ static int await(struct work *w, MYSQL *there, int fd_door, const char *secret)
                                 "%s is not sending a base backup; check that failoverd is running there",
                                 w->order.primary.name);
         }
-        return fd;
+        return 0;
 }
 
-/* Returns the connection. */
-static int ask(struct work *w, MYSQL *there, char secret[static SECRET_SIZE])
+static int ask(struct work *w, MYSQL *there, char secret[static SECRET_SIZE], struct transfer *ret)
 {
         const struct member *self = settings_self(w->settings);
         unsigned port = w->settings->own->copy_port;
@@ -95,14 +93,14 @@ static int ask(struct work *w, MYSQL *there, char secret[static SECRET_SIZE])
                             "REPLACE INTO " TABLE_COPIES
                             " (member, port, secret) VALUES ('%s', %u, '%s')",
                             w->settings->node, port, secret);
-        return r < 0 ? r : await(w, there, fd_door, secret);
+        return r < 0 ? r : await(w, there, fd_door, secret, ret);
 }
 
 /* --- Taking it */
 
 static int receive(struct work *w, struct copy *c)
 {
-        int r = transfer_receive(c->fd, &c->part);
+        int r = transfer_receive(&c->from, &c->part);
         char done[32];
 
         if (r == 0 && c->part.type == TRANSFER_FAILED)
@@ -222,14 +220,14 @@ int clone_receive(struct work *w, MYSQL *there, const char *dir,
 
         /* a program that has ended is noticed by the write; cannot fail */
         (void)signal(SIGPIPE, SIG_IGN);
-        r = c->fd = ask(w, there, secret);
+        r = ask(w, there, secret, &c->from);
         if (r >= 0) {
                 w->found->has_copied = true;
                 work_log("info", "copying %s into %s", w->order.primary.name, dir);
                 r = take_beginning(w, c, dir, ret_before);
                 if (r == 0)
                         r = unpack(w, c, dir);
-                (void)close(c->fd); /* read from */
+                transfer_done(&c->from);
         }
         /* What the primary has served, it has removed itself. */
         if (r < 0 && secret[0] != '\0') {

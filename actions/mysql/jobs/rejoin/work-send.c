@@ -84,7 +84,7 @@ static uint64_t size_of(const char *path, bool is_database)
 }
 
 /* "SIZE GTIDS" */
-static int send_beginning(struct work *w, MYSQL *m, int fd)
+static int send_beginning(struct work *w, MYSQL *m, const struct transfer *t)
 {
         char text[GTID_TEXT_SIZE + 32], gtids[GTID_TEXT_SIZE];
         int r;
@@ -92,7 +92,7 @@ static int send_beginning(struct work *w, MYSQL *m, int fd)
         TRY(sql_get(w, m, "SELECT @@global.gtid_binlog_state", gtids, sizeof(gtids)));
         snprintf(text, sizeof(text), "%" PRIu64 " %s", size_of(w->settings->data_dir, false),
                  gtids);
-        r = transfer_send(fd, TRANSFER_BEGIN, text, strlen(text));
+        r = transfer_send(t, TRANSFER_BEGIN, text, strlen(text));
         return r < 0 ? work_fail_errno(w, r, "the receiver did not accept it") : 0;
 }
 
@@ -128,7 +128,7 @@ static int begin_backup(struct work *w, int fd_out, struct backup *ret)
 }
 
 /* Until the program has said all. */
-static int pass_on(struct work *w, int fd_in, int fd_out)
+static int pass_on(struct work *w, int fd_in, const struct transfer *t)
 {
         _cleanup_(freep) char *bytes = must_malloc(TRANSFER_BYTES_MAX);
         ssize_t n;
@@ -138,12 +138,12 @@ static int pass_on(struct work *w, int fd_in, int fd_out)
                 if (n < 0 && errno != EINTR)
                         return work_fail_errno(w, -errno, "cannot read the base backup");
                 if (n > 0)
-                        r = transfer_send(fd_out, TRANSFER_DATA, bytes, (size_t)n);
+                        r = transfer_send(t, TRANSFER_DATA, bytes, (size_t)n);
         }
         return r < 0 ? work_fail_errno(w, r, "the receiver stopped accepting data") : 0;
 }
 
-static int send_data(struct work *w, int fd)
+static int send_data(struct work *w, const struct transfer *t)
 {
         _cleanup_(closep) int fd_in = -1;
         struct backup b;
@@ -155,7 +155,7 @@ static int send_data(struct work *w, int fd)
         r = begin_backup(w, fds[1], &b);
         (void)close(fds[1]); /* the program has it, and its end must be seen */
         if (r == 0)
-                r = pass_on(w, fd_in, fd);
+                r = pass_on(w, fd_in, t);
         return r < 0 ? r : backup_end(w, &b);
 }
 
@@ -172,31 +172,31 @@ static void begin_new_log(struct work *w, MYSQL *m)
                 (void)sql_run(w, m, "FLUSH LOCAL BINARY LOGS"); /* else it only takes longer */
 }
 
-static int send_end(const struct work *w, int fd, usec_t begun)
+static int send_end(const struct work *w, const struct transfer *t, usec_t begun)
 {
         _cleanup_(freep) char *list = must_alloc(1, TRANSFER_BYTES_MAX);
 
         databases_list(w->settings->data_dir, begun, list, TRANSFER_BYTES_MAX);
-        return transfer_send(fd, TRANSFER_END, list, strlen(list));
+        return transfer_send(t, TRANSFER_END, list, strlen(list));
 }
 
-static int serve(struct work *w, MYSQL *m, const struct request *q, int fd)
+static int serve(struct work *w, MYSQL *m, const struct request *q, const struct transfer *t)
 {
         const usec_t begun = clock_wall();
         char error[TEXT_SIZE];
         int r;
 
         work_log("info", "sending a base backup to %s", q->name);
-        r = send_beginning(w, m, fd);
+        r = send_beginning(w, m, t);
         if (r == 0) {
                 begin_new_log(w, m);
-                r = send_data(w, fd);
+                r = send_data(w, t);
         }
         snprintf(error, sizeof(error), "%s", w->error);
         if (r < 0)
-                (void)transfer_send(fd, TRANSFER_FAILED, error, strlen(error)); /* it may be gone */
+                (void)transfer_send(t, TRANSFER_FAILED, error, strlen(error)); /* it may be gone */
         else
-                r = send_end(w, fd, begun);
+                r = send_end(w, t, begun);
         (void)sql_run(w, m, "DELETE FROM " TABLE_COPIES " WHERE secret = '%s'", q->secret);
         return r < 0 ? work_fail(w, "the base backup for %s failed: %.180s", q->name, error) : 0;
 }
@@ -204,7 +204,7 @@ static int serve(struct work *w, MYSQL *m, const struct request *q, int fd)
 int work_send(struct work *w)
 {
         _cleanup_(sql_closep) MYSQL *m = NULL;
-        _cleanup_(closep) int fd = -1;
+        _cleanup_(transfer_done) struct transfer t = { .fd = -1 };
         struct request q = { 0 };
         int r;
 
@@ -216,6 +216,6 @@ int work_send(struct work *w)
         if (!q.member)
                 r = work_fail(w, "%s is not a member of this service", q.name);
         else
-                r = fd = transfer_connect(w, q.member->address, q.port, q.secret);
-        return r < 0 ? refuse(w, m, &q) : serve(w, m, &q, fd);
+                r = transfer_connect(w, q.member->address, q.port, q.secret, &t);
+        return r < 0 ? refuse(w, m, &q) : serve(w, m, &q, &t);
 }

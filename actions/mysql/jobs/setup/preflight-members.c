@@ -43,7 +43,7 @@ static void tell_policy(struct work *w, const struct dialect *d)
 }
 
 /* What keeps only from following the present master is missing; the others get their accounts with its data. */
-static void tell_failure(struct work *w, const struct dialect *d, const struct member *m)
+static void tell_failure(struct work *w, const struct dialect *d, const struct member *m, int error)
 {
         bool is_primary = w->order.has_primary && strcmp(m->name, w->order.primary.name) == 0;
         enum verdict verdict = is_primary ? VERDICT_MISSING : VERDICT_WARNING;
@@ -54,16 +54,24 @@ static void tell_failure(struct work *w, const struct dialect *d, const struct m
                             is_primary
                                     ? "check its bind_address, and firewalls between the machines"
                                     : "if its server is running, check bind_address and firewalls");
-        else if (sql_wants_tls(w->error))
+        else if (error == -EPROTO)
                 advice_find(VERDICT_MISSING, NULL,
-                            "%s has require_secure_transport, but members connect without TLS: "
-                            "turn it off, and set REQUIRE SSL on client accounts instead",
-                            m->name);
+                            "%s; check sslmode and sslrootcert here, and ssl_cert of that server",
+                            w->error);
         else if (is_primary)
                 advice_find_failure(w, verdict, preflight_grants(w, d, command, sizeof(command)));
         else
                 advice_find(verdict, NULL, "%s; bootstrap and clone create the account", w->error);
         w->error[0] = '\0';
+}
+
+static void tell_tls(const struct work *w, const struct member *m, MYSQL *there)
+{
+        if (w->settings->own->tls.mode == TLS_PREFER && !mysql_get_ssl_cipher(there))
+                advice_find(VERDICT_WARNING, NULL,
+                            "replication from %s is not encrypted: "
+                            "set ssl_cert and ssl_key in its option files, or sslmode = disable",
+                            m->name);
 }
 
 static void tell_rights(struct work *w, const struct member *m, MYSQL *there)
@@ -137,9 +145,10 @@ void preflight_members(struct work *w, const struct dialect *d, bool runs_here)
                 r = sql_connect_member(w, m, &there);
                 if (r < 0) {
                         is_denied = is_denied || r == -EKEYREJECTED;
-                        tell_failure(w, d, m);
+                        tell_failure(w, d, m, r);
                         continue;
                 }
+                tell_tls(w, m, there);
                 tell_rights(w, m, there);
                 tell_monitor_rights(w, m, there);
                 if (sql_get(w, there, "SELECT @@global.server_id", ids[i], sizeof(ids[i])) < 0 ||

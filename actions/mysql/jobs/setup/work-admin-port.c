@@ -8,7 +8,7 @@
 #include "election/base/endpoint.h"
 
 /* As the session will do it. */
-static int try_login(struct work *w, const struct member *where, struct admin_login *ret)
+static int log_in(struct work *w, const struct member *where, struct admin_login *ret)
 {
         const struct member *self = settings_self(w->settings);
         const unsigned seconds = 5;
@@ -20,9 +20,11 @@ static int try_login(struct work *w, const struct member *where, struct admin_lo
         if (address_parse(where->address, &numeric) < 0)
                 return work_fail(w, "admin_address is %s: use a numeric address", where->address);
         if (!m || !self || mysql_options(m, MYSQL_OPT_BIND, self->address) != 0 ||
-            mysql_options(m, MYSQL_OPT_CONNECT_TIMEOUT, &seconds) != 0)
+            mysql_options(m, MYSQL_OPT_CONNECT_TIMEOUT, &seconds) != 0 ||
+            !tls_apply(m, &w->settings->own->tls, ret->tls))
                 return work_fail(w, "out of memory for a connection");
         TRY(password_read(w, ret->password));
+        (void)password_read_at(w, where, ret->password); /* or the login says what is wrong */
         if (!mysql_real_connect(m, where->address, w->settings->replication_user, ret->password,
                                 NULL, where->port, NULL, 0) ||
             !sql_dialect(m))
@@ -30,6 +32,16 @@ static int try_login(struct work *w, const struct member *where, struct admin_lo
                                  mysql_error(m));
         ret->where = *where;
         return replica_read(w, m, &replica);
+}
+
+/* It does not leave the machine, so TLS is only for a server that insists. */
+static int try_login(struct work *w, const struct member *where, struct admin_login *ret)
+{
+        ret->tls = TLS_DISABLE;
+        if (log_in(w, where, ret) == 0)
+                return 0;
+        ret->tls = TLS_PREFER;
+        return log_in(w, where, ret);
 }
 
 int work_find_admin_port(struct work *w)

@@ -160,6 +160,7 @@ int work_bootstrap(struct work *w)
 {
         _cleanup_(sql_closep) MYSQL *m = NULL;
 
+        w->passfile = w->settings->passfile;
         TRY(options_check(w));
         TRY(log_name_check(w));
         TRY(sql_connect_here(w, &m));

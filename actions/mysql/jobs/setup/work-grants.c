@@ -63,9 +63,27 @@ static int quote_password(struct work *w, const struct dialect *d, char ret[stat
         return 0;
 }
 
+/* As accounts_identify() does it under a password policy, which the server may have. */
+static int state_member(struct work *w, const struct dialect *d, const char *account,
+                        const char *quoted)
+{
+        char placeholder[PASSWORD_SIZE];
+
+        if (d->family == FAMILY_MYSQL) {
+                state_account(account, work_text("BY %s %s", quoted, d->rights->password_options));
+                return 0;
+        }
+        TRY(password_invent(w, placeholder));
+        state("CREATE USER IF NOT EXISTS %s IDENTIFIED BY '%s' ACCOUNT LOCK;", account,
+              placeholder);
+        state("SET PASSWORD FOR %s = PASSWORD(%s);", account, quoted);
+        state("ALTER USER %s %s ACCOUNT UNLOCK;", account, d->rights->password_options);
+        return 0;
+}
+
 int work_grants(struct work *w)
 {
-        char quoted[QUOTED_SIZE], identified[QUOTED_SIZE + 100], account[ACCOUNT_SIZE];
+        char quoted[QUOTED_SIZE], account[ACCOUNT_SIZE];
         const struct settings *s = w->settings;
         const struct rights *rights;
         struct options o;
@@ -83,13 +101,15 @@ int work_grants(struct work *w)
         state_rights(account, rights->agent, o.version);
         if (s->may_flash_back && rights->flashback)
                 state_rights(account, rights->flashback, o.version);
-        if (o.runs_events && rights->scheduler)
+        if ((o.runs_events || o.has_general_log) && rights->scheduler)
                 state("GRANT %s ON *.* TO %s;", rights->scheduler, account);
-        snprintf(identified, sizeof(identified), "BY %s %s", quoted, rights->password_options);
+        state(GENERAL_LOG_OFF ";");
+        if (o.dialect->family == FAMILY_MARIADB)
+                state(SLOW_LOG_OFF ";");
         for (size_t i = 0; i < s->n_members; i++) {
                 snprintf(account, sizeof(account), "'%s'@'%s'", s->replication_user,
                          s->members[i].address);
-                state_account(account, identified);
+                TRY(state_member(w, o.dialect, account, quoted));
                 state_rights(account, rights->members, o.version);
                 state_rights(account, rights->monitor, o.version);
         }

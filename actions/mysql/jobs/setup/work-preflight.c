@@ -174,6 +174,10 @@ static void look_at_channel(struct work *w, MYSQL *m)
                         "the server replicates with the filter %s, "
                         "so a failover would lose the filtered changes: remove it, and clone this standby again",
                         here.filter);
+        else if (here.has_source && !here.uses_tls && w->settings->own->tls.mode >= TLS_REQUIRE)
+                advice_find(VERDICT_WARNING,
+                            work_text("failoverctl restart %s", w->settings->service),
+                            "this standby still replicates without TLS");
 }
 
 static void look_at_tables(const struct work *w, const struct dialect *d)

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "actions/agent/jobs/place.h"
+#include "actions/agent/passwords.h"
 #include "actions/postgres/formats/formats.h"
 #include "actions/postgres/jobs/base/base.h"
 #include "election/base/cleanup.h"
@@ -111,7 +112,7 @@ static char *make_conninfo(const struct work *w, const struct member *primary, c
 {
         const struct settings *s = w->settings;
         struct buffer b = { 0 };
-        char port[8], timeout[16], name[NAME_SIZE + 16];
+        char port[8], timeout[16], name[NAME_SIZE + 16], passfile[PATH_SIZE];
 
         snprintf(port, sizeof(port), "%u", primary->port);
         if (!primary->is_upstream) {
@@ -121,8 +122,9 @@ static char *make_conninfo(const struct work *w, const struct member *primary, c
         text_conninfo_put(&b, "user", s->replication_user);
         if (dbname)
                 text_conninfo_put(&b, "dbname", dbname);
-        if (s->passfile[0] != '\0')
-                text_conninfo_put(&b, "passfile", s->passfile);
+        (void)passwords_find(w, primary, passfile); /* the login itself says what is wrong */
+        if (passfile[0] != '\0')
+                text_conninfo_put(&b, "passfile", passfile);
         put_tls(&b, &s->own->tls);
         /* The upstream may have a synchronous standby with this node's name. */
         snprintf(name, sizeof(name), "%s%s", primary->is_upstream ? "standby cluster " : "", s->node);
