@@ -38,6 +38,8 @@ static void prepare(struct agent *a, struct work_order *order, struct details *d
 static void on_done(struct agent *a, struct task *t, const struct work_result *result)
 {
         (void)t;
+        if (a->step && a->step->type == FAILOVER_STEP_DEMOTE)
+                return; /* which ends the job's connection */
         a->server->is_settled = a->server->is_settled || result->ok;
         agent_warn(a, a->server->settle_warning, result->ok ? "" : result->error);
         if (!result->found->knows_hazards)
