@@ -44,8 +44,8 @@ static bool has_other_cause(const struct absence *a, const json_t *service, bool
                 if (!has_text(p, "node") || is_at(p, "node", a->name) ||
                     problem_severity(p) == PROBLEM_NOTICE)
                         continue;
-                if (says_member_is_away(p) ||
-                    (problem_is(p, PROBLEM_ETCD) && problem_severity(p) == PROBLEM_CRITICAL))
+                if (says_member_is_away(p) || problem_is(p, PROBLEM_LINK) ||
+                    (!has_text(p, "service") && problem_severity(p) == PROBLEM_CRITICAL))
                         return true;
                 if (!lacks_votes && is_at(p, "service", text_at(service, "name")) &&
                     !is_at(p, "node", text_at(service, "holder")))
@@ -77,10 +77,7 @@ static bool is_expected_of_service(const struct absence *a, const json_t *proble
                                  : says_standby_is_away(problem);
         if (!is_about_redundancy(problem) || has_other_cause(a, service, lacks_votes))
                 return false;
-        if (lacks_votes && !bool_at(a->member, "up"))
-                return true;
-        /* After a restart, a ready standby has yet to catch up with the store. */
-        return node && !is_master && (!lacks_votes || bool_at(a->member, "restarting"));
+        return lacks_votes ? is_false_at(service, "can_failover.possible") : node && !is_master;
 }
 
 static bool is_expected(const struct absence *a, const json_t *problem)
