@@ -13,6 +13,17 @@ def own_folder(path, mode=0o700):
     return path
 
 
+def programs_with(w, program, script):
+    """A bin_dir in which @script stands in for @program."""
+    path = own_folder(os.path.join(w.dir, "bin"), 0o755)
+    for name in set(os.listdir(BIN)) - {program}:
+        os.symlink(os.path.join(BIN, name), os.path.join(path, name))
+    with open(os.path.join(path, program), "w", encoding="ascii") as file:
+        file.write(script)
+    os.chmod(file.name, 0o755)
+    return path
+
+
 def back_up(w, node, *options):
     backup = w.dir + "/backup"
     subprocess.run(node.inside(BIN + "/pg_basebackup", "-h", w.dir, "-p", str(node.port), "-c", "fast", "-N", "-D",

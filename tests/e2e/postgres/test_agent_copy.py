@@ -240,7 +240,7 @@ def test_server_that_lacks_a_library_gets_no_copy(w):
 
 def test_copy_that_does_not_start_is_not_made_again(w):
     one, _, two, a2 = w.pair()
-    one.sql("ALTER SYSTEM SET shared_preload_libraries = 'not_installed'")
+    two.sql("ALTER SYSTEM SET shared_preload_libraries = 'not_installed'")
     for step in ("clone", "rejoin", "rejoin"):
         done = a2.run(step, 1, ok=False, primary=one.member())
         assert "not_installed" in done["error"], done

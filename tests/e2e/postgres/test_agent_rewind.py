@@ -8,7 +8,7 @@ import pytest
 
 from agents import BIN, USER, clock
 from expect import wait_for
-from postgres.situations import copies, diverged, follows, own_folder
+from postgres.situations import copies, diverged, follows, programs_with
 
 
 @pytest.mark.long
@@ -217,14 +217,7 @@ exec %s/pg_rewind "$@"
 
 
 def programs_with_a_rewind_that_is_cut_off(w):
-    path = own_folder(os.path.join(w.dir, "bin"), 0o755)
-    for name in os.listdir(BIN):
-        if name != "pg_rewind":
-            os.symlink(os.path.join(BIN, name), os.path.join(path, name))
-    with open(path + "/pg_rewind", "w") as file:
-        file.write(CUT_OFF)
-    os.chmod(path + "/pg_rewind", 0o755)
-    return path
+    return programs_with(w, "pg_rewind", CUT_OFF)
 
 
 @pytest.mark.long

@@ -252,6 +252,8 @@ enum ancestry source_compare(const struct source *s, const char *dir, uint32_t t
 
 /* --- includes.c: The administrator's settings. "postgres -C" cannot tell them where ours override them. */
 
+#define INCLUDES_PATH "#included: " /* begins a line with the path of each file and directory */
+
 /*
  * The text of @path, a postgresql.conf, with each included file in its place, except WORK_REPLICATION_CONF.
  * A file that cannot be read counts as empty. free() the result.

@@ -16,6 +16,13 @@ enum {
 
 static void put_file(struct buffer *b, const char *path, unsigned depth);
 
+static void put_path(struct buffer *b, const char *path)
+{
+        buffer_put_text(b, INCLUDES_PATH);
+        buffer_put_text(b, path);
+        buffer_put_text(b, "\n");
+}
+
 static int is_conf(const struct dirent *entry)
 {
         return fnmatch("*.conf", entry->d_name, FNM_PERIOD) == 0;
@@ -27,6 +34,7 @@ static void put_dir(struct buffer *b, const char *dir, unsigned depth)
         int n = scandir(dir, &entries, is_conf, alphasort);
         char path[PATH_MAX];
 
+        put_path(b, dir);
         for (int i = 0; i < n; i++) {
                 words_print(path, sizeof(path), "%s/%s", dir, entries[i]->d_name);
                 put_file(b, path, depth);
@@ -57,6 +65,7 @@ static void put_file(struct buffer *b, const char *path, unsigned depth)
         if (depth > DEPTH_MAX || strstr(path, "/" WORK_REPLICATION_CONF) ||
             file_read(path, &text) < 0)
                 return;
+        put_path(b, path);
         rest = text;
         while ((line = strsep(&rest, "\n"))) {
                 if (find_path(line, "include", path, included) ||

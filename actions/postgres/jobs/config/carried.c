@@ -1,4 +1,4 @@
-/* Carries recovery_min_apply_delay and the archive settings over a rewind or clone. */
+/* Carries recovery_min_apply_delay and the archive settings over the loss of a data directory. */
 #include <errno.h>
 #include <string.h>
 
@@ -35,8 +35,7 @@ static char *find_in(const char *dir, const char *name, const char *setting)
         return text_setting_value(plain, setting);
 }
 
-/* NULL if none of the files of the database in @dir has @setting. */
-static char *find(const struct work *w, const char *dir, const char *setting)
+char *carried_find(const struct work *w, const char *dir, const char *setting)
 {
         _cleanup_(freep) char *conf = work_read_conf(w, dir);
         char *value = find_in(dir, AUTO_CONF, setting);
@@ -52,7 +51,7 @@ static bool is_same(const char *a, const char *b)
 static int note(struct work *w, const char *setting)
 {
         const char *dir = w->settings->data_dir;
-        _cleanup_(freep) char *value = find(w, dir, setting);
+        _cleanup_(freep) char *value = carried_find(w, dir, setting);
         _cleanup_(freep) char *shared = find_in(dir, WORK_SHARED_CONF, setting);
         _cleanup_(freep) char *before = NULL;
         const char *path = note_path(w, setting);
@@ -100,10 +99,22 @@ static int replace(struct work *w, const char *dir, const char *name, const char
         return work_write(w, path, (const char *)b.bytes);
 }
 
-static int restore(struct work *w, const char *dir, const char *setting)
+int carried_set(struct work *w, const char *dir, const char *setting, const char *value)
 {
         _cleanup_(buffer_done) struct buffer line = { 0 };
-        _cleanup_(freep) char *found = find(w, dir, setting);
+        _cleanup_(freep) char *found = carried_find(w, dir, setting);
+
+        if (is_same(found, value))
+                return 0;
+        text_setting_put(&line, setting, value);
+        buffer_put_u8(&line, '\0');
+        return replace(w, dir, AUTO_CONF, (const char *const[]){ setting, NULL },
+                       (const char *)line.bytes);
+}
+
+static int restore(struct work *w, const char *dir, const char *setting)
+{
+        _cleanup_(freep) char *found = carried_find(w, dir, setting);
         _cleanup_(freep) char *value = NULL;
         const char *path = note_path(w, setting);
         int r;
@@ -117,16 +128,13 @@ static int restore(struct work *w, const char *dir, const char *setting)
                 work_log("info", "keeping this node's %s in " AUTO_CONF, setting);
         else
                 work_log("info", "keeping this node's %s = '%s' in " AUTO_CONF, setting, value);
-        text_setting_put(&line, setting, value);
-        buffer_put_u8(&line, '\0');
-        return replace(w, dir, AUTO_CONF, (const char *const[]){ setting, NULL },
-                       (const char *)line.bytes);
+        return carried_set(w, dir, setting, value);
 }
 
 int carried_restore(struct work *w, const char *dir)
 {
-        _cleanup_(freep) char *command = find(w, dir, "archive_command");
-        _cleanup_(freep) char *library = find(w, dir, "archive_library");
+        _cleanup_(freep) char *command = carried_find(w, dir, "archive_command");
+        _cleanup_(freep) char *library = carried_find(w, dir, "archive_library");
 
         /* ALTER SYSTEM on the primary was meant for that node. */
         TRY(replace(w, dir, AUTO_CONF, (const char *const[]){ DELAY_SETTING, NULL }, ""));

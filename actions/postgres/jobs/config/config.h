@@ -13,7 +13,7 @@
 /* --- carried.c */
 
 /*
- * A rewind or clone brings the configuration files of another server. A delayed standby stays one all
+ * A first clone brings the configuration files of another server. A delayed standby stays one all
  * the same, no other standby becomes one, and a node that archives WAL does not stop.
  */
 
@@ -24,6 +24,12 @@
 
 /* The text of a postgresql.auto.conf without that delay; free() it. */
 char *carried_without_pause(const char *text);
+
+/* NULL if none of the files of the database in @dir has @setting; free() it. */
+char *carried_find(const struct work *w, const char *dir, const char *setting);
+
+/* Puts it into postgresql.auto.conf in @dir, unless it has that value. */
+int carried_set(struct work *w, const char *dir, const char *setting, const char *value);
 
 /* Notes this node's settings in the state directory, where they outlast the data directory. */
 int carried_note(struct work *w);

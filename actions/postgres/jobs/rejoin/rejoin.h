@@ -8,6 +8,17 @@
 #include "actions/postgres/jobs/config/config.h"
 #include "actions/postgres/jobs/jobs.h"
 
+/* --- own-files.c: A node's logs, certificates and settings, where they are in the data directory. */
+
+/* Moves them out of the reach of pg_rewind. */
+int own_files_shelter(struct work *w);
+
+/* Moves back whatever is sheltered, also after an interruption of either function. */
+int own_files_return(struct work *w);
+
+/* Puts them into @dir, a clone of @s. Settings are not taken from another database. */
+int own_files_copy(struct work *w, const struct source *s, const char *dir);
+
 /* --- work-backup.c: A clone from the administrator's backups, by clone_command. */
 
 /*

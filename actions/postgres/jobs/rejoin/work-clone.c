@@ -111,11 +111,13 @@ static int make_standby(struct work *w, const struct place *p, const struct outs
 
 /* Up to the moment at which it takes the place of what is there. */
 static int make(struct work *w, const struct place *p, const struct parts *parts,
-                const struct outside *o)
+                const struct source *s, const struct outside *o)
 {
         int r;
 
         r = w->found->from_backup ? 0 : copy(w, p, parts);
+        if (r == 0)
+                r = own_files_copy(w, s, p->made);
         if (r == 0)
                 r = make_standby(w, p, o);
         if (r == 0)
@@ -161,6 +163,8 @@ int work_clone(struct work *w)
         int r;
 
         r = place_finish(w, parts_settle);
+        if (r == 0)
+                r = own_files_return(w);
         /* A copy of another cluster over this one is not what anybody asks for. */
         if (r == 0)
                 r = work_ready_to_clone(w, false, &s, &o, &parts);
@@ -184,7 +188,7 @@ int work_clone(struct work *w)
         r = archive_save(w, &s);
         if (r == 0) {
                 w->found->from_backup = backup_restore(w, &s, &p, &parts);
-                r = make(w, &p, &parts, &o);
+                r = make(w, &p, &parts, &s, &o);
         }
         if (r == 0)
                 r = take_place(w, &p);

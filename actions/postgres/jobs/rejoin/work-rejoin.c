@@ -118,7 +118,10 @@ static int rewind_marked(struct work *w, bool *ret)
         r = file_touch(mark);
         if (r < 0)
                 return work_fail_errno(w, r, "cannot write %s", mark);
-        r = run_rewind(w, false, ret);
+        r = own_files_shelter(w);
+        if (r == 0)
+                r = run_rewind(w, false, ret);
+        TRY(own_files_return(w));
         if (r == -EBADMSG)
                 return r;
         /* The source may have had none, and then it is gone here. */
@@ -162,7 +165,7 @@ static int rewind_server(struct work *w, const struct source *source)
         const struct controldata *c = &w->found->control;
         const struct history_entry *left = history_find(&source->history, c->timeline);
         char control[PATH_SIZE], copy[PATH_SIZE], evidence[WAL_EVIDENCE_SIZE];
-        bool rewound = true, kept;
+        bool rewound = true, kept, is_history;
         struct stat st;
         int r;
 
@@ -176,7 +179,8 @@ static int rewind_server(struct work *w, const struct source *source)
         if (r < 0)
                 return r;
         /* A primary that was closed cleanly, and whose last record has become history, is not changed. */
-        if (left && c->state == CONTROL_SHUT_DOWN && c->checkpoint < left->end)
+        is_history = left && c->state == CONTROL_SHUT_DOWN && c->checkpoint < left->end;
+        if (is_history)
                 archive_save_some(w, source);
         else
                 r = archive_save(w, source);
@@ -189,7 +193,10 @@ static int rewind_server(struct work *w, const struct source *source)
         if (r < 0)
                 return work_fail_errno(w, r, "cannot copy %s", control);
         work_log("info", "rewinding to %s", w->order.primary.name);
-        r = rewind_marked(w, &rewound);
+        /* After a switchover, no files are moved, and a power failure costs no clone. */
+        r = is_history ? run_rewind(w, true, &rewound) : 0;
+        if (r == 0 && rewound)
+                r = rewind_marked(w, &rewound);
         /* A server that was closed cleanly and had sent everything lost nothing. */
         if (r == 0 && !rewound && kept)
                 (void)dir_remove(evidence); /* then it is more than needed */
@@ -388,6 +395,8 @@ int work_rejoin(struct work *w)
         if (r < 0)
                 return r;
         r = place_finish(w, parts_settle);
+        if (r == 0)
+                r = own_files_return(w);
         if (r == 0)
                 r = rejoin(w);
         work_let_servers_in(w, w->settings->data_dir);

@@ -1,0 +1,143 @@
+/* Which entries of a data directory belong to the node, and where they wait during a rewind. */
+#include <errno.h>
+#include <fnmatch.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "actions/agent/jobs/tree.h"
+#include "actions/postgres/jobs/rejoin/rejoin.h"
+#include "system/files.h"
+#include "system/io.h"
+
+/* These belong to the database or to failoverd, whatever a setting names. */
+static const char not_own[] =
+        "@(.|..|base|global|pg_!(*log|*logs|*.*)|PG_VERSION|postmaster.@(pid|opts)|backup_@(label|manifest)*|"
+        "tablespace_map*|*.signal|promote|current_logfiles|pgsql_tmp*|*failoverd*)";
+
+/* Appends "NAME/" for the entry of the data directory that @path leads into. */
+static void put_entry(const struct work *w, struct buffer *b, const char *path)
+{
+        size_t n = strlen(w->settings->data_dir);
+
+        if (strncmp(path, w->settings->data_dir, n) == 0 && path[n] == '/')
+                path += n + 1;
+        while (strncmp(path, "./", 2) == 0)
+                path += 2;
+        buffer_put(b, path, strcspn(path, "/"));
+        buffer_put_text(b, "/");
+}
+
+/* The entries that the configuration names, or that it has by default, between slashes. */
+static void list_named(const struct work *w, bool with_settings, struct buffer *ret)
+{
+        static const char *const settings[] = { "log_directory",      "ssl_cert_file",
+                                                "ssl_key_file",       "ssl_ca_file",
+                                                "ssl_crl_file",       "ssl_crl_dir",
+                                                "ssl_dh_params_file", "krb_server_keyfile",
+                                                "hba_file",           "ident_file" };
+        _cleanup_(freep) char *conf = work_read_conf(w, w->settings->data_dir);
+        char *rest = conf, *line;
+
+        buffer_put_text(ret, "/log/server.crt/server.key/");
+        for (size_t i = 0; with_settings && i < sizeof(settings) / sizeof(settings[0]); i++) {
+                _cleanup_(freep) char *path = carried_find(w, w->settings->data_dir, settings[i]);
+
+                if (path)
+                        put_entry(w, ret, path);
+        }
+        while (with_settings && (line = strsep(&rest, "\n")))
+                if (strncmp(line, INCLUDES_PATH, strlen(INCLUDES_PATH)) == 0)
+                        put_entry(w, ret, line + strlen(INCLUDES_PATH));
+        buffer_put_u8(ret, '\0');
+}
+
+/*
+ * A directory that no setting names may have the data of an extension. What cannot be saved holds up
+ * nothing: the service needs its standby, and a clone is also the remedy for a damaged disk.
+ */
+static void save(struct work *w, bool with_settings, const char *to,
+                 int (*bring)(const char *from, const char *to))
+{
+        _cleanup_(buffer_done) struct buffer named = { 0 };
+        _cleanup_(closedirp) DIR *d = NULL;
+        const struct dirent *e;
+
+        if (with_settings && work_admit_members_once(w) < 0)
+                w->error[0] = '\0'; /* status reports members that cannot log in */
+        list_named(w, with_settings, &named);
+        d = opendir(w->settings->data_dir);
+        while (d && (e = readdir(d))) {
+                const char *path = work_text("%s/%s", w->settings->data_dir, e->d_name);
+                struct stat st;
+                bool is_file = stat(path, &st) == 0 && S_ISREG(st.st_mode);
+                bool is_named = strstr((const char *)named.bytes, work_text("/%s/", e->d_name));
+                int r;
+
+                if (fnmatch(not_own, e->d_name, FNM_EXTMATCH) == 0 ||
+                    !(is_named || (with_settings && is_file)))
+                        continue;
+                r = bring(path, work_text("%s/%s", to, e->d_name));
+                if (r < 0)
+                        work_log("warning", "cannot keep this node's %s: %s", path, strerror(-r));
+        }
+}
+
+/* pg_rewind empties every place inside the data directory. */
+static const char *find_shelter(const struct work *w, const struct place *p)
+{
+        return p->stays ? work_state_file(w, "own-files") : work_text("%s.own-files", p->data);
+}
+
+int own_files_shelter(struct work *w)
+{
+        const char *shelter;
+        struct place p;
+        int r;
+
+        TRY(place_find(w, &p));
+        shelter = find_shelter(w, &p);
+        r = mkdir(shelter, 0700) < 0 ? -errno : file_sync_parent(shelter);
+        if (r < 0)
+                return work_fail_errno(w, r, "cannot create %s", shelter);
+        save(w, true, shelter, tree_move);
+        return 0;
+}
+
+static int move_back(const char *shelter, const char *data)
+{
+        _cleanup_(closedirp) DIR *d = opendir(shelter);
+        const struct dirent *e;
+
+        if (!d)
+                return errno == ENOENT ? 0 : -errno;
+        if (mkdir(data, 0700) < 0 && errno != EEXIST)
+                return -errno;
+        while ((e = readdir(d)))
+                if (fnmatch(not_own, e->d_name, FNM_EXTMATCH) != 0)
+                        TRY(tree_move(work_text("%s/%s", shelter, e->d_name),
+                                      work_text("%s/%s", data, e->d_name)));
+        return dir_remove(shelter);
+}
+
+int own_files_return(struct work *w)
+{
+        struct place p;
+        int r;
+
+        TRY(place_find(w, &p));
+        r = move_back(find_shelter(w, &p), p.data);
+        return r < 0 ? work_fail_errno(w, r, "cannot move this node's files back from %s",
+                                       find_shelter(w, &p))
+                     : 0;
+}
+
+int own_files_copy(struct work *w, const struct source *s, const char *dir)
+{
+        /* A backup may need the command that its program has put there. */
+        _cleanup_(freep) char *command = w->found->from_backup
+                                                 ? carried_find(w, dir, "restore_command")
+                                                 : NULL;
+
+        save(w, !s->is_other && !w->found->absent, dir, tree_copy);
+        return command ? carried_set(w, dir, "restore_command", command) : 0;
+}
