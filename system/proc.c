@@ -151,23 +151,33 @@ void proc_title(pid_t pid, char *ret, size_t size)
         ret[n > 0 ? n : 0] = '\0';
 }
 
-/* What it has read and written, from the page cache or not; 0 if that cannot be seen. */
-static uint64_t bytes_moved(pid_t pid)
+static uint64_t io_field(const char *text, const char *name)
 {
-        unsigned long long in = 0, out = 0;
-        char text[512];
+        const char *at = strstr(text, name);
 
-        if (proc_read(pid, "io", text, sizeof(text)) > 0)
-                (void)sscanf(text, "rchar: %llu wchar: %llu", &in, &out); /* else both stay 0 */
-        return in + out;
+        return at ? strtoull(at + strlen(name), NULL, 10) : 0;
 }
 
 uint64_t proc_work(pid_t pid)
 {
-        enum { BYTES_PER_TICK = 1 << 18 };
+        enum { BYTES_PER_TICK = 10 * 1024 };
+        struct proc_stat stat;
+        char io[512] = "";
+        uint64_t bytes;
+
+        (void)proc_read(pid, "io", io, sizeof(io)); /* hidden if it has capabilities */
+        /* Asynchronous I/O shows only at the disk. Reading counts least, because whoever polls does it. */
+        bytes = io_field(io, "wchar:") +
+                (io_field(io, "read_bytes:") + io_field(io, "write_bytes:")) / 4 +
+                io_field(io, "rchar:") / 24;
+        return read_stat(pid, &stat) < 0 ? 0 : stat.ticks + bytes / BYTES_PER_TICK;
+}
+
+bool proc_awaits_disk(pid_t pid)
+{
         struct proc_stat stat;
 
-        return read_stat(pid, &stat) < 0 ? 0 : stat.ticks + bytes_moved(pid) / BYTES_PER_TICK;
+        return read_stat(pid, &stat) == 0 && stat.state == 'D';
 }
 
 uint64_t proc_naps(pid_t pid)

@@ -37,8 +37,11 @@ bool proc_is_doomed(pid_t pid);
 /* The command line, with its blanks at the end cut; servers write what they do there. */
 void proc_title(pid_t pid, char *ret, size_t size);
 
-/* A figure that grows with what @pid does: one for each 10 ms of processor time, or 256 KiB read or written. */
+/* A figure that grows with what @pid does: one for each 10 ms of processor time, 10 KiB written or 240 KiB read. */
 uint64_t proc_work(pid_t pid);
+
+/* Whether it waits in a way that no signal ends. */
+bool proc_awaits_disk(pid_t pid);
 
 /* How often @pid has gone to sleep by itself; 0 if that cannot be seen. */
 uint64_t proc_naps(pid_t pid);

@@ -297,3 +297,13 @@ void process_cancel(struct process *p)
         event_del(p->readable);
         loop_timer_stop(&p->timeout);
 }
+
+void process_abandon(struct process *p)
+{
+        process_free(p);
+}
+
+pid_t process_pid(const struct process *p)
+{
+        return p ? p->pid : 0;
+}

@@ -8,6 +8,7 @@
 #include <event2/event.h>
 #include <stdbool.h>
 #include <stddef.h>
+#include <sys/types.h>
 
 #include "election/base/cleanup.h"
 #include "election/base/time.h"
@@ -61,6 +62,12 @@ int process_start(struct event_base *base, const struct process_options *options
  * kernel lets the process go. NULL is allowed.
  */
 void process_cancel(struct process *p);
+
+/* Forgets it without killing or reaping it: for a caller that is about to exit. */
+void process_abandon(struct process *p);
+
+/* Also the number of its group; 0 for NULL. */
+pid_t process_pid(const struct process *p);
 
 /*
  * For a child between fork() and exec(): default signals, an empty mask, standard input from

@@ -51,6 +51,9 @@ static void on_locked(struct agent *a)
                 agent_log(a, "error", "cannot read the epoch in %s: %s", a->settings.state_dir,
                           strerror(-r));
         epoch_keep(a);
+        a->inherited_job = lasting_find(&a->settings);
+        if (a->inherited_job > 0)
+                agent_log(a, "info", "waiting for the rewind or flashback that the previous agent began");
         (void)link_send(a->link, json_pack("{s:s, s:i, s:s, s:i, s:b}", "type", "hello", "protocol",
                                            AGENT_PROTOCOL, "agent", a->database->name, "pid",
                                            (int)getpid(), "suspends", 1));
@@ -67,6 +70,8 @@ static void on_tick(void *userdata)
         if (!a->locked)
                 return;
         a->health.has_counted = false;
+        if (a->inherited_job > 0)
+                a->inherited_job = lasting_find(&a->settings);
         watch_look(a);
         hold_check_suspension(a);
         if (a->suspension.is_active) {
@@ -249,6 +254,8 @@ void agent_free(struct agent *a)
 {
         if (!a)
                 return;
+        if (a->step && lasting_find(&a->settings) > 0)
+                process_abandon(TAKE_PTR(a->step->worker));
         if (a->greeted)
                 step_cancel(a, "the agent is exiting");
         process_cancel(a->epoch.writer);

@@ -10,6 +10,7 @@
 
 #include "actions/agent/attempts.h"
 #include "actions/agent/database.h"
+#include "actions/agent/headway.h"
 #include "actions/agent/hold/hold.h"
 #include "actions/agent/report/report.h"
 #include "actions/agent/settings.h"
@@ -44,7 +45,9 @@ struct agent {
         bool promoting; /* the irreversible part of a promotion has begun */
         bool needs_rewind;
         char password_warning[TEXT_SIZE]; /* why a new password is not in force; or empty */
-        struct instant moved; /* a server that recovers, or is promoted, was last seen to go on */
+        struct instant moved; /* long work was last seen to advance */
+        struct headway headway;
+        pid_t inherited_job; /* of the agent before us, in lasting_run(); or 0 */
         struct lock lock;
         struct epoch epoch;
         struct hold hold;

@@ -77,6 +77,8 @@ struct database {
         bool (*find_upstream)(const struct agent *a, struct member *ret);
         /* what a step that takes too long waits for; or empty */
         const char *(*trouble)(const struct agent *a);
+        /* whether @pid is a process of the server that recovers or writes a checkpoint; or NULL */
+        bool (*does_long_work)(const struct agent *a, pid_t pid);
         /* Fills in what only the database knows. It may correct the rest. */
         void (*describe)(const struct agent *a, struct status *ret);
 

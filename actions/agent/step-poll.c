@@ -1,4 +1,5 @@
 /* Advances the running step through its stages, and ends it. step.c begins it. */
+#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -129,14 +130,20 @@ static bool may_begin(struct agent *a, struct step *s)
          * A later process must not obey an older epoch, so the disk knows this one first. And what
          * is written behind a close (standby.signal) must not meet what a step writes.
          */
-        return a->locked && epoch_is_durable(a) && !a->closing.active;
+        return a->locked && epoch_is_durable(a) && !a->closing.active && a->inherited_job == 0;
 }
 
 static enum progress fail_late(const struct agent *a, struct step *s)
 {
         const char *why = a->database->trouble(a);
+        bool hangs = !instant_reached(s->deadline, clock_now());
 
-        return step_fail(s, "timed out%s%s", *why ? ": " : "", why);
+        if (hangs && a->inherited_job > 0 && lasting_find(&a->settings) == a->inherited_job)
+                (void)kill(-a->inherited_job, SIGKILL); /* it may have ended just now */
+        if (s->error[0])
+                return STEP_FAILED;
+        return step_fail(s, "timed out%s%s%s", hangs ? " without progress" : "", *why ? ": " : "",
+                         why);
 }
 
 void step_poll(struct agent *a)
@@ -148,9 +155,11 @@ void step_poll(struct agent *a)
         if (!s || s->polling)
                 return;
         s->polling = true;
+        if (s->kind->is_patient)
+                headway_look(a);
         do {
                 if (instant_reached(step_deadline(a, s), clock_now())) {
-                        progress = s->error[0] ? STEP_FAILED : fail_late(a, s);
+                        progress = fail_late(a, s);
                         break;
                 }
                 stage = s->stage;

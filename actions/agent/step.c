@@ -31,7 +31,7 @@ static void on_work(struct agent *a, const struct work_result *result)
 
 enum progress step_work(struct agent *a, struct step *s, work_job *job)
 {
-        struct instant deadline = step_deadline(a, s);
+        struct instant deadline = s->work_limit > 0 ? instant_after(clock_now(), s->work_limit) : s->deadline;
         usec_t left = instant_until(deadline, clock_now());
         int r;
 
@@ -40,6 +40,7 @@ enum progress step_work(struct agent *a, struct step *s, work_job *job)
                 process_cancel(s->worker);
                 s->worker = NULL;
                 s->work_over = false;
+                s->work_limit = 0;
                 s->order.epoch = s->epoch;
                 s->order.deadline = deadline;
                 r = agent_work(a, job, &s->order, left, on_work, &s->worker);
@@ -58,16 +59,20 @@ enum progress step_work(struct agent *a, struct step *s, work_job *job)
 enum progress step_close(struct agent *a, struct step *s, enum close_mode mode)
 {
         struct instant now = clock_now(), immediate_at, kill_at;
-        usec_t left = instant_until(step_deadline(a, s), now);
+        usec_t left = instant_until(s->deadline, now);
 
         if (!s->fresh)
                 return a->closing.active ? STEP_WAIT : STEP_NEXT;
+        if (!a->closing.active)
+                a->moved = now;
         /* The last fifth is for killing what does not end by itself. */
         kill_at = instant_after(now, mode == CLOSE_IMMEDIATE ? left / 2 : left - left / 5);
         immediate_at = instant_after(now, left / 2);
         closing_begin(a, mode, immediate_at, kill_at,
                       s->type == FAILOVER_STEP_DEMOTE ? "failoverd asked for it" : s->name);
         a->closing.renews = s->type == TYPE_OWN;
+        if (s->kind->is_patient)
+                a->closing.patience = usec_shorter(a->closing.patience, s->kind->limit);
         return STEP_WAIT;
 }
 
@@ -150,7 +155,7 @@ static const char *take_args(const struct agent *a, struct step *s, const json_t
 
 static bool is_at_risk(const struct agent *a)
 {
-        return a->step->kind->is_at_risk && a->step->kind->is_at_risk(a);
+        return a->step->worker && lasting_find(&a->settings) > 0;
 }
 
 /* A checkpoint is one that the server goes on with, and nobody waits for; and what the agent does by itself has time. */
@@ -208,6 +213,11 @@ static const char *make_room(struct agent *a, const struct step *s)
         return NULL;
 }
 
+static usec_t default_limit(const struct step_kind *kind)
+{
+        return kind->is_patient ? STEP_UNLIMITED : kind->limit;
+}
+
 static void read_step(const struct agent *a, const json_t *message, struct step *s)
 {
         json_int_t epoch = json_integer_value(json_object_get(message, "epoch"));
@@ -223,7 +233,7 @@ static void read_step(const struct agent *a, const json_t *message, struct step 
         if (deadline > 0)
                 s->deadline = (struct instant){ (uint64_t)deadline };
         else
-                s->deadline = instant_after(s->begun, s->kind ? s->kind->limit : 0);
+                s->deadline = instant_after(s->begun, s->kind ? default_limit(s->kind) : 0);
 }
 
 /* Takes @s, which nothing is in the way of any more. It may be over on return. */
@@ -248,7 +258,7 @@ void step_begin_own(struct agent *a, const struct step_kind *kind, const struct 
         s->name = kind->name;
         s->epoch = a->epoch.highest;
         s->begun = clock_now();
-        s->deadline = instant_after(s->begun, kind->limit);
+        s->deadline = instant_after(s->begun, default_limit(kind));
         s->fresh = true;
         s->order.has_primary = primary != NULL;
         if (primary)

@@ -38,10 +38,8 @@ struct step_kind {
         const char *name; /* of one of TYPE_OWN */
         step_stage *const *stages; /* NULL at the end, which is success */
         usec_t limit; /* for a step without a deadline */
-        /* the limit counts from the last time that recovery went on, until the deadline */
+        /* the limit is for the time without progress instead (headway.h) */
         bool is_patient;
-        /* Whether a server is left that does not start if the step is cut off now; NULL: never. */
-        bool (*is_at_risk)(const struct agent *a);
 };
 
 struct step {
@@ -61,6 +59,7 @@ struct step {
         char target[NAME_SIZE]; /* of the hand-over for which the database is closed */
         /* A job of this step, and what became of it. */
         struct process *worker;
+        usec_t work_limit; /* of the next job alone; 0: it has as long as the step */
         bool work_over;
         struct work_result result;
         struct findings *found;

@@ -39,6 +39,7 @@ struct job {
         const struct work_order *order; /* for the child only */
         void (*on_done)(struct agent *a, const struct work_result *result);
         struct task *task;
+        char shown[TEXT_SIZE]; /* its last line of progress */
         struct report *report;
         size_t size; /* of the report; a job that was cancelled may outlive the agent */
 };
@@ -70,6 +71,16 @@ static int run_job(void *arg)
         return 0;
 }
 
+/* A job that has new figures to show advances, however slowly. */
+static void log_for_job(struct job *j, const char *level, const char *text)
+{
+        if (!j->task && strcmp(level, "progress") == 0 && strncmp(text, j->shown, sizeof(j->shown) - 1) != 0) {
+                words_print(j->shown, sizeof(j->shown), "%s", text);
+                j->agent->moved = clock_now();
+        }
+        agent_log(j->agent, level, "%s", text);
+}
+
 static void on_line(const char *line, void *userdata)
 {
         struct job *j = userdata;
@@ -77,7 +88,7 @@ static void on_line(const char *line, void *userdata)
         const char *level, *text;
 
         if (json_unpack(object, "{s:s, s:s}", "level", &level, "text", &text) == 0)
-                agent_log(j->agent, level, "%s", text);
+                log_for_job(j, level, text);
         else if (json_object_get(object, "type"))
                 (void)link_send(j->agent->link, json_incref(object)); /* a message of the protocol */
         else

@@ -139,3 +139,14 @@ int work_begin_program(struct work *w, const char *path, const char *const *args
  */
 int work_launch(struct work *w, const char *const *argv, const char *const *environment,
                 int fd_output, pid_t *ret);
+
+/* --- lasting.c */
+
+/*
+ * Runs a @part of a step's job that would leave no usable database if it were cut off. It outlasts the
+ * agent; the job then ends with it, and the steps of the next agent wait for that.
+ */
+int lasting_run(struct work *w, int (*part)(struct work *w, void *userdata), void *userdata);
+
+/* The job that is in such a part, or 0. */
+pid_t lasting_find(const struct settings *s);

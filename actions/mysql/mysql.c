@@ -86,6 +86,14 @@ static int find(const struct agent *a, struct sighting *ret)
                        : -ENOENT;
 }
 
+/* One process does everything, so its work counts only while it has no clients. */
+static bool does_long_work(const struct agent *a, pid_t pid)
+{
+        return pid == a->watch.pid &&
+               (a->closing.active ||
+                (!a->server->view.known && !session_is_refused(a->server->watching)));
+}
+
 static void forget(struct agent *a)
 {
         tasks_forget(a);
@@ -188,6 +196,7 @@ const struct database mysql = {
         .position = server_position,
         .find_upstream = server_find_upstream,
         .trouble = server_trouble,
+        .does_long_work = does_long_work,
         .describe = describe,
 
         /* InnoDB recovers what a killed server had committed; there is no quicker way to end one. */

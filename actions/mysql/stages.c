@@ -68,3 +68,11 @@ const char *stages_take_args(const struct agent *a, struct step *s, const json_t
         s->notes->details.is_for_promotion = s->type == FAILOVER_STEP_PROMOTE;
         return take_method(a, &s->notes->details, args);
 }
+
+void stage_watch_applier(struct agent *a)
+{
+        const struct view *v = &a->server->view;
+
+        if (v->applies && v->applied < v->lsn && a->health.healthy && a->disk.state == DISK_WELL)
+                a->moved = clock_now();
+}

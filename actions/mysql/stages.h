@@ -29,6 +29,9 @@ enum progress stage_try(struct agent *a, struct step *s, work_job *job);
 /* STEP_NEXT when the server has answered a question that was asked after this stage, or its last look, began. */
 enum progress stage_look(struct agent *a, struct step *s);
 
+/* Counts an applier that is at work as progress: to give up on it would only make it begin again. */
+void stage_watch_applier(struct agent *a);
+
 /* Stages that several steps share. */
 step_stage stage_start; /* starts a stopped server, closed and following nobody */
 step_stage stage_known; /* waits until a running server has said what it is */

@@ -7,18 +7,12 @@
 
 static enum progress promote_apply(struct agent *a, struct step *s)
 {
-        const struct view *v = &a->server->view;
         enum progress progress;
 
         if (s->fresh && !a->server->view.is_read_only)
                 return STEP_NEXT;
-        /* To give up on an applier that is at work would only make it begin again. */
-        if (v->applies && v->applied < v->lsn && a->health.healthy && a->disk.state == DISK_WELL)
-                a->moved = clock_now();
+        stage_watch_applier(a);
         progress = stage_work(a, s, work_apply);
-        if (progress == STEP_FAILED &&
-            instant_reached(s->order.deadline, instant_after(clock_now(), USEC_PER_SEC)))
-                return STEP_AGAIN; /* the job's time is over, not the step's */
         /* Others are to take over, or somebody is to mend it, instead of the same again. */
         if (progress == STEP_FAILED)
                 memcpy(a->server->apply_error, s->error, sizeof(s->error));
@@ -45,6 +39,8 @@ static enum progress promote_fetch(struct agent *a, struct step *s)
                 return STEP_NEXT;
         s->notes->has_asked_others = true;
         a->moved = clock_now(); /* the job has its own limit */
+        if (s->fresh)
+                s->work_limit = PROMOTE_LIMIT;
         if (stage_try(a, s, work_fetch) == STEP_WAIT)
                 return STEP_WAIT;
         return s->found->has_fetched || !s->result.ok ? step_goto(s, promote_apply) : STEP_NEXT;

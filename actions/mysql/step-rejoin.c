@@ -9,7 +9,7 @@ enum {
         CROSSED_MAX = 20, /* starts that others were in the way of, in one step */
 };
 
-#define REJOIN_LIMIT (3600 * USEC_PER_SEC)
+#define REJOIN_LIMIT (600 * USEC_PER_SEC)
 /* of a source that is connected, and has not kept what is needed next */
 #define REFUSAL_LIMIT (500 * USEC_PER_MSEC)
 #define REFUSAL_LIMIT_FAR (5 * USEC_PER_SEC)
@@ -89,7 +89,9 @@ static enum progress clone_save(struct agent *a, struct step *s)
 
 static step_stage *const clone_stages[] = { clone_check, clone_save, COPY_STAGES, NULL };
 
-const struct step_kind step_clone = { .stages = clone_stages, .limit = REJOIN_LIMIT };
+const struct step_kind step_clone = { .stages = clone_stages,
+                                      .limit = REJOIN_LIMIT,
+                                      .is_patient = true };
 
 /* --- rejoin */
 
@@ -254,4 +256,6 @@ static step_stage *const rejoin_stages[] = {
 };
 /* clang-format on */
 
-const struct step_kind step_rejoin = { .stages = rejoin_stages, .limit = REJOIN_LIMIT };
+const struct step_kind step_rejoin = { .stages = rejoin_stages,
+                                       .limit = REJOIN_LIMIT,
+                                       .is_patient = true };

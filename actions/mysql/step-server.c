@@ -56,6 +56,7 @@ static enum progress start_verify(struct agent *a, struct step *s)
 /* Where it is counts what it had received when it ended; nobody else may have that. */
 static enum progress start_apply(struct agent *a, struct step *s)
 {
+        stage_watch_applier(a);
         return s->fresh && !a->server->view.is_read_only ? STEP_NEXT : stage_try(a, s, work_apply);
 }
 
@@ -117,7 +118,9 @@ static enum progress demote_verify(struct agent *a, struct step *s)
 
 static step_stage *const demote_stages[] = { demote_quiet, demote_close, demote_verify, NULL };
 
-const struct step_kind step_demote = { .stages = demote_stages, .limit = 60 * USEC_PER_SEC };
+const struct step_kind step_demote = { .stages = demote_stages,
+                                       .limit = 60 * USEC_PER_SEC,
+                                       .is_patient = true };
 
 /* --- checkpoint */
 
@@ -133,7 +136,8 @@ static enum progress checkpoint_check(struct agent *a, struct step *s)
 static step_stage *const checkpoint_stages[] = { checkpoint_check, NULL };
 
 const struct step_kind step_checkpoint = { .stages = checkpoint_stages,
-                                           .limit = 60 * USEC_PER_SEC };
+                                           .limit = 60 * USEC_PER_SEC,
+                                           .is_patient = true };
 
 /* --- bootstrap */
 
@@ -189,4 +193,6 @@ static step_stage *const bootstrap_stages[] = {
         NULL,
 };
 
-const struct step_kind step_bootstrap = { .stages = bootstrap_stages, .limit = 600 * USEC_PER_SEC };
+const struct step_kind step_bootstrap = { .stages = bootstrap_stages,
+                                          .limit = 600 * USEC_PER_SEC,
+                                          .is_patient = true };

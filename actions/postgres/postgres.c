@@ -225,6 +225,7 @@ const struct database postgres = {
         .position = server_position,
         .find_upstream = server_find_upstream,
         .trouble = server_trouble,
+        .does_long_work = recovery_does_long_work,
         .describe = server_describe,
 
         .signals = { [CLOSE_FAST] = SIGINT, [CLOSE_IMMEDIATE] = SIGQUIT },

@@ -42,7 +42,7 @@ enum progress stage_ask(struct agent *a, struct step *s, struct session *session
                 n->query_error = 0;
         }
         if (!n->answered && !n->asking) {
-                usec_t left = instant_until(step_deadline(a, s), clock_now());
+                usec_t left = instant_until(s->deadline, clock_now());
 
                 session_ensure(session);
                 n->asking = session_query(session, sql, left, on_answer, a) == 0;

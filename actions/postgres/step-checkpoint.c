@@ -65,5 +65,6 @@ static step_stage *const checkpoint_stages[] = { checkpoint_look, checkpoint_ask
 
 const struct step_kind step_checkpoint = {
         .stages = checkpoint_stages,
-        .limit = CHECKPOINT_LIMIT,
+        .limit = 60 * USEC_PER_SEC,
+        .is_patient = true,
 };

@@ -77,4 +77,5 @@ static step_stage *const recover_stages[] = {
 const struct step_kind step_recover = {
         .stages = recover_stages,
         .limit = RECOVER_LIMIT,
+        .is_patient = true,
 };

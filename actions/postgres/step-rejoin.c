@@ -1,7 +1,6 @@
 /* Making a streaming standby of whatever is there, and making a cluster in the first place. */
 #include <signal.h>
 #include <stdio.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "actions/postgres/jobs/base/base.h"
@@ -12,7 +11,7 @@ enum {
         CROSSED_MAX = 3, /* servers of others that are closed in one step */
 };
 
-#define REJOIN_LIMIT (3600 * USEC_PER_SEC)
+#define REJOIN_LIMIT (600 * USEC_PER_SEC)
 #define CHECK_INTERVAL USEC_PER_SEC
 #define PATIENCE (30 * USEC_PER_SEC) /* for a rejoined server to stream, before it is cloned */
 
@@ -237,7 +236,9 @@ static bool patience_is_over(const struct agent *a, struct step *s, struct insta
                 s->notes->moved = now;
         }
         s->notes->details.stuck = instant_reached(instant_after(s->notes->moved, quick), now);
-        return instant_reached(instant_after(s->notes->moved, PATIENCE), now);
+        /* One record can take long. With an archive, the work may be that of fetching the same file again and again. */
+        return instant_reached(instant_after(s->notes->moved, PATIENCE), now) &&
+               (a->server->view.has_archive || instant_reached(instant_after(a->moved, PATIENCE), now));
 }
 
 static enum progress rejoin_wait(struct agent *a, struct step *s)
@@ -263,16 +264,6 @@ static enum progress rejoin_tidy(struct agent *a, struct step *s)
         return stage_work(a, s, work_tidy);
 }
 
-/* A rewind that is cut off leaves nothing that starts. */
-static bool is_rewinding(const struct agent *a)
-{
-        char path[PATH_SIZE + 32];
-        struct stat st;
-
-        snprintf(path, sizeof(path), "%s/" WORK_REWIND_MARK, a->settings.state_dir);
-        return a->step->worker && stat(path, &st) == 0;
-}
-
 static enum progress rejoin_adopt(struct agent *a, struct step *s)
 {
         return s->type == FAILOVER_STEP_BOOTSTRAP ? stage_starters(a, s) : STEP_NEXT;
@@ -287,7 +278,7 @@ static step_stage *const rejoin_stages[] = {
 const struct step_kind step_rejoin = {
         .stages = rejoin_stages,
         .limit = REJOIN_LIMIT,
-        .is_at_risk = is_rewinding,
+        .is_patient = true,
 };
 
 /* --- clone */
@@ -346,6 +337,7 @@ static step_stage *const clone_stages[] = {
 const struct step_kind step_clone = {
         .stages = clone_stages,
         .limit = REJOIN_LIMIT,
+        .is_patient = true,
 };
 
 /* --- bootstrap */
@@ -384,6 +376,7 @@ static step_stage *const bootstrap_stages[] = {
 const struct step_kind step_bootstrap = {
         .stages = bootstrap_stages,
         .limit = 600 * USEC_PER_SEC,
+        .is_patient = true,
 };
 
 static enum progress end_recovery(struct agent *a, struct step *s)
@@ -398,4 +391,5 @@ static step_stage *const recovered_stages[] = {
 const struct step_kind step_adopt_recovered = {
         .stages = recovered_stages,
         .limit = REJOIN_LIMIT,
+        .is_patient = true,
 };

@@ -161,4 +161,5 @@ static step_stage *const demote_stages[] = { demote_ask, demote_close, demote_ve
 const struct step_kind step_demote = {
         .stages = demote_stages,
         .limit = 60 * USEC_PER_SEC,
+        .is_patient = true,
 };

@@ -56,10 +56,11 @@ static void reply_progress(const struct api *a, struct http_request *r, int stat
                 if (!(drain.spared & UINT64_C(1) << i))
                         (void)json_array_append_new(services, service_json(a, i, now));
         api_reply_json(r, status,
-                       json_pack("{s:o, s:s, s:b, s:o, s:o}", "number", api_json_u64(drain.id),
+                       json_pack("{s:o, s:s, s:b, s:b, s:o, s:o}", "number", api_json_u64(drain.id),
                                  "drain", drain_name(drain.drain), "settled", drain.is_settled,
-                                 "node", api_json_string(api_member_name(a, a->conf->self)),
-                                 "services", services));
+                                 "flushing", drain.is_flushing, "node",
+                                 api_json_string(api_member_name(a, a->conf->self)), "services",
+                                 services));
 }
 
 static void on_begun(struct call *c, const struct node_effect *answer)
@@ -112,7 +113,7 @@ static bool take_services(const struct api *a, struct http_request *r, const cha
 
 static void begin(struct api *a, struct http_request *r, const struct form *form)
 {
-        const char *stop = form_value(form, "stop");
+        const char *stop = form_value(form, "stop"), *patient = form_value(form, "patient");
         struct node_order order = { .type = NODE_ORDER_DRAIN,
                                     .drain = FAILOVER_DRAIN_MOVE,
                                     .length = WITHIN_DEFAULT };
@@ -123,6 +124,7 @@ static void begin(struct api *a, struct http_request *r, const struct form *form
                 return;
         if (stop && strcmp(stop, "true") == 0)
                 order.drain = FAILOVER_DRAIN_STOP;
+        order.is_patient = patient && strcmp(patient, "true") == 0;
         c = call_new(a, r, on_begun, NULL, NULL);
         if (c && !call_started(c, engine_order(a->engine, &order, call_answered, c)))
                 on_begun(c, &(struct node_effect){ .outcome = NODE_OVERLOADED });

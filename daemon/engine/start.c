@@ -137,6 +137,7 @@ static void configure_service(const struct conf *conf, const struct conf_service
                 .self = conf->self,
                 .n_members = (unsigned)s->n_members,
                 .has_database = s->database != NULL,
+                .watches_progress = s->database && conf_database_is_ours(s->database),
                 .is_replaceable = conf_service_postgres(s) != NULL,
                 .observes = s->observer != NULL,
                 .has_address = true, /* the executor knows which, and one may come while we run */

@@ -45,8 +45,10 @@ static bool is_letting_go(const struct executor *x)
 /* Stopping, and without an engine: ends the loop when nobody is waited for any more. */
 static void stop_if_done(struct executor *x)
 {
-        if (x->is_shutdown)
+        if (x->is_shutdown) {
                 shutdown_close(x);
+                systemd_notify("EXTEND_TIMEOUT_USEC=10000000"); /* the agents end a shutdown that hangs */
+        }
         if (!is_letting_go(x))
                 (void)event_base_loopbreak(x->base); /* fails only without a loop */
         else

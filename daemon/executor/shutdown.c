@@ -7,8 +7,9 @@
 #include "daemon/executor/agent/steps.h"
 #include "daemon/executor/grip.h"
 #include "daemon/executor/internal.h"
+#include "election/base/steps.h"
 
-/* the agent makes it an immediate shutdown after half of that */
+/* for an agent that does not watch the progress of the shutdown */
 #define CLOSE_LIMIT (60 * USEC_PER_SEC)
 
 /* An agent refuses what is older than anything it has seen, also before our start. */
@@ -25,12 +26,13 @@ static void close_agents(struct service *s)
 {
         for (size_t i = 0; i < s->n_agents; i++) {
                 struct agent *a = s->agents[i];
+                usec_t limit = conf_database_is_ours(a->conf) ? STEP_UNLIMITED : CLOSE_LIMIT;
 
                 if (!a->database.is_running)
                         continue;
                 log_event(&(struct log_fields){ .service = s->conf->name },
                           "the machine is shutting down: stopping the database");
-                agent_demote(a, "fast", newest_epoch(a), instant_after(clock_now(), CLOSE_LIMIT));
+                agent_demote(a, "fast", newest_epoch(a), instant_after(clock_now(), limit));
         }
 }
 

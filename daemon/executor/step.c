@@ -83,7 +83,7 @@ static void run_address_step(struct service *s, const struct request *q)
 }
 
 /*
- * Our own agents see for themselves whether a recovery goes on, and have a day for it. Who else opens a server has to
+ * Our own agents see for themselves whether a recovery goes on. Who else opens a server has to
  * end: nobody is served meanwhile, and others could take over.
  */
 static struct instant deadline_for(const struct agent *a, const struct request *q)

@@ -6,6 +6,11 @@
 
 #include <stdbool.h>
 
+#include "election/base/time.h"
+
+/* The time for a step whose agent ends it when it stops advancing. The protocol has no "for ever". */
+#define STEP_UNLIMITED (USEC_PER_SEC * 3600 * 24 * 365)
+
 enum failover_step {
         FAILOVER_STEP_NONE,
         FAILOVER_STEP_PROMOTE,

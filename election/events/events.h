@@ -72,6 +72,7 @@ struct node_order {
         uint64_t due; /* of a switchover, by the wall clock; 0: now */
         enum failover_drain drain;
         uint64_t spared; /* a bit for each service */
+        bool is_patient; /* a database that advances with its last checkpoints gets more than @length */
         usec_t length;
 };
 

@@ -17,6 +17,13 @@
 #define REJOIN_QUIET (10 * USEC_PER_SEC) /* how long a rejoin is no matter for complaint */
 #define REJOIN_FAILURES 2 /* in a row, after which it is */
 
+/* Nothing is in a hurry here, except a failover and the shutdown of a database that may accept writes. */
+static bool may_take_long(const struct failover *f, const struct failover_view *v, enum failover_step step)
+{
+        return step != FAILOVER_STEP_FREEZE && step != FAILOVER_STEP_POSITION &&
+               (step != FAILOVER_STEP_DEMOTE || !intruder_is_own(v, own_report(f, v)));
+}
+
 void care_run(struct failover *f, const struct failover_view *v, enum failover_step step, usec_t limit, node_id peer)
 {
         assert(step != FAILOVER_STEP_PROMOTE && step != FAILOVER_STEP_RESTART && step != FAILOVER_STEP_ADDRESS_ADD); /* L11 */
@@ -27,6 +34,8 @@ void care_run(struct failover *f, const struct failover_view *v, enum failover_s
         f->repair.epoch = v->epoch;
         f->repair.peer = peer;
         f->repair.began = v->now;
+        if (f->config.watches_progress && may_take_long(f, v, step))
+                limit = STEP_UNLIMITED;
         f->repair.step = failover_run(f, step, instant_after(v->now, limit), peer);
 }
 
@@ -149,7 +158,7 @@ static void prepare_candidate(struct failover *f, const struct failover_view *v)
                         return;
                 }
                 f->candidacy.started_round = v->freed;
-                care_run(f, v, FAILOVER_STEP_START, FAILOVER_RECOVERY_LIMIT, NODE_NOBODY);
+                care_run(f, v, FAILOVER_STEP_START, FAILOVER_CLONE_LIMIT, NODE_NOBODY);
                 return;
         }
         if (own->database == FAILOVER_DATABASE_RUNNING && f->stream.frozen_epoch != v->epoch)
@@ -238,7 +247,7 @@ static void close_for_upgrade(struct failover *f, const struct failover_view *v)
         f->effects[f->n_effects - 1].mode = FAILOVER_MODE_FAST;
 }
 
-/* Short at first, in case the attempt hangs. It grows so that the clone of a large database can finish. */
+/* For an agent that may not notice a hang: short at first, and growing so that a large clone can finish. */
 static usec_t rejoin_limit(const struct failover *f, const struct failover_view *v)
 {
         usec_t limit = 2 * f->repair.longest;

@@ -8,8 +8,8 @@
 #define FAILOVER_STEP_LIMIT (60 * USEC_PER_SEC) /* of a clean stop */
 /* of one that saves nothing; then the executor kills */
 #define FAILOVER_HARD_STOP_LIMIT (10 * USEC_PER_SEC)
-/* Of a promotion, restart or start: whether recovery goes on, only the hands can see, and give up if not. */
-#define FAILOVER_RECOVERY_LIMIT (USEC_PER_SEC * 3600 * 24)
+/* Of a promotion or restart: whether recovery goes on, only the hands can see, and give up if not. */
+#define FAILOVER_RECOVERY_LIMIT STEP_UNLIMITED
 #define FAILOVER_ADDRESS_LIMIT (2 * USEC_PER_SEC) /* of one change of addresses */
 #define FAILOVER_FREEZE_LIMIT (2 * USEC_PER_SEC)
 #define FAILOVER_REJOIN_LIMIT (600 * USEC_PER_SEC) /* a rewind, or a copy of a small database */

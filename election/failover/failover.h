@@ -295,6 +295,7 @@ struct failover_view {
         enum failover_drain drain; /* of this node */
         uint64_t drain_id; /* tells it from the one before */
         struct instant drain_until; /* all should be closed by then */
+        bool drain_is_patient; /* that is put off while failover_is_flushing() */
         struct failover_order order;
         struct failover_report reports[MEMBERS_MAX + 1]; /* by node; own one included */
 };
@@ -397,6 +398,7 @@ struct failover_config {
         const char *names[MEMBERS_MAX + 1]; /* by node; borrowed for as long as the service lives */
         bool observes; /* a database that elects for itself, and is not ours: see observed.c */
         bool has_database;
+        bool watches_progress; /* its agent ends long work that hangs, so that needs no deadline */
         bool is_replaceable; /* its agent can adopt a database for a service that has had one */
         bool has_address;
         usec_t ttl;
@@ -458,6 +460,9 @@ bool failover_hands_over(const struct failover *f);
 enum failover_cause failover_yielded(const struct failover *f);
 /* Why a master that is drained stays where it is; empty if it does not, or that is not known yet. */
 const char *failover_stays(const struct failover *f);
+
+/* Whether a stop waits for the database's checkpoint or shutdown, for as long as that advances. */
+bool failover_is_flushing(const struct failover *f);
 /* For whom a candidate or a new holder waits, and why; empty if it does not. */
 const char *failover_waits(const struct failover *f);
 /* Why this node is no candidate for a while (CONDITION_BARRED), or empty. */

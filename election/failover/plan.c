@@ -3,6 +3,8 @@
 
 #include "election/failover/failover-internal.h"
 
+static const enum failover_step demotion[] = { FAILOVER_STEP_ADDRESS_REMOVE, FAILOVER_STEP_DEMOTE };
+
 static bool opens(enum failover_step step)
 {
         return step == FAILOVER_STEP_PROMOTE || step == FAILOVER_STEP_RESTART;
@@ -38,6 +40,17 @@ static struct instant deadline_of(const struct failover *f, const struct failove
         return f->plan.demote_mode == FAILOVER_MODE_FAST ? v->drain_until : instant_earlier(limit, v->drain_until);
 }
 
+static bool is_watched_checkpoint(const struct failover *f, enum failover_step step)
+{
+        return f->config.watches_progress && !f->plan.is_urgent &&
+               (step == FAILOVER_STEP_CHECKPOINT || (step == FAILOVER_STEP_DEMOTE && f->plan.demote_mode == FAILOVER_MODE_FAST));
+}
+
+bool failover_is_flushing(const struct failover *f)
+{
+        return f->plan.step != 0 && f->plan.is_flushing;
+}
+
 void plan_run_step(struct failover *f, const struct failover_view *v)
 {
         enum failover_step step = f->plan.steps[f->plan.current];
@@ -45,6 +58,10 @@ void plan_run_step(struct failover *f, const struct failover_view *v)
 
         assert(f->plan.current < f->plan.n);
         assert(!opens(step) || !f->change.leads); /* a standby cluster takes no writes */
+        f->plan.is_due_again = false;
+        f->plan.is_flushing = is_watched_checkpoint(f, step) && is_stopping(f, v) && v->drain_is_patient;
+        if (f->plan.is_flushing || (is_watched_checkpoint(f, step) && f->restart.stage == RESTART_CLOSING))
+                deadline = instant_after(v->now, STEP_UNLIMITED);
         f->plan.step = failover_run(f, step, deadline, f->handover.target);
         f->effects[f->n_effects - 1].mode = f->plan.demote_mode;
 }
@@ -53,7 +70,7 @@ void plan_start(struct failover *f, const struct failover_view *v, const enum fa
                 unsigned n)
 {
         plan_drop(f);
-        f->plan = (struct failover_plan){ .demote_mode = f->plan.demote_mode };
+        f->plan = (struct failover_plan){ .demote_mode = f->plan.demote_mode, .is_urgent = steps == demotion };
         for (unsigned i = 0; i < n; i++) {
                 if (!is_needed(f, steps[i]))
                         continue;
@@ -82,7 +99,7 @@ void plan_drop(struct failover *f)
         if (f->plan.step != 0)
                 failover_add(f, FAILOVER_CANCEL)->id = f->plan.step;
         f->plan.step = 0;
-        f->plan.is_done = false;
+        f->plan.is_done = f->plan.is_due_again = false;
         f->plan.n = 0;
 }
 
@@ -158,10 +175,7 @@ void plan_handover(struct failover *f, const struct failover_view *v)
 
 void plan_demotion(struct failover *f, const struct failover_view *v, enum failover_mode mode)
 {
-        static const enum failover_step steps[] = { FAILOVER_STEP_ADDRESS_REMOVE,
-                                                    FAILOVER_STEP_DEMOTE };
-
         f->plan.demote_mode = mode;
         f->handover.target = NODE_NOBODY; /* of a hand-over that came to nothing */
-        plan_start(f, v, steps, 2);
+        plan_start(f, v, demotion, 2);
 }

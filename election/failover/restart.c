@@ -110,7 +110,7 @@ static void start(struct failover *f, const struct failover_view *v)
         if (v->lease == FAILOVER_LEASE_THEIRS)
                 care_run(f, v, FAILOVER_STEP_REJOIN, FAILOVER_REJOIN_LIMIT, v->holder);
         else
-                care_run(f, v, FAILOVER_STEP_START, FAILOVER_RECOVERY_LIMIT, NODE_NOBODY);
+                care_run(f, v, FAILOVER_STEP_START, FAILOVER_CLONE_LIMIT, NODE_NOBODY);
 }
 
 static void close_standby(struct failover *f, const struct failover_view *v)
@@ -152,7 +152,8 @@ void restart_begin(struct failover *f, const struct failover_view *v)
         if (!serves)
                 return;
         f->effects[f->n_effects - 1].for_restart = true;
-        f->effects[f->n_effects - 1].deadline = instant_after(v->now, FAILOVER_CHECKPOINT_LIMIT);
+        f->effects[f->n_effects - 1].deadline = instant_after(
+                v->now, f->config.watches_progress ? STEP_UNLIMITED : FAILOVER_CHECKPOINT_LIMIT);
 }
 
 void restart_close(struct failover *f, const struct failover_view *v)

@@ -30,6 +30,9 @@ struct failover_plan {
         unsigned current;
         uint64_t step; /* id of the running one, or 0 */
         bool is_done;
+        bool is_urgent; /* a demotion after a failure */
+        bool is_flushing; /* the running one is part of a stop, and has no time limit */
+        bool is_due_again; /* the current one has failed, and is repeated at the state's deadline */
         enum failover_mode demote_mode; /* chosen before the plan starts */
 };
 

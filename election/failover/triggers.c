@@ -273,6 +273,12 @@ static bool look_at_clock(struct failover *f, const struct failover_view *v)
 {
         if (!instant_reached(f->deadline, v->now))
                 return false;
+        if (f->plan.is_due_again || failover_is_flushing(f)) {
+                set_deadline(f, v, STEP_UNLIMITED);
+                if (f->plan.is_due_again)
+                        plan_run_step(f, v);
+                return false;
+        }
         if (f->state == FAILOVER_SWITCHING)
                 return look_at_late_handover(f, v);
         return happen(f, v, must_keep_restarting(f, v) ? MASTER_DATABASE_RESTARTABLE : MASTER_TIMED_OUT, "");
@@ -353,7 +359,7 @@ static void look(struct failover *f, const struct failover_view *v)
 static void handover_step_ended(struct failover *f, const struct failover_event *event,
                                 const struct failover_view *v, enum failover_step step)
 {
-        bool had_own_time = step == FAILOVER_STEP_CHECKPOINT || failover_step_is_hook(step);
+        bool had_own_time = step == FAILOVER_STEP_CHECKPOINT || failover_step_is_hook(step) || f->plan.is_flushing;
 
         assert(f->state == FAILOVER_SWITCHING);
         if (had_own_time && is_stopping(f, v))
@@ -385,6 +391,15 @@ static bool may_fail(const struct failover_view *v, enum failover_step step)
 static bool may_veto(const struct failover *f, const struct failover_view *v)
 {
         return health_is_good(f, v) && !is_stopping(f, v) && !order_forces(v, f->handover.target);
+}
+
+/* Its progress may be invisible, or the agent have died. To close the server would only make it begin again. */
+static bool recovers_alone(const struct failover *f, const struct failover_view *v, enum failover_step step)
+{
+        node_id other;
+
+        return f->config.watches_progress && step_specs[step].starts_server && v->drain != FAILOVER_DRAIN_STOP &&
+               own_report(f, v)->database == FAILOVER_DATABASE_STARTING && !rank_finds_other(f, v, &other);
 }
 
 static void step_ended(struct failover *f, const struct failover_event *event,
@@ -430,7 +445,8 @@ static void step_ended(struct failover *f, const struct failover_event *event,
                 hooks_bar(f, v, event->text ? event->text : "");
         if (!ok && !may_fail(v, step)) {
                 f->plan.step = 0;
-                if (must_keep_restarting(f, v))
+                f->plan.is_due_again = recovers_alone(f, v, step);
+                if (f->plan.is_due_again || must_keep_restarting(f, v))
                         set_deadline(f, v, FAILOVER_FENCE_RETRY);
                 else
                         (void)happen(f, v, MASTER_STEPS_FAILED, event->text ? event->text : "");

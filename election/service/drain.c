@@ -24,6 +24,7 @@ void service_drain_begin(struct service_node *n, const struct node_event *event)
 {
         n->drain.id++;
         n->drain.spared = event->order.spared;
+        n->drain.reserve = event->order.is_patient ? event->order.length / 2 : 0;
         n->drain.began = n->now;
         n->drain.until = instant_after(n->now, event->order.length);
         n->drain.ends_at = instant_after(n->drain.until, NOT_STOPPED);
@@ -92,10 +93,23 @@ static bool is_settled(const struct service_node *n, const struct node_service *
         return false;
 }
 
+static bool is_flushing(const struct service_node *n)
+{
+        for (size_t i = 0; i < n->config.n_services; i++)
+                if (n->services[i].failover && failover_is_flushing(n->services[i].failover))
+                        return true;
+        return false;
+}
+
 bool service_drain_look(struct service_node *n)
 {
         if (n->drain.drain == FAILOVER_DRAIN_NONE)
                 return false;
+        if (is_flushing(n)) {
+                n->drain.until = instant_later(n->drain.until,
+                                               instant_after(n->now, n->drain.reserve));
+                n->drain.ends_at = instant_after(n->drain.until, NOT_STOPPED);
+        }
         if (instant_reached(n->drain.ends_at, n->now)) {
                 change(n, FAILOVER_DRAIN_NONE);
                 return false;
@@ -123,6 +137,7 @@ struct node_drain_view service_drain_view(const struct service_node *n)
 {
         return (struct node_drain_view){ .drain = n->drain.drain,
                                          .spared = n->drain.spared,
+                                         .is_flushing = is_flushing(n),
                                          .id = n->drain.id,
                                          .is_settled = n->drain.is_settled };
 }

@@ -159,6 +159,7 @@ struct node_service {
 struct node_drain {
         enum failover_drain drain;
         uint64_t spared;
+        usec_t reserve; /* that is left when the databases have flushed; 0: they get no extra time */
         uint64_t id;
         struct instant began;
         struct instant until; /* all should be closed by then */

@@ -39,6 +39,7 @@ void service_refresh(struct service_node *n, size_t service)
         v->drain = service_drain_of(n, service);
         v->drain_id = n->drain.id;
         v->drain_until = n->drain.until;
+        v->drain_is_patient = n->drain.reserve > 0;
         v->deposed = service_is_deposed(n, s);
         v->lease = service_lease_state(n, service);
         v->is_of_other_boot = service_lease_is_of_other_boot(n, l);

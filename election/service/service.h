@@ -82,6 +82,7 @@ struct node_service_view {
 struct node_drain_view {
         enum failover_drain drain; /* as it is now: it ends by itself */
         uint64_t spared;
+        bool is_flushing; /* its end is being put off for a database */
         uint64_t id; /* grows with each; 0: there was none */
         bool is_settled; /* all that can be given away is */
 };

@@ -69,8 +69,9 @@ static void go_further(struct agent *a)
 {
         struct closing *c = &a->closing;
         struct instant now = clock_now();
+        usec_t idle = instant_until(now, a->moved);
 
-        if (c->mode < CLOSE_KILL && (a->watch.stopped || instant_reached(c->kill_at, now))) {
+        if (c->mode < CLOSE_KILL && (a->watch.stopped || idle > c->patience / 5 * 4 || instant_reached(c->kill_at, now))) {
                 carry_out(a, CLOSE_KILL);
                 return;
         }
@@ -78,7 +79,7 @@ static void go_further(struct agent *a)
                 watch_kill(a);
                 return;
         }
-        if (c->mode == CLOSE_FAST && instant_reached(c->immediate_at, now)) {
+        if (c->mode == CLOSE_FAST && (idle > c->patience / 2 || instant_reached(c->immediate_at, now))) {
                 carry_out(a, CLOSE_IMMEDIATE);
                 return;
         }
@@ -136,6 +137,7 @@ void closing_begin(struct agent *a, enum close_mode mode, struct instant immedia
         c->begun = clock_now();
         c->immediate_at = immediate_at;
         c->kill_at = kill_at;
+        c->patience = USEC_INFINITY;
         snprintf(c->reason, sizeof(c->reason), "%s", reason);
         watch_look(a);
         c->was_alive = a->watch.state != WATCH_NONE;

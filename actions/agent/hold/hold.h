@@ -105,6 +105,7 @@ struct closing {
         enum close_mode mode; /* what was sent last */
         struct instant immediate_at;
         struct instant kill_at;
+        usec_t patience; /* it goes further before those, so as to end within this time without progress */
         struct instant begun;
         struct loop_timer timer;
         struct process *command;

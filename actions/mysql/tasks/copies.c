@@ -23,7 +23,7 @@ static bool is_due(const struct agent *a)
 
 const struct task_kind copies_task = {
         .job = work_send,
-        .limit = USEC_PER_SEC * 3600 * 24, /* the member that waits for it gives up earlier */
+        .limit = USEC_INFINITY, /* it ends when the member that waits for it gives up */
         .watch = watch,
         .is_due = is_due,
         .on_done = on_sent,

@@ -12,13 +12,10 @@
 #include "system/proc.h"
 
 enum {
-        /* in WORK_WINDOW, to count as progress: one that only looks for more WAL does less */
-        WORK_MIN = 25,
         WAL_NAME = 24, /* characters in the name of a segment */
 };
 
 #define LOOK_INTERVAL (250 * USEC_PER_MSEC)
-#define WORK_WINDOW (5 * USEC_PER_SEC)
 #define STANDS_STILL (10 * USEC_PER_SEC)
 #define COMMAND_LIMIT (5 * USEC_PER_SEC) /* of a restore_command that a promotion waits for */
 #define TELL_FIRST (5 * USEC_PER_SEC)
@@ -26,22 +23,21 @@ enum {
 
 /* --- How far it is */
 
-/* The process that recovers, and what it and the one that writes its checkpoints have done. */
-static pid_t find_process(const struct agent *a, uint64_t *ret_work)
+static pid_t find_process(const struct agent *a)
 {
-        pid_t pids[CLUSTER_PROCESSES_MAX], found = 0;
+        pid_t pids[CLUSTER_PROCESSES_MAX];
         int n = cluster_processes(&postgres_signs, a->watch.data_dir, pids);
 
-        *ret_work = 0;
-        for (int i = 0; i < n; i++) {
-                bool recovers = title_is(pids[i], "startup");
+        for (int i = 0; i < n; i++)
+                if (title_is(pids[i], "startup"))
+                        return pids[i];
+        return 0;
+}
 
-                if (recovers)
-                        found = pids[i];
-                if (recovers || title_is(pids[i], "checkpointer"))
-                        *ret_work += proc_work(pids[i]);
-        }
-        return found;
+bool recovery_does_long_work(const struct agent *a, pid_t pid)
+{
+        return proc_parent(pid) == a->watch.pid &&
+               (title_is(pid, "startup") || title_is(pid, "checkpointer"));
 }
 
 /* Takes the segment of "recovering 00…" or "waiting for 00…". Returns whether it is a later one. */
@@ -55,17 +51,6 @@ static bool take_segment(struct recovery *r, const char *doing)
                 return false;
         snprintf(r->segment, sizeof(r->segment), "%.*s", (int)WAL_NAME, name);
         return true;
-}
-
-static bool has_worked(struct recovery *r, uint64_t work, struct instant now)
-{
-        bool enough = work >= r->work + WORK_MIN;
-
-        if (!instant_reached(instant_after(r->work_since, WORK_WINDOW), now))
-                return false;
-        r->work = work;
-        r->work_since = now;
-        return enough;
 }
 
 /* A standby asks its archive for more from time to time, so only one that does not return is seen twice. */
@@ -117,7 +102,6 @@ static void begin(struct agent *a, struct instant now)
         *r = (struct recovery){
                 .since = now,
                 .looked = now,
-                .work_since = now,
                 .command_since = now,
                 .tell_at = instant_after(now, TELL_FIRST),
                 .text = "recovery has begun",
@@ -140,7 +124,6 @@ void recovery_begin_promotion(struct agent *a)
 void recovery_forget(struct agent *a)
 {
         a->server->recovery = (struct recovery){ 0 };
-        a->moved = INSTANT_NEVER;
 }
 
 /* A standby that runs and receives is well, whatever its recovery does. */
@@ -159,9 +142,7 @@ void recovery_look(struct agent *a)
         struct instant now = clock_now();
         struct recovery *r = &a->server->recovery;
         char doing[TEXT_SIZE] = "";
-        uint64_t work;
         pid_t process;
-        bool moves;
 
         if (!is_of_interest(a)) {
                 recovery_forget(a);
@@ -173,12 +154,12 @@ void recovery_look(struct agent *a)
         if (!instant_reached(instant_after(r->looked, LOOK_INTERVAL), now))
                 return;
         r->looked = now;
-        process = find_process(a, &work);
+        process = find_process(a);
         if (process > 0)
                 title_recovery(process, doing, sizeof(doing));
         look_at_command(r, process, now);
-        moves = take_segment(r, doing);
-        if (has_worked(r, work, now) || moves) /* both remember what they have seen */
+        headway_look(a);
+        if (take_segment(r, doing))
                 a->moved = now;
         describe(a, r, now);
         if (a->promoting || !a->server->view.known)

@@ -113,7 +113,7 @@ static bool is_trial_due(const struct agent *a)
         bool has_database = a->watch.state == WATCH_ALIVE ? !a->watch.foreign
                                                           : a->server->directory.has_control;
 
-        return a->locked && has_database && !a->step &&
+        return a->locked && has_database && !a->step && a->inherited_job == 0 &&
                (current_needs_trial(s) || (s->proposed.revision != 0 && !s->proposed.is_judged));
 }
 

@@ -170,8 +170,6 @@ struct recovery {
         struct instant since; /* it is looked at; NEVER: there is no need to */
         struct instant looked;
         char segment[32]; /* of WAL where it is */
-        uint64_t work; /* that was done at work_since */
-        struct instant work_since;
         pid_t command; /* restore_command, if that runs */
         struct instant command_since;
         char text[TEXT_SIZE];
@@ -182,6 +180,7 @@ struct recovery {
 /* Looks at a server that starts or is promoted, a few times a second however often it is called. */
 void recovery_look(struct agent *a);
 void recovery_begin_promotion(struct agent *a);
+bool recovery_does_long_work(const struct agent *a, pid_t pid);
 /* Whether nothing has moved for so long that a server which starts misses something. */
 bool recovery_stands_still(const struct agent *a);
 /* Whether restore_command has run for so long that nothing more is expected of it. */

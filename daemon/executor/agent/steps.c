@@ -6,8 +6,10 @@
 
 #include "daemon/base/journal.h"
 #include "daemon/executor/internal.h"
+#include "system/clock.h"
 
 #define ANSWER_GRACE USEC_PER_SEC /* how long after its deadline an agent may still answer */
+#define SEND_LIMIT (60 * USEC_PER_SEC) /* without an agent, nobody watches the progress of a step */
 
 void steps_answer(struct service *s, const struct step *step, const char *error, usec_t took)
 {
@@ -48,6 +50,7 @@ void steps_add(struct steps *q, const struct step *step, json_t *args)
         assert(q->n < STEPS_MAX);
         q->n++;
         *added = *step;
+        added->send_by = instant_earlier(step->deadline, instant_after(clock_now(), SEND_LIMIT));
         added->message = json_pack("{s:s, s:I, s:I, s:s, s:I, s:o}", "type", "run", "id",
                                    (json_int_t)step->id, "epoch", (json_int_t)step->epoch, "step",
                                    step->name, "deadline", (json_int_t)step->deadline.usec, "args",
@@ -165,9 +168,10 @@ void steps_check(struct steps *q, struct instant now)
 
         while (i < q->n) {
                 struct step *step = &q->list[i];
-                usec_t grace = step->is_sent ? ANSWER_GRACE : 0;
+                struct instant late = step->is_sent ? instant_after(step->deadline, ANSWER_GRACE)
+                                                    : step->send_by;
 
-                if (instant_reached(instant_after(step->deadline, grace), now))
+                if (instant_reached(late, now))
                         fail(q, step,
                              step->is_sent ? "the agent did not answer in time"
                                            : "the agent is not running");

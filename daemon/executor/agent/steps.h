@@ -23,6 +23,7 @@ struct step {
         uint64_t epoch;
         const char *name; /* of a table, or a literal */
         struct instant deadline;
+        struct instant send_by;
         bool may_write; /* the database may accept writes once the agent has it */
         json_t *message; /* until it is sent to the agent */
         bool is_sent;

@@ -6,6 +6,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <systemd/sd-daemon.h>
 
 #include "daemon/failoverctl/ctl.h"
 #include "daemon/failoverctl/machine/manager.h"
@@ -163,6 +164,16 @@ static enum ctl_exit print_end(const struct draining *d, const json_t *answer)
         return exit_status;
 }
 
+/* While a database advances with its checkpoint, our time begins anew, and so does the service manager's. */
+static void extend(struct draining *d)
+{
+        if (d->c->options.timeout || elapsed(d) < USEC_PER_SEC)
+                return;
+        d->began = ctl_now();
+        (void)sd_notifyf(0, "EXTEND_TIMEOUT_USEC=%" PRIu64,
+                         d->timeout + d->timeout / 4); /* there may be none */
+}
+
 static enum ctl_exit follow(struct draining *d)
 {
         usec_t settled = 0;
@@ -173,6 +184,8 @@ static enum ctl_exit follow(struct draining *d)
                 bool ends;
 
                 ask_here(d, CTL_GET, "/v1/drain", &a);
+                if (bool_at(a.body, "flushing"))
+                        extend(d);
                 ends = true;
                 if (a.status != 200)
                         exit_status = ctl_complain(d->c, &a);
@@ -203,6 +216,8 @@ static enum ctl_exit drain(struct draining *d)
         (void)snprintf(url, sizeof(url), "/v1/drain?within_ms=%" PRIu64 "%s",
                        (d->timeout - d->timeout / 10) / USEC_PER_MSEC,
                        d->is_stop ? "&stop=true" : "");
+        if (!d->c->options.timeout)
+                ctl_url_add(url, "patient", "true");
         if (d->only[0])
                 ctl_url_add(url, "services", d->only);
         ask_here(d, CTL_POST, url, &a);

@@ -1,9 +1,11 @@
 """A server undoes the transactions that its master never got, or says why it cannot."""
 
+import os
 import random
 import subprocess
 
 from agents import ask
+from expect import wait_for
 from mysql.servers import CLIENT, has_told, on_both, on_mariadb, on_mysql
 from mysql.steps import evidence_of, fail_over, numbers_in
 
@@ -106,3 +108,20 @@ def test_mysql_has_no_flashback(w):
     two.write_by_hand("SET sql_log_bin = ON; INSERT INTO test.t VALUES (1)")
     agent.send(two.hello(rejoin="flashback"))
     assert "MySQL does not support flashback" in agent.run("rejoin", 1, ok=False, primary=one.member())["error"]
+
+
+@on_mariadb
+def test_flashback_outlasts_its_agent(w):
+    one, a1, two, a2 = w.pair()
+    w.caught_up(one, two)
+    a2.run("freeze", 1)
+    one.sql("INSERT INTO test.t SELECT seq FROM test.seq_100_to_30000", user="root")
+    fail_over(one, a1, two, a2, 2, 3)
+    a1.send(one.hello(rejoin="flashback"))
+    a1.begin("rejoin", 2, primary=two.member())
+    wait_for("the flashback", lambda: os.path.exists(one.data + "/failoverd.flashback") or has_told(a1, "has undone"),
+             poll=0.001)
+    a1.kill()
+    one.start_agent(rejoin="flashback").run("rejoin", 2, primary=two.member())
+    w.caught_up(two, one)
+    assert one.sql("CHECKSUM TABLE test.t") == two.sql("CHECKSUM TABLE test.t")

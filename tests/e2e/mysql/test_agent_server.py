@@ -180,3 +180,16 @@ def test_next_agent_goes_on(w):
     assert node.server() == server
     os.kill(server, signal.SIGKILL)
     agent.wait_status(state="crashed")
+
+
+@databases(long=["mariadb"])
+def test_a_start_may_take_more_than_a_minute_while_the_server_works(w):
+    """As in a recovery, the server lets nobody in while it runs its init_file."""
+    node, agent, _ = w.primary()
+    agent.run("demote", 1, mode="fast")
+    with open(w.dir + "/slow.sql", "w", encoding="ascii") as file:
+        for n in range(35):
+            file.write("SELECT repeat('x', 500000), sleep(2) INTO DUMPFILE '%s/slow-%d';\n" % (w.dir, n))
+    with open(node.options, "a", encoding="ascii") as file:
+        file.write("[mysqld]\ninit_file = %s/slow.sql\n" % w.dir)
+    assert agent.run("restart", 1)["took_usec"] > 70e6

@@ -1,4 +1,5 @@
 """Situations and checks that several tests of the PostgreSQL agent share."""
+import contextlib
 import os
 import shutil
 import subprocess
@@ -22,6 +23,17 @@ def programs_with(w, program, script):
         file.write(script)
     os.chmod(file.name, 0o755)
     return path
+
+
+@contextlib.contextmanager
+def real_time():
+    """A recovery or checkpoint is over in a moment, so the thread that stops it must not wait for the CPU."""
+    with contextlib.suppress(PermissionError):  # in some containers
+        os.sched_setscheduler(0, os.SCHED_FIFO | os.SCHED_RESET_ON_FORK, os.sched_param(1))
+    try:
+        yield
+    finally:
+        os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))
 
 
 def back_up(w, node, *options):

@@ -9,6 +9,7 @@ import pytest
 
 from agents import VERSION, clock
 from expect import LIMIT, wait_for
+from postgres.situations import real_time
 
 # A recovery as if from a very slow disk: it stands still before each of its first WAL files.
 SLOW_FILES = 5
@@ -23,17 +24,6 @@ def process_called(node, name):
             if f.read().startswith(b"postgres: " + name.encode()):
                 return pid
     return None
-
-
-@contextlib.contextmanager
-def real_time():
-    """A recovery is over in a moment, so the thread that stops it must not wait for the CPU."""
-    with contextlib.suppress(PermissionError):  # in some containers
-        os.sched_setscheduler(0, os.SCHED_FIFO | os.SCHED_RESET_ON_FORK, os.sched_param(1))
-    try:
-        yield
-    finally:
-        os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))
 
 
 def stop_recovery(node):

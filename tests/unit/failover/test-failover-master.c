@@ -157,16 +157,19 @@ static struct failover_config config(void)
                                          .report_interval = 300 * USEC_PER_MSEC };
 }
 
-static void setup(struct world *w)
+static void setup_with(struct world *w, struct failover_config c)
 {
-        struct failover_config c = config();
-
         *w = (struct world){ 0 };
         w->view.now = (struct instant){ USEC_PER_SEC };
         w->view.epoch = 10;
         w->view.has_recorded = true;
         w->view.recorded = (struct failover_position){ .system_id = 7, .timeline = 1, .lsn = 5000 };
         w->f = failover_new(&c, w->view.now);
+}
+
+static void setup(struct world *w)
+{
+        setup_with(w, config());
 }
 
 static const struct failover_effect *find(const struct world *w, enum failover_effect_type type)
@@ -187,9 +190,9 @@ static void have_lease(struct world *w)
         w->view.valid_until = (struct instant){ w->view.now.usec + 3 * USEC_PER_SEC };
 }
 
-static void make_master(struct world *w)
+static void make_master_with(struct world *w, struct failover_config c)
 {
-        setup(w);
+        setup_with(w, c);
         w->view.reports[1] = standby(2, 5000);
         w->view.reports[2] = standby(1, 5000);
         have_lease(w);
@@ -198,6 +201,11 @@ static void make_master(struct world *w)
         w->view.reports[1] = primary(20, 5000);
         end_step(w, FAILOVER_STEP_ADDRESS_ADD, true, 0);
         assert_int_equal(failover_state(w->f), FAILOVER_MASTER);
+}
+
+static void make_master(struct world *w)
+{
+        make_master_with(w, config());
 }
 
 static void address_comes_after_the_database(void **state)
@@ -1210,6 +1218,81 @@ static void stop_closes_for_whoever_comes_next_when_the_target_is_lost(void **st
         failover_free(w.f);
 }
 
+static struct failover_config watching(void)
+{
+        struct failover_config c = config();
+
+        c.watches_progress = true;
+        return c;
+}
+
+static bool is_unlimited(const struct world *w, enum failover_step step)
+{
+        assert_non_null(find_step(w, step));
+        return instant_until(find_step(w, step)->deadline, w->view.now) == STEP_UNLIMITED;
+}
+
+static void only_an_agent_that_watches_progress_rejoins_without_a_limit(void **state)
+{
+        struct world w;
+
+        (void)state;
+        for (int watches = 0; watches <= 1; watches++) {
+                setup_with(&w, watches ? watching() : config());
+                w.view.lease = FAILOVER_LEASE_THEIRS;
+                w.view.holder = 2;
+                w.view.reports[1] = standby(NODE_NOBODY, 5000);
+                w.view.reports[2] = primary(w.view.epoch, 5000);
+                look(&w);
+                assert_int_equal(is_unlimited(&w, FAILOVER_STEP_REJOIN), watches);
+                failover_free(w.f);
+        }
+}
+
+static void patient_stop_waits_for_the_shutdown_but_not_beyond_the_lease(void **state)
+{
+        struct world w;
+
+        (void)state;
+        make_master_with(&w, watching());
+        w.view.drain_is_patient = true;
+        drain(&w, FAILOVER_DRAIN_STOP);
+        assert_true(is_unlimited(&w, FAILOVER_STEP_CHECKPOINT));
+        end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 0);
+        end_step(&w, FAILOVER_STEP_ADDRESS_REMOVE, true, 0);
+        assert_true(is_unlimited(&w, FAILOVER_STEP_DEMOTE));
+        wait_for_target(&w, 3600 * USEC_PER_SEC);
+        look(&w);
+        assert_true(failover_is_flushing(w.f));
+        w.view.now = w.view.demote_at;
+        look(&w);
+        end_step(&w, FAILOVER_STEP_ADDRESS_REMOVE, true, 0);
+        assert_false(is_unlimited(&w, FAILOVER_STEP_DEMOTE) || failover_is_flushing(w.f));
+        failover_free(w.f);
+}
+
+static void recovery_of_the_only_server_outlasts_failed_steps(void **state)
+{
+        struct world w;
+
+        (void)state;
+        make_master_with(&w, watching());
+        w.view.reports[1].database = w.view.reports[2].database = FAILOVER_DATABASE_CRASHED;
+        look(&w);
+        w.view.reports[1].database = FAILOVER_DATABASE_STARTING;
+        for (int i = 0; i < 3; i++) {
+                end_step(&w, FAILOVER_STEP_RESTART, false, 0);
+                assert_null(find_step(&w, FAILOVER_STEP_RESTART));
+                wait_for_target(&w, 2 * USEC_PER_SEC);
+                look(&w);
+                assert_int_equal(failover_state(w.f), FAILOVER_RESTARTING);
+        }
+        w.view.reports[1].database = FAILOVER_DATABASE_CRASHED;
+        end_step(&w, FAILOVER_STEP_RESTART, false, 0);
+        assert_int_equal(failover_state(w.f), FAILOVER_DEMOTING);
+        failover_free(w.f);
+}
+
 /* The server was killed in the end: a target that seems to have everything may lack what was written last. */
 static void stop_whose_end_is_not_known_gives_the_lease_to_nobody(void **state)
 {
@@ -1915,6 +1998,9 @@ int main(void)
                 cmocka_unit_test(handover_for_the_addresses_that_was_undone_comes_later_each_time),
                 cmocka_unit_test(database_is_not_closed_for_an_address_that_is_tried_again),
                 cmocka_unit_test(stop_closes_for_whoever_comes_next_when_the_target_is_lost),
+                cmocka_unit_test(only_an_agent_that_watches_progress_rejoins_without_a_limit),
+                cmocka_unit_test(patient_stop_waits_for_the_shutdown_but_not_beyond_the_lease),
+                cmocka_unit_test(recovery_of_the_only_server_outlasts_failed_steps),
                 cmocka_unit_test(stop_whose_end_is_not_known_gives_the_lease_to_nobody),
                 cmocka_unit_test(hard_shutdown_has_little_time_also_during_a_stop),
                 cmocka_unit_test(stop_does_not_wait_for_a_checkpoint_beyond_half_of_its_time),

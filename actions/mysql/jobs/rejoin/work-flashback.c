@@ -220,6 +220,13 @@ static int finish(struct flashback *f)
         return position_arrive(w, f->here);
 }
 
+static int flash_back(struct work *w, void *flashback)
+{
+        (void)w;
+        TRY(undo(flashback));
+        return finish(flashback);
+}
+
 int work_flashback(struct work *w)
 {
         _cleanup_(sql_closep) MYSQL *m = NULL;
@@ -234,8 +241,7 @@ int work_flashback(struct work *w)
         TRY(compare(&f));
         TRY(read_log(&f));
         TRY(clients_end(w, m));
-        TRY(undo(&f));
-        TRY(finish(&f));
+        TRY(lasting_run(w, flash_back, &f));
         work_log("info", "a flashback has undone %" PRIu64 " transactions that %s never received",
                  f.n_begun, w->order.primary.name);
         return 0;

@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -127,6 +128,15 @@ static int begin_backup(struct work *w, int fd_out, struct backup *ret)
         return backup_begin(w, "mariadb-backup", args, -1, fd_out, ret);
 }
 
+/* A receiver gives up on a program that hangs. */
+static int await_data(int fd_in, int fd_out)
+{
+        struct pollfd fds[] = { { .fd = fd_in, .events = POLLIN },
+                                { .fd = fd_out, .events = POLLRDHUP } };
+
+        return poll(fds, 2, -1) > 0 && fds[1].revents ? -ECONNRESET : 0;
+}
+
 /* Until the program has said all. */
 static int pass_on(struct work *w, int fd_in, const struct transfer *t)
 {
@@ -134,7 +144,8 @@ static int pass_on(struct work *w, int fd_in, const struct transfer *t)
         ssize_t n;
         int r = 0;
 
-        while (r == 0 && (n = read(fd_in, bytes, TRANSFER_BYTES_MAX)) != 0) {
+        while (r == 0 && (r = await_data(fd_in, t->fd)) == 0 &&
+               (n = read(fd_in, bytes, TRANSFER_BYTES_MAX)) != 0) {
                 if (n < 0 && errno != EINTR)
                         return work_fail_errno(w, -errno, "cannot read the base backup");
                 if (n > 0)

@@ -1,9 +1,11 @@
 /* Runs clone_command, and checks what it has left. */
 #include <errno.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "actions/agent/jobs/swap.h"
@@ -11,6 +13,31 @@
 #include "actions/postgres/jobs/config/config.h"
 #include "actions/postgres/jobs/rejoin/rejoin.h"
 #include "system/files.h"
+#include "system/fork.h"
+
+enum { MEASURE_SECONDS = 5 };
+
+/*
+ * Starts a child that shows how @dir grows: the command may only wait while another machine writes
+ * there. The child leaves the job's process group, so that its own work is not taken for progress.
+ */
+static pid_t show_growth(struct work *w, const char *dir)
+{
+        pid_t job = getpid(), pid = fork();
+
+        if (pid != 0)
+                return pid;
+        if (setpgid(0, 0) < 0 || fork_die_with(job, SIGKILL) < 0)
+                _exit(1);
+        for (;;) {
+                _cleanup_(freep) char *size = NULL;
+
+                (void)sleep(MEASURE_SECONDS); /* shorter is as good */
+                if (work_run_path(w, "/usr/bin/du", (const char *const[]){ "-sm", dir, NULL }, NULL,
+                                  &size) == 0)
+                        work_log("progress", "%llu MiB restored", strtoull(size, NULL, 10));
+        }
+}
 
 static int run_command(struct work *w, const char *dir)
 {
@@ -19,12 +46,18 @@ static int run_command(struct work *w, const char *dir)
                                      NULL };
         _cleanup_(PQclearp) PGresult *mode = NULL;
         char why[TEXT_SIZE];
+        pid_t meter;
+        int r;
 
         TRY(source_ask(w, "SHOW data_directory_mode", 1, &mode));
         if (mkdir(dir, 0700) < 0 ||
             chmod(dir, (mode_t)strtoul(PQgetvalue(mode, 0, 0), NULL, 8)) < 0)
                 return work_fail_errno(w, -errno, "cannot create %s", dir);
-        if (work_run_path(w, "/usr/bin/env", args, NULL, NULL) == 0)
+        meter = show_growth(w, dir);
+        r = work_run_path(w, "/usr/bin/env", args, NULL, NULL);
+        if (meter > 0 && kill(meter, SIGKILL) == 0)
+                (void)waitpid(meter, NULL, 0); /* it has no result */
+        if (r == 0)
                 return 0;
         memcpy(why, w->error, sizeof(why));
         return work_fail(w, "clone_command%s", why + strcspn(why, " "));

@@ -160,8 +160,18 @@ static int check_connection(struct work *w)
         return r;
 }
 
-static int rewind_server(struct work *w, const struct source *source)
+static int prepare_rewind(struct work *w, const struct source *source)
 {
+        if (!w->found->control.wal_log_hints && !w->found->control.checksums)
+                return (void)work_fail(w, "pg_rewind needs wal_log_hints or data checksums"), -ENODATA;
+        TRY(check_room(w));
+        TRY(check_connection(w));
+        return source_wait_for_checkpoint(w, source);
+}
+
+static int rewind_server(struct work *w, void *userdata)
+{
+        const struct source *source = userdata;
         const struct controldata *c = &w->found->control;
         const struct history_entry *left = history_find(&source->history, c->timeline);
         char control[PATH_SIZE], copy[PATH_SIZE], evidence[WAL_EVIDENCE_SIZE];
@@ -169,15 +179,6 @@ static int rewind_server(struct work *w, const struct source *source)
         struct stat st;
         int r;
 
-        if (!w->found->control.wal_log_hints && !w->found->control.checksums)
-                return (void)work_fail(w, "pg_rewind needs wal_log_hints or data checksums"), -ENODATA;
-        r = check_room(w);
-        if (r == 0)
-                r = check_connection(w);
-        if (r == 0)
-                r = source_wait_for_checkpoint(w, source);
-        if (r < 0)
-                return r;
         /* A primary that was closed cleanly, and whose last record has become history, is not changed. */
         is_history = left && c->state == CONTROL_SHUT_DOWN && c->checkpoint < left->end;
         if (is_history)
@@ -383,7 +384,9 @@ static int rejoin(struct work *w)
         }
         r = source_make_slot(w, &s);
         if (r == 0)
-                r = rewind_server(w, &s);
+                r = prepare_rewind(w, &s);
+        if (r == 0)
+                r = lasting_run(w, rewind_server, &s);
         return r < 0 && copy_may_help(w, r) ? clone_if_allowed(w) : r;
 }
 
