@@ -98,7 +98,8 @@ static int load(struct loading *l, const struct conf_files *files)
         return r < 0 ? r : conf_each_inner(NULL, l->conf, check_block, l);
 }
 
-int conf_load(const char *path, struct conf **ret, struct conf_complaint *ret_complaint)
+int conf_load_with(const char *path, const struct conf_candidate *candidate, struct conf **ret,
+                   struct conf_complaint *ret_complaint)
 {
         _cleanup_(conf_freep)
         struct conf *conf = must_alloc(1, sizeof(*conf));
@@ -108,6 +109,8 @@ int conf_load(const char *path, struct conf **ret, struct conf_complaint *ret_co
         int r;
 
         r = conf_files_find(path, &files, ret_complaint);
+        if (r == 0 && candidate)
+                r = conf_files_place(&files, candidate, ret_complaint);
         if (r == 0)
                 r = load(&loading, &files);
         conf_files_done(&files);
@@ -116,6 +119,11 @@ int conf_load(const char *path, struct conf **ret, struct conf_complaint *ret_co
                 return r;
         *ret = TAKE_PTR(conf);
         return 0;
+}
+
+int conf_load(const char *path, struct conf **ret, struct conf_complaint *ret_complaint)
+{
+        return conf_load_with(path, NULL, ret, ret_complaint);
 }
 
 static int free_block(const struct conf_section *section, void *block, void *userdata)

@@ -486,6 +486,15 @@ void conf_free(struct conf *conf);
 
 DEFINE_CLEANUP(struct conf *, conf_free)
 
+struct conf_candidate {
+        const char *file;
+        const char *place; /* where it is to be installed: the main file, or one in conf.d */
+};
+
+/* As conf_load() will do once @candidate is installed. */
+int conf_load_with(const char *path, const struct conf_candidate *candidate, struct conf **ret,
+                   struct conf_complaint *ret_complaint);
+
 /*
  * Writes @conf with all options and defaults as a file that conf_load() reads to the same.
  * Returns 0, or -EIO.

@@ -190,13 +190,13 @@ static int check_differ(const struct loading *l, const struct conf_elastic_ip *e
                 if (strcmp(e->provider, "azure-probe") != 0) {
                         if (strcmp(other->address, e->address) == 0 &&
                             strcmp(other->region, e->region) == 0)
-                                return REFUSE(
-                                        l, e, "address",
+                                return REFUSE_CLASH(
+                                        l, e, other, "address",
                                         "address: %s is also an elastic IP of service \"%s\"; write it once",
                                         e->address, s->name);
                 } else if (other->port == e->port) {
-                        return REFUSE(
-                                l, e, "probe_port",
+                        return REFUSE_CLASH(
+                                l, e, other, "probe_port",
                                 "probe_port: %u is already a probe port of service \"%s\"; write "
                                 "another port",
                                 e->port, s->name);

@@ -131,3 +131,40 @@ int conf_files_find(const char *path, struct conf_files *ret, struct conf_compla
         conf_files_done(&dropins);
         return r;
 }
+
+/* Whether @path is in @sub of the directory of @main_file. The directory need not exist yet. */
+static bool is_beside(const char *path, const char *main_file, const char *sub)
+{
+        _cleanup_(freep) char *a = join(path, (size_t)(basename(path) - path), ".");
+        _cleanup_(freep) char *b = join(main_file, (size_t)(basename(main_file) - main_file), sub);
+        _cleanup_(freep) char *real_a = realpath(a, NULL);
+        _cleanup_(freep) char *real_b = realpath(b, NULL);
+
+        return real_a && real_b ? strcmp(real_a, real_b) == 0 : strcmp(a, b) == 0;
+}
+
+int conf_files_place(struct conf_files *files, const struct conf_candidate *candidate,
+                     struct conf_complaint *ret_complaint)
+{
+        const char *place = candidate->place, *name = basename(place), *main_file = files->paths[0];
+        size_t i = 0;
+
+        if (is_dropin(name) && is_beside(place, main_file, DROPIN_DIR "/.")) {
+                for (i = 1; i < files->n && strcmp(basename(files->paths[i]), name) < 0;)
+                        i++;
+        } else if (strcmp(name, basename(main_file)) != 0 || !is_beside(place, main_file, ".")) {
+                return complain(ret_complaint, place, 0,
+                                "this file would not be read; name %s, or a file *" DROPIN_SUFFIX " in " DROPIN_DIR " beside it",
+                                main_file);
+        }
+        if (i < files->n && strcmp(basename(files->paths[i]), name) == 0) {
+                free(files->paths[i]);
+        } else if (files->n == CONF_FILES_MAX) {
+                return complain(ret_complaint, place, 0, "more than %d files", CONF_FILES_MAX);
+        } else {
+                MUST_GROW(files->paths, files->n, files->n_max);
+                memmove(files->paths + i + 1, files->paths + i, (files->n++ - i) * sizeof(*files->paths));
+        }
+        files->paths[i] = join("", 0, candidate->file);
+        return 0;
+}

@@ -77,6 +77,12 @@ struct loading {
         complain((l)->complaint, places_nearest((l)->places, (object), (key))->file,               \
                  places_nearest((l)->places, (object), (key))->line, __VA_ARGS__)
 
+/* The same for a clash with the block @other. Either may be the one that was changed. */
+#define REFUSE_CLASH(l, object, other, key, format, ...)                                           \
+        REFUSE(l, object, key, format " (the other one is in %s:%u)", __VA_ARGS__,                 \
+               places_nearest((l)->places, (other), (key))->file,                                  \
+               places_nearest((l)->places, (other), (key))->line)
+
 #define WARN(l, object, key, ...)                                                                  \
         conf_warn((l)->conf, places_nearest((l)->places, (object), (key))->file,                   \
                   places_nearest((l)->places, (object), (key))->line, __VA_ARGS__)
@@ -125,6 +131,9 @@ void conf_files_done(struct conf_files *files);
  * negative errno with a complaint.
  */
 int conf_files_find(const char *path, struct conf_files *ret, struct conf_complaint *ret_complaint);
+/* Puts @candidate where it would be read among @files. */
+int conf_files_place(struct conf_files *files, const struct conf_candidate *candidate,
+                     struct conf_complaint *ret_complaint);
 
 /*
  * --- reader.c: From files to structures: libconfuse finds blocks and options, which are put into

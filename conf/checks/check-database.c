@@ -15,15 +15,16 @@ int check_database(const struct loading *l, const void *block)
                 if (!s->database || s->database == d)
                         continue;
                 if (d->data_dir[0] && strcmp(d->data_dir, s->database->data_dir) == 0)
-                        return REFUSE(l, d, "data_dir",
-                                      "data_dir: \"%s\" is already the database of service \"%s\"; "
-                                      "write another directory",
-                                      d->data_dir, s->name);
+                        return REFUSE_CLASH(
+                                l, d, s->database, "data_dir",
+                                "data_dir: \"%s\" is already the database of service \"%s\"; "
+                                "write another directory",
+                                d->data_dir, s->name);
                 if (d->port != 0 && d->port == s->database->port)
-                        return REFUSE(l, d, "port",
-                                      "port: %u is already the port of service \"%s\"; write "
-                                      "another port",
-                                      d->port, s->name);
+                        return REFUSE_CLASH(l, d, s->database, "port",
+                                            "port: %u is already the port of service \"%s\"; write "
+                                            "another port",
+                                            d->port, s->name);
         }
         return 0;
 }

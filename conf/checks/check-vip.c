@@ -42,9 +42,9 @@ static int check_vips_differ(const struct loading *l, const struct conf_vip *a,
         if (a == b || !address_equal(&a->address, &b->address))
                 return 0;
         address_print(&a->address, address, sizeof(address));
-        return REFUSE(l, a, "address",
-                      "address: %s is already an address of service \"%s\"; write it once", address,
-                      b_service->name);
+        return REFUSE_CLASH(l, a, b, "address",
+                            "address: %s is already an address of service \"%s\"; write it once",
+                            address, b_service->name);
 }
 
 int check_vip(const struct loading *l, const void *block)

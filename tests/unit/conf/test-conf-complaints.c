@@ -234,15 +234,15 @@ static const struct bad bad[] = {
         { HEAD "service \"orders\" { vip {\n address = 10.0.0.2/24 interface = eth0 } }", 3,
           "address: 10.0.0.2 is the address of member \"db2\"; write an unused address" },
         { HEAD "service \"a\" { vip { address = 10.0.0.9 interface = eth0 } }\nservice \"b\" {\n vip {\n address = 10.0.0.9/24 interface = eth0 } }", 2,
-          "address: 10.0.0.9 is already an address of service \"b\"; write it once" },
+          "address: 10.0.0.9 is already an address of service \"b\"; write it once (the other one is in FILE:5)" },
         { HEAD "service \"orders\" { vip { address = fd00::9 interface = eth0\n label = \"eth0:db\" } }", 3,
           "label: the IPv6 address fd00::9 cannot have a label; leave it out" },
         { HEAD "service \"orders\" { vip {\n address = fe80::9 } }", 2,
           "interface: fe80::9 is link-local, so it needs an interface; write its name, for example \"eth0\"" },
         { HEAD "service \"a\" { " POSTGRES "}\nservice \"b\" {\n " POSTGRES "}", 2,
-          "data_dir: \"/pg\" is already the database of service \"b\"; write another directory" },
+          "data_dir: \"/pg\" is already the database of service \"b\"; write another directory (the other one is in FILE:4)" },
         { HEAD "service \"a\" { " POSTGRES "}\nservice \"b\" {\n postgres { data_dir = /pg2 } }", 2,
-          "port: 5432 is already the port of service \"b\"; write another port" },
+          "port: 5432 is already the port of service \"b\"; write another port (the other one is in FILE:4)" },
 
         /* Gossip */
         { NODE "cluster \"prod\" {\n member \"db1\" { address = 10.0.0.1 gossip_port = 4001 } }", 2,
