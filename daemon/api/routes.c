@@ -47,7 +47,7 @@ static void no_v3(struct api *a, struct http_request *r)
 
 #define DO(verb)  &(const enum node_order_type){ NODE_ORDER_##verb }
 #define EDIT(...) &(const struct auth_resource){ __VA_ARGS__ }
-/* For the first service, and for one that is named. */
+/* For the default service, and for one that is named. */
 #define CHECK(path, who, handler) \
         { path,         GET_OPTIONS, ASK(who), CLOSED, handler }, \
         { SERVICE path, GET_OPTIONS, ASK(who), CLOSED, handler }

@@ -579,6 +579,8 @@ static void on_later(void *userdata)
         engine_snapshot_later(e);
         engine_etcd_later(e);
         engine_memo_later(e);
+        if (!engine_default_service(e))
+                engine_default_service_look(e);
 }
 
 void engine_come_later(struct engine *e)
@@ -630,6 +632,7 @@ static void on_alive(void *userdata)
         engine_handlers_second(e);
         engine_settings_second(e);
         engine_etcd_second(e);
+        engine_default_service_look(e);
         e->calls->second(e->api);
 }
 

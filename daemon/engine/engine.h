@@ -55,6 +55,9 @@ struct event_base *engine_base(const struct engine *e);
 /* NULL until the executor has said hello. For looking only; changes go through the calls below. */
 struct node *engine_node(const struct engine *e);
 
+/* The service of paths that name none; NULL: the first one. */
+const char *engine_default_service(const struct engine *e);
+
 /* The checks of a service on this node, each with its last result. */
 json_t *engine_checks_json(const struct engine *e, size_t service);
 /* NULL: it is off. */

@@ -146,6 +146,7 @@ void engine_handlers_noted(struct engine *e, const struct node_note *note)
                 break;
         case NODE_NOTE_CURRENT:
                 caught_up(e);
+                engine_come_later(e); /* the default service is chosen before any new lease */
                 break;
         case NODE_NOTE_FAILOVER:
                 if (note->ok) /* a standby cluster is promoted, and its leader is now a master */

@@ -95,6 +95,11 @@ struct engine {
                 bool has_lost_job; /* later: there was no thread for it */
                 int result; /* of the last write */
         } memo;
+        struct engine_default_service {
+                char name[NAME_SIZE]; /* "": none is chosen yet */
+                bool is_final;
+                bool is_writing, has_written; /* the key */
+        } default_service;
         struct engine_etcd *etcd; /* NULL: the store is the built-in one */
         struct tls *tls;
         struct instant expiry_warning_due; /* of our certificate */
@@ -207,6 +212,11 @@ void engine_checks_noted(struct engine *e, const struct node_note *note);
 void engine_checks_answered(struct engine *e, const json_t *message);
 void engine_checks_retrying(struct engine *e, const json_t *message);
 void engine_checks_done(struct engine *e);
+
+/* default-service.c */
+
+void engine_default_service_read(struct engine *e);
+void engine_default_service_look(struct engine *e);
 
 /* memo.c */
 

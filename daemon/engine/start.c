@@ -245,6 +245,7 @@ int engine_node_start(struct engine *e, const struct node_adopted *adopted, size
         if (r < 0)
                 return r;
         config.memo = memo;
+        engine_default_service_read(e);
         marks_cut(&e->marks, durable.snapshot_index + durable.n_entries);
         for (size_t i = 0; i < conf->n_services; i++)
                 configure_service(conf, conf->services[i], &services[i]);

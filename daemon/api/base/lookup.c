@@ -17,6 +17,8 @@ const char *api_member_name(const struct api *a, node_id id)
 
 bool api_find_service(const struct api *a, const char *name, struct api_target *ret)
 {
+        if (!name)
+                name = engine_default_service(a->engine);
         for (size_t i = 0; i < a->conf->n_services; i++) {
                 if (name && strcmp(a->conf->services[i]->name, name) != 0)
                         continue;
