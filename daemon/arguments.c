@@ -4,6 +4,7 @@
 #include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sysexits.h>
 
 #include "election/base/version.h"
@@ -17,11 +18,13 @@ static const struct arguments_option options[] = {
         { "config",     'c', "FILE",   FIELD(config),        "configuration file; default: " CONFIG_DEFAULT },
         { "join",       0,   "TOKEN",  FIELD(join),          "create the data directory of a new member, get a certificate,\n"
                                                              "or both, and exit; TOKEN is what \"failoverctl member add\"\n"
-                                                             "or --init-ca has printed" },
+                                                             "or --init-ca has printed, or - for standard input" },
         { "restore",    0,   "BACKUP", FIELD(restore),       "create the data directory of a restored cluster, and exit;\n"
                                                              "BACKUP is a file from \"failoverctl backup\"" },
         { "init-ca",    0,   NULL,     FIELD(inits_ca),      "create the cluster's CA if there is none, and a certificate for\n"
                                                              "this member; print a token for each of the others, and exit" },
+        { "if-needed",  0,   NULL,     FIELD(if_needed),     "with --join or --init-ca: change nothing if that was done before" },
+        { "output",     'o', "json",   FIELD(output),        "with --join or --init-ca: print the result as JSON" },
         { "replace-ca", 0,   NULL,     FIELD(replaces_ca),   "like --init-ca, but with a new CA; the old one stays trusted" },
         { "issue",      0,   "NAME",   FIELD(issue),         "write NAME.crt, NAME.key and ca.crt for a client, and exit" },
         { "days",       0,   "N",      FIELD(days),          "with --issue: days until it expires; default: 3650" },
@@ -137,7 +140,8 @@ int arguments_parse(int argc, char **argv, struct arguments *ret)
                         is_wrong = true;
         }
         if (is_wrong || optind < argc || arguments_count_tasks(ret) > 1 ||
-            (ret->days && !ret->issue)) {
+            (ret->days && !ret->issue) || (ret->output && strcmp(ret->output, "json") != 0) ||
+            ((ret->if_needed || ret->output) && !ret->join && !ret->inits_ca)) {
                 print_usage(stderr);
                 return EX_USAGE;
         }

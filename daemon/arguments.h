@@ -10,6 +10,8 @@ struct arguments {
         const char *restore; /* a backup, or NULL */
         const char *issue; /* the name of a client, or NULL */
         const char *days; /* of its certificate, or NULL */
+        const char *output; /* "json", or NULL */
+        bool if_needed;
         bool inits_ca;
         bool replaces_ca;
         bool removes_gates;

@@ -12,6 +12,7 @@
 #include "daemon/executor/member-list.h"
 #include "daemon/founding.h"
 #include "daemon/tls/authority.h"
+#include "daemon/tls/tls.h"
 #include "system/files.h"
 
 static bool uses_cluster_ca(const struct conf *conf)
@@ -73,7 +74,9 @@ static int certify_self(const struct conf *conf, char problem[static TLS_PROBLEM
         return r < 0 ? r : tls_bundle_install(&bundle, conf, problem);
 }
 
-static int invite_others(const struct conf *conf, char problem[static TLS_PROBLEM_SIZE])
+/* Adds to @tokens, or prints them if that is NULL. */
+static int invite_others(const struct conf *conf, json_t *tokens,
+                         char problem[static TLS_PROBLEM_SIZE])
 {
         struct conf_place members[MEMBERS_MAX];
         size_t n = find_members(conf, members);
@@ -90,16 +93,27 @@ static int invite_others(const struct conf *conf, char problem[static TLS_PROBLE
                 if (r < 0)
                         return r;
                 joining_print(&j, token);
-                printf("on %s, run:\n    failoverd --join %s\n", m->name, token);
+                if (tokens)
+                        (void)json_object_set_new(tokens, m->name, json_string(token));
+                else
+                        printf("on %s, run:\n    failoverd --join %s\n", m->name, token);
         }
-        if (n > 1)
+        if (n > 1 && !tokens)
                 printf("each token works once, within %d hours, while failoverd runs here\n",
                        TLS_INVITATION_HOURS);
         return 0;
 }
 
-int certifying_init(const struct conf *conf, bool replaced)
+bool certifying_is_done(const struct conf *conf)
 {
+        char problem[TLS_PROBLEM_SIZE];
+
+        return conf->tls.enabled && tls_examine(conf, problem) >= 0;
+}
+
+int certifying_init(const struct conf *conf, const struct arguments *a)
+{
+        json_auto_t *tokens = a->output ? json_object() : NULL;
         char problem[TLS_PROBLEM_SIZE];
         bool is_new;
 
@@ -107,7 +121,14 @@ int certifying_init(const struct conf *conf, bool replaced)
                 return EX_CONFIG;
         if (founding_enter(conf) < 0)
                 return EXIT_FAILURE;
-        is_new = replaced || !file_exists(conf_tls_path(conf, CONF_TLS_CA).s);
+        if (a->if_needed && certifying_is_done(conf)) {
+                if (a->output)
+                        founding_print_json(false, tokens);
+                else
+                        printf("%s already has a certificate\n", conf->node.name);
+                return EXIT_SUCCESS;
+        }
+        is_new = a->replaces_ca || !file_exists(conf_tls_path(conf, CONF_TLS_CA).s);
         if (!is_new && !tls_authority_is_here(conf))
                 return log_error(
                         EXIT_FAILURE,
@@ -115,10 +136,13 @@ int certifying_init(const struct conf *conf, bool replaced)
                         "member that has it. If the key is lost, run failoverd --replace-ca");
         if ((is_new && tls_authority_create(conf, problem) < 0) || certify_self(conf, problem) < 0)
                 return log_error(EXIT_FAILURE, "%s", problem);
-        printf("%s has a new certificate from the cluster's %sCA, %s\n", conf->node.name,
-               is_new ? "new " : "", conf_tls_path(conf, CONF_TLS_CA).s);
-        if (invite_others(conf, problem) < 0)
+        if (!a->output)
+                printf("%s has a new certificate from the cluster's %sCA, %s\n", conf->node.name,
+                       is_new ? "new " : "", conf_tls_path(conf, CONF_TLS_CA).s);
+        if (invite_others(conf, tokens, problem) < 0)
                 return log_error(EXIT_FAILURE, "%s", problem);
+        if (a->output)
+                founding_print_json(true, tokens);
         return EXIT_SUCCESS;
 }
 
@@ -136,7 +160,6 @@ int certifying_enrol(const struct conf *conf, const struct tls_invitation *invit
         /* A key from before would sign for a CA that is replaced, or that nobody trusts. */
         if (!bundle.ca_key && unlink(ca_key.s) < 0 && errno != ENOENT)
                 (void)log_warning(-errno, "cannot remove %s", ca_key.s);
-        printf("%s has its certificate\n", conf->node.name);
         return EXIT_SUCCESS;
 }
 

@@ -72,31 +72,57 @@ static int enter(const struct conf *conf, char dir[PATH_MAX])
         return founding_enter(conf);
 }
 
+void founding_print_json(bool has_changed, json_t *tokens)
+{
+        json_auto_t *o = json_pack("{s:b, s:O*}", "changed", has_changed, "tokens", tokens);
+
+        (void)json_dumpf(o, stdout, JSON_COMPACT); /* the work is done in any case */
+        putchar('\n');
+}
+
 /* An invitation works once: it is used when nothing else stands in the way. */
-static int join(const struct conf *conf, const char *dir, const struct joining *j)
+static int join(const struct conf *conf, const char *dir, const struct joining *j, const struct arguments *a)
 {
         char complaint[JOINING_COMPLAINT_SIZE];
-        int r = joining_check(dir, complaint);
+        bool needs_log = j->node != NODE_NOBODY && !(a->if_needed && wal_belongs_to(dir, (struct wal_identity){ j->cluster_id, j->node }));
+        bool needs_certificate = j->invitation.name[0] && (needs_log || !a->if_needed || !certifying_is_done(conf));
+        int r = needs_log ? joining_check(dir, complaint) : 0;
 
-        if (r == 0 && j->invitation.name[0]) {
+        if (r == 0 && needs_certificate) {
                 int status = certifying_enrol(conf, &j->invitation);
 
                 if (status != EXIT_SUCCESS)
                         return status;
+                if (!a->output)
+                        printf("%s has its certificate\n", conf->node.name);
         }
-        if (r == 0)
+        if (r == 0 && needs_log)
                 r = joining_prepare(dir, j, complaint);
         if (r < 0) {
                 (void)log_error(r, "%s", complaint);
                 return EXIT_FAILURE;
         }
-        printf("%s will join the cluster when failoverd is started\n", conf->node.name);
+        if (a->output)
+                founding_print_json(needs_log || needs_certificate, NULL);
+        else if (needs_log)
+                printf("%s will join the cluster when failoverd is started\n", conf->node.name);
+        else if (!needs_certificate)
+                printf("%s has already joined\n", conf->node.name);
         return EXIT_SUCCESS;
 }
 
-int founding_join(const struct conf *conf, const char *token)
+static const char *read_token(char ret[static JOINING_TOKEN_SIZE])
 {
-        char complaint[JOINING_COMPLAINT_SIZE], dir[PATH_MAX];
+        if (!fgets(ret, JOINING_TOKEN_SIZE, stdin))
+                return "";
+        ret[strcspn(ret, "\r\n")] = '\0';
+        return ret;
+}
+
+int founding_join(const struct conf *conf, const struct arguments *a)
+{
+        char complaint[JOINING_COMPLAINT_SIZE], dir[PATH_MAX], line[JOINING_TOKEN_SIZE];
+        const char *token = strcmp(a->join, "-") == 0 ? read_token(line) : a->join;
         struct joining j;
         const char *name;
 
@@ -114,7 +140,7 @@ int founding_join(const struct conf *conf, const char *token)
         }
         if (enter(conf, dir) < 0)
                 return EXIT_FAILURE;
-        return j.node == NODE_NOBODY ? certifying_enrol(conf, &j.invitation) : join(conf, dir, &j);
+        return join(conf, dir, &j, a);
 }
 
 /* Restoring. */

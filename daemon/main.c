@@ -137,11 +137,11 @@ int main(int argc, char **argv)
         if (arguments.is_engine)
                 return run_engine(conf);
         if (arguments.join)
-                return founding_join(conf, arguments.join);
+                return founding_join(conf, &arguments);
         if (arguments.restore)
                 return founding_restore(conf, arguments.restore);
         if (arguments.inits_ca || arguments.replaces_ca)
-                return certifying_init(conf, arguments.replaces_ca);
+                return certifying_init(conf, &arguments);
         if (arguments.issue)
                 return certifying_issue(conf, &(struct certifying_client){ arguments.issue, arguments.days });
         refusal_forget();

@@ -7,6 +7,7 @@
 
 #include "election/base/charset.h"
 #include "election/base/time.h"
+#include "system/json.h"
 
 #define TTL_MAX_SEC INT64_C(3153600000) /* a century */
 
@@ -250,8 +251,13 @@ static bool complete_token(struct edit *e, json_t *account)
         const json_t *ttl = json_object_get(e->body, "ttl");
         json_int_t seconds = json_integer_value(ttl);
         char token[SECRET_SIZE], hash[SECRET_HASH_SIZE];
+        bool is_given = has_value(e->body, "secret");
         json_t *shown;
 
+        if (is_given && !secret_is_token_of(text_at(e->body, "secret"), e->name))
+                return edit_refuse(
+                        e, 400, "\"secret\" must be \"fod.%s.\" and 64 random hexadecimal digits",
+                        e->name);
         if (ttl && (seconds < 1 || seconds > TTL_MAX_SEC))
                 return edit_refuse(e, 400,
                                    "\"ttl\" must be a number of seconds, from 1 to a century");
@@ -259,10 +265,11 @@ static bool complete_token(struct edit *e, json_t *account)
                 set(account, "expires",
                     json_integer((json_int_t)(e->wall / USEC_PER_SEC) + seconds));
         secret_make_token(e->name, token);
-        secret_digest(token, hash);
+        secret_digest(is_given ? text_at(e->body, "secret") : token, hash);
         set(account, "hash", json_string(hash));
         shown = show_account(e, e->name);
-        set(shown, "secret", json_string(token));
+        if (!is_given)
+                set(shown, "secret", json_string(token));
         return answer(e, 201, shown);
 }
 
@@ -280,6 +287,31 @@ static bool create_account(struct edit *e)
         if (is_in(e, "users") && strcmp(e->name, "root") == 0)
                 (void)list_add(json_object_get(account, "roles"), "root"); /* or it was named */
         return answer(e, 201, show_account(e, e->name));
+}
+
+/* An account that is not as it was asked for must not pass as done. */
+static bool keep_account(struct edit *e, const json_t *account)
+{
+        json_auto_t *wanted = json_pack("{s:[]}", "roles");
+        const char *hash = e->hash;
+        char digest[SECRET_HASH_SIZE];
+
+        if (!grant_roles(e, wanted, "roles"))
+                return false;
+        if (is_in(e, "users") && strcmp(e->name, "root") == 0)
+                (void)list_add(value_at(wanted, "roles"), "root"); /* or it was named */
+        if (!json_equal(value_at(wanted, "roles"), value_at(account, "roles")))
+                return refuse_entry(e, 409, "already exists, with other roles.");
+        if (has_value(e->body, "secret")) {
+                secret_digest(text_at(e->body, "secret"), digest);
+                hash = digest;
+        }
+        if (hash && !secret_equal(hash, text_at(account, "hash")))
+                return refuse_entry(e, 409, "already exists, with another secret.");
+        if (has_value(account, "expires") &&
+            (uint64_t)integer_at(account, "expires") <= e->wall / USEC_PER_SEC)
+                return refuse_entry(e, 409, "already exists, and has expired.");
+        return !answer(e, 200, show_account(e, e->name));
 }
 
 bool edit_put_account(struct edit *e)
@@ -300,6 +332,8 @@ bool edit_put_account(struct edit *e)
                 return changes_roles || json_is_false(is_new)
                                ? refuse_entry(e, 404, "does not exist.")
                                : create_account(e);
+        if (bool_at(e->body, "if_needed") && !changes_roles)
+                return keep_account(e, account);
         if (json_is_true(is_new) || has_items(e->body, "roles") || (!changes_roles && !e->hash))
                 return refuse_entry(e, 409, "already exists.");
         if (e->hash)
@@ -373,6 +407,8 @@ bool edit_put_role(struct edit *e)
                 return false;
         if (has_patterns(e, "grant") || has_patterns(e, "revoke"))
                 return role ? update_role(e, role) : refuse_entry(e, 404, "does not exist.");
+        if (role && bool_at(e->body, "if_needed") && !has_patterns(e, "permissions"))
+                return !answer(e, 200, show_role(e, e->name));
         if (role)
                 return refuse_entry(e, 409, "already exists.");
         role = insert(e, "roles", e->name, json_pack("{s:[], s:[]}", "read", "write"));

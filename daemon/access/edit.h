@@ -15,7 +15,7 @@ struct edit {
         json_t *answer; /* the caller's to release; NULL: there is nothing to say */
 };
 
-/* Each sets @status and @answer, and returns false if that is a refusal. */
+/* Each sets @status and @answer, and returns false if that is a refusal, or a change is not needed. */
 typedef bool edit_action(struct edit *e);
 
 edit_action edit_list; /* the table */

@@ -48,6 +48,14 @@ static bool parse_token(const char *token, struct credentials *ret)
         return ret->is_token;
 }
 
+bool secret_is_token_of(const char *token, const char *name)
+{
+        struct credentials parsed;
+
+        return parse_token(token, &parsed) && strcmp(parsed.name, name) == 0 &&
+               strspn(strrchr(token, '.') + 1, "0123456789abcdefABCDEF") == KEY_DIGITS;
+}
+
 static bool parse_basic(const char *base64, struct credentials *ret)
 {
         char pair[BASIC_MAX] = "";

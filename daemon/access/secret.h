@@ -22,6 +22,7 @@ bool credentials_parse(const char *header, struct credentials *ret);
 
 /* A token is "fod.NAME." and 256 random bits. Nobody guesses those, so secret_digest() is its hash. */
 void secret_make_token(const char *name, char ret[static SECRET_SIZE]);
+bool secret_is_token_of(const char *token, const char *name);
 /* SHA-256, in hexadecimal. */
 void secret_digest(const char *text, char ret[static SECRET_HASH_SIZE]);
 

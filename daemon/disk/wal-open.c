@@ -19,6 +19,7 @@
 #include "daemon/disk/wal-internal.h"
 #include "daemon/disk/wal-replay.h"
 #include "election/base/memory.h"
+#include "system/io.h"
 
 #define LOCK_NAME "lock"
 #define META_NAME WAL_META_NAME
@@ -714,4 +715,16 @@ const struct wal_entry *wal_recovered_behind(const struct wal_recovered *recover
                 return NULL;
         *ret_n = n - (size_t)(index - before);
         return *ret_n > 0 ? recovered->tail + (index - before) : &none;
+}
+
+bool wal_belongs_to(const char *dir, struct wal_identity identity)
+{
+        _cleanup_(closep) int dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        _cleanup_(closep) int fd = dir_fd < 0 ? -1 : openat(dir_fd, WAL_META_NAME, O_RDONLY | O_CLOEXEC);
+        uint8_t bytes[WAL_META_BYTES];
+        struct wal_meta meta;
+
+        return fd >= 0 && read(fd, bytes, sizeof(bytes)) == WAL_META_BYTES &&
+               wal_meta_parse(bytes, sizeof(bytes), &meta) == 0 &&
+               meta.cluster_id == identity.cluster_id && meta.node == identity.node;
 }

@@ -115,6 +115,8 @@ int wal_open(const char *dir, const struct wal_options *options, struct wal **re
 
 /* The file that is in a directory with a log. */
 #define WAL_META_NAME "meta"
+/* Whether @dir has the log of @identity, in full. The log may be in use. */
+bool wal_belongs_to(const char *dir, struct wal_identity identity);
 
 /* What a log begins with that is not the first of a new cluster. */
 struct wal_founding {

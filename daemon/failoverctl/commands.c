@@ -51,7 +51,7 @@ static const struct ctl_command commands[] = {
         { "cancel", "SERVICE", "cancel a switchover or failover that has not begun",
           1, 1, 0, false, true, ctl_cancel, NULL },
         { "drain", "", "switch over all services that this node is master of",
-          0, 0, CTL_OPTION_FOR_STOP, false, true, ctl_drain,
+          0, 0, CTL_OPTION_FOR_STOP | CTL_OPTION_DRY_RUN, false, true, ctl_drain,
           "Also transfers the cluster's leadership. Waits until it is done, and prints what stays and why.\n"
           "Use --for-stop just before failoverd stops: a service that no other node can take over is shut\n"
           "down cleanly; if the service manager only restarts failoverd, nothing is done. Exit status:\n"
@@ -61,7 +61,7 @@ static const struct ctl_command commands[] = {
           "With --keep-master, waits until the master has confirmed it. No other node can then take over\n"
           "until the master has also confirmed the end of the pause." },
         { "resume", "SERVICE", "end a pause",
-          1, 1, CTL_OPTION_MASTER_OFF | CTL_OPTION_YES, false, true, ctl_resume_service,
+          1, 1, CTL_OPTION_MASTER_OFF | CTL_OPTION_YES | CTL_OPTION_DRY_RUN, false, true, ctl_resume_service,
           "Use --master-is-off only if the master really is off. If it is running but cut off, there will\n"
           "be two masters. Commits that no standby has received are lost." },
         { "why-not", "SERVICE [NODE]", "show which nodes could take over, and why others could not",
@@ -98,7 +98,7 @@ static const struct ctl_command commands[] = {
           0, 1, 0, false, true, ctl_lost,
           "They are known once the old master is back. Run this as root on that node to list each transaction." },
         { "bootstrap", "SERVICE --initdb|--adopt|--standby", "make this node the first master",
-          1, 1, CTL_OPTION_BOOTSTRAP | CTL_OPTION_YES | CTL_OPTION_DRY_RUN, false, true, ctl_bootstrap,
+          1, 1, CTL_OPTION_BOOTSTRAP | CTL_OPTION_YES | CTL_OPTION_DRY_RUN | CTL_OPTION_IF_NEEDED, false, true, ctl_bootstrap,
           "--initdb creates a new database, --adopt uses the one in the data directory. If new settings\n"
           "require a restart of its server, --restart allows that; without it, the command reports what is\n"
           "missing. If another node's database has seen more writes, it asks first; --yes skips the question.\n"
@@ -119,7 +119,7 @@ static const struct ctl_command commands[] = {
           "place. The command recovers it to the target, where you can inspect it. --open then makes it the\n"
           "master and resumes the service; the standbys lose all later data. It asks first; --yes skips that." },
         { "clone", "SERVICE", "make this node a standby by cloning the master's database",
-          1, 1, CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_clone,
+          1, 1, CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE | CTL_OPTION_IF_NEEDED, false, true, ctl_clone,
           "Waits until the local database streams from the master, or prints what failed." },
         { "restart", "SERVICE [--all]", "restart this node's database without a failover",
           1, 1, CTL_OPTION_ALL | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_restart,
@@ -148,7 +148,7 @@ static const struct ctl_command commands[] = {
           "For MariaDB and MySQL. Run it as root on the master. It reads every row while the servers are in use,\n"
           "and pauses half of the time. Exit status: 0 all tables are the same, 1 some differ or were not compared." },
         { "config", "check|dump [FILE]", "check the configuration, or print it with all defaults",
-          1, 2, 0, false, false, ctl_config,
+          1, 2, CTL_OPTION_AS, false, false, ctl_config,
           "Without FILE, check also examines this host: addresses, interfaces, ports, users, programs,\n"
           "data directories, free space, clock. Exit status: 1 if failoverd would refuse the configuration." },
         { "reload", "", "apply the changed configuration on this node",
@@ -161,16 +161,16 @@ static const struct ctl_command commands[] = {
           "the group failoverd on a member never do. \"auth anonymous none|health|read\" sets what anonymous\n"
           "clients can do; the default is health." },
         { "token", "list|add|grant|revoke|remove ...", "manage the tokens of clients",
-          1, CTL_ARGUMENTS_MAX, CTL_OPTION_TTL, false, true, ctl_token,
+          1, CTL_ARGUMENTS_MAX, CTL_OPTION_TTL | CTL_OPTION_IF_NEEDED | CTL_OPTION_SECRET, false, true, ctl_token,
           ROLE_DETAILS "add prints the token; it cannot be shown again." },
         { "user", "list|add|passwd|grant|revoke|remove ...", "manage users with passwords",
-          1, CTL_ARGUMENTS_MAX, 0, false, true, ctl_user,
+          1, CTL_ARGUMENTS_MAX, CTL_OPTION_IF_NEEDED | CTL_OPTION_SECRET, false, true, ctl_user,
           ROLE_DETAILS "add and passwd read the password from standard input." },
         { "client-cert", "list|add|grant|revoke|remove ...", "give roles to client certificates",
-          1, CTL_ARGUMENTS_MAX, 0, false, true, ctl_client_cert,
+          1, CTL_ARGUMENTS_MAX, CTL_OPTION_IF_NEEDED, false, true, ctl_client_cert,
           ROLE_DETAILS "NAME is the common name in the certificate." },
         { "role", "list|add|grant|revoke|remove ...", "manage roles that grant access to keys, as in etcd",
-          1, CTL_ARGUMENTS_MAX, 0, false, true, ctl_role,
+          1, CTL_ARGUMENTS_MAX, CTL_OPTION_IF_NEEDED, false, true, ctl_role,
           "grant and revoke take NAME read|write|readwrite PATH... A * at the end of a PATH matches\n"
           "any suffix. The role guest is for clients without credentials." },
         { "get", "KEY", "print the value of a key",
@@ -210,7 +210,7 @@ static const struct ctl_command commands[] = {
           1, 2, CTL_OPTION_TTL | CTL_OPTION_GRACE | CTL_OPTION_LISTEN, true, true, ctl_elect,
           LOCK_DETAILS },
         { "member", "list|add|token|promote|remove|update ...", "list or change the members of the cluster",
-          1, 4, 0, false, true, ctl_member,
+          1, 4, CTL_OPTION_IF_NEEDED | CTL_OPTION_DRY_RUN, false, true, ctl_member,
           "member list\n"
           "member add NAME ADDRESS [witness|observer]\n"
           "                          prints a token for failoverd --join on the new node\n"
@@ -253,7 +253,7 @@ static const struct ctl_command commands[] = {
           1, 2, 0, false, true, ctl_rtt,
           "With one NODE, the other end is this node. Exit status: 1 there is no estimate yet." },
         { "keys", "list|install|use|remove [KEY]", "manage the gossip encryption keys of the whole pool",
-          1, 2, 0, false, true, ctl_keys,
+          1, 2, CTL_OPTION_SECRET, false, true, ctl_keys,
           "To change the key: install the new one, use it, remove the old one. Exit status: 1 at least one\n"
           "member has failed or not answered." },
         { "keygen", "", "print a new gossip key",

@@ -92,6 +92,18 @@ static int take_token_file(struct ctl_options *o, const char *s)
         return 0;
 }
 
+static int take_secret_file(struct ctl_options *o, const char *s)
+{
+        o->secret_file = s;
+        return 0;
+}
+
+static int take_as(struct ctl_options *o, const char *s)
+{
+        o->as = s;
+        return 0;
+}
+
 static int take_to(struct ctl_options *o, const char *s)
 {
         o->to = s;
@@ -271,6 +283,9 @@ static const struct ctl_option_row rows[] = {
         { "yes",             0,   CTL_OPTION_YES,       FLAG(yes),           NULL,             "do not ask for confirmation" },
         { "dry-run",         0,   CTL_OPTION_DRY_RUN,   FLAG(dry_run),       NULL,             "check, print the steps, and change nothing" },
         { "force",           0,   CTL_OPTION_FORCE,     FLAG(force),         NULL,             "go on even if that can cause an outage" },
+        { "if-needed",       0,   CTL_OPTION_IF_NEEDED, FLAG(if_needed),     NULL,             "succeed without a change if this was done before" },
+        { "secret-file",     0,   CTL_OPTION_SECRET,    TAKE(take_secret_file), "FILE",        "read the password, token or key from FILE; - is standard input" },
+        { "as",              0,   CTL_OPTION_AS,        TAKE(take_as),       "PATH",           "read FILE with the installed files, as if it were at PATH" },
         { "accept-loss",     0,   CTL_OPTION_LOSS,      TAKE(take_accepted_loss), "DURATION",  "the commits of this much time may be lost; default: none" },
         { "initdb",          0,   CTL_OPTION_BOOTSTRAP, FLAG(initdb),        NULL,             "create a new database" },
         { "adopt",           0,   CTL_OPTION_BOOTSTRAP, FLAG(adopt),         NULL,             "use the existing database" },

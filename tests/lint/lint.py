@@ -58,7 +58,7 @@ ROOMS = {
 LIBRARIES = {
     "event2/": ["checks", "cloud", "system", "agent", "postgres", "mysql", "ground", "disk", "http", "peers", "pool", "executor", "engine"],
     "jansson.h": ["checks", "access", "cloud", "system", "agent", "ground", "tls", "etcd", "pool", "executor", "engine", "problems", "api",
-                  "failoverctl"],
+                  "daemon", "failoverctl"],
     "curl/": ["cloud", "etcd", "failoverctl"],
     "curses.h": ["failoverctl"],
     "libpq-fe.h": ["postgres"],

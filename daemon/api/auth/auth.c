@@ -5,6 +5,7 @@
 #include "daemon/api/handlers.h"
 #include "election/base/memory.h"
 #include "system/clock.h"
+#include "system/json.h"
 
 enum { BODY_MAX = 16 * 1024 };
 
@@ -124,11 +125,14 @@ static void change(struct api *a, struct http_request *r, edit_action *action, s
 {
         json_auto_t *body = read_body(r, &e);
         json_auto_t *policy = NULL;
+        const json_t *compared = bool_at(body, "if_needed")
+                                         ? json_object_get(value_at(e.policy, "users"), e.name)
+                                         : NULL;
         const struct password password = { .from = r->from,
                                            .user = e.name,
                                            .text = json_string_value(
                                                    json_object_get(body, "password")),
-                                           .like = "new" };
+                                           .like = compared ? text_at(compared, "hash") : "new" };
         char hash[SECRET_HASH_SIZE];
 
         if (password.text && password.text[0]) {

@@ -110,6 +110,8 @@ static json_t *node_json(const struct api *a, const struct api_target *t,
                                      api_json_timeline(&r->position), "lsn",
                                      api_json_lsn(&r->position), "lag", lag_of(v, id), "upstream",
                                      api_json_string(api_member_name(a, r->upstream))));
+        if (t->conf->database)
+                (void)json_object_set_new(o, "system_id", json_sprintf("%" PRIu64, r->position.system_id));
         put_facts(o, &r->facts);
         if (t->conf->database)
                 (void)json_object_set_new(o, "synchronous", json_boolean(sync_relies_on(&v->sync, id)));
@@ -277,6 +279,7 @@ static json_t *members_json(const struct api *a)
 
         for (size_t i = 0; i < a->conf->cluster.n_members; i++) {
                 const struct conf_member *m = a->conf->cluster.members[i];
+                const struct member *listed = members_by_id(node_members(engine_node(a->engine)), m->id);
                 char reason[TLS_PROBLEM_SIZE];
                 bool is_connected = engine_is_connected(a->engine, m->id, reason, sizeof(reason));
 
@@ -286,6 +289,8 @@ static json_t *members_json(const struct api *a)
                                         "api_port", m->api_port, "raft_port", m->raft_port, "role",
                                         role_of(a, m), "connected",
                                         (int)is_connected, "reason", api_json_string(reason)));
+                if (listed && listed->is_learning)
+                        (void)json_object_set_new(json_array_get(list, i), "learning", json_true());
         }
         return list;
 }

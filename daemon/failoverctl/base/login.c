@@ -20,6 +20,20 @@ static bool take_password(const char *text, size_t n, char ret[static CTL_SECRET
         return true;
 }
 
+bool ctl_read_secret(const char *path, char ret[static CTL_SECRET_SIZE])
+{
+        _cleanup_(freep) char *text = NULL;
+        int r;
+
+        if (strcmp(path, "-") == 0)
+                return ctl_read_password("Secret: ", ret);
+        r = file_read_plain(path, &text);
+        if (r < 0)
+                fprintf(stderr, "failoverctl: --secret-file: cannot read %s: %s\n", path,
+                        strerror(-r));
+        return r >= 0 && take_password(text, strcspn(text, "\r\n"), ret);
+}
+
 bool ctl_read_password(const char *prompt, char ret[static CTL_SECRET_SIZE])
 {
         static const char mark[] = "\xEF\xBB\xBF";

@@ -14,3 +14,6 @@ void ctl_login_pass_over(struct ctl *c, struct ctl_answer *a);
 
 /* One line of standard input, which a terminal does not show; false after a complaint. */
 bool ctl_read_password(const char *prompt, char ret[static CTL_SECRET_SIZE]);
+
+/* The first line of @path, or of standard input for "-". Returns false after a complaint. */
+bool ctl_read_secret(const char *path, char ret[static CTL_SECRET_SIZE]);

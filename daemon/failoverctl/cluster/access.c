@@ -26,12 +26,15 @@ typedef void printer(const struct ctl *c, const struct subject *s, const json_t 
 static enum ctl_exit ask(struct ctl *c, const struct subject *s, enum ctl_method method,
                          json_t *body, printer *print)
 {
-        _cleanup_(freep) char *text = json_dumps(body, JSON_COMPACT);
+        json_auto_t *sent = body;
+        _cleanup_(freep) char *text = NULL;
         enum ctl_exit exit_status = CTL_YES;
         char url[CTL_URL_SIZE] = "";
         struct ctl_answer a;
 
-        json_decref(body);
+        if (c->options.if_needed)
+                (void)json_object_set_new(sent, "if_needed", json_true()); /* or it is NULL */
+        text = json_dumps(sent, JSON_COMPACT);
         if (method == CTL_PUT && !text) {
                 fputs("failoverctl: roles, paths and passwords must be UTF-8\n", stderr);
                 return CTL_USAGE;
@@ -47,8 +50,14 @@ static enum ctl_exit ask(struct ctl *c, const struct subject *s, enum ctl_method
                                         .json = text,
                                         .timeout = c->options.timeout },
                 &a);
+        if (strcmp(c->options.arguments[0], "add") == 0 && ctl_is_good(&a))
+                (void)json_object_set_new(a.body, "changed", json_boolean(a.status == 201));
         if (a.status != 200 && a.status != 201)
                 exit_status = ctl_complain(c, &a);
+        else if (has_value(sent, "secret") && has_value(a.body, "secret"))
+                exit_status = ctl_fail(
+                        c, CTL_NO,
+                        "the member runs an earlier version, and has chosen another secret; remove the token, and upgrade the member");
         else if (print && c->options.json && !a.body)
                 puts("{}");
         else if (print && c->options.json)
@@ -159,11 +168,14 @@ static enum ctl_exit list(struct ctl *c, const struct subject *s)
 
 static enum ctl_exit add(struct ctl *c, const struct subject *s)
 {
-        json_t *ttl = c->options.ttl ? json_integer((json_int_t)(c->options.ttl / USEC_PER_SEC))
-                                     : NULL;
+        json_int_t ttl = (json_int_t)(c->options.ttl / USEC_PER_SEC);
+        char secret[CTL_SECRET_SIZE] = "";
 
+        if (c->options.secret_file && !ctl_read_secret(c->options.secret_file, secret))
+                return CTL_USAGE;
         return ask(c, s, CTL_PUT,
-                   json_pack("{s:o, s:o*}", "roles", arguments_from(c, 2), "ttl", ttl),
+                   json_pack("{s:o, s:o*, s:s*}", "roles", arguments_from(c, 2), "ttl",
+                             ttl ? json_integer(ttl) : NULL, "secret", secret[0] ? secret : NULL),
                    print_entry);
 }
 
@@ -172,9 +184,10 @@ static enum ctl_exit put_user(struct ctl *c, const struct subject *s)
 {
         char password[CTL_SECRET_SIZE], again[CTL_SECRET_SIZE];
 
-        if (!ctl_read_password("New password: ", password))
+        if (c->options.secret_file ? !ctl_read_secret(c->options.secret_file, password)
+                                   : !ctl_read_password("New password: ", password))
                 return CTL_USAGE;
-        if (isatty(STDIN_FILENO) &&
+        if (!c->options.secret_file && isatty(STDIN_FILENO) &&
             (!ctl_read_password("Again: ", again) || strcmp(password, again) != 0)) {
                 fputs("failoverctl: the passwords differ\n", stderr);
                 return CTL_USAGE;
@@ -323,6 +336,10 @@ static enum ctl_exit run(struct ctl *c, const struct subject *s)
                 fputs("failoverctl: --ttl is for \"token add\"\n", stderr);
                 return CTL_USAGE;
         }
+        if (c->options.if_needed && strcmp(v->name, "add") != 0)
+                return ctl_fail(c, CTL_USAGE, "--if-needed is for \"%s add\"", s->command);
+        if (c->options.secret_file && v->run != add && v->run != put_user)
+                return ctl_fail(c, CTL_USAGE, "--secret-file is for add and passwd");
         return v->needs_upgraded_members && finds_older_member(c) ? CTL_REFUSED : v->run(c, s);
 }
 

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <sys/random.h>
 
-#include "daemon/failoverctl/ctl.h"
+#include "daemon/failoverctl/base/login.h"
 #include "election/base/typography.h"
 
 #define QUERY_TIMEOUT (15 * USEC_PER_SEC)
@@ -453,19 +453,22 @@ enum ctl_exit ctl_keys(struct ctl *c)
 {
         const char *order = c->options.arguments[0];
         bool is_list = strcmp(order, "list") == 0;
-        char key[CONF_VALUE_MAX];
+        const char *file = c->options.secret_file;
+        char key[CONF_VALUE_MAX], secret[CTL_SECRET_SIZE];
         enum ctl_exit exit_status;
         struct buffer form = { 0 };
         struct ctl_answer a;
 
-        if (is_list != (c->options.n_arguments == 1)) {
+        if (c->options.n_arguments + (file != NULL) != (is_list ? 1 : 2)) {
                 fputs("usage: failoverctl keys list | install KEY | use KEY | remove KEY\n",
                       stderr);
                 return CTL_USAGE;
         }
+        if (file && !ctl_read_secret(file, secret))
+                return CTL_USAGE;
         ctl_form_put_string(&form, "order", order);
         if (!is_list) {
-                (void)typography_plain_text(c->options.arguments[1], key, sizeof(key)); /* as it was meant */
+                (void)typography_plain_text(file ? secret : c->options.arguments[1], key, sizeof(key)); /* as it was meant */
                 ctl_form_put_string(&form, "key", key);
         }
         exit_status = send_order(c, "/v1/gossip/keys", &form, QUERY_TIMEOUT, &a);

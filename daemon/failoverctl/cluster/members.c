@@ -2,7 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "daemon/failoverctl/ctl.h"
+#include "daemon/failoverctl/orders/plan.h"
 #include "election/base/status/conditions.h"
 
 static enum ctl_exit complain_about(const char *what)
@@ -111,6 +111,12 @@ static enum ctl_exit change(struct ctl *c, const struct ctl_question *q, const c
         enum ctl_exit exit_status = CTL_YES;
         struct ctl_answer a;
 
+        if (c->options.dry_run) {
+                struct plan plan = { .c = c };
+
+                plan_step(&plan, "ask the leader, which may still refuse, to %s member %s", c->options.arguments[0], who);
+                return plan_judge(&plan);
+        }
         ctl_ask(c, q, &a);
         if (a.status / 100 != 2) {
                 exit_status = ctl_complain(c, &a);
@@ -120,6 +126,7 @@ static enum ctl_exit change(struct ctl *c, const struct ctl_question *q, const c
         } else if (c->options.json) {
                 json_t *o = a.body ? json_incref(a.body) : json_pack("{s:s}", "id", who);
 
+                (void)json_object_set_new(o, "changed", json_true());
                 ctl_print_json(o);
                 json_decref(o);
         } else if (has_value(a.body, "id")) {
@@ -227,9 +234,35 @@ static enum ctl_exit show_token(struct ctl *c, const char *name)
 
 static enum ctl_exit token(struct ctl *c)
 {
-        if (c->options.n_arguments != 2)
+        if (c->options.n_arguments != 2 || c->options.dry_run)
                 return complain_about("token NAME");
         return show_token(c, c->options.arguments[1]);
+}
+
+/* Returns whether the member has to be added. If not, all is said, and @ret is the exit status. */
+static bool is_missing(struct ctl *c, enum ctl_exit *ret)
+{
+        const struct ctl_options *o = &c->options;
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+        char printed[CTL_URL_SIZE];
+        const char *peer = strstr(url_of(o->arguments[2], RAFT_PORT_DEFAULT, printed), "://");
+        json_t *m;
+
+        ask_members(c, "/v1/members", &a);
+        m = find_by(value_at(a.body, "members"), "name", o->arguments[1]);
+        if (!m)
+                return true;
+        *ret = CTL_YES;
+        (void)json_object_set_new(m, "changed", json_false());
+        if (!peer || !is_at(m, "peer", peer + strlen("://")) ||
+            !is_at(m, "role", o->n_arguments > 3 ? o->arguments[3] : "member"))
+                *ret = ctl_fail(c, CTL_REFUSED, "%s already exists, with the role %s at %s", o->arguments[1],
+                                text_at(m, "role"), text_at(m, "peer"));
+        else if (o->json)
+                ctl_print_json(m);
+        else
+                printf("%s is already a member\n", o->arguments[1]);
+        return false;
 }
 
 static enum ctl_exit add(struct ctl *c)
@@ -239,13 +272,15 @@ static enum ctl_exit add(struct ctl *c)
 
         if (o->n_arguments < 3)
                 return complain_about("add NAME ADDRESS [witness|observer]");
+        if (o->if_needed && !is_missing(c, &exit_status))
+                return exit_status;
         exit_status = send_place(
                 c, CTL_POST, "/v2/members",
                 &(struct place){ .name = o->arguments[1],
                                  .role = o->n_arguments > 3 ? o->arguments[3] : NULL,
                                  .peer = o->arguments[2] },
                 "added member");
-        return exit_status == CTL_YES && !o->json ? show_token(c, o->arguments[1]) : exit_status;
+        return exit_status == CTL_YES && !o->json && !o->dry_run ? show_token(c, o->arguments[1]) : exit_status;
 }
 
 static enum ctl_exit update(struct ctl *c)
@@ -312,6 +347,8 @@ enum ctl_exit ctl_member(struct ctl *c)
                 { "update", update },   { "token", token },
         };
 
+        if (c->options.if_needed && strcmp(c->options.arguments[0], "add") != 0)
+                return ctl_fail(c, CTL_USAGE, "--if-needed is for \"member add\"");
         for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++) {
                 if (strcmp(verbs[i].verb, c->options.arguments[0]) == 0)
                         return verbs[i].run(c);

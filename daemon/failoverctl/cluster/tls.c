@@ -2,7 +2,6 @@
 #include <inttypes.h>
 #include <string.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "daemon/failoverctl/ctl.h"
 #include "daemon/tls/tls.h"
@@ -98,7 +97,7 @@ static enum ctl_exit confirm_revocation(struct ctl *c)
 {
         const struct ctl_question q = { .path = "/v1/tls", .timeout = c->options.timeout };
         _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
-        char serial[TLS_SERIAL_SIZE], line[16];
+        char serial[TLS_SERIAL_SIZE], risk[256];
         const char *member;
 
         if (c->options.yes || !tls_serial_parse(c->options.arguments[1], serial))
@@ -109,17 +108,11 @@ static enum ctl_exit confirm_revocation(struct ctl *c)
         member = find_user(a.body, serial);
         if (!member)
                 return CTL_YES;
-        fprintf(stderr,
-                "failoverctl: member %s uses this certificate, and would be cut off until it has a "
-                "new one.\n",
+        (void)snprintf(
+                risk, sizeof(risk),
+                "member %s uses this certificate, and would be cut off until it has a new one",
                 member);
-        if (!isatty(STDIN_FILENO)) {
-                fputs("failoverctl: renew its certificate first, or repeat with --yes\n", stderr);
-                return CTL_REFUSED;
-        }
-        fputs("Revoke it anyway? Type \"yes\": ", stderr);
-        return fgets(line, sizeof(line), stdin) && strcmp(line, "yes\n") == 0 ? CTL_YES
-                                                                              : CTL_REFUSED;
+        return ctl_is_confirmed(c, NULL, risk) ? CTL_YES : CTL_REFUSED;
 }
 
 struct verb {

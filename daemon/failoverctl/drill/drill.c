@@ -319,13 +319,11 @@ enum ctl_exit ctl_drill(struct ctl *c)
         (void)fflush(stdout); /* before a complaint, where both go to one place */
         if (c->options.dry_run) {
                 struct plan steps = { .c = c, .risk = "this is a real fault" };
-                enum ctl_exit exit_status;
 
                 plan_step(&steps, "cause the fault \"%s\" on %s", fault_names[d.fault], d.here);
                 plan_step(&steps,
                           "wait until the cluster is well, and record the outage and the loss");
-                (void)plan_approve(&steps, &exit_status); /* a dry run never goes on */
-                return exit_status;
+                return plan_judge(&steps);
         }
         if (ctl_is_confirmed(c, "Cause this fault now?", "this is a real fault"))
                 return run_alone(&d, plan);

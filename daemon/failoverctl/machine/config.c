@@ -146,11 +146,13 @@ static enum ctl_exit check(struct ctl *c, const char *path, bool here)
         struct conf_complaint error = { 0 };
         struct machine machine = { 0 };
         struct conf *conf = NULL;
-        int r = conf_load(path, &conf, &error);
+        const struct conf_candidate candidate = { .file = path, .place = c->options.as };
+        int r = candidate.place ? conf_load_with(c->options.config, &candidate, &conf, &error)
+                                : conf_load(path, &conf, &error);
 
         if (r == 0)
                 warn_of_moved_members(conf, path);
-        if (r == 0 && here) {
+        if (r == 0 && (here || candidate.place)) {
                 machine.conf = conf;
                 machine_look(&machine);
                 r = is_unfit(&machine, path, &error) ? -EINVAL : 0;
@@ -201,6 +203,8 @@ enum ctl_exit ctl_config(struct ctl *c)
         const char *what = c->options.arguments[0];
         const char *path = c->options.n_arguments > 1 ? c->options.arguments[1] : c->options.config;
 
+        if (c->options.as && (strcmp(what, "check") != 0 || c->options.n_arguments == 1))
+                return ctl_fail(c, CTL_USAGE, "--as is for \"config check FILE\"");
         if (strcmp(what, "check") == 0)
                 return check(c, path, c->options.n_arguments == 1);
         if (strcmp(what, "dump") == 0)

@@ -10,6 +10,7 @@
 
 #include "daemon/failoverctl/ctl.h"
 #include "daemon/failoverctl/machine/manager.h"
+#include "daemon/failoverctl/orders/plan.h"
 #include "daemon/problems/problems.h"
 #include "election/base/words.h"
 
@@ -344,6 +345,38 @@ static bool plan_restart(struct draining *d)
         return has_short_lease || d->is_stop;
 }
 
+static void describe(struct plan *p, const json_t *status)
+{
+        const json_t *service;
+        size_t i;
+
+        json_array_foreach(value_at(status, "services"), i, service) {
+                const char *name = text_at(service, "name");
+
+                if (!is_at(service, "holder", text_at(status, "node")))
+                        continue;
+                if (bool_at(service, "paused") ||
+                    integer_at(service, "can_failover.candidates") == 0)
+                        plan_step(p, "leave %s here: %s", name,
+                                  text_at(service, "can_failover.reason"));
+                else
+                        plan_step(p, "switch %s over to the best standby", name);
+        }
+        if (is_at(status, "raft.leader", text_at(status, "node")))
+                plan_step(p, "let another member lead the cluster");
+}
+
+static enum ctl_exit run_dry(struct ctl *c)
+{
+        struct plan plan = { .c = c, .is_of_node = true };
+        enum ctl_exit exit_status;
+
+        if (c->options.for_stop)
+                return ctl_fail(c, CTL_USAGE, "--dry-run and --for-stop cannot be combined");
+        exit_status = plan_make(&plan, describe);
+        return exit_status == CTL_YES ? plan_judge(&plan) : exit_status;
+}
+
 enum ctl_exit ctl_drain(struct ctl *c)
 {
         struct draining d = { .c = c, .began = ctl_now(), .is_stop = c->options.for_stop };
@@ -351,6 +384,8 @@ enum ctl_exit ctl_drain(struct ctl *c)
         enum ctl_exit exit_status;
         int r = c->options.for_stop ? manager_ask(&intent) : 0;
 
+        if (c->options.dry_run)
+                return run_dry(c);
         if (r < 0) {
                 fprintf(stderr,
                         "failoverctl: cannot ask the service manager whether this is a restart, so services stay "

@@ -20,11 +20,8 @@ static enum ctl_exit request_promotion(struct waiting *w)
                 if (!bool_at(a.body, "refused") || waiting_elapsed(w) >= PROMOTION_PATIENCE ||
                     waiting_is_late(w) || !bool_at(waiting_fetch(w), "standby_cluster"))
                         return order_was_accepted(&a) ? CTL_YES : ctl_complain(w->c, &a);
-                if (is_first && !w->c->options.json) {
-                        waiting_begin_line(w);
-                        printf("waiting: %s\n", text_at(a.body, "error"));
-                        (void)fflush(stdout); /* for people who watch */
-                }
+                if (is_first)
+                        waiting_tell(w, text_at(a.body, "error"));
                 ctl_pause(PROMOTION_RETRY);
         }
 }

@@ -40,21 +40,6 @@ static const json_t *find_other(const json_t *service, const char *here)
         return most && written_by(most) > ours + MORE ? most : NULL;
 }
 
-bool ctl_awaits_position(const json_t *service)
-{
-        const json_t *node;
-        size_t i;
-
-        json_array_foreach(json_object_get(service, "nodes"), i, node) {
-                const char *state = text_at(node, "database");
-
-                if ((strcmp(state, "unknown") == 0 || strcmp(state, "starting") == 0) &&
-                    text_at(node, "reason")[0] == '\0')
-                        return true;
-        }
-        return false;
-}
-
 void elsewhere_find_risk(struct plan *p, const json_t *service, const char *here)
 {
         bool is_first = is_at(service, "lease", "unused");

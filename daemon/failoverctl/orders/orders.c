@@ -107,6 +107,15 @@ void waiting_begin_line(struct waiting *w)
         printf("%8.3f s  ", (double)waiting_elapsed(w) / USEC_PER_SEC);
 }
 
+void waiting_tell(struct waiting *w, const char *obstacle)
+{
+        if (w->c->options.json)
+                return;
+        waiting_begin_line(w);
+        printf("waiting: %s\n", obstacle);
+        (void)fflush(stdout); /* for people who watch */
+}
+
 /* What the next master waits for, or keeps a database from running, if that is known. */
 static const char *trouble_of(const json_t *node)
 {
@@ -149,15 +158,32 @@ void waiting_show_progress(struct waiting *w, const json_t *service)
         (void)fflush(stdout); /* for people who watch; the end is checked by the exit status */
 }
 
+/* Whether an agent has yet to look at its database for the first time. */
+static bool awaits_position(const json_t *service)
+{
+        const json_t *node;
+        size_t i;
+
+        json_array_foreach(json_object_get(service, "nodes"), i, node) {
+                const char *state = text_at(node, "database");
+
+                if ((strcmp(state, "unknown") == 0 || strcmp(state, "starting") == 0) &&
+                    text_at(node, "reason")[0] == '\0')
+                        return true;
+        }
+        return false;
+}
+
 void waiting_for_cluster(struct waiting *w)
 {
-        for (; !waiting_is_late(w) && waiting_elapsed(w) < START_MAX; ctl_pause(POLL_INTERVAL)) {
+        for (usec_t end = ctl_now() + START_MAX; !waiting_is_late(w) && ctl_now() < end;
+             ctl_pause(POLL_INTERVAL)) {
                 const json_t *service = waiting_fetch(w), *status = w->c->status.body;
 
                 if (w->c->status.status != 200)
                         return;
                 if (bool_at(status, "raft.current") &&
-                    !(w->needs_positions && ctl_awaits_position(service)))
+                    !(w->needs_positions && awaits_position(service)))
                         return;
         }
 }
@@ -165,10 +191,10 @@ void waiting_for_cluster(struct waiting *w)
 enum ctl_exit waiting_end(struct waiting *w, enum ctl_exit exit_status, const char *text)
 {
         if (w->c->options.json) {
-                json_t *o = json_pack("{s:s?, s:b, s:s, s:I, s:i}", "service", w->service, "ok",
-                                      exit_status == CTL_YES, "text", text, "took_ms",
+                json_t *o = json_pack("{s:s?, s:b, s:s, s:I, s:i, s:O*}", "service", w->service,
+                                      "ok", exit_status == CTL_YES, "text", text, "took_ms",
                                       (json_int_t)(waiting_elapsed(w) / USEC_PER_MSEC), "exit",
-                                      (int)exit_status);
+                                      (int)exit_status, "changed", w->changed);
 
                 ctl_print_json(o);
                 json_decref(o);

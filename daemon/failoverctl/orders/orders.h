@@ -17,6 +17,10 @@ struct waiting {
         int64_t before; /* number of the last result, or of the last step, before the order */
         const char *step; /* that carries it out, and may end another one; NULL: any */
         const char *command; /* the name for that step in a failure; NULL: its own */
+        json_t *changed; /* true or false for the result, or NULL */
+        int64_t started; /* of the member's process that took it */
+        bool has_waited; /* before it could be sent */
+        usec_t retries_until; /* a step that fails before then is ordered again */
         bool needs_positions; /* of the databases, to compare them before the order */
         char seen[512]; /* states as they were last shown */
         int64_t said; /* number of the agent's last line that was shown */
@@ -45,6 +49,7 @@ usec_t waiting_elapsed(const struct waiting *w);
 bool waiting_is_late(const struct waiting *w);
 /* Begins a line of progress, with the time. */
 void waiting_begin_line(struct waiting *w);
+void waiting_tell(struct waiting *w, const char *obstacle);
 /* A line whenever the states of the nodes have changed. */
 void waiting_show_progress(struct waiting *w, const json_t *service);
 /* The member here may have been started by the command before this one. If it takes longer, its answer says why. */
@@ -52,6 +57,18 @@ void waiting_for_cluster(struct waiting *w);
 /* Prints the last line, and returns @exit_status. */
 enum ctl_exit waiting_end(struct waiting *w, enum ctl_exit exit_status, const char *text);
 enum ctl_exit waiting_end_late(struct waiting *w);
+
+/* need.c */
+
+struct need {
+        bool is_met;
+        const char *text; /* why it is met, or else what to wait for; NULL: go ahead */
+};
+struct need need_of_bootstrap(const struct ctl *c, const json_t *service);
+struct need need_of_clone(const struct ctl *c, const json_t *service);
+/* Returns whether to go ahead. If not, all is said, and @ret is the exit status. */
+bool need_await(struct waiting *w, struct need (*judge)(const struct ctl *c, const json_t *service),
+                enum ctl_exit *ret);
 
 /* elsewhere.c */
 

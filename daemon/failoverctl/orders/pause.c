@@ -56,23 +56,32 @@ enum ctl_exit ctl_pause_service(struct ctl *c)
 }
 
 /* Scripts are warned, not asked. */
-static bool confirms_master_is_off(const struct ctl *c)
+static void describe_master_is_off(struct plan *p)
 {
         fputs("failoverctl: warning: if the master is still running, there will be two masters\n"
               "failoverctl: warning: a standby that takes over lacks all commits that it has not received, "
               "regardless of max_loss\n",
               stderr);
-        return !isatty(STDIN_FILENO) ||
-               ctl_is_confirmed(c, "Is the master's machine off, and do you accept that loss?",
-                                LOSS);
+        plan_step(p, "stop waiting for the master, so that a standby can take over");
+        if (isatty(STDIN_FILENO))
+                plan_risk(p, LOSS);
+        p->question = "Is the master's machine off, and do you accept that loss?";
 }
 
 enum ctl_exit ctl_resume_service(struct ctl *c)
 {
+        char url[CTL_URL_SIZE];
+        struct plan plan = { .c = c, .order = url };
+        enum ctl_exit exit_status;
+
+        order_url_by_options(url, c, "resume");
+        plan_step(&plan, "turn automatic failover and repairs on again");
         if (c->options.master_is_off)
-                return confirms_master_is_off(c) ? order_send(c, "resume", "is resumed")
-                                                 : CTL_REFUSED;
-        if (bool_at(ctl_service_in(ctl_fetch_status_here(c), c->options.arguments[0]),
+                describe_master_is_off(&plan);
+        if (!plan_approve(&plan, &exit_status))
+                return exit_status;
+        if (!c->options.master_is_off &&
+            bool_at(ctl_service_in(ctl_fetch_status_here(c), c->options.arguments[0]),
                     "master_kept"))
                 return order_send(
                         c, "resume",

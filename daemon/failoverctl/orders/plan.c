@@ -127,7 +127,7 @@ bool ctl_is_confirmed(const struct ctl *c, const char *question, const char *ris
         return fgets(line, sizeof(line), stdin) && strcmp(line, "yes\n") == 0;
 }
 
-static enum ctl_exit judge(const struct plan *p)
+enum ctl_exit plan_judge(const struct plan *p)
 {
         const struct ctl_options *o = &p->c->options;
         bool is_refused = p->hazard[0] && !o->force, asks = p->risk[0] && !o->yes;
@@ -151,6 +151,6 @@ static enum ctl_exit judge(const struct plan *p)
 
 bool plan_approve(const struct plan *p, enum ctl_exit *ret)
 {
-        *ret = judge(p);
+        *ret = plan_judge(p);
         return *ret == CTL_YES && !p->c->options.dry_run;
 }

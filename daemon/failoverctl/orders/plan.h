@@ -41,3 +41,5 @@ enum ctl_exit plan_make(struct plan *p, void (*describe)(struct plan *p, const j
  * the steps; the risk is not confirmed.
  */
 bool plan_approve(const struct plan *p, enum ctl_exit *ret);
+/* The same for a command that makes a plan only for --dry-run. Returns the exit status. */
+enum ctl_exit plan_judge(const struct plan *p);

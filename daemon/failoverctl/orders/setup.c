@@ -7,6 +7,7 @@
 #include "daemon/problems/problems.h"
 
 #define FIGURE_INTERVAL (10 * USEC_PER_SEC)
+#define ADMISSION_MAX (10 * USEC_PER_SEC) /* until the master's database lets a new member in */
 #define UNHEALTHY_MAX (10 * USEC_PER_SEC) /* of a restarted standby that is no longer rejoining */
 
 static int64_t step_number(const json_t *service)
@@ -147,7 +148,7 @@ static void hear_agent(struct waiting *w, bool show)
         ctl_answer_done(&a);
 }
 
-static enum ctl_exit follow_set_up(struct waiting *w, is_set_up *is_done)
+static enum ctl_exit follow_set_up(struct waiting *w, const char *url, is_set_up *is_done)
 {
         char text[256];
 
@@ -158,8 +159,21 @@ static enum ctl_exit follow_set_up(struct waiting *w, is_set_up *is_done)
                 waiting_show_progress(w, service);
                 if (!service)
                         continue;
+                if (w->started != 0 && integer_at(status, "started_ms") != w->started)
+                        return waiting_end(
+                                w, CTL_UNKNOWN,
+                                "failoverd has restarted here; see \"failoverctl status\", and repeat the command if necessary");
                 if (has_succeeded(w, service) && is_done(status, service, text))
                         return waiting_end(w, CTL_YES, text);
+                if (has_failed(w, service, text) && ctl_now() < w->retries_until) {
+                        enum ctl_exit exit_status;
+
+                        w->before = step_number(service);
+                        ctl_pause(USEC_PER_SEC);
+                        exit_status = order_post(w->c, url);
+                        if (exit_status != CTL_YES)
+                                return exit_status;
+                }
                 if (has_failed(w, service, text) ||
                     (is_done == is_restarted_here && stays_unhealthy(w, status, service, text)))
                         return waiting_end(w, CTL_NO, text);
@@ -248,12 +262,16 @@ struct set_up_kind {
         const char *verb;
         void (*describe)(struct plan *p, const json_t *service);
         is_set_up *is_done;
+        struct need (*need)(const struct ctl *c, const json_t *service); /* or NULL */
 };
 
-static const struct set_up_kind first = { "bootstrap", describe_first, setup_is_master_here };
-static const struct set_up_kind recovery = { "bootstrap", describe_recovery, is_recovered_here };
-static const struct set_up_kind cloning = { "clone", describe_clone, is_streaming_here };
-static const struct set_up_kind restart = { "restart", describe_restart, is_restarted_here };
+static const struct set_up_kind first = { "bootstrap", describe_first, setup_is_master_here,
+                                          need_of_bootstrap };
+static const struct set_up_kind recovery = { "bootstrap", describe_recovery, is_recovered_here,
+                                             NULL };
+static const struct set_up_kind cloning = { "clone", describe_clone, is_streaming_here,
+                                            need_of_clone };
+static const struct set_up_kind restart = { "restart", describe_restart, is_restarted_here, NULL };
 
 static enum ctl_exit set_up(struct ctl *c, const struct set_up_kind *kind, const char *method)
 {
@@ -270,15 +288,21 @@ static enum ctl_exit set_up(struct ctl *c, const struct set_up_kind *kind, const
                 ctl_url_add(url, "method", method);
         if (c->options.yes)
                 ctl_url_add(url, "confirmed", "true");
+        w.changed = json_false();
+        if (kind->need && !need_await(&w, kind->need, &exit_status))
+                return exit_status;
         waiting_for_cluster(&w);
         exit_status = plan_make(&plan, kind->describe);
         if (exit_status != CTL_YES || !plan_approve(&plan, &exit_status))
                 return exit_status;
         w.before = step_number(waiting_fetch(&w));
+        w.started = integer_at(c->status.body, "started_ms");
+        w.changed = json_true();
+        w.retries_until = kind == &cloning && w.has_waited ? ctl_now() + ADMISSION_MAX : 0;
         hear_agent(&w, false);
         exit_status = order_post(c, url);
         if (exit_status == CTL_YES)
-                exit_status = follow_set_up(&w, kind->is_done);
+                exit_status = follow_set_up(&w, url, kind->is_done);
         if (exit_status == CTL_YES)
                 tidy_unit(c, w.service);
         return exit_status;

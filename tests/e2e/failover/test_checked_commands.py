@@ -1,5 +1,6 @@
 """Commands check first: dry runs, refusals that --force overrides, and wait. A client writes meanwhile."""
 
+import json
 import signal
 from pathlib import Path
 
@@ -48,11 +49,14 @@ def test_a_dry_run_prints_steps_and_changes_nothing(lab, client):
         (lab.witness, "promote the database on " + standby.name, "switchover", SERVICE),
         (primary, "promote the database on " + standby.name, "failover", SERVICE, "--to", standby.name),
         (lab.witness, standby.name + ", and restart it", "restart", SERVICE, "--all"),
+        (primary, "over to the best standby", "drain"),
+        (primary, "remove member witness", "member", "remove", "witness"),
+        (standby, "stop waiting for the master", "resume", SERVICE, "--master-is-off"),
         (primary, "clients pause", "restart", SERVICE),
         (standby, "replace the database on " + standby.name, "clone", SERVICE),
     ]:
         assert step in told(node, 0, *words, "--dry-run")
-        answer = node.ctl_json(*words, "--dry-run")
+        answer = json.loads(told(node, 0, *words, "--dry-run", "-o", "json").splitlines()[-1])
         assert answer["changed"] is False and any(step in line for line in answer["steps"])
     assert get(primary, "/v1/services/%s/pause?dry_run=true" % SERVICE)[0] == 202
     lab.outlast_lease(terms=0)
