@@ -69,9 +69,9 @@ static void on_tick(void *userdata)
 
         if (!a->locked)
                 return;
-        a->health.has_counted = false;
         if (a->inherited_job > 0)
                 a->inherited_job = lasting_find(&a->settings);
+        health_tick(a);
         watch_look(a);
         hold_check_suspension(a);
         if (a->suspension.is_active) {
@@ -92,9 +92,11 @@ static void on_tick(void *userdata)
 /* Ticks as often as the settings say now. */
 static void start_ticks(struct agent *a)
 {
+        usec_t interval = a->settings.health_interval / health_ticks_per_check(a);
+
         /* Otherwise reloads in quick succession would postpone the check for ever. */
-        if (a->health.tick.interval != a->settings.health_interval)
-                cadence_start(&a->health.tick, a->settings.health_interval);
+        if (a->health.tick.interval != interval)
+                cadence_start(&a->health.tick, interval);
 }
 
 static int begin(struct agent *a)

@@ -65,7 +65,7 @@ struct database {
 
         /* --- How it is. None of these blocks: jobs and asynchronous connections do */
 
-        /* every health_interval; health_note() is told, now or later */
+        /* at each tick; health_note() is told, now or later */
         void (*look)(struct agent *a);
         void (*tend)(struct agent *a); /* behind that: what has time; or NULL */
         const struct task_kind *tasks[TASKS_MAX]; /* run after tend(), in this order */

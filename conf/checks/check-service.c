@@ -15,7 +15,6 @@ enum { ATTEMPTS_MIN = 2, ATTEMPTS_ADVISED = 3 };
 #define VIP_TTL_ADVISED (2 * USEC_PER_SEC)
 
 /* A standby counts as stalled when its position has stood still for 8 s. */
-#define HEALTH_INTERVAL_ADVISED (5 * USEC_PER_SEC)
 
 #define TTL_MIN_WITHOUT_GATE (500 * USEC_PER_MSEC)
 
@@ -160,16 +159,6 @@ static void warn_of_kernel_lifetime(const struct loading *l, const struct conf_s
                      duration(s->ttl).s);
 }
 
-static void warn_of_rare_checks(const struct loading *l, const struct conf_database *d)
-{
-        if (d && d->health_interval > HEALTH_INTERVAL_ADVISED)
-                WARN(l, d, "health_interval",
-                     "health_interval: failoverd learns the state of replication only every %s, "
-                     "so it reacts late and may report a working standby as stalled; "
-                     "set it to at most %s",
-                     duration(d->health_interval).s, duration(HEALTH_INTERVAL_ADVISED).s);
-}
-
 /* Only a master that can be suspended gains from the wait of rule S6. */
 static void warn_of_short_outages(const struct loading *l, const struct conf_service *s)
 {
@@ -227,7 +216,6 @@ int check_service(const struct loading *l, const void *block)
                 return r;
         warn_of_kernel_lifetime(l, s);
         warn_of_short_outages(l, s);
-        warn_of_rare_checks(l, s->database);
         if (!s->database && !s->observer && s->n_vips == 0 && s->n_elastic_ips == 0)
                 WARN(l, s, NULL,
                      "service \"%s\" has no database, agent or virtual IP, so it does nothing",

@@ -64,7 +64,9 @@ unsigned standbys_count_at(const struct failover *f, const struct failover_view 
 
 static struct instant patience_ends(const struct failover *f, const struct failover_view *v)
 {
-        usec_t looks = LOOKS_MISSED_MAX * f->config.options.health_interval;
+        /* The agents that have synchronous replication read positions at least once a second. */
+        usec_t interval = f->config.options.health_interval;
+        usec_t looks = LOOKS_MISSED_MAX * (interval < USEC_PER_SEC ? interval : USEC_PER_SEC);
 
         return instant_after(v->now, looks > f->config.ttl ? looks : f->config.ttl);
 }

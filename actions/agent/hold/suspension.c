@@ -103,7 +103,7 @@ static void thaw(struct agent *a)
         /* If some stay stopped, the health check finds that the server hangs. */
         (void)signal_all(a, SIGCONT);
         a->watch.stopped = false;
-        s->calm_at = instant_after(clock_now(), c->health_timeout + 2 * c->health_interval);
+        s->calm_at = instant_after(clock_now(), c->health_timeout + 2 * a->health.tick.interval);
         agent_log(a, "info", "the server continues");
 }
 

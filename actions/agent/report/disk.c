@@ -177,7 +177,7 @@ static bool is_due(const struct agent *a, struct instant now)
             s->disk_timeout >= CALM_PER_TIMEOUT * WRITE_INTERVAL_CALM)
                 at = instant_earlier(instant_after(d->moved, WRITE_INTERVAL_CALM),
                                      instant_after(d->begun, 2 * WRITE_INTERVAL_CALM));
-        return instant_reached(at, instant_after(now, s->health_interval / 2));
+        return instant_reached(at, instant_after(now, a->health.tick.interval / 2));
 }
 
 static void begin(struct agent *a, struct instant now)

@@ -27,7 +27,7 @@ static json_t *proof_json(const struct agent *a, enum proof_kind kind)
 {
         const struct proof *p = &a->proofs.list[kind];
         usec_t interval = kind == PROOF_COMMIT ? PROOF_COMMIT_INTERVAL : PROOF_INTERVAL;
-        usec_t ttl = interval + PROOF_SLACK + 2 * a->settings.health_interval;
+        usec_t ttl = interval + PROOF_SLACK + 2 * a->health.tick.interval;
 
         if (kind == PROOF_STANDBYS)
                 ttl += proof_time_for_standbys(a);

@@ -41,7 +41,7 @@ struct status {
 
 /* Sends the status if it differs from the last one, or if @always. */
 void status_send(struct agent *a, bool always);
-/* At each health_interval: sends the status, unless a master's acks say as much. */
+/* At each tick: sends the status, unless a master's acks say as much. */
 void status_repeat(struct agent *a);
 
 /* --- health.c */
@@ -60,16 +60,22 @@ enum look {
 
 struct health {
         struct cadence tick;
+        uint64_t n_ticks;
         unsigned good;
         unsigned bad;
         bool has_left_out; /* the status, at the last tick */
-        bool has_counted; /* a bad look since the last tick */
+        bool has_counted; /* a bad look since the last check began */
+        bool has_result; /* any look since then */
+        bool is_between_checks;
         bool healthy;
         bool ill; /* neither: not enough looks yet */
         bool hung;
         char reason[TEXT_SIZE];
 };
 
+/* The agent ticks at least once a second, to read positions and run tasks. Not every tick is a health check. */
+uint64_t health_ticks_per_check(const struct agent *a);
+void health_tick(struct agent *a);
 /* What a look has found; @reason is what is wrong. */
 void health_note(struct agent *a, enum look look, const char *reason);
 /* A server that starts or stops is not well, but not ill either. */

@@ -237,7 +237,7 @@ static bool may_leave_out(struct agent *a)
 {
         struct status s;
 
-        if (a->health.has_left_out || 2 * a->settings.health_interval > STATUS_GAP_MAX ||
+        if (a->health.has_left_out || 2 * a->health.tick.interval > STATUS_GAP_MAX ||
             !hold_covers(a, a->hold.epoch, 0) || a->hold.suspend_until.usec == INSTANT_NEVER.usec)
                 return false;
         s = status_now(a);

@@ -58,7 +58,7 @@ static void on_answer(struct agent *a, struct task *t, const struct work_result 
 
         if (learn(v, &a->server->view, result->found))
                 v->until = instant_after(clock_now(),
-                                         larger(took, s->health_timeout) + 2 * s->health_interval);
+                                         larger(took, s->health_timeout) + 2 * a->health.tick.interval);
 }
 
 static void forget(struct agent *a)

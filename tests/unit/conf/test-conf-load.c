@@ -553,9 +553,7 @@ static void what_is_doubtful_is_warned_of(void **state)
                        "lower election_timeout to at most 1666ms, or set ttl to at least 6s");
         assert_warning(state, CLUSTER("election_timeout = 2s") "} service \"s\" { ttl = 5s gate = off " POSTGRES "}",
                        0, NULL);
-        assert_warning(state, CLUSTER("") "} service \"s\" { postgres { data_dir = /pg health_interval = 5s } }", 0, NULL);
-        assert_warning(state, CLUSTER("") "} service \"s\" { postgres { data_dir = /pg\n health_interval = 30s } }", 2,
-                       "health_interval: failoverd learns the state of replication only every 30s");
+        assert_warning(state, CLUSTER("") "} service \"s\" { postgres { data_dir = /pg health_interval = 30s } }", 0, NULL);
         assert_warning(state, CLUSTER("profile = fastest") "} service \"s\" { " POSTGRES "}", 0, NULL);
         assert_warning(state, CLUSTER("profile = fast") "} service \"s\" { " POSTGRES "}", 0, NULL);
         assert_warning(state, CLUSTER("profile = cloud") "} service \"s\" { " POSTGRES "}", 0, NULL);
