@@ -62,8 +62,9 @@ static void process_free(struct process *p)
 }
 DEFINE_CLEANUP(struct process *, process_free)
 
-void process_clean_child(int fd_output)
+void process_clean_child(int fd_output, int fd_kept)
 {
+        unsigned first = STDERR_FILENO + 1, kept = (unsigned)fd_kept;
         int fd_null;
 
         fork_reset_signals();
@@ -74,7 +75,9 @@ void process_clean_child(int fd_output)
                 fd_output = fd_null;
         if (dup2(fd_output, STDOUT_FILENO) < 0 || dup2(fd_output, STDERR_FILENO) < 0)
                 _exit(EXIT_CANNOT_EXECUTE);
-        if (close_range(STDERR_FILENO + 1, ~0u, 0) < 0)
+        if ((kept > first && close_range(first, kept - 1, 0) < 0) ||
+            (kept >= first && fcntl(fd_kept, F_SETFD, FD_CLOEXEC) < 0) ||
+            close_range(kept >= first ? kept + 1 : first, ~0u, 0) < 0)
                 _exit(EXIT_CANNOT_EXECUTE);
 }
 
@@ -110,7 +113,7 @@ static _Noreturn void run_child(const struct process_options *o, int fd_output, 
 
         (void)setpgid(0, 0); /* the parent does it, too; one of the two is first */
         oom_expose();
-        process_clean_child(fd_output);
+        process_clean_child(fd_output, o->fd_kept);
         if (!o->outlives_us)
                 die_with(parent, o->function != NULL);
         if (chdir("/") < 0)

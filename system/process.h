@@ -33,6 +33,7 @@ struct process_options {
         /* Runs in the child, may block; its result is the exit code. Writes lines to fd 1. */
         int (*function)(void *arg);
         void *arg;
+        int fd_kept; /* stays open for the function; 0 for none */
         const char *const *environment; /* of a program, NULL at the end; NULL: a minimal one */
         usec_t timeout; /* then the group is killed; USEC_INFINITY for none */
         usec_t grace; /* between SIGTERM and SIGKILL at the timeout; 0 for SIGKILL at once */
@@ -71,9 +72,9 @@ pid_t process_pid(const struct process *p);
 
 /*
  * For a child between fork() and exec(): default signals, an empty mask, standard input from
- * /dev/null, output and errors to @fd_output (to /dev/null if -1), everything else closed.
+ * /dev/null, output and errors to @fd_output (to /dev/null if -1), everything else but @fd_kept closed.
  */
-void process_clean_child(int fd_output);
+void process_clean_child(int fd_output, int fd_kept);
 
 /* The environment of programs when none is given. */
 extern const char *const process_environment[];

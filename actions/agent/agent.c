@@ -130,6 +130,7 @@ static void take_later_hello(struct agent *a, const json_t *message)
         settings_done(&next);
         if (a->database->follow)
                 a->database->follow(a);
+        tasks_hurry(a);
         start_ticks(a);
 }
 

@@ -12,6 +12,7 @@
 #include "actions/agent/database.h"
 #include "actions/agent/headway.h"
 #include "actions/agent/hold/hold.h"
+#include "actions/agent/lending.h"
 #include "actions/agent/report/report.h"
 #include "actions/agent/settings.h"
 #include "actions/agent/step.h"
@@ -60,6 +61,7 @@ struct agent {
         struct sync sync;
         struct attempts attempts;
         struct proofs proofs;
+        struct lending lending;
         struct task tasks[TASKS_MAX];
         struct step *step;
         struct status sent;

@@ -119,6 +119,10 @@ struct database {
 
         /* --- Proofs (report/report.h) */
 
+        /* See lending.h; or NULL. Returns 0, -EBUSY if the connection will soon be free, or -ENOTCONN. */
+        int (*lend)(struct agent *a, struct loan *ret);
+        void (*take_back)(struct agent *a, bool is_usable);
+        work_job *stamp; /* tells work_stamp() what the probes depend on, at little cost */
         work_job *try_login; /* has a standby of order.primary all the access that it needs? */
         /* On the master. Sets @ret[i] if member i of the settings streams from it. */
         int (*find_streaming)(struct work *w, bool *ret);

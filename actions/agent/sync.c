@@ -93,6 +93,7 @@ static void on_done(struct agent *a, const struct work_result *result)
         char trouble[TEXT_SIZE] = "";
 
         s->worker = NULL;
+        lending_end(a, s, result->ok);
         s->again = instant_after(clock_now(), result->ok ? LOOK_INTERVAL : RETRY);
         if (!result->ok && suspension_excuses(a))
                 return;
@@ -119,8 +120,8 @@ static bool is_undisturbed(const struct agent *a)
 void sync_look(struct agent *a)
 {
         struct instant now = clock_now();
-        const struct work_order order = { .epoch = a->epoch.highest,
-                                          .deadline = instant_after(now, JOB_LIMIT / 2) };
+        struct work_order order = { .epoch = a->epoch.highest,
+                                    .deadline = instant_after(now, JOB_LIMIT / 2) };
         struct sync *s = &a->sync;
         bool is_primary;
 
@@ -129,7 +130,7 @@ void sync_look(struct agent *a)
                 return;
         is_primary = a->database->role(a) == ROLE_PRIMARY;
         if (s->id_begun == s->wanted.id && s->was_primary == is_primary && !s->is_hurried &&
-            !instant_reached(s->again, now))
+            (!instant_reached(s->again, now) || !lending_begin(a, s, s->again, &order.loan)))
                 return;
         s->id_begun = s->wanted.id;
         s->was_primary = is_primary;
@@ -139,7 +140,8 @@ void sync_look(struct agent *a)
         if (s->wanted.number == 0) /* also if the job is cut off */
                 s->found.number = 0;
         /* on failure, the next call tries again */
-        (void)agent_work(a, a->database->synchronize, &order, JOB_LIMIT, on_done, &s->worker);
+        if (agent_work(a, a->database->synchronize, &order, JOB_LIMIT, on_done, &s->worker) < 0)
+                lending_end(a, s, true);
 }
 
 void sync_hurry(struct agent *a)
@@ -152,6 +154,7 @@ void sync_yield(struct agent *a)
 {
         process_cancel(a->sync.worker);
         a->sync.worker = NULL;
+        lending_end(a, &a->sync, false);
 }
 
 void sync_forget(struct agent *a)

@@ -29,6 +29,8 @@ struct sync_wanted {
 struct sync_memo {
         uint64_t member_ids, n_acknowledging; /* when there last was no stranger */
         uint64_t n_times_off, n_unacknowledged;
+        uint64_t quiet_place,
+                n_quiet; /* of a standby: runs at this place in the log with no commit stuck */
 };
 
 /* What the job has achieved. It begins with what the last one said of the same server, or zeros. */

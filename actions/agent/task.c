@@ -7,6 +7,8 @@
 #include "actions/agent/agent.h"
 #include "election/base/memory.h"
 
+enum { ROUTINE_RUNS = 20 }; /* then one is thorough, in case a change went unnoticed */
+
 void tasks_init(struct agent *a)
 {
         for (size_t i = 0; i < TASKS_MAX; i++)
@@ -37,14 +39,45 @@ static bool exclusive_task_runs(const struct agent *a)
         return false;
 }
 
+void tasks_hurry(struct agent *a)
+{
+        for (size_t i = 0; i < TASKS_MAX && a->tasks[i].kind; i++) {
+                if (a->tasks[i].kind->calm_interval == 0)
+                        continue;
+                a->tasks[i].is_calm = false;
+                a->tasks[i].again = a->tasks[i].hurried = clock_now();
+        }
+        a->lending.renewed = INSTANT_NEVER;
+        proofs_doubt(a);
+}
+
+static bool is_calm(const struct task *t)
+{
+        return t->is_calm && t->again.usec != INSTANT_NEVER.usec;
+}
+
+static struct instant due_at(const struct task *t)
+{
+        struct instant calm = instant_after(t->begun, t->kind->calm_interval);
+
+        return is_calm(t) && instant_reached(t->again, calm) ? calm : t->again;
+}
+
 static void on_done(struct agent *a, const struct work_result *result)
 {
         struct task *t = result->task;
 
         t->worker = NULL;
+        lending_end(a, t, result->ok);
+        t->is_calm = t->is_calm && result->ok;
         t->again = instant_after(clock_now(), t->kind->interval);
         if (t->kind->on_done)
                 t->kind->on_done(a, t, result);
+        if (t->stamp != result->stamp && !t->follows_change)
+                tasks_hurry(a);
+        t->stamp = result->stamp;
+        if (t->kind->borrows)
+                tasks_offer_loan(a);
 }
 
 void task_start(struct agent *a, const struct task_kind *kind)
@@ -53,8 +86,10 @@ void task_start(struct agent *a, const struct task_kind *kind)
         struct work_order order = { .epoch = a->epoch.highest, .task = t };
         struct details *details;
 
-        if (t->worker)
+        if (t->worker || (kind->borrows && !lending_begin(a, t, due_at(t), &order.loan)))
                 return;
+        t->follows_change = t->hurried.usec > t->begun.usec;
+        order.is_routine = ++t->n_runs % ROUTINE_RUNS != 0 && is_calm(t);
         details = must_alloc(1, a->database->details_size);
         order.details = details;
         t->begun = clock_now();
@@ -62,7 +97,9 @@ void task_start(struct agent *a, const struct task_kind *kind)
         if (kind->prepare)
                 kind->prepare(a, &order, details);
         /* If there is no child, the next tick tries again. */
-        (void)agent_work(a, kind->job, &order, kind->limit, on_done, &t->worker);
+        t->is_calm = agent_work(a, kind->job, &order, kind->limit, on_done, &t->worker) == 0;
+        if (!t->worker)
+                lending_end(a, t, true);
         free(details);
 }
 
@@ -70,11 +107,13 @@ void task_look(struct agent *a, const struct task_kind *kind)
 {
         struct task *t = task_of(a, kind);
 
+        if (a->suspension.is_active)
+                return;
         if (kind->watch)
                 kind->watch(a, t);
         if (kind->is_exclusive && exclusive_task_runs(a))
                 return;
-        if (kind->is_due && instant_reached(t->again, clock_now()) && kind->is_due(a))
+        if (kind->is_due && instant_reached(due_at(t), clock_now()) && kind->is_due(a))
                 task_start(a, kind);
 }
 
@@ -83,6 +122,7 @@ void task_reset(struct agent *a, const struct task_kind *kind)
         struct task *t = task_of(a, kind);
 
         process_cancel(t->worker);
+        lending_end(a, t, false);
         *t = (struct task){ .kind = kind };
         if (kind->forget)
                 kind->forget(a);
@@ -92,6 +132,13 @@ void tasks_look(struct agent *a)
 {
         for (size_t i = 0; i < TASKS_MAX && a->tasks[i].kind; i++)
                 task_look(a, a->tasks[i].kind);
+}
+
+void tasks_offer_loan(struct agent *a)
+{
+        for (size_t i = 0; i < TASKS_MAX && a->tasks[i].kind; i++)
+                if (a->tasks[i].kind->borrows)
+                        task_look(a, a->tasks[i].kind);
 }
 
 void tasks_forget(struct agent *a)

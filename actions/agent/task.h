@@ -15,12 +15,20 @@ struct task {
         struct process *worker; /* NULL between two runs */
         struct instant begun; /* the last run */
         struct instant again; /* the next run, at the earliest; the callbacks may change it */
+        bool is_calm; /* the last run found nothing wrong, and nothing has changed since it began */
+        struct instant hurried;
+        bool follows_change; /* the last run does, so a new stamp of its own is no news */
+        unsigned n_runs;
+        uint32_t stamp; /* of the last run; see work_stamp() */
 };
 
 struct task_kind {
         work_job *job;
         usec_t interval; /* from the end of one run to the start of the next */
+        /* Or 0. From start to start while the task is calm, unless `again` is INSTANT_NEVER. */
+        usec_t calm_interval;
         usec_t limit; /* then the child is killed */
+        bool borrows; /* the kept connection; see lending.h */
         bool outlives_server; /* otherwise it is reset when a server appears or ends */
         bool yields_to_sync; /* it is reset by the first order of synchronous replication */
         bool is_exclusive; /* it is not due while another such task runs */
@@ -38,6 +46,10 @@ struct task_kind {
 void tasks_init(struct agent *a);
 void tasks_done(struct agent *a);
 void tasks_look(struct agent *a);
+/* Something has changed: the tasks with a calm_interval run at once. */
+void tasks_hurry(struct agent *a);
+/* The kept connection is free: a task that waits for it need not wait for the next tick. */
+void tasks_offer_loan(struct agent *a);
 /* A server has appeared or ended. */
 void tasks_forget(struct agent *a);
 /* The first order of synchronous replication has come. Children that run already do not know it. */

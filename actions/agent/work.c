@@ -10,9 +10,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 
 #include "actions/agent/agent.h"
 #include "election/base/charset.h"
+#include "election/base/crc32c.h"
 #include "election/base/memory.h"
 #include "election/base/words.h"
 #include "system/clock.h"
@@ -67,6 +69,7 @@ static int run_job(void *arg)
         *result = (struct work_result){ .ok = r >= 0, .diverged = w.diverged, .found = w.found, .sync = w.sync_found };
         snprintf(result->error, sizeof(result->error), "%s", r < 0 && w.error[0] == '\0' ? strerror(-r) : w.error);
         memcpy(result->proofs, proofs, sizeof(proofs));
+        result->stamp = w.stamp;
         j->report->is_whole = true;
         return 0;
 }
@@ -128,6 +131,7 @@ int agent_work(struct agent *a, work_job *job, const struct work_order *order, u
         struct process_options options = {
                 .function = run_job,
                 .arg = j,
+                .fd_kept = order->loan.fd,
                 .timeout = timeout,
                 .on_line = on_line,
                 .on_done = on_ended,
@@ -186,6 +190,19 @@ void work_prove(struct work *w, enum proof_kind kind, int r, const char *text)
         p->state = r < 0 ? PROOF_FAILED : PROOF_PASSED;
         p->is_server_full = r < 0 && w->is_server_full;
         proof_set_text(p, r < 0 ? w->error : text);
+}
+
+void work_stamp(struct work *w, const char *text)
+{
+        w->stamp = crc32c(w->stamp, text, strlen(text) + 1);
+}
+
+void work_stamp_file(struct work *w, const char *path)
+{
+        struct stat st;
+
+        if (stat(path, &st) == 0)
+                w->stamp = crc32c(w->stamp, &st.st_ctim, sizeof(st.st_ctim));
 }
 
 static void print_json(json_t *object)

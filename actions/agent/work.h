@@ -24,6 +24,12 @@ struct details; /* the database's own part of an order, and of a result */
 struct findings;
 struct task;
 
+/* An idle connection of the agent, which a job may use in place of its first local login. */
+struct loan {
+        void *connection; /* of the database's library; or NULL */
+        int fd;
+};
+
 /* What a job is to do, fixed when it starts. */
 struct work_order {
         uint64_t epoch;
@@ -32,6 +38,8 @@ struct work_order {
         bool has_primary;
         struct member primary;
         const struct details *details; /* or NULL */
+        struct loan loan;
+        bool is_routine; /* the task's last run found nothing wrong, and nothing has changed since */
         struct task *task; /* that it is a run of, or NULL */
 };
 
@@ -43,6 +51,7 @@ struct work_result {
         const struct findings *found; /* all zero if the job was cut off */
         struct sync_found sync;
         struct proof proofs[PROOF_KINDS]; /* of a probe */
+        uint32_t stamp;
         struct task *task; /* as in the order */
 };
 
@@ -60,6 +69,7 @@ struct work {
         char error[TEXT_SIZE];
         struct findings *found;
         bool is_server_full; /* the last login failed for lack of a free connection */
+        uint32_t stamp; /* see work_stamp() */
         struct proof *proofs; /* PROOF_KINDS of them */
         void (*on_output)(const char *bytes); /* what a program says, as it comes; or NULL */
 };
@@ -86,6 +96,10 @@ int work_fail_errno(struct work *w, int error, const char *format, ...)
 
 /* The result of a probe: with a negative @r it has failed for the noted reason, otherwise @text is shown. */
 void work_prove(struct work *w, enum proof_kind kind, int r, const char *text);
+
+/* Adds to a checksum of what the probes depend on. If it differs from that of the task's last run, they all run. */
+void work_stamp(struct work *w, const char *text);
+void work_stamp_file(struct work *w, const char *path);
 
 /* Tells the operator. @level is info, warning, error, or progress for what is true for a moment only. */
 void work_log(const char *level, const char *format, ...) __attribute__((format(printf, 2, 3)));

@@ -41,12 +41,6 @@ static void begin(struct agent *a)
         view_hurry(a);
 }
 
-/* Another member may replicate from here now. */
-static void follow(struct agent *a)
-{
-        task_of(a, &settle_task)->again = INSTANT_NEVER;
-}
-
 /* --- The server comes and goes */
 
 /* What a process that becomes a server just now will be, is not told yet. */
@@ -180,7 +174,6 @@ const struct database mysql = {
         .init = init,
         .done = done,
         .begin = begin,
-        .follow = follow,
 
         .signs = &mysql_signs,
         .find = find,
@@ -189,7 +182,7 @@ const struct database mysql = {
 
         .look = look,
         .tend = tend,
-        .tasks = { &admin_port_task, &jam_task, &copies_task, &settle_task, &veto_task, &log_filter_task,
+        .tasks = { &changes_probe, &admin_port_task, &jam_task, &copies_task, &settle_task, &veto_task, &log_filter_task,
                    &filtered_task, &silence_task, &server_probe, &credentials_probe, &standbys_probe, &links_task,
                    &errant_task, &log_task, &delayed_task, &passwords_task },
         .role = server_role,
@@ -217,6 +210,9 @@ const struct database mysql = {
         .preflight = work_preflight,
         .verify = work_verify,
 
+        .lend = login_lend,
+        .take_back = login_take_back,
+        .stamp = work_stamp_server,
         .try_login = work_try_login,
         .find_streaming = work_find_streaming,
         .more_proofs = 1U << PROOF_STANDBYS | 1U << PROOF_RECEIVER,

@@ -62,6 +62,8 @@ void server_position(const struct agent *a, struct position *ret);
 const char *server_trouble(const struct agent *a);
 bool server_find_upstream(const struct agent *a, struct member *ret);
 const char *server_applier_trouble(const struct agent *a); /* or empty */
+/* The `watch` of a task that is calm only while nothing is written. */
+void server_watch_writes(struct agent *a, struct task *t);
 void server_describe(const struct agent *a, struct status *ret);
 
 extern const struct database mysql;

@@ -35,3 +35,6 @@ struct own_settings {
 };
 
 extern const struct settings_kind postgres_settings;
+
+/* For test commits. Their warnings go to us and not to the log, where escapes.c would take them for a client's. */
+#define SESSION_PROBE_OPTIONS " -c client_min_messages=warning -c log_min_messages=error"

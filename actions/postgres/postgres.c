@@ -33,10 +33,15 @@ static void on_background_ready(void *userdata)
         struct agent *a = userdata;
 
         step_background_ready(a);
-        round_ready(a);
         /* It was to show only whether the server lets us in. */
         if (!a->step && session_is_free(a->server->background))
                 session_reset(a->server->background);
+}
+
+static void on_probing_ready(void *userdata)
+{
+        round_ready(userdata);
+        tasks_offer_loan(userdata);
 }
 
 /* A lost connection often is the first sign of a crash, but the pidfd is the proof. */
@@ -66,6 +71,8 @@ static int init(struct agent *a)
                                                .on_refused = on_refused };
         const struct session_events background = { .on_ready = on_background_ready,
                                                    .on_refused = on_refused };
+        const struct session_events probing = { .on_ready = on_probing_ready,
+                                                .on_refused = on_refused };
         const struct settings *settings = &a->settings;
         struct server *s = must_alloc(1, sizeof(*s));
 
@@ -73,6 +80,8 @@ static int init(struct agent *a)
         s->watching = session_new(a->base, settings, settings->health_timeout, &events, a);
         s->acting = session_new(a->base, settings, 0, &events, a);
         s->background = session_new(a->base, settings, 0, &background, a);
+        s->probing = session_new(a->base, settings, 0, &probing, a);
+        session_commit_as_client(s->probing);
         view_init(a);
         return 0;
 }
@@ -89,6 +98,7 @@ static void done(struct agent *a)
         session_free(s->watching);
         session_free(s->acting);
         session_free(s->background);
+        session_free(s->probing);
         view_done(a);
         free(s);
         a->server = NULL;
@@ -192,6 +202,16 @@ static void look(struct agent *a)
         recovery_look(a);
 }
 
+static int lend(struct agent *a, struct loan *ret)
+{
+        return session_lend(a->server->probing, ret);
+}
+
+static void take_back(struct agent *a, bool is_usable)
+{
+        session_take_back(a->server->probing, is_usable);
+}
+
 static void socket_path(const struct settings *s, char *ret, size_t size)
 {
         snprintf(ret, size, "%s/.s.PGSQL.%u", s->own->socket_dir, s->port);
@@ -216,7 +236,7 @@ const struct database postgres = {
 
         .look = look,
         .tend = round_keep,
-        .tasks = { &access_task, &fitness_task, &logical_task, &archive_keep_task, &archive_task,
+        .tasks = { &changes_probe, &access_task, &fitness_task, &logical_task, &archive_keep_task, &archive_task,
                    &crash_task, &unit_task, &log_task, &starters_task, &commit_probe, &server_probe,
                    &credentials_probe, &standbys_probe, &service_trial_task, &service_apply_task,
                    &upstream_task, &pause_task, &depose_task, &passwords_task },
@@ -245,6 +265,9 @@ const struct database postgres = {
         .passwords = &postgres_passwords,
         .preflight = work_preflight,
 
+        .lend = lend,
+        .take_back = take_back,
+        .stamp = work_stamp_server,
         .try_login = work_try_login,
         .find_streaming = work_find_streaming,
 

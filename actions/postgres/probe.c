@@ -12,6 +12,7 @@
 #include "actions/postgres/server.h"
 #include "election/base/memory.h"
 #include "system/clock.h"
+#include "system/proc.h"
 
 enum {
         PROTOCOL_VERSION_3 = 3 << 16,
@@ -62,21 +63,15 @@ static enum probe_answer read_error(const char *fields, size_t n)
                         break;
                 if (strcmp(fields, "C57P03") == 0)
                         return PROBE_BUSY;
-                if (strncmp(fields, "C28", 3) == 0) /* invalid_authorization_specification */
-                        return PROBE_ASKS;
+                /* A system error, an internal one, a lack of memory or of files, or an unusable state. */
+                if (strncmp(fields, "C58", 3) == 0 || strncmp(fields, "CXX", 3) == 0 ||
+                    (strncmp(fields, "C53", 3) == 0 && strcmp(fields, "C53300") != 0) ||
+                    strcmp(fields, "C42501") == 0 || strcmp(fields, "C55000") == 0)
+                        return PROBE_SHUT;
                 fields += n_field;
                 n -= n_field;
         }
         return PROBE_ACCEPTS; /* whatever it complains about, it is alive */
-}
-
-/* The answer is a request for authentication, of type 0 if there is nothing to ask. */
-static bool wants_password(const struct probe *p)
-{
-        static const char nothing[4] = { 0 };
-
-        return p->answer[0] == 'R' && p->n >= HEADER_SIZE + sizeof(nothing) &&
-               memcmp(p->answer + HEADER_SIZE, nothing, sizeof(nothing)) != 0;
 }
 
 static void on_readable(evutil_socket_t fd, short what, void *userdata)
@@ -105,7 +100,7 @@ static void on_readable(evutil_socket_t fd, short what, void *userdata)
         }
         p->n += (size_t)n;
         if (p->answer[0] != 'E') {
-                answer(p, wants_password(p) ? PROBE_ASKS : PROBE_ACCEPTS);
+                answer(p, PROBE_ACCEPTS);
                 return;
         }
         if (p->n < HEADER_SIZE)
@@ -144,11 +139,14 @@ static int connect_socket(const struct settings *s)
 /* The socket's buffer is empty, so the few bytes of a startup packet fit. */
 static int send_startup(int fd, const char *user, const char *dbname)
 {
-        char packet[8 + sizeof("user") + NAME_SIZE + sizeof("database") + DBNAME_SIZE + 1] = { 0 };
+        static const char name[] = "application_name\0failoverd";
+        char packet[8 + sizeof(name) + sizeof("user") + NAME_SIZE + sizeof("database") + DBNAME_SIZE + 1] = { 0 };
         uint32_t version = htonl(PROTOCOL_VERSION_3), length;
         size_t n = 8;
 
         memcpy(packet + 4, &version, sizeof(version));
+        memcpy(packet + n, name, sizeof(name));
+        n += sizeof(name);
         memcpy(packet + n, "user", sizeof("user"));
         n += sizeof("user");
         memcpy(packet + n, user, strlen(user) + 1);
@@ -174,6 +172,15 @@ static void ask(struct probe *p, const char *dbname)
                 probe_reset(p);
                 loop_timer_start(&p->failed, 0);
         }
+}
+
+bool probe_is_needless(const struct probe *p, pid_t postmaster)
+{
+        char path[PATH_SIZE + 32], waits_in[64];
+
+        snprintf(path, sizeof(path), "%s/.s.PGSQL.%u", p->settings->own->socket_dir, p->settings->port);
+        return access(path, W_OK) == 0 && proc_read(postmaster, "wchan", waits_in, sizeof(waits_in)) > 0 &&
+               (strstr(waits_in, "poll") || strstr(waits_in, "select"));
 }
 
 void probe_ask(struct probe *p)

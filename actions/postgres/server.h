@@ -26,8 +26,8 @@
  */
 
 enum probe_answer {
-        PROBE_ACCEPTS, /* lets us in, or is out of slots: alive */
-        PROBE_ASKS, /* alive, but wants a password or refuses us */
+        PROBE_ACCEPTS, /* it gets as far as authentication, or is out of slots */
+        PROBE_SHUT, /* it fails before it looks at who we are, so it fails for everybody */
         PROBE_BUSY, /* alive, but starting, closing or recovering (SQLSTATE 57P03) */
         PROBE_REFUSED, /* nobody listens */
         PROBE_SILENT, /* no answer in time */
@@ -44,6 +44,9 @@ void probe_free(struct probe *p);
 
 /* Asks, unless a question is under way. The callback comes later, within health_timeout. */
 void probe_ask(struct probe *p);
+
+/* Whether the postmaster waits for clients at its socket, as far as that shows without a connection. */
+bool probe_is_needless(const struct probe *p, pid_t postmaster);
 
 /* Forgets a question under way. */
 void probe_reset(struct probe *p);
@@ -83,7 +86,9 @@ struct view {
 
 struct pulse {
         unsigned ticks;
+        char news[64]; /* when it last read its configuration, and who streams from it */
         bool probe_bad; /* the last new connection got no answer */
+        bool probe_shut; /* see PROBE_SHUT */
         bool probe_busy; /* it was told to come back later */
         bool late; /* the last question took too long */
         bool hurry; /* asks again as soon as the session is free */
@@ -213,6 +218,7 @@ struct server {
         struct pause pause;
         struct replay replay;
         struct idle_mark idle;
+        uint32_t stamp_told; /* to the standbys; see WORK_CHANGE_ROW */
         struct guard guard;
         struct unit unit;
         struct upstream upstream;
@@ -227,6 +233,7 @@ struct server {
         struct session *watching; /* of the health check */
         struct session *acting; /* of the steps */
         struct session *background; /* of checkpoints, which take their time */
+        struct session *probing; /* of the round and the periodic jobs; see lending.h */
         struct probe *probe;
         struct view view;
         struct pulse pulse;

@@ -18,12 +18,14 @@ enum session_state {
         SESSION_CONNECTING,
         SESSION_FREE,
         SESSION_BUSY,
+        SESSION_LENT,
 };
 
 struct session {
         struct event_base *base;
         const struct settings *settings;
         usec_t statement_timeout;
+        bool commits_as_client;
         struct session_events events;
         void *userdata;
         enum session_state state;
@@ -53,7 +55,7 @@ struct session {
  * themselves. The limit for a statement is added for each session.
  */
 static const char session_options[] =
-        "-c search_path=pg_catalog -c lock_timeout=2s -c synchronous_commit=local "
+        "-c search_path=pg_catalog -c lock_timeout=2s -c standard_conforming_strings=on "
         "-c default_transaction_isolation=read\\ committed -c idle_in_transaction_session_timeout=10s "
         "-c datestyle=iso -c jit=off -c lc_messages=C";
 
@@ -249,6 +251,11 @@ struct session *session_new(struct event_base *base, const struct settings *sett
         return s;
 }
 
+void session_commit_as_client(struct session *s)
+{
+        s->commits_as_client = true;
+}
+
 void session_free(struct session *s)
 {
         if (!s)
@@ -272,7 +279,7 @@ static void leave_other_database(struct session *s)
 void session_ensure(struct session *s)
 {
         const struct settings *settings = s->settings;
-        char port[8], options[sizeof(session_options) + 96];
+        char port[8], options[sizeof(session_options) + sizeof(SESSION_PROBE_OPTIONS) + 96];
         const char *dbname = s->goes_elsewhere ? "template1" : settings->own->dbname;
         const char *const keywords[] = { "host",       "port",    "user",
                                          "dbname",     "options", "application_name",
@@ -290,8 +297,9 @@ void session_ensure(struct session *s)
         s->is_elsewhere = s->goes_elsewhere;
         s->goes_elsewhere = false;
         snprintf(port, sizeof(port), "%u", settings->port);
-        snprintf(options, sizeof(options), "%s%s -c statement_timeout=%llu", session_options,
+        snprintf(options, sizeof(options), "%s%s%s -c statement_timeout=%llu", session_options,
                  version_session_options(settings->own->facts),
+                 s->commits_as_client ? SESSION_PROBE_OPTIONS : " -c synchronous_commit=local",
                  (unsigned long long)(s->statement_timeout / USEC_PER_MSEC));
         s->conn = PQconnectStartParams(keywords, values, 0);
         s->state = SESSION_CONNECTING;
@@ -349,7 +357,7 @@ int session_query(struct session *s, const char *sql, usec_t timeout, session_an
 {
         if (s->state < SESSION_FREE)
                 return -ENOTCONN;
-        if (s->state == SESSION_BUSY)
+        if (s->state != SESSION_FREE)
                 return -EBUSY;
         s->asked = clock_now();
         /* Our statements are far smaller than a socket's buffer; one that does not fit is lost. */
@@ -381,6 +389,27 @@ int session_query_prepared(struct session *s, const char *sql, usec_t timeout,
                 s->prepared = sql;
         free(first);
         return r;
+}
+
+/* The child works on a copy of libpq's state. Without TLS, that is the same after a query as before. */
+int session_lend(struct session *s, struct loan *ret)
+{
+        if (s->state == SESSION_CLOSED || is_in_the_way(s))
+                return -ENOTCONN;
+        if (s->state != SESSION_FREE || event_del(s->socket) < 0)
+                return -EBUSY;
+        s->state = SESSION_LENT;
+        *ret = (struct loan){ .connection = s->conn, .fd = PQsocket(s->conn) };
+        return 0;
+}
+
+void session_take_back(struct session *s, bool is_usable)
+{
+        if (s->state != SESSION_LENT)
+                return;
+        s->state = SESSION_FREE;
+        if (!is_usable || event_add(s->socket, NULL) < 0)
+                drop(s);
 }
 
 void session_reset(struct session *s)

@@ -8,6 +8,7 @@
 #include <libpq-fe.h>
 #include <stdbool.h>
 
+#include "actions/agent/work.h"
 #include "actions/postgres/own-settings.h"
 #include "actions/postgres/refusal.h"
 #include "election/base/cleanup.h"
@@ -35,6 +36,9 @@ struct session_events {
 struct session *session_new(struct event_base *base, const struct settings *s,
                             usec_t statement_timeout, const struct session_events *events,
                             void *userdata);
+
+/* Its commits wait as those of clients do. Call it before the first connection. */
+void session_commit_as_client(struct session *s);
 
 void session_free(struct session *s);
 
@@ -74,6 +78,10 @@ int session_query(struct session *s, const char *sql, usec_t timeout, session_an
  */
 int session_query_prepared(struct session *s, const char *sql, usec_t timeout,
                            session_answer *answer, void *userdata);
+
+/* See struct database. The session is busy until it is taken back. */
+int session_lend(struct session *s, struct loan *ret);
+void session_take_back(struct session *s, bool is_usable);
 
 /* Closes the connection; a query under way is forgotten without an answer. */
 void session_reset(struct session *s);

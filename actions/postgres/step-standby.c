@@ -169,7 +169,7 @@ static enum progress ask_with_names(struct agent *a, struct step *s, const char 
 /* On a standby the periodic round creates and advances the same slots, and one of the two would fail. */
 static enum progress slots_await_round(struct agent *a, struct step *s)
 {
-        const struct session *round = a->server->background;
+        const struct session *round = a->server->probing;
 
         (void)s;
         if (a->server->view.in_recovery && session_is_connected(round) && !session_is_free(round))

@@ -15,6 +15,7 @@ enum {
         PROBE_TICKS = 5, /* a new connection costs the server a process, so not every time */
 };
 
+#define LOGIN_INTERVAL (20 * USEC_PER_SEC)
 #define CONNECT_RETRY (10 * USEC_PER_MSEC)
 #define REFUSED_WITHIN (300 * USEC_PER_MSEC)
 
@@ -47,6 +48,8 @@ enum column {
         COLUMN_VERSION,
         COLUMN_LEADS,
         COLUMN_SENDERS,
+        COLUMN_PRELOADS,
+        COLUMN_NEWS,
         COLUMN_DEPOSED,
         COLUMN_COUNT,
 };
@@ -94,6 +97,8 @@ const char view_sql[] =
         " CASE WHEN NOT pg_is_in_recovery() AND current_setting('synchronous_standby_names') <> '' THEN"
         "  (" SENDERS_SQL ")"
         " END,"
+        " current_setting('session_preload_libraries'),"
+        " concat(pg_conf_load_time(), (SELECT sum(pid) FROM pg_stat_get_wal_senders() WHERE state = 'streaming')),"
         " EXISTS (SELECT FROM pg_get_replication_slots() WHERE slot_name = '" WORK_DEPOSED_SLOT "' AND temporary)"
         " FROM pg_stat_get_wal_receiver() w";
 
@@ -237,6 +242,41 @@ static void judge(struct agent *a, bool good, const char *reason)
         health_note(a, good ? LOOK_GOOD : is_silent ? LOOK_SILENT : LOOK_BAD, reason);
 }
 
+/* After authentication, a refusal is for everybody only if it names a library that every session loads. */
+static bool is_shut(const struct server *s, const PGresult *result)
+{
+        const char *answer = strstr(session_trouble(s->probing), ":  ");
+        char library[128];
+
+        if (session_refusal(s->probing) == REFUSAL_NONE)
+                return false;
+        return s->pulse.probe_shut ||
+               (session_refusal(s->probing) == REFUSAL_OTHER && answer &&
+                sscanf(answer, "%*[^\"]\"%127[^\"]", library) == 1 && strstr(text_of(result, COLUMN_PRELOADS), library));
+}
+
+static void judge_shut(struct agent *a)
+{
+        const char *trouble = session_trouble(a->server->probing), *answer = strstr(trouble, ":  ");
+        char reason[TEXT_SIZE];
+
+        snprintf(reason, sizeof(reason), "it accepts no new client: %.200s", answer ? answer + strlen(":  ") : trouble);
+        judge(a, false, reason);
+}
+
+/* A reload or a new standby need not wait for the next search for changes. */
+static void look_for_news(struct agent *a, const char *news)
+{
+        struct task *t = task_of(a, &changes_probe);
+        struct pulse *p = &a->server->pulse;
+
+        if (t->worker || strcmp(p->news, news) == 0)
+                return;
+        t->again = clock_now();
+        snprintf(p->news, sizeof(p->news), "%s", news);
+        task_look(a, &changes_probe);
+}
+
 static void on_answer(const PGresult *result, int error, const char *why, void *userdata)
 {
         struct agent *a = userdata;
@@ -253,10 +293,14 @@ static void on_answer(const PGresult *result, int error, const char *why, void *
                 judge(a, false, "the postmaster was stopped by a signal");
         else if (a->server->pulse.probe_bad)
                 judge(a, false, "new connections get no answer");
+        else if (lending_judge(a, is_shut(a->server, result)))
+                judge_shut(a);
         else
                 judge(a, true, "");
-        if (ok)
+        if (ok) {
                 standby_look(a);
+                look_for_news(a, text_of(result, COLUMN_NEWS));
+        }
         status_send(a, false);
         step_poll(a);
         if (ok && a->server->pulse.hurry)
@@ -330,9 +374,7 @@ static void on_probe(enum probe_answer answer, void *userdata)
         if (a->watch.state != WATCH_ALIVE)
                 return;
         a->server->pulse.probe_busy = answer == PROBE_BUSY;
-        /* Sessions that are there already say nothing of that. */
-        if (answer == PROBE_ASKS && a->server->view.known)
-                session_ensure(a->server->background);
+        a->server->pulse.probe_shut = answer == PROBE_SHUT;
         a->server->pulse.probe_bad = answer == PROBE_SILENT || (answer == PROBE_REFUSED && !starting);
         look_for_recovery(a);
         if (!a->server->pulse.probe_bad || session_is_connected(a->server->watching))
@@ -353,16 +395,39 @@ static void judge_without_session(struct agent *a)
                 judge(a, false, trouble); /* else it connects just now */
 }
 
+static bool new_clients_are_in_doubt(const struct agent *a)
+{
+        const struct server *s = a->server;
+
+        return !session_is_connected(s->watching) || !session_is_connected(s->probing) ||
+               !probe_is_needless(s->probe, a->watch.pid);
+}
+
+static void keep_probing(struct agent *a)
+{
+        struct session *s = a->server->probing;
+
+        if (!a->server->view.known || a->closing.active)
+                return;
+        if (!session_is_connected(s)) /* the next one is new anyway */
+                (void)lending_renews(a, 0);
+        else if (session_is_free(s) && lending_renews(a, LOGIN_INTERVAL))
+                session_reset(s);
+        session_keep(s);
+}
+
 void view_look(struct agent *a)
 {
         struct server *s = a->server;
 
         if (a->watch.state != WATCH_ALIVE || a->watch.foreign)
                 return;
-        if (s->pulse.ticks++ % PROBE_TICKS == 0 || !a->health.healthy || a->health.bad > 0 || s->pulse.probe_bad)
+        if ((s->pulse.ticks++ % PROBE_TICKS == 0 && new_clients_are_in_doubt(a)) || !a->health.healthy ||
+            a->health.bad > 0 || s->pulse.probe_bad || s->pulse.probe_shut || session_refusal(s->probing) == REFUSAL_OTHER)
                 probe_ask(s->probe);
         session_ensure(s->watching);
         keep_acting(a);
+        keep_probing(a);
         if (session_refusal(s->background) != REFUSAL_NONE)
                 session_ensure(s->background);
         if (session_is_free(s->watching))
@@ -380,6 +445,7 @@ void view_forget(struct agent *a)
         session_reset(s->watching);
         session_reset(s->acting);
         session_reset(s->background);
+        session_reset(s->probing);
         probe_reset(s->probe);
         s->view = (struct view){ 0 };
         s->senders = (struct senders){ 0 };

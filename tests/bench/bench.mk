@@ -14,10 +14,17 @@ bench bench-address bench-replication bench-stop e2e-takeover: all $$(E2E_TOOLS)
 # The outage that a client sees, for each kind of fault.
 bench: $(if $(BENCH)$(DATABASE),,bench-address)
 	$(Q)$(SCRIPT) tests/bench/bench.py --build $(BUILD) $(DATABASE:%=--database %) $(BENCH)
+	$(if $(BENCH),,$(Q)$(MAKE) --no-print-directory bench-idle)
 
 bench-address:
 	$(Q)tests/lib/deps.sh demo keepalived
 	$(Q)$(SCRIPT) tests/bench/bench-address.py --build $(BUILD)
+
+# What an idle cluster costs its primary, beside an earlier version and Patroni.
+.PHONY: bench-idle
+bench-idle: all
+	$(Q)tests/lib/deps.sh check etcd-server patroni
+	$(Q)$(SCRIPT) tests/bench/bench-idle.py --build $(BUILD) $(DATABASE:%=--database %) $(BENCH)
 
 bench-replication:
 	$(Q)$(SCRIPT) tests/bench/bench-replication.py --build $(BUILD)

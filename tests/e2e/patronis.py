@@ -5,11 +5,13 @@ import glob
 import http.client
 import os
 import shutil
+from pathlib import Path
 
 from expect import run
 from storelab import API, Machine, ask
 
 SCOPE = "demo"
+AS_POSTGRES = ("setpriv", "--reuid", "postgres", "--regid", "postgres", "--clear-groups")
 REST = 8008
 TTL, LOOP, RETRY = 12, 2, 5
 
@@ -49,6 +51,15 @@ postgresql:
   parameters: {unix_socket_directories: %(dir)s/pg}
 watchdog: {mode: "off"}
 """
+
+
+def start_on(node, ttl=TTL, loop=LOOP, retry=RETRY):
+    """On a node of lab.py. Its etcd is whatever has port 4001 there, such as failoverd's store."""
+    text = CONFIGURATION % {"scope": SCOPE, "name": node.name, "address": node.address, "dir": node.dir, "ttl": ttl,
+                            "loop": loop, "retry": retry, "bin": node.lab.bin, "hosts": '"%s:4001"' % node.address}
+    text = text.replace("10.79.", "10.77.").replace("directories: %s/pg" % node.dir, "directories: " + node.socket_dir)
+    Path(node.dir, "patroni.yml").write_text(text.replace(node.address + ":5432\n  connect", "'*:5432'\n  connect"))
+    return node.lab.follow_program(node.namespace, "env", "-C", "/", *AS_POSTGRES, "patroni", node.dir + "/patroni.yml")
 
 
 class Database(Machine):

@@ -161,7 +161,7 @@ static _Noreturn void become_server(const char *data_dir, const char *const *arg
 {
         if (chdir(data_dir) < 0 || setsid() < 0)
                 _exit(127);
-        process_clean_child(fd_output);
+        process_clean_child(fd_output, 0);
         umask(0077);
         execve(argv[0], (char *const *)(uintptr_t)argv, (char *const *)(uintptr_t)environment);
         dprintf(STDERR_FILENO, "cannot execute %s: %s\n", argv[0], strerror(errno));

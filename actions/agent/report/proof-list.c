@@ -23,18 +23,39 @@ usec_t proof_time_for_standbys(const struct agent *a)
         return a->settings.n_members > 2 ? (a->settings.n_members - 2) * PROOF_LIMIT : 0;
 }
 
+void proofs_doubt(struct agent *a)
+{
+        for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++)
+                if (a->proofs.doubted[kind].usec == INSTANT_NEVER.usec)
+                        a->proofs.doubted[kind] = clock_now();
+}
+
+static struct instant next_result(const struct agent *a, enum proof_kind kind)
+{
+        struct instant at = a->proofs.at[kind], doubted = a->proofs.doubted[kind];
+
+        if (kind == PROOF_COMMIT)
+                return instant_after(at, PROOF_COMMIT_INTERVAL);
+        if (kind == PROOF_REPLAY || kind == PROOF_RECEIVER ||
+            a->proofs.list[kind].state != PROOF_PASSED)
+                return instant_after(at, PROOF_INTERVAL);
+        at = instant_after(at, PROOF_CALM_INTERVAL);
+        return doubted.usec == INSTANT_NEVER.usec
+                       ? at
+                       : instant_earlier(at, instant_after(doubted, PROOF_INTERVAL));
+}
+
 static json_t *proof_json(const struct agent *a, enum proof_kind kind)
 {
         const struct proof *p = &a->proofs.list[kind];
-        usec_t interval = kind == PROOF_COMMIT ? PROOF_COMMIT_INTERVAL : PROOF_INTERVAL;
-        usec_t ttl = interval + PROOF_SLACK + 2 * a->health.tick.interval;
+        usec_t slack = PROOF_SLACK + 2 * a->health.tick.interval;
 
         if (kind == PROOF_STANDBYS)
-                ttl += proof_time_for_standbys(a);
+                slack += proof_time_for_standbys(a);
         return json_pack("{s:s, s:I, s:I, s:s, s:s*, s:o*}", "state", proof_state_names[p->state],
                          "at", (json_int_t)a->proofs.at[kind].usec, "until",
-                         (json_int_t)instant_after(a->proofs.at[kind], ttl).usec, "text", p->text,
-                         "waits_for",
+                         (json_int_t)instant_after(next_result(a, kind), slack).usec, "text",
+                         p->text, "waits_for",
                          p->wait != COMMIT_WAIT_NONE ? commit_wait_names[p->wait] : NULL,
                          "server_full", p->is_server_full ? json_true() : NULL);
 }

@@ -1,12 +1,17 @@
 /* Keeps the last result of each probe, and decides when a failure has lasted long enough. */
+#include <string.h>
+
 #include "actions/agent/agent.h"
 #include "actions/agent/report/report.h"
 #include "election/base/charset.h"
+#include "election/base/crc32c.h"
 
 #define PATIENCE (3 * USEC_PER_SEC) /* covers a switchover, or a machine that is busy */
 #define RETRY (500 * USEC_PER_MSEC)
 /* Shorter than the others: behind a firewall, a failure takes two connect timeouts to count. */
 #define STANDBYS_INTERVAL (5 * USEC_PER_SEC)
+#define STANDBYS_CALM_INTERVAL (20 * USEC_PER_SEC)
+#define CHANGES_INTERVAL (5 * USEC_PER_SEC)
 /* For the logins to one other node, which take up to 14 round trips. An older result is late anyway. */
 #define LOGINS_LIMIT (PROOF_INTERVAL + PROOF_SLACK)
 
@@ -34,6 +39,7 @@ static void note(struct agent *a, enum proof_kind kind, const struct proof *resu
         *p = *result;
         charset_make_plain(p->text);
         a->proofs.at[kind] = now;
+        a->proofs.doubted[kind] = INSTANT_NEVER;
         if (is_news)
                 status_send(a, true);
 }
@@ -90,12 +96,52 @@ void proofs_take(struct agent *a, struct task *t, const struct work_result *resu
                 if (result->proofs[kind].state == PROOF_NOT_OFFERED || !proof_is_relevant(a, kind))
                         continue;
                 note(a, kind, &result->proofs[kind]);
+                t->is_calm = t->is_calm && result->proofs[kind].state == PROOF_PASSED;
+                if (!t->is_calm) /* the run may have begun before a change */
+                        a->proofs.doubted[kind] = clock_now();
                 /* Refused logins fill the server's log, so a known failure is tried less often. */
                 is_known = a->proofs.list[kind].state == PROOF_FAILED && kind != PROOF_COMMIT;
                 if (result->proofs[kind].state == PROOF_FAILED)
                         t->again = instant_after(clock_now(), is_known ? PATIENCE : RETRY);
         }
 }
+
+static void watch_situation(struct agent *a, struct task *t)
+{
+        uint32_t situation = proofs_may_probe(a) ? a->database->role(a) : ROLE_UNKNOWN;
+        struct member upstream;
+
+        (void)t;
+        if (a->database->find_upstream(a, &upstream))
+                situation = crc32c(situation, upstream.name, strlen(upstream.name));
+        if (situation != a->proofs.situation)
+                tasks_hurry(a);
+        a->proofs.situation = situation;
+}
+
+static int stamp(struct work *w)
+{
+        work_stamp_file(w, w->settings->passfile);
+        return w->database->stamp(w);
+}
+
+/* If changes cannot be seen, there may be some. */
+static void on_stamped(struct agent *a, struct task *t, const struct work_result *result)
+{
+        (void)t;
+        if (!result->ok)
+                tasks_hurry(a);
+}
+
+const struct task_kind changes_probe = {
+        .job = stamp,
+        .interval = CHANGES_INTERVAL,
+        .limit = PROOF_LIMIT,
+        .borrows = true,
+        .watch = watch_situation,
+        .is_due = proofs_may_probe,
+        .on_done = on_stamped,
+};
 
 static bool has_upstream(const struct agent *a)
 {
@@ -141,6 +187,7 @@ static void take_logins(struct agent *a, struct task *t, const struct work_resul
 const struct task_kind credentials_probe = {
         .job = log_in,
         .interval = PROOF_INTERVAL,
+        .calm_interval = PROOF_CALM_INTERVAL,
         .limit = LOGINS_LIMIT,
         .watch = watch_upstream,
         .is_due = may_log_in,
@@ -188,7 +235,9 @@ static void limit_visits(struct agent *a, struct task *t)
 const struct task_kind standbys_probe = {
         .job = visit_standbys,
         .interval = STANDBYS_INTERVAL,
+        .calm_interval = STANDBYS_CALM_INTERVAL,
         .limit = USEC_INFINITY,
+        .borrows = true,
         .watch = limit_visits,
         .is_due = may_visit_standbys,
         .on_done = take_logins,

@@ -138,6 +138,8 @@ void upgrade_forget(struct agent *a);
 
 #define PROOF_COMMIT_INTERVAL (4 * USEC_PER_SEC)
 #define PROOF_INTERVAL (7 * USEC_PER_SEC) /* of the others */
+#define PROOF_CALM_INTERVAL                                                                        \
+        (50 * USEC_PER_SEC) /* of their jobs, while they pass and nothing changes */
 #define PROOF_LIMIT (10 * USEC_PER_SEC) /* of a probe's job */
 #define PROOF_SLACK (10 * USEC_PER_SEC) /* by which a result may be late */
 
@@ -145,6 +147,9 @@ struct proofs {
         struct proof list[PROOF_KINDS]; /* without age and ttl */
         struct instant at[PROOF_KINDS];
         struct instant failing_since[PROOF_KINDS]; /* or INSTANT_NEVER */
+        struct instant
+                doubted[PROOF_KINDS]; /* the first change after the result; or INSTANT_NEVER */
+        uint32_t situation; /* a checksum of the server's role and upstream */
 };
 
 /* A failure counts only once it has lasted a few seconds. Until then the last result stands. */
@@ -159,8 +164,8 @@ void proof_commit_waits(struct agent *a, enum commit_wait wait, const char *text
 bool proofs_may_probe(const struct agent *a);
 void proofs_take(struct agent *a, struct task *t, const struct work_result *result);
 
-/* The rows that run the database's try_login and find_streaming. */
-extern const struct task_kind credentials_probe, standbys_probe;
+/* The rows that run the database's stamp, try_login and find_streaming. */
+extern const struct task_kind changes_probe, credentials_probe, standbys_probe;
 
 /* --- proof-list.c: Which proofs apply, and how the status lists them. */
 
@@ -168,6 +173,8 @@ extern const struct task_kind credentials_probe, standbys_probe;
 bool proof_is_relevant(const struct agent *a, enum proof_kind kind);
 /* The extra time that PROOF_STANDBYS gets, because the standbys are visited in turn. */
 usec_t proof_time_for_standbys(const struct agent *a);
+/* Something has changed, so the results expire unless their probes soon confirm them. */
+void proofs_doubt(struct agent *a);
 /* The last result no longer says anything. */
 void proof_forget(struct agent *a, enum proof_kind kind);
 /* Forgets the proofs that do not apply to the server's present role, and returns all of them. */

@@ -5,10 +5,17 @@
 #include <string.h>
 
 #include "actions/agent/jobs/swap.h"
+#include "actions/mysql/base/base.h"
 
 #define OWNED "if(@@global.read_only, '', concat(@@global.server_uuid, ' ', @@global.gtid_owned))"
 
 /* clang-format off */
+#define STATUS(table, written) \
+        .status_table = (table), \
+        .digest_sql = "SELECT concat_ws(' ', @@read_only, " written ", system_id, (SELECT max(epoch) FROM " TABLE_MASTERSHIPS ")," \
+                      " (SELECT sum(error = '') FROM " TABLE_COPIES "), (SELECT group_concat(variable_value) FROM " table \
+                      " WHERE variable_name LIKE 'Rpl_semi%' OR variable_name = 'Slave_connections')) FROM " TABLE_SERVICE
+
 static const struct dialect dialects[] = {
         {
                 .family = FAMILY_MARIADB,
@@ -18,6 +25,7 @@ static const struct dialect dialects[] = {
                 .password_max = 96,
 
                 .state_sql = "SELECT @@global.read_only, '', @@global.gtid_binlog_state, @@global.log_bin_index, version()",
+                STATUS("information_schema.global_status", "@@gtid_binlog_state"),
                 .written_sql = "SELECT @@global.gtid_binlog_state",
                 .goal_sql = "SELECT @@global.gtid_binlog_pos",
                 .origin_sql = "SELECT concat('0-', @@global.server_id, '-1')",
@@ -104,6 +112,7 @@ static const struct dialect dialects[] = {
                 .password_max = 32,
 
                 .state_sql = "SELECT @@global.read_only, " OWNED ", @@global.gtid_executed, @@global.log_bin_index, version()",
+                STATUS("performance_schema.global_status", "@@global.gtid_owned, @@global.gtid_executed"),
                 .owned_sql = "SELECT " OWNED,
                 .written_sql = "SELECT @@global.gtid_executed",
                 .goal_sql = "SELECT @@global.gtid_executed",

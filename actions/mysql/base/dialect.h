@@ -20,12 +20,19 @@
         "SET NAMES utf8mb4, SESSION " SQL_MODE ", autocommit = ON, completion_type = 'NO_CHAIN',"  \
         " wait_timeout = 2147483, lc_messages = 'en_US', time_zone = '+00:00',"                    \
         " sql_safe_updates = OFF, sql_select_limit = 18446744073709551615,"                        \
-        " max_join_size = 18446744073709551615, group_concat_max_len = 1048576"                    \
+        " max_join_size = 18446744073709551615, group_concat_max_len = 1048576,"                   \
+        " @named = get_lock(concat('failoverd.', connection_id()), 0)"                             \
         " /*M! , max_statement_time = 0, old_passwords = OFF */ /*!80000 , max_execution_time = 0 */"
 
 /* Before a statement with a password. Audit plugins mask it themselves, and so does MySQL's slow log. */
 #define GENERAL_LOG_OFF "SET SESSION sql_log_off = ON"
 #define SLOW_LOG_OFF "SET SESSION slow_query_log = OFF"
+
+/*
+ * For the process list. That lock is a session's name: program_name shows only in the performance
+ * schema, which is often off.
+ */
+#define SESSION_IS_OURS "(is_used_lock(concat('failoverd.', id)) <=> id)"
 
 /* The columns of state_sql. */
 enum state_column {
@@ -66,6 +73,8 @@ struct dialect {
 
         /* Questions. */
         const char *state_sql;
+        const char *status_table; /* with the rows of SHOW GLOBAL STATUS */
+        const char *digest_sql; /* one value, which stays the same while a master is idle */
         const char *written_sql;
         const char *owned_sql; /* for rows_find_committing(); NULL if written_sql has those too */
         const char *goal_sql; /* the same in the form that wait takes */

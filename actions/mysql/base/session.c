@@ -28,7 +28,9 @@ enum {
 
         /* Errors of the server. */
         TOO_MANY_CONNECTIONS = 1040,
+        OUT_OF_RESOURCES = 1041,
         ACCESS_DENIED = 1045,
+        CANNOT_CREATE_THREAD = 1135,
         PLUGIN_NOT_LOADED = 1524, /* MySQL answers for an unknown account with a random plugin */
         ACCESS_DENIED_WITHOUT_PASSWORD = 1698,
 };
@@ -50,6 +52,7 @@ struct session {
         session_answer *answer;
         void *answer_userdata;
         unsigned error; /* of the last try to connect */
+        bool is_shut_out;
         char trouble[TEXT_SIZE];
 };
 
@@ -117,6 +120,10 @@ static void lose(struct session *s, int error)
         enum session_state before = s->state;
         session_answer *answer = s->answer;
 
+        /* A full backlog looks like a missing socket, which keeps out no client that uses TCP. */
+        if (before == SESSION_CONNECTING && !session_is_absent(s))
+                s->is_shut_out = (error == -ETIMEDOUT && !mysql_get_server_info(s->mysql)) ||
+                                 s->error == CANNOT_CREATE_THREAD || s->error == OUT_OF_RESOURCES;
         drop(s);
         s->answer = NULL;
         if (before > SESSION_FREE && answer)
@@ -161,6 +168,7 @@ static void on_connected(struct session *s, int error)
         }
         loop_timer_stop(&s->timeout);
         s->error = 0;
+        s->is_shut_out = false;
         s->trouble[0] = '\0';
         s->state = SESSION_FREE;
         if (s->events.on_ready)
@@ -271,6 +279,7 @@ static int begin_connecting(struct session *s, MYSQL **ret)
                 return mysql_real_connect_start(ret, s->mysql, s->admin.where.address,
                                                 settings->replication_user, s->admin.password, NULL,
                                                 s->admin.where.port, NULL, 0);
+        (void)tls_apply(s->mysql, &settings->own->tls, TLS_DISABLE); /* or it cannot be lent */
         return mysql_real_connect_start(ret, s->mysql, NULL, settings->user, NULL, NULL, 0,
                                         settings->own->socket, 0);
 }
@@ -283,6 +292,8 @@ void session_ensure(struct session *s)
                 return;
         s->mysql = mysql_init(NULL);
         if (!s->mysql || mysql_options(s->mysql, MYSQL_OPT_NONBLOCK, 0) != 0 ||
+            mysql_optionsv(s->mysql, MYSQL_OPT_CONNECT_ATTR_ADD, "program_name", "failoverd") !=
+                    0 ||
             (s->setup && mysql_options(s->mysql, MYSQL_INIT_COMMAND, s->setup) != 0)) {
                 drop(s);
                 return;
@@ -342,6 +353,22 @@ bool session_is_crowded_out(const struct session *s)
         return s->error == TOO_MANY_CONNECTIONS;
 }
 
+bool session_is_shut_out(const struct session *s)
+{
+        return s->is_shut_out;
+}
+
+/* The child works on a copy of the library's state. Without TLS, that is the same after a query as before. */
+int session_lend(struct session *s, struct loan *ret)
+{
+        if (s->state != SESSION_FREE)
+                return s->state == SESSION_CLOSED ? -ENOTCONN : -EBUSY;
+        if (mysql_get_ssl_cipher(s->mysql))
+                return -ENOTCONN;
+        *ret = (struct loan){ .connection = s->mysql, .fd = mysql_get_socket(s->mysql) };
+        return 0;
+}
+
 void session_try_admin(struct session *s, const struct admin_login *login)
 {
         s->admin = *login;
@@ -381,6 +408,7 @@ void session_reset(struct session *s)
         drop(s);
         s->admin_tries = 0;
         s->answer = NULL;
+        s->is_shut_out = false;
         s->error = 0;
         s->trouble[0] = '\0';
 }

@@ -8,6 +8,7 @@
 #include <mysql.h>
 #include <stdbool.h>
 
+#include "actions/agent/work.h"
 #include "actions/mysql/base/base.h"
 #include "actions/mysql/base/dialect.h"
 #include "election/base/cleanup.h"
@@ -71,6 +72,12 @@ bool session_is_denied(const struct session *s);
 
 /* Or for want of a free connection. */
 bool session_is_crowded_out(const struct session *s);
+
+/* Whether the last try to connect has failed before the server asked who we are, though it had room. */
+bool session_is_shut_out(const struct session *s);
+
+/* See struct database. The caller must not use the session until the job is over. */
+int session_lend(struct session *s, struct loan *ret);
 
 /* The next few tries to connect go this way, until one succeeds. */
 void session_try_admin(struct session *s, const struct admin_login *login);

@@ -80,6 +80,7 @@ work_job work_follow; /* replicates from order.primary, if that has all that is 
 work_job work_unfreeze; /* receives again, from the same one */
 work_job work_synchronize; /* keeps it to the order of synchronous replication */
 work_job work_probe_server; /* PROOF_SETTINGS, and on a standby PROOF_PROMOTION */
+work_job work_stamp_server; /* see struct database */
 work_job work_try_login; /* at order.primary, as its standby */
 int work_find_streaming(struct work *w, bool *ret); /* see struct database */
 work_job work_settle; /* what a new master has time for: accounts of the members, events */

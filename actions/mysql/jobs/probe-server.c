@@ -115,6 +115,31 @@ static void check_copy_programs(struct work *w, const struct dialect *d)
         }
 }
 
+/* The server counts statements by their kind, including those that it replicates. */
+int work_stamp_server(struct work *w)
+{
+        _cleanup_(sql_closep) MYSQL *m = NULL;
+        _cleanup_(sql_freep) MYSQL_RES *counters = NULL;
+        char rest[TEXT_SIZE];
+
+        w->stamp = option_files_checksum(w->settings, w->stamp);
+        work_stamp_file(w, w->settings->bin_dir);
+        TRY(sql_connect_here(w, &m));
+        TRY(sql_query(
+                w, m,
+                "SHOW GLOBAL STATUS WHERE variable_name RLIKE '^Com_(grant|revoke|flush|change_[mr]|"
+                "(create|alter|drop|rename)_(user|role|event)|(un)?install)'",
+                &counters));
+        for (MYSQL_ROW row; counters && (row = mysql_fetch_row(counters));)
+                work_stamp(w, row[1] ? row[1] : "");
+        TRY(sql_get(w, m,
+                    "SELECT concat_ws(' ', sum(id), @@event_scheduler /*!80000 , @@offline_mode */)"
+                    " FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'",
+                    rest, sizeof(rest)));
+        work_stamp(w, rest);
+        return 0;
+}
+
 int work_probe_server(struct work *w)
 {
         _cleanup_(sql_closep) MYSQL *m = NULL;

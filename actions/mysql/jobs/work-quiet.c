@@ -53,7 +53,7 @@ static int close_to_writes(struct work *w, MYSQL *m)
 {
         TRY(set_read_only(w, m));
         TRY(clients_end(w, m));
-        /* An administrator may use the agent's account. */
+        /* One of our own jobs may be writing too. */
         TRY(clients_end_listed(
                 w, m,
                 "SELECT id FROM information_schema.innodb_trx JOIN information_schema.processlist"

@@ -10,6 +10,8 @@
 /* It needs mysql.h before it. */
 #include <mariadb_rpl.h>
 
+enum { QUIET_LOOKS = 3, QUIET_RUNS = 12 }; /* see repeat_acknowledgement() */
+
 static int check_durability(struct work *w, MYSQL *m)
 {
         char is_durable[8];
@@ -123,14 +125,26 @@ static int repeat_acknowledgement(struct work *w, MYSQL *m, const struct replica
 {
         struct member source = { .name = "the master", .port = (uint16_t)here->port };
         _cleanup_(sql_closep) MYSQL *there = NULL;
+        struct sync_memo *memo = &w->sync_found.memo;
+        uint64_t n_quiet = memo->quiet_place == here->source_place ? memo->n_quiet : 0;
         char server_id[16] = "0";
         int r = 0;
 
+        /* While nothing arrives, no acknowledgement can get lost, so the master is spared most logins. */
+        memo->quiet_place = here->source_place;
+        memo->n_quiet = n_quiet + 1;
+        if (n_quiet >= QUIET_LOOKS && n_quiet % QUIET_RUNS != 0)
+                return 0;
+        memo->n_quiet = 0;
         memcpy(source.address, here->host, sizeof(source.address));
         if (here->source_file[0] == '\0' ||
             strcmp(here->user, w->settings->replication_user) != 0 ||
-            sql_connect_member(w, &source, &there) < 0 || !semi_sync_is_stuck(w, there))
+            sql_connect_member(w, &source, &there) < 0)
                 return 0;
+        if (!semi_sync_is_stuck(w, there)) {
+                memo->n_quiet = n_quiet + 1;
+                return 0;
+        }
         if (sql_dialect(m)->counts_standbys)
                 r = sql_get(w, m, "SELECT @@global.server_id", server_id, sizeof(server_id));
         if (r == 0)

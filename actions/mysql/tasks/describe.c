@@ -221,3 +221,9 @@ const char *server_trouble(const struct agent *a)
 
         return v->applier_error[0] ? v->applier_error : session_trouble(a->server->watching);
 }
+
+void server_watch_writes(struct agent *a, struct task *t)
+{
+        if (!instant_reached(instant_after(a->server->pulse.stirred, VIEW_SETTLING), t->begun))
+                t->is_calm = false;
+}

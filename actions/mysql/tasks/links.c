@@ -48,21 +48,28 @@ static bool is_due(const struct agent *a)
 
 static void on_done(struct agent *a, struct task *t, const struct work_result *result)
 {
+        bool was_proved = a->server->links.acks.is_proved;
+
         if (!result->ok)
                 return;
         acks_note(&a->server->links.acks, &result->found->acks);
         a->server->links.sampled = t->begun;
+        a->server->probe.is_calm &= was_proved && a->server->links.acks.is_proved;
 }
 
 static void forget(struct agent *a)
 {
         a->server->links = (struct links){ 0 };
+        a->server->probe.is_calm = false;
 }
 
 const struct task_kind links_task = {
         .job = sample,
         .interval = PROOF_COMMIT_INTERVAL,
         .limit = PROOF_LIMIT,
+        .calm_interval = PROOF_CALM_INTERVAL,
+        .borrows = true,
+        .watch = server_watch_writes,
         .is_due = is_due,
         .on_done = on_done,
         .forget = forget,

@@ -1,14 +1,13 @@
-/* Only a refusal counts here: whether the server answers at all is judged by view.c. */
+/* New logins: whether they work, and the connection that the last one has left. */
 #include "actions/mysql/tasks/tasks.h"
 
 #include <mysqld_error.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "actions/mysql/server.h"
 
-enum {
-        LOOKS_PER_TRY = 10,
-};
+#define LOGIN_INTERVAL (30 * USEC_PER_SEC)
 
 static bool lacks_right(const struct session *s)
 {
@@ -23,7 +22,25 @@ static void on_answer(MYSQL_RES *result, int error, const char *why, void *userd
         (void)result;
         if (error == 0 || lacks_right(l->session))
                 snprintf(l->refusal, sizeof(l->refusal), "%s", why);
-        session_reset(l->session);
+        if (error < 0 || l->is_full)
+                session_reset(l->session);
+        tasks_offer_loan(a);
+}
+
+static void on_room(MYSQL_RES *result, int error, const char *why, void *userdata)
+{
+        struct agent *a = userdata;
+        struct login *l = &a->server->login;
+        const struct dialect *d = session_dialect(l->session);
+        MYSQL_ROW row = result ? mysql_fetch_row(result) : NULL;
+
+        (void)error;
+        (void)why;
+        l->is_offline = row && row[0] && strcmp(row[0], "1") == 0;
+        l->is_full = !row || !row[1] || strcmp(row[1], "0") != 0;
+        if (!d ||
+            session_query(l->session, d->sources_sql, a->settings.health_timeout, on_answer, a) < 0)
+                session_reset(l->session);
 }
 
 static void on_ready(void *userdata)
@@ -31,8 +48,14 @@ static void on_ready(void *userdata)
         struct agent *a = userdata;
         struct session *s = a->server->login.session;
         const struct dialect *d = session_dialect(s);
+        char sql[TEXT_SIZE];
 
-        if (!d || session_query(s, d->sources_sql, a->settings.health_timeout, on_answer, a) < 0)
+        snprintf(
+                sql, sizeof(sql),
+                "SELECT 0 /*!80000 + @@offline_mode */, variable_value >= @@max_connections FROM %s"
+                " WHERE variable_name = 'Threads_connected'",
+                d ? d->status_table : "");
+        if (!d || session_query(s, sql, a->settings.health_timeout, on_room, a) < 0)
                 session_reset(s);
 }
 
@@ -59,28 +82,53 @@ void login_forget(struct agent *a)
 void login_tend(struct agent *a)
 {
         struct login *l = &a->server->login;
-        struct instant now = clock_now();
 
-        if (server_role(a) != ROLE_STANDBY || a->closing.active ||
+        if (server_role(a) == ROLE_UNKNOWN || a->closing.active ||
             (a->step && a->step->type == FAILOVER_STEP_DEMOTE)) {
                 login_forget(a);
+                return;
+        }
+        if (session_is_shut_out(l->session)) {
+                session_ensure(l->session);
                 return;
         }
         if (session_is_refused(l->session) && !session_is_crowded_out(l->session)) {
                 snprintf(l->refusal, sizeof(l->refusal), "%s", session_trouble(l->session));
                 session_reset(l->session);
         }
-        if (!instant_reached(l->again, now))
+        if (!lending_renews(a, LOGIN_INTERVAL))
                 return;
-        l->again = instant_after(now, LOOKS_PER_TRY * a->settings.health_interval);
+        if (session_is_free(l->session))
+                session_reset(l->session);
         session_ensure(l->session);
+}
+
+int login_lend(struct agent *a, struct loan *ret)
+{
+        return session_lend(a->server->login.session, ret);
+}
+
+void login_take_back(struct agent *a, bool is_usable)
+{
+        if (!is_usable)
+                session_reset(a->server->login.session);
+}
+
+bool login_has_failed(struct agent *a, char ret_why[static TEXT_SIZE])
+{
+        const struct login *l = &a->server->login;
+
+        snprintf(ret_why, TEXT_SIZE, "it accepts no new client: %.200s",
+                 l->is_offline ? "offline_mode is on" : session_trouble(l->session));
+        return lending_judge(a, l->is_offline || session_is_shut_out(l->session));
 }
 
 void login_describe(const struct agent *a, struct status *status)
 {
         const char *refusal = a->server->login.refusal;
 
-        if (refusal[0] == '\0' || !(status->healthy || status->facts.unsure))
+        if (refusal[0] == '\0' || server_role(a) != ROLE_STANDBY ||
+            !(status->healthy || status->facts.unsure))
                 return;
         status->healthy = status->facts.unsure = false;
         snprintf(status->reason, sizeof(status->reason), "%.120s; see: failoverctl grants %s",

@@ -6,18 +6,19 @@
 
 #include <mysqld_error.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "actions/mysql/base/base.h"
 #include "actions/mysql/server.h"
 
 #define INTERVAL USEC_PER_SEC
+#define PAUSE_MAX (PROOF_COMMIT_INTERVAL - INTERVAL) /* in addition, while all is well */
 #define LATE (2 * USEC_PER_SEC) /* longer than the wait for a lock */
 /* A late write keeps its connection: in the server it would wait on, and the next one beside it. */
 #define GIVE_UP (3600 * USEC_PER_SEC)
 
 static const char *const statements[] = {
-        "SET SESSION sql_log_bin = OFF, lock_wait_timeout = 1, innodb_lock_wait_timeout = 1",
-        "START TRANSACTION",
+        "SET SESSION sql_log_bin = OFF, lock_wait_timeout = 1, innodb_lock_wait_timeout = 1, autocommit = OFF",
         ("REPLACE INTO " TABLE_MASTERSHIPS " (epoch, node) VALUES (0, '')"),
         ("DELETE FROM " TABLE_MASTERSHIPS " WHERE epoch = 0"),
         "COMMIT",
@@ -72,7 +73,8 @@ static void on_answer(MYSQL_RES *result, int error, const char *why, void *userd
                 ask(a, p->statement + 1);
                 return;
         }
-        p->has_committed = error == 0;
+        p->has_committed = p->is_calm = error == 0;
+        p->prepared_id = session_id(p->session);
         p->refusal = refusal;
         snprintf(p->refusal_text, sizeof(p->refusal_text), "%s", why);
         snprintf(p->error, sizeof(p->error), "%s", refusal == 0 || is_no_fault(refusal) ? "" : why);
@@ -106,6 +108,7 @@ void probe_tend(struct agent *a)
 {
         struct probe *p = &a->server->probe;
         struct instant now = clock_now();
+        usec_t pause = p->is_calm ? MIN(a->settings.disk_timeout / 3, PAUSE_MAX) : 0;
 
         if (server_role(a) != ROLE_PRIMARY || !hold_covers(a, a->epoch.highest, 0) ||
             a->closing.active || (a->step && a->step->type == FAILOVER_STEP_DEMOTE)) {
@@ -114,12 +117,12 @@ void probe_tend(struct agent *a)
         }
         session_ensure(p->session);
         if (!session_is_free(p->session) || !session_dialect(p->session) ||
-            !instant_reached(instant_after(p->begun, INTERVAL), now))
+            !instant_reached(instant_after(p->begun, INTERVAL + pause), now))
                 return;
         p->begun = now;
         if (p->error[0] == '\0')
-                p->excused = now;
-        ask(a, 0);
+                p->excused = instant_before(now, pause); /* so the pause delays no verdict */
+        ask(a, p->prepared_id == session_id(p->session) ? 1 : 0);
 }
 
 static bool is_under_way(const struct probe *p)

@@ -18,6 +18,8 @@ static void on_done(struct agent *a, struct task *t, const struct work_result *r
                 a->server->differs = result->found->differs;
                 a->server->knows_difference = true;
         }
+        t->is_calm = t->is_calm && result->found->knows_difference &&
+                     a->server->copy_warning[0] == '\0';
         proofs_take(a, t, result);
         status_send(a, false);
 }
@@ -31,6 +33,9 @@ const struct task_kind server_probe = {
         .job = work_probe_server,
         .interval = PROOF_INTERVAL,
         .limit = PROOF_LIMIT,
+        .calm_interval = PROOF_CALM_INTERVAL,
+        .borrows = true,
+        .watch = server_watch_writes, /* verify writes down the differences that it finds */
         .is_due = proofs_may_probe,
         .prepare = prepare,
         .on_done = on_done,

@@ -15,6 +15,9 @@ static bool is_master(const struct agent *a)
 
 static void watch(struct agent *a, struct task *t)
 {
+        server_watch_writes(a, t);
+        if (a->proofs.list[PROOF_COMMIT].state == PROOF_FAILED)
+                t->is_calm = false;
         if (is_master(a))
                 return;
         t->again = INSTANT_NEVER;
@@ -51,6 +54,7 @@ static void on_done(struct agent *a, struct task *t, const struct work_result *r
 const struct task_kind settle_task = {
         .job = settle,
         .interval = 10 * USEC_PER_SEC,
+        .calm_interval = PROOF_CALM_INTERVAL,
         .limit = 60 * USEC_PER_SEC,
         .outlives_server = true,
         .yields_to_sync = true,

@@ -113,16 +113,22 @@ extern const struct task_kind log_task;
  */
 
 struct login {
-        struct session *session; /* open only for a try */
-        struct instant again;
+        struct session *session; /* see lending.h */
+        bool is_offline; /* MySQL lets in only administrators */
+        bool is_full; /* we may have taken the connection that is reserved for them */
         char refusal[TEXT_SIZE]; /* why the server does not let us work; empty if it does */
 };
 
 void login_init(struct agent *a);
 void login_done(struct agent *a);
 
-/* Logs in to a standby anew if it is time, as its promotion will have to. */
+/* Logs in anew if it is time, as clients and a promotion have to. */
 void login_tend(struct agent *a);
+int login_lend(struct agent *a, struct loan *ret);
+void login_take_back(struct agent *a, bool is_usable);
+
+/* Whether the server accepts no new client, whoever it is; and then why. */
+bool login_has_failed(struct agent *a, char ret_why[static TEXT_SIZE]);
 
 /* Closes its connection, and forgets what was found. */
 void login_forget(struct agent *a);
@@ -134,7 +140,7 @@ void login_describe(const struct agent *a, struct status *status);
 bool login_drop_outdated(struct agent *a);
 
 /*
- * --- probe.c: Whether the master commits: a small write each second, on a connection of its own.
+ * --- probe.c: Whether the master commits: a small write now and then, on a connection of its own.
  */
 
 struct probe {
@@ -146,6 +152,8 @@ struct probe {
         uint64_t lsn; /* how far it was then */
         struct instant advanced; /* a client last committed */
         char error[TEXT_SIZE]; /* why the last write has failed */
+        unsigned long prepared_id; /* the connection that has our settings */
+        bool is_calm; /* the last write has committed, and its result is not needed again soon */
         bool has_committed; /* since probe_prove() last looked */
         unsigned refusal; /* of the last write, even for a good reason; or 0 */
         char refusal_text[TEXT_SIZE];
@@ -221,6 +229,7 @@ extern const struct task_kind veto_task;
 
 /* --- view.c: What the server says of itself, and how it answers. */
 
+#define VIEW_SETTLING (2 * USEC_PER_SEC) /* a transaction has its GTID before its rows show */
 #define VIEW_DISCARDED "it has discarded its relay log, with commits that it may have acknowledged"
 #define VIEW_HELD                                                                                  \
         "it is a delayed standby that was stopped by hand: run START REPLICA on it to go on"
@@ -269,6 +278,9 @@ struct pulse {
         char *written; /* the GTIDs among them, as the server prints them; or NULL */
         struct heartbeat heartbeat;
         struct replay replay;
+        struct instant stirred; /* a look last differed from the one before */
+        uint32_t stamp; /* of changes_probe, at the last look */
+        char *digest; /* the answer to digest_sql before the last whole look; or NULL */
         char excuse[TEXT_SIZE]; /* what is wrong with a master that counts as well all the same */
         bool late; /* the last question took too long */
         bool hurry; /* looks again as soon as the session is free */

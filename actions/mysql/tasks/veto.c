@@ -57,8 +57,8 @@ static void on_answer(struct agent *a, struct task *t, const struct work_result 
         usec_t took = instant_until(clock_now(), t->begun);
 
         if (learn(v, &a->server->view, result->found))
-                v->until = instant_after(clock_now(),
-                                         larger(took, s->health_timeout) + 2 * a->health.tick.interval);
+                v->until = instant_after(clock_now(), larger(took, s->health_timeout) +
+                                                              2 * a->health.tick.interval);
 }
 
 static void forget(struct agent *a)

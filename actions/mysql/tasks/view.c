@@ -43,7 +43,7 @@ static void judge(struct agent *a, bool good, const char *reason)
                 snprintf(p->excuse, sizeof(p->excuse),
                          "commits wait for a standby to confirm them");
 
-        if (good && probe_has_failed(a, why))
+        if (good && (probe_has_failed(a, why) || login_has_failed(a, why)))
                 health_note(a, LOOK_BAD, why);
         else if (good || sign)
                 health_note(a, LOOK_GOOD, "");
@@ -117,6 +117,14 @@ static void look_for_hold(struct agent *a, struct view *v)
                 last->delay = v->is_read_only ? v->delay : 0;
 }
 
+static bool is_steady(const struct view *v, const struct view *before)
+{
+        return v->lsn == before->lsn && v->applied == before->applied &&
+               v->is_read_only == before->is_read_only &&
+               v->semi_sync_sum == before->semi_sync_sum && v->wants_copy == before->wants_copy &&
+               !v->waits_for_standby;
+}
+
 static void finish(struct agent *a, int error, const char *why)
 {
         struct pulse *p = &a->server->pulse;
@@ -125,6 +133,8 @@ static void finish(struct agent *a, int error, const char *why)
         p->late = error == -ETIMEDOUT;
         if (a->watch.state != WATCH_ALIVE)
                 return;
+        if (error < 0 || !is_steady(v, &a->server->view))
+                p->stirred = clock_now();
         if (error == 0) {
                 v->known = true;
                 look_for_discarded(a, v);
@@ -320,6 +330,39 @@ static void on_state(MYSQL_RES *result, int error, const char *why, void *userda
         ask(a, session_dialect(a->server->watching)->sources_sql, on_sources);
 }
 
+static void on_digest(MYSQL_RES *result, int error, const char *why, void *userdata)
+{
+        struct agent *a = userdata;
+        struct pulse *p = &a->server->pulse;
+        MYSQL_ROW row = result ? mysql_fetch_row(result) : NULL;
+        const char *digest = row ? row[0] : NULL;
+        struct instant asked = p->next.asked;
+
+        if (error < 0 && error != -EPROTO) {
+                finish(a, error, why);
+        } else if (digest && p->digest && strcmp(digest, p->digest) == 0) {
+                p->next = a->server->view;
+                p->next.asked = asked;
+                finish(a, 0, "");
+        } else {
+                free(p->digest);
+                p->digest = digest ? must_copy(digest, strlen(digest)) : NULL;
+                ask(a, session_dialect(a->server->watching)->state_sql, on_state);
+        }
+}
+
+/* Then one statement can show that the last view still holds. A new source shows only in the stamp. */
+static bool is_idle_master(struct agent *a)
+{
+        struct pulse *p = &a->server->pulse;
+        uint32_t before = p->stamp;
+
+        p->stamp = task_of(a, &changes_probe)->stamp;
+        return server_role(a) == ROLE_PRIMARY && !a->step && a->server->view.upstream[0] == '\0' &&
+               p->stamp == before &&
+               instant_reached(instant_after(p->stirred, VIEW_SETTLING), clock_now());
+}
+
 static void begin(struct agent *a)
 {
         struct session *s = a->server->watching;
@@ -329,6 +372,11 @@ static void begin(struct agent *a)
                 judge(a, false, DIALECTS);
                 return;
         }
+        if (is_idle_master(a)) {
+                ask(a, session_dialect(s)->digest_sql, on_digest);
+                return;
+        }
+        free(TAKE_PTR(a->server->pulse.digest));
         ask(a, session_dialect(s)->state_sql, on_state);
 }
 
@@ -408,6 +456,7 @@ void view_forget(struct agent *a)
         session_reset(a->server->watching);
         a->server->view = (struct view){ 0 };
         free(a->server->pulse.written);
+        free(a->server->pulse.digest);
         a->server->pulse = (struct pulse){ 0 };
 }
 
@@ -424,5 +473,6 @@ void view_done(struct agent *a)
 {
         session_free(a->server->watching);
         free(a->server->pulse.written);
+        free(a->server->pulse.digest);
         loop_timer_done(&a->server->retry);
 }

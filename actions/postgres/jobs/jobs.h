@@ -14,6 +14,8 @@ struct idle_mark {
         char conditions[40]; /* a hash of its settings and standbys; empty: there was no commit */
 };
 
+/* After a change on the primary, the test commit locks this row of pg_am. Standbys see that, and probe at once. */
+#define WORK_CHANGE_ROW "btree"
 #define WORK_WOULD_NOT_START "the server would not start: "
 #define WORK_REPLAY_PAUSED "replay is paused: SELECT pg_wal_replay_resume()"
 
@@ -50,6 +52,7 @@ struct details {
         usec_t since_renewal; /* of the hold */
         bool is_paused; /* the replay of a delayed standby is */
         bool ends_pause; /* if it is not, then not because the server was restarted */
+        bool tells_of_change; /* see WORK_CHANGE_ROW */
         struct idle_mark idle;
         const struct service_files *on_trial;
 };
@@ -127,6 +130,7 @@ work_job work_synchronize; /* sets whom commits wait for */
 work_job work_fitness; /* whether a running standby could take over */
 work_job work_probe_commit; /* PROOF_COMMIT */
 work_job work_probe_server; /* PROOF_SETTINGS, and on a standby PROOF_PROMOTION */
+work_job work_stamp_server; /* see struct database */
 work_job work_try_login; /* at order.primary, as its standby */
 int work_find_streaming(struct work *w, bool *ret); /* see struct database */
 work_job work_limits; /* only whether its settings are enough */

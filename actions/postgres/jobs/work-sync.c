@@ -63,7 +63,7 @@ static int connect_and_compare(struct work *w, const char *value, PGconn **conn)
 {
         _cleanup_(freep) char *now = NULL;
 
-        PQfinish(TAKE_PTR(*conn));
+        PQfinishp(conn);
         TRY(work_connect_locally(w, NULL, NULL, conn));
         TRY(work_get_setting(w, *conn, SETTING, &now));
         return strcmp(now, value) == 0;

@@ -16,7 +16,7 @@
 static const struct session *find_refused(const struct agent *a)
 {
         const struct session *const sessions[] = { a->server->watching, a->server->acting,
-                                                   a->server->background };
+                                                   a->server->background, a->server->probing };
 
         for (size_t i = 0; i < sizeof(sessions) / sizeof(sessions[0]); i++)
                 if (session_refusal(sessions[i]) != REFUSAL_NONE)

@@ -90,6 +90,7 @@ const struct task_kind logical_task = {
         .job = work_logical,
         .interval = LOOK_INTERVAL,
         .limit = 10 * USEC_PER_SEC,
+        .borrows = true,
         .watch = watch,
         .is_due = is_due,
         .prepare = prepare,

@@ -21,9 +21,20 @@ static bool may_commit(const struct agent *a)
                hold_covers(a, a->epoch.highest, 0) && !would_hide_hung_disk(a);
 }
 
+static void watch_changes(struct agent *a, struct task *t)
+{
+        if (task_of(a, &changes_probe)->stamp != a->server->stamp_told &&
+            !instant_reached(t->again, clock_now()))
+                t->again = clock_now();
+}
+
 static void prepare_commit(struct agent *a, struct work_order *order, struct details *details)
 {
+        uint32_t stamp = task_of(a, &changes_probe)->stamp;
+
         (void)order;
+        details->tells_of_change = stamp != a->server->stamp_told;
+        a->server->stamp_told = stamp;
         details->idle = a->server->idle;
 }
 
@@ -42,6 +53,8 @@ const struct task_kind commit_probe = {
         .job = work_probe_commit,
         .interval = PROOF_COMMIT_INTERVAL,
         .limit = PROOF_LIMIT,
+        .borrows = true,
+        .watch = watch_changes,
         .is_due = may_commit,
         .prepare = prepare_commit,
         .on_done = on_commit,
@@ -62,6 +75,9 @@ static void prepare_server(struct agent *a, struct work_order *order, struct det
 {
         (void)details;
         order->has_primary = server_find_upstream(a, &order->primary);
+        /* The options of the kept connection would hide settings from the comparison with the primary. */
+        if (order->has_primary && !order->is_routine)
+                order->loan = (struct loan){ 0 };
 }
 
 static void forget_server(struct agent *a)
@@ -72,7 +88,9 @@ static void forget_server(struct agent *a)
 const struct task_kind server_probe = {
         .job = work_probe_server,
         .interval = PROOF_INTERVAL,
+        .calm_interval = PROOF_CALM_INTERVAL,
         .limit = PROOF_LIMIT,
+        .borrows = true,
         .is_due = proofs_may_probe,
         .prepare = prepare_server,
         .on_done = on_server,

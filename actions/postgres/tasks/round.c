@@ -42,13 +42,13 @@ static bool ask(struct agent *a, const struct question *q)
         if (q->after)
                 buffer_put_text(&sql, q->after);
         buffer_put_u8(&sql, '\0');
-        ok = session_query(a->server->background, (const char *)sql.bytes, QUESTION_LIMIT,
-                           on_answer, a) == 0;
+        ok = session_query(a->server->probing, (const char *)sql.bytes, QUESTION_LIMIT, on_answer,
+                           a) == 0;
         buffer_done(&sql);
         return ok;
 }
 
-/* Whatever else wants the connection ends the round; a checkpoint then gets a new one. */
+/* A step ends the round. */
 static void ask_next(struct agent *a)
 {
         while (a->server->round.next < QUESTIONS &&
@@ -56,18 +56,17 @@ static void ask_next(struct agent *a)
                (!a->server->view.in_recovery || a->server->view.leads))
                 a->server->round.next++;
         if (a->server->round.next < QUESTIONS && a->server->view.known && !a->step &&
-            !a->server->checkpoint_wanted && ask(a, questions[a->server->round.next]))
+            ask(a, questions[a->server->round.next]))
                 return;
         a->server->round.next = QUESTIONS;
-        session_reset(a->server->background);
-        if (a->server->checkpoint_wanted)
-                session_ensure(a->server->background);
+        step_poll(a);
+        tasks_offer_loan(a);
 }
 
 void round_ready(struct agent *a)
 {
         if (!a->server->round.is_due || !a->server->view.known ||
-            !session_is_free(a->server->background))
+            !session_is_free(a->server->probing))
                 return;
         a->server->round.is_due = false;
         a->server->round.next = 0;
@@ -78,12 +77,13 @@ void round_keep(struct agent *a)
 {
         struct instant now = clock_now();
 
+        round_ready(a); /* the connection may have been lent */
         if (!instant_reached(a->server->round.again, now) || a->step || a->closing.active ||
             a->watch.state != WATCH_ALIVE || !a->server->view.known)
                 return;
         a->server->round.again = instant_after(now, ROUND_INTERVAL);
         a->server->round.is_due = true;
-        session_ensure(a->server->background);
+        session_ensure(a->server->probing);
         round_ready(a);
 }
 

@@ -186,6 +186,7 @@ const struct task_kind service_apply_task = {
         .job = work_service_apply,
         .interval = 30 * USEC_PER_SEC,
         .limit = 10 * USEC_PER_SEC,
+        .borrows = true,
         .is_exclusive = true, /* it writes pg_hba.conf */
         .is_due = is_apply_due,
         .on_done = on_applied,

@@ -26,7 +26,7 @@ struct round {
 
 /* Begins a round if it is time, and there is nothing else to do. */
 void round_keep(struct agent *a);
-/* The background connection is there. */
+/* The connection of the probes is there. */
 void round_ready(struct agent *a);
 /* The server is gone or a new one. */
 void round_forget(struct agent *a);

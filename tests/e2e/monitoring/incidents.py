@@ -19,6 +19,8 @@ POLL = 0.2
 MODES = ("cluster", "service", "can-failover", "lag", "disk", "clock")  # together they cover all problems
 # Seconds. This is speed and not safety, so only "make incidents" sets a limit.
 NAMED_WITHIN = float(os.environ.get("NAMED_WITHIN", "inf"))
+# A setting is seen within seconds, and its probe follows. A firewall shows only at the next routine login.
+OF_SETTINGS = {"settings_invalid", "credentials_fail", "cannot_promote", "standby_closed", "connections_full"}
 
 
 def get(node, path):
@@ -120,4 +122,4 @@ def live_through(lab, incident, codes, record_property):
     wait_quiet(asked)
     record_property("named_after_seconds", round(seconds, 1))
     print("\n    %-45s%5.1f s  %s" % (incident.__name__, seconds, codes), end=" ")
-    check(seconds <= NAMED_WITHIN, "named after %.1f s" % seconds)
+    check(seconds <= NAMED_WITHIN * (4 if codes in OF_SETTINGS else 1), "named after %.1f s" % seconds)

@@ -316,7 +316,7 @@ def commit_evidence(primary):
 
 
 def last_test_commit(primary):
-    return primary.sql("SELECT xmax FROM pg_am WHERE amname = 'heap'")
+    return primary.sql("SELECT max(xmax::text::int8) FROM pg_am")
 
 
 def wait_for_next_probe(primary):

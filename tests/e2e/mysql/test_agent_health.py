@@ -3,8 +3,8 @@
 import os
 import signal
 
-from agents import ask, free_port, missing
-from expect import LIMIT, wait_for
+from agents import as_user, ask, free_port, missing
+from expect import LIMIT, run, wait_for
 from mysql.servers import POLL, has_told, on_both, on_mariadb, on_mysql
 from mysql.steps import add_history, keep_writing, wait_reason
 
@@ -72,6 +72,40 @@ def test_full_server_is_alive_and_asked_at_its_admin_port(w):
     agent.wait_status(state="running", role="primary", healthy=True)
     assert has_told(agent, "checking it on the admin port %d" % port)
     stays_healthy(agent)
+
+
+@on_both
+def test_master_that_accepts_no_new_client_is_ill(w):
+    node, agent, _ = w.primary()
+    prlimit = (*as_user("mysql"), "prlimit", "--pid", str(node.server()))
+    n_threads = run(*prlimit, "--nproc", "--noheadings", "--output", "SOFT").strip()
+    node.sql("SET GLOBAL thread_cache_size = 0" + ("" if w.is_mysql else "; FLUSH LOCAL THREADS"))
+    run(*prlimit, "--nproc=1:")
+    agent.send(node.hello())  # a reload makes it log in at once
+    wait_reason(agent, "it accepts no new client", healthy=False)
+    run(*prlimit, "--nproc=%s:" % n_threads)
+    agent.wait_status(healthy=True)
+    if w.is_mysql:
+        node.sql("SET GLOBAL offline_mode = ON")
+        wait_reason(agent, "offline_mode is on", healthy=False)
+
+
+@on_both
+def test_master_that_refuses_only_our_account_is_well(w):
+    node, agent, _ = w.primary()
+    node.sql("ALTER USER mysql@localhost ACCOUNT LOCK")
+    wait_reason(agent, "locked", healthy=True)
+    for _ in range(2):
+        stays_healthy(agent)
+
+
+@on_both
+def test_a_client_with_our_account_is_not_taken_for_us(w):
+    node, agent, _ = w.primary()
+    wait_for("a test write", lambda: agent.status()["proofs"]["commit"]["state"] == "passed")
+    node.lock("FLUSH TABLES WITH READ LOCK")
+    node.client("INSERT INTO test.t VALUES (1)", user="mysql")
+    wait_reason(agent, "1 clients are waiting to write", healthy=True)
 
 
 def vetoes_while_it_writes(one):

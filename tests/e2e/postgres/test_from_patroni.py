@@ -8,27 +8,16 @@ import pytest
 
 from expect import now, run, wait_for
 from lab import SERVICE
-from patronis import CONFIGURATION, LOOP, RETRY, SCOPE, TTL
+from patronis import start_on
 from postgres.settingslab import SettingsLab
 from synclab import configure, wait_until_told
 
 pytestmark = [pytest.mark.long, pytest.mark.needs("postgresql-common", "patroni")]
 
-AS_POSTGRES = ("setpriv", "--reuid", "postgres", "--regid", "postgres", "--clear-groups")
-
 
 def commands_of_the_page():
     page = (Path(__file__).parents[3] / "docs/patroni.md").read_text()
     return re.findall(r"^ {7}(\S.*)", page.split("## Take over a running")[1], re.M)
-
-
-def start_patroni(node):
-    """failoverd's store stands in for Patroni's etcd."""
-    text = CONFIGURATION % {"scope": SCOPE, "name": node.name, "address": node.address, "dir": node.dir, "ttl": TTL,
-                            "loop": LOOP, "retry": RETRY, "bin": node.lab.bin, "hosts": '"%s:4001"' % node.address}
-    text = text.replace("10.79.", "10.77.").replace("directories: %s/pg" % node.dir, "directories: " + node.socket_dir)
-    Path(node.dir, "patroni.yml").write_text(text.replace(node.address + ":5432\n  connect", "'*:5432'\n  connect"))
-    return node.lab.follow_program(node.namespace, "env", "-C", "/", *AS_POSTGRES, "patroni", node.dir + "/patroni.yml")
 
 
 def type_in(node, command):
@@ -44,10 +33,10 @@ def test_failoverd_takes_over_without_a_restart(sandbox, build):
     with SettingsLab(build=build) as lab:
         lab.start()
         primary, standby = lab.databases()
-        patronis = [start_patroni(primary)]
+        patronis = [start_on(primary)]
         wait_for("Patroni's primary", lambda: primary.sql(
             "SELECT 1 FROM pg_roles WHERE rolname = 'rewinder'", check=False) == "1", poll=0.5)
-        patronis.append(start_patroni(standby))
+        patronis.append(start_on(standby))
 
         def roles():
             return sorted(m["Role"] for m in json.loads(type_in(primary, "patronictl list -f json")))

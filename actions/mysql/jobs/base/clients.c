@@ -40,7 +40,8 @@ static int end_clients(struct work *w, MYSQL *m, const char *kill, const char *s
         snprintf(
                 sql, sizeof(sql),
                 "SELECT id FROM information_schema.processlist WHERE id NOT IN (connection_id(), %lu) AND user NOT IN"
-                " ('system user', 'event_scheduler', '%s') AND command <> 'Daemon' AND command NOT LIKE 'Binlog Dump%%'"
+                " ('system user', 'event_scheduler') AND NOT (user = '%s' AND " SESSION_IS_OURS ")"
+                " AND command <> 'Daemon' AND command NOT LIKE 'Binlog Dump%%'"
                 " ORDER BY state LIKE '%%semi-sync ACK%%'",
                 spared_id, spared_user);
         return end_all(w, m, kill, sql);

@@ -27,6 +27,15 @@ struct timeouts {
         sql_wait *wait; /* or NULL; it replaces both */
 };
 
+void sql_closep(MYSQL **m)
+{
+        void *loan = NULL;
+
+        if (*m &&
+            (mysql_get_optionv(*m, MARIADB_OPT_USERDATA, (char[]){ "loan" }, &loan) != 0 || !loan))
+                mysql_close(*m);
+}
+
 const struct dialect *sql_dialect(MYSQL *m)
 {
         return dialect_of(mysql_get_server_info(m));
@@ -75,6 +84,7 @@ static int connect_with(struct work *w, const struct target *t, enum tls_mode tl
 
         if (!m || mysql_options(m, MYSQL_OPT_CONNECT_TIMEOUT, &t->timeouts.connect) != 0 ||
             mysql_options(m, MYSQL_INIT_COMMAND, SESSION_SETUP) != 0 ||
+            mysql_optionsv(m, MYSQL_OPT_CONNECT_ATTR_ADD, "program_name", "failoverd") != 0 ||
             mysql_options(m, MYSQL_OPT_READ_TIMEOUT, &t->timeouts.answer) != 0 ||
             mysql_optionsv(m, MARIADB_OPT_IO_WAIT, t->timeouts.wait) != 0 ||
             !tls_apply(m, &w->settings->own->tls, tls))
@@ -120,7 +130,14 @@ int sql_connect_socket(struct work *w, const char *socket, MYSQL **ret)
 
 int sql_connect_here(struct work *w, MYSQL **ret)
 {
-        return sql_connect_socket(w, w->settings->own->socket, ret);
+        MYSQL *loan = TAKE_PTR(w->order.loan.connection);
+
+        /* The agent does not notice if somebody kills an idle connection. */
+        if (!loan || mysql_ping(loan) != 0 ||
+            mysql_optionsv(loan, MARIADB_OPT_USERDATA, "loan", loan) != 0)
+                return sql_connect_socket(w, w->settings->own->socket, ret);
+        *ret = loan;
+        return 0;
 }
 
 int sql_connect_here_within(struct work *w, unsigned seconds, MYSQL **ret)

@@ -13,11 +13,8 @@ struct sql_login {
 };
 
 /* For _cleanup_(). */
-static inline void sql_closep(MYSQL **m)
-{
-        if (*m)
-                mysql_close(*m);
-}
+/* Closes *@m, unless it is a loan. */
+void sql_closep(MYSQL **m);
 
 static inline void sql_freep(MYSQL_RES **r)
 {

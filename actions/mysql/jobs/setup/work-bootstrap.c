@@ -24,7 +24,7 @@ static int look_for_global_lock(struct work *w, MYSQL *m)
                 w, m,
                 "SELECT count(*) FROM information_schema.processlist WHERE state IN"
                 " ('Waiting for global read lock', 'Waiting for backup lock', 'Waiting for commit lock')"
-                " AND user <> substring_index(current_user(), '@', 1)",
+                " AND NOT " SESSION_IS_OURS,
                 waiting, sizeof(waiting)));
         if (strcmp(waiting, "0") == 0)
                 return 0;
@@ -83,7 +83,7 @@ int work_keep_settled(struct work *w)
                 r = semi_sync_follow(w, m, w->order.details->waits_for_standbys);
         if (r == 0)
                 r = look_for_global_lock(w, m);
-        if (r == 0)
+        if (r == 0 && !w->order.is_routine)
                 r = accounts_make(w, m);
         if (r == 0)
                 r = events_note(w, m);

@@ -11,7 +11,8 @@
 #include "actions/postgres/refusal.h"
 #include "election/base/cleanup.h"
 
-DEFINE_CLEANUP(PGconn *, PQfinish)
+/* Closes *@conn, unless it is a loan. */
+void PQfinishp(PGconn **conn);
 DEFINE_CLEANUP(PGresult *, PQclear)
 
 /* --- work-files.c */

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 
 #include "actions/postgres/formats/formats.h"
 #include "actions/postgres/jobs/base/base.h"
@@ -15,6 +16,16 @@ static void ignore_notice(void *userdata, const char *message)
 {
         (void)userdata;
         (void)message;
+}
+
+/* Only the agent's own connections are non-blocking. It sees the end of one that we leave in disorder. */
+void PQfinishp(PGconn **conn)
+{
+        if (!*conn || !PQisnonblocking(*conn))
+                PQfinish(*conn);
+        else if (PQtransactionStatus(*conn) != PQTRANS_IDLE)
+                (void)shutdown(PQsocket(*conn), SHUT_RDWR); /* it may have ended already */
+        *conn = NULL;
 }
 
 /* Who drives PQconnectPoll() has to keep connect_timeout by himself. */

@@ -36,6 +36,10 @@ static int connect_as(struct work *w, const struct login *login, enum refusal *r
         char port[8];
         int r;
 
+        if (w->order.loan.connection && !login->dbname) {
+                *ret = TAKE_PTR(w->order.loan.connection);
+                return 0;
+        }
         snprintf(port, sizeof(port), "%u", s->port);
         text_conninfo_put(&b, "host", s->own->socket_dir);
         text_conninfo_put(&b, "port", port);
@@ -67,14 +71,12 @@ int work_connect_locally(struct work *w, const char *dbname, enum refusal *ret_r
         return connect_as(w, &login, ret_refusal, ret);
 }
 
-/* Its warnings go to us and not to the log, where escapes.c would take them for a client's. */
 int work_connect_as_probe(struct work *w, PGconn **ret)
 {
         const struct login login = {
-                .name = WORK_PROBE_NAME,
+                .name = "failoverd",
                 .options =
-                        "-c search_path=pg_catalog -c lc_messages=C -c statement_timeout=0"
-                        " -c lock_timeout=0 -c client_min_messages=warning -c log_min_messages=error",
+                        "-c search_path=pg_catalog -c lc_messages=C -c statement_timeout=0" SESSION_PROBE_OPTIONS,
         };
 
         return connect_as(w, &login, NULL, ret);

@@ -22,9 +22,12 @@
 /* Below this max_loss, the WAL of test commits could be what keeps a standby from being promoted. */
 enum { MAX_LOSS_MIN = 1024 * 1024 };
 
-/* formats/waldump.c recognizes the transaction by this lock. */
-static const char commit_sql[] = "BEGIN ISOLATION LEVEL READ COMMITTED, READ WRITE;"
-                                 " SELECT FROM pg_am WHERE amname = 'heap' FOR KEY SHARE; COMMIT";
+/* formats/waldump.c recognizes the transaction by its lock. */
+#define COMMIT_SQL(row)                                                                                    \
+        "BEGIN ISOLATION LEVEL READ COMMITTED, READ WRITE; SET LOCAL application_name = '" WORK_PROBE_NAME \
+        "';"                                                                                               \
+        " SET LOCAL lock_timeout = 0; SELECT FROM pg_am WHERE amname = '" row                              \
+        "' FOR KEY SHARE; COMMIT"
 
 static const char waiting_sql[] =
         "SELECT wait_event_type, wait_event, current_setting('synchronous_standby_names'),"
@@ -49,9 +52,10 @@ enum column {
  * for a commit: it would put one that has just left a whole WAL file behind.
  */
 static const char state_sql[] =
-        "SELECT " NEXT_XID ", md5(concat_ws(' ', n_sync, current_setting('synchronous_commit'),"
+        "SELECT " NEXT_XID
+        ", hashtextextended(concat_ws(' ', n_sync, current_setting('synchronous_commit'),"
         "  CASE WHEN NOT " HAS_ARCHIVE_TIMEOUT " THEN n END,"
-        "  current_setting('synchronous_standby_names'))),"
+        "  current_setting('synchronous_standby_names')), 0),"
         " n + 1 < %zu OR " HAS_ARCHIVE_TIMEOUT ","
         " (SELECT setting = 'on' AND source = 'configuration file' FROM pg_settings"
         "  WHERE name = 'default_transaction_read_only')"
@@ -120,7 +124,8 @@ static int commit(struct work *w, PGconn *conn)
         struct proof *proof = &w->proofs[PROOF_COMMIT];
 
         (void)PQsetNoticeReceiver(conn, on_notice, proof); /* returns the previous one */
-        if (!PQsendQuery(conn, commit_sql))
+        if (!PQsendQuery(conn, w->order.details->tells_of_change ? COMMIT_SQL(WORK_CHANGE_ROW)
+                                                                 : COMMIT_SQL("heap")))
                 return work_fail(w, "%s", PQerrorMessage(conn));
         for (;;) {
                 _cleanup_(PQclearp) PGresult *result = NULL;
@@ -156,9 +161,10 @@ static bool is_idle(const PGresult *state, const struct idle_mark *mark)
 static int mark_idle(struct work *w, PGconn *conn, const PGresult *state)
 {
         struct idle_mark *mark = &w->found->idle;
-        char next_xid[TEXT_SIZE];
+        char next_xid[TEXT_SIZE] = "";
 
-        TRY(work_ask(w, conn, "SELECT " NEXT_XID, next_xid));
+        if (is_true(state, COLUMN_WRITES_ARE_COSTLY))
+                TRY(work_ask(w, conn, "SELECT " NEXT_XID, next_xid));
         snprintf(mark->next_xid, sizeof(mark->next_xid), "%.20s", next_xid);
         snprintf(mark->conditions, sizeof(mark->conditions), "%s",
                  PQgetvalue(state, 0, COLUMN_CONDITIONS));
@@ -177,7 +183,8 @@ static int probe(struct work *w, const char **ret_text)
         char sql[sizeof(state_sql) + 24];
 
         TRY(work_connect_as_probe(w, &conn));
-        TRY(find_waiting(w, conn));
+        if (!w->order.is_routine)
+                TRY(find_waiting(w, conn));
         snprintf(sql, sizeof(sql), state_sql, w->settings->n_members);
         state = PQexec(conn, sql);
         if (PQresultStatus(state) != PGRES_TUPLES_OK)

@@ -66,6 +66,21 @@ static const char read_only_sql[] =
 static const char streaming_sql[] =
         "SELECT application_name FROM pg_stat_replication WHERE state = 'streaming'";
 
+static const char stamp_sql[] =
+        "SELECT hashtext(concat(pg_conf_load_time(), (pg_stat_file(current_setting('hba_file'), true)).change,"
+        " array(SELECT pg_show_all_file_settings()), array(SELECT xmin FROM pg_db_role_setting),"
+        " array(SELECT xmin FROM pg_authid WHERE rolreplication OR rolsuper),"
+        " array(SELECT xmin FROM pg_database WHERE datname = current_database()),"
+        " array(SELECT xmin FROM pg_proc WHERE proname IN ('settings', 'pg_read_binary_file')),"
+        " array(SELECT pid FROM pg_stat_get_wal_senders() WHERE state = 'streaming'),"
+        " array(SELECT xmax FROM pg_am WHERE amname = '" WORK_CHANGE_ROW
+        "' AND pg_is_in_recovery())))";
+
+/* A column with all that can close a server to replication while it allows our ordinary login. */
+static const char remote_stamp_sql[] =
+        ", concat(pg_conf_load_time(), (SELECT rolreplication FROM pg_roles WHERE rolname = session_user),"
+        " (SELECT count(*) < current_setting('max_wal_senders')::int FROM pg_stat_get_wal_senders()))";
+
 /* PostgreSQL refuses a TLS key that others can access, except that root's key may be readable by its group. */
 static int find_open_key(struct work *w, PGconn *conn, char ret[static TEXT_SIZE])
 {
@@ -149,7 +164,8 @@ static int check_promotion(struct work *w, PGconn *conn)
         for (size_t i = 0; i < s->n_members; i++)
                 if (&s->members[i] != settings_self(s))
                         TRY(check_admission(w, conn, &s->members[i]));
-        differences_find(w, conn, keep_first, found);
+        if (!w->order.is_routine) /* it costs the primary a login */
+                differences_find(w, conn, keep_first, found);
         return found[0] == '\0' ? 0 : work_fail(w, "%s", found);
 }
 
@@ -161,6 +177,19 @@ static void check_program(struct work *w, const char *program)
         if (access(path, X_OK) < 0)
                 words_print(w->found->doubt, sizeof(w->found->doubt),
                             "cannot execute %s, which is needed to rejoin after a failover", path);
+}
+
+int work_stamp_server(struct work *w)
+{
+        _cleanup_(PQfinishp) PGconn *conn = NULL;
+        char stamp[TEXT_SIZE];
+
+        work_stamp_file(w, work_text("%s/pg_rewind", w->settings->bin_dir));
+        work_stamp_file(w, work_text("%s/pg_basebackup", w->settings->bin_dir));
+        TRY(work_connect_locally(w, NULL, NULL, &conn));
+        TRY(work_ask(w, conn, stamp_sql, stamp));
+        work_stamp(w, stamp);
+        return 0;
 }
 
 int work_probe_server(struct work *w)
@@ -193,8 +222,10 @@ static int check_rewind_rights(struct work *w)
         /* A standby has the same databases, so this spares the primary a refused login. */
         snprintf(own->primary_dbname, sizeof(own->primary_dbname), "%s", own->dbname);
         work_put_access_question(&sql, w->settings);
+        buffer_put_text(&sql, remote_stamp_sql);
         buffer_put_u8(&sql, '\0');
         TRY(source_ask(w, (const char *)sql.bytes, 2, &result));
+        work_stamp(w, PQgetvalue(result, 0, PQnfields(result) - 1));
         if (strcmp(PQgetvalue(result, 0, 1), "t") != 0)
                 return 0;
         return work_fail(w, "%s lacks privileges for pg_rewind on %s",
@@ -203,7 +234,8 @@ static int check_rewind_rights(struct work *w)
 
 int work_try_login(struct work *w)
 {
-        TRY(source_try_replication(w));
+        if (!w->order.is_routine)
+                TRY(source_try_replication(w));
         return check_rewind_rights(w);
 }
 

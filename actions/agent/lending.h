@@ -1,0 +1,26 @@
+/*
+ * The agent keeps one connection for its periodic jobs, and lends it to one child at a time. It
+ * replaces that connection now and then, which also tests whether the server accepts new clients.
+ */
+#pragma once
+
+#include "actions/agent/work.h"
+
+struct lending {
+        const void *borrower; /* or NULL */
+        struct instant renewed; /* INSTANT_NEVER: something has changed since */
+        struct instant shut_since; /* the server accepts no new client; or INSTANT_NEVER */
+};
+
+/*
+ * For a job that has been due since @due. Returns false if it should wait for its turn. Otherwise
+ * @ret is the connection, or is untouched, and the job logs in by itself.
+ */
+bool lending_begin(struct agent *a, const void *borrower, struct instant due, struct loan *ret);
+/* The job is over. Unless it has succeeded, the connection is closed. */
+void lending_end(struct agent *a, const void *borrower, bool ok);
+
+/* Whether the caller must replace the connection now. */
+bool lending_renews(struct agent *a, usec_t interval_on_primary);
+/* Takes whether the server refuses all new clients, and returns whether that fails a health check. */
+bool lending_judge(struct agent *a, bool is_shut);
