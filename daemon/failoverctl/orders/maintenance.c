@@ -34,38 +34,26 @@ static bool is_vote_needed(const json_t *status)
         return margin < 0;
 }
 
-/* Of the other nodes, one is the master. */
-static json_int_t count_remaining_standbys(const json_t *service, const char *here)
+static bool is_standby_needed(const json_t *status, const json_t *service)
 {
+        json_int_t n_left = -1; /* one of the others is the master */
         const json_t *node;
-        json_int_t n = -1;
         size_t i;
 
-        json_array_foreach(value_at(service, "nodes"), i, node)
-                if (!is_at(node, "node", here) && !problems_node_is_silent(service, node))
-                        n += ctl_is_holder(service, node) ||
-                             (bool_at(node, "streaming") &&
-                              !problems_node_has(node, CONDITION_MAINTENANCE) &&
-                              !problems_node_has(node, CONDITION_NEVER_SYNCHRONOUS));
-        return n;
-}
+        if (!is_at(service, "replication.mode", "strict") ||
+            !ctl_node_in(service, text_at(status, "node")))
+                return false;
+        json_array_foreach(value_at(service, "nodes"), i, node) {
+                const char *name = text_at(node, "node");
 
-static void describe_service(struct plan *p, const json_t *service, const char *here)
-{
-        const char *name = text_at(service, "name");
-
-        if (is_at(service, "replication.mode", "strict") &&
-            count_remaining_standbys(service, here) < integer_at(service, "replication.wanted"))
-                plan_hazard(
-                        p,
-                        "service %s has replication = strict, so its commits would wait while %s is down",
-                        name, here);
-        if (!is_at(service, "holder", here))
-                return;
-        if (bool_at(service, "paused") || integer_at(service, "can_failover.candidates") == 0)
-                plan_hazard(p, "service %s cannot move: %s", name,
-                            text_at(service, "can_failover.reason"));
-        plan_step(p, "switch %s over to the best standby", name);
+                if (is_at(status, "node", name) || problems_node_is_silent(service, node) ||
+                    bool_at(member_named(status, name), "maintenance"))
+                        continue;
+                n_left += ctl_is_holder(service, node) ||
+                          (bool_at(node, "streaming") &&
+                           !problems_node_has(node, CONDITION_NEVER_SYNCHRONOUS));
+        }
+        return n_left < integer_at(service, "replication.wanted");
 }
 
 static void describe_begin(struct plan *p, const json_t *status)
@@ -82,9 +70,22 @@ static void describe_begin(struct plan *p, const json_t *status)
                         "without %s, too few members are up and out of maintenance to form a quorum",
                         here);
         plan_step(p, "keep %s from taking over any service", here);
-        json_array_foreach(value_at(status, "services"), i, service)
-                if (ctl_node_in(service, here))
-                        describe_service(p, service, here);
+        json_array_foreach(value_at(status, "services"), i, service) {
+                const char *name = text_at(service, "name");
+
+                if (is_standby_needed(status, service))
+                        plan_hazard(
+                                p,
+                                "service %s has replication = strict, so its commits would wait while %s is down",
+                                name, here);
+                if (!is_at(service, "holder", here))
+                        continue;
+                if (bool_at(service, "paused") ||
+                    integer_at(service, "can_failover.candidates") == 0)
+                        plan_hazard(p, "service %s cannot move: %s", name,
+                                    text_at(service, "can_failover.reason"));
+                plan_step(p, "switch %s over to the best standby", name);
+        }
 }
 
 static enum ctl_exit begin(struct ctl *c)
@@ -98,10 +99,10 @@ static enum ctl_exit begin(struct ctl *c)
         if (exit_status != CTL_YES)
                 return exit_status;
         /* Of two nodes that begin at the same moment, at least the later one sees the other now. */
-        if (!c->options.force && is_vote_needed(ctl_fetch_status_here(c))) {
+        describe_begin(&p, ctl_fetch_status_here(c));
+        if (p.hazard[0] && !c->options.force) {
                 (void)order_post(c, "/v1/maintenance/end"); /* it complains by itself */
-                return ctl_fail(c, CTL_REFUSED,
-                                "refused: another member has just gone down or into maintenance");
+                return ctl_fail(c, CTL_REFUSED, "refused: %s", p.hazard);
         }
         if (!c->options.json)
                 puts("this node takes over no service until \"failoverctl maintenance end\"");
@@ -115,10 +116,9 @@ static bool shows_absence(const json_t *problem, const char *name)
         return problem_is_planned(problem) && problem_is(problem, PROBLEM_UNPROTECTED);
 }
 
-/* NULL if @name is ready, or cannot get ready because a service waits for a master. */
+/* NULL if @name is ready. A service without a master does not count: it may wait for this node. */
 static const char *why_not_back(const struct ctl_answer *a, const char *name)
 {
-        const char *why = NULL;
         const json_t *problem;
         size_t i;
 
@@ -127,12 +127,12 @@ static const char *why_not_back(const struct ctl_answer *a, const char *name)
         if (!bool_at(a->body, "raft.current") || !has_text(a->body, "raft.leader"))
                 return "this member has not caught up with a quorum";
         json_array_foreach(value_at(a->body, "problems"), i, problem) {
-                if (problem_is(problem, PROBLEM_NO_MASTER))
-                        return NULL;
-                if (!why && shows_absence(problem, name))
-                        why = text_at(problem, "text");
+                const json_t *service = ctl_service_in(a->body, text_at(problem, "service"));
+
+                if (shows_absence(problem, name) && (!service || has_text(service, "holder")))
+                        return text_at(problem, "text");
         }
-        return why;
+        return NULL;
 }
 
 static enum ctl_exit await_return(struct waiting *w, char name[static NAME_SIZE + 1])
