@@ -58,6 +58,17 @@ static void ask_here(const struct draining *d, enum ctl_method method, const cha
         }
 }
 
+void ctl_announce_restart(struct ctl *c)
+{
+        const struct ctl_question q = { .method = CTL_POST,
+                                        .path = "/v1/maintenance/restart",
+                                        .timeout = ABSENCE_MAX };
+        struct ctl_answer a;
+
+        ctl_ask_one(c, 0, &q, &a);
+        ctl_answer_done(&a);
+}
+
 static bool is_held(const json_t *service)
 {
         const char *state = text_at(service, "state");

@@ -4,7 +4,6 @@
 #include "daemon/failoverctl/orders/orders.h"
 #include "election/base/words.h"
 
-#define ANNOUNCE_TIMEOUT (500 * USEC_PER_MSEC)
 #define RETURN_TIMEOUT (300 * USEC_PER_SEC)
 #define RETURN_INTERVAL (200 * USEC_PER_MSEC)
 
@@ -181,17 +180,6 @@ static enum ctl_exit end(struct ctl *c)
         exit_status = order_post(c, url);
         return exit_status == CTL_YES ? waiting_end(&w, CTL_YES, "the maintenance is over")
                                       : exit_status;
-}
-
-void ctl_announce_restart(struct ctl *c)
-{
-        const struct ctl_question q = { .method = CTL_POST,
-                                        .path = "/v1/maintenance/restart",
-                                        .timeout = ANNOUNCE_TIMEOUT };
-        struct ctl_answer a;
-
-        ctl_ask_one(c, 0, &q, &a);
-        ctl_answer_done(&a);
 }
 
 enum ctl_exit ctl_maintenance(struct ctl *c)
