@@ -1,4 +1,6 @@
 /* The times of a service: renewals that fail must fit into the lease, behind the chain of election/base/chain.h. */
+#include <string.h>
+
 #include "conf/checks/check.h"
 #include "conf/options.h"
 #include "election/base/chain.h"
@@ -159,6 +161,20 @@ static void warn_of_kernel_lifetime(const struct loading *l, const struct conf_s
                      duration(s->ttl).s);
 }
 
+static void warn_of_rewind(const struct loading *l, const struct conf_database *d)
+{
+        unsigned rejoin;
+
+        if (!d || strcmp(d->kind, "mysql") != 0)
+                return;
+        rejoin = ((const struct conf_mysql *)d)->rejoin; /* @d is its first member */
+        if (rejoin == CONF_REJOIN_REWIND || rejoin == (CONF_REJOIN_REWIND | CONF_REJOIN_CLONE))
+                WARN(l, d, "rejoin",
+                     "rejoin: MariaDB and MySQL have no rewind, so this means %s; "
+                     "MariaDB can undo transactions with flashback",
+                     rejoin == CONF_REJOIN_REWIND ? "manual" : "clone");
+}
+
 /* Only a master that can be suspended gains from the wait of rule S6. */
 static void warn_of_short_outages(const struct loading *l, const struct conf_service *s)
 {
@@ -214,6 +230,7 @@ int check_service(const struct loading *l, const void *block)
                 r = check_reads_from(l, s);
         if (r < 0)
                 return r;
+        warn_of_rewind(l, s->database);
         warn_of_kernel_lifetime(l, s);
         warn_of_short_outages(l, s);
         if (!s->database && !s->observer && s->n_vips == 0 && s->n_elastic_ips == 0)

@@ -43,6 +43,8 @@ static int load_options(struct work *w, MYSQL *m)
         TRY(options_read(w, &o));
         if (o.flaw[0] != '\0')
                 return work_fail(w, "%s", o.flaw);
+        if (o.has_log_in_engine)
+                return options_check(w);
         if (o.missing)
                 return work_fail(w, "failoverd needs %s in the option files", o.missing);
         r = options_validate(w, o.dialect);

@@ -182,7 +182,10 @@ int work_synchronize(struct work *w)
                                              .memo = w->sync_found.memo };
         TRY(sql_connect_here(w, &m));
         TRY(sql_is_read_only(w, m, &is_standby));
-        if (w->sync->id == 0)
-                return semi_sync_end(w, m); /* the option files count again */
+        if (w->sync->id == 0) {
+                TRY(semi_sync_end(w, m));
+                overrides_end(w, m, OVERRIDE_SYNC);
+                return 0;
+        }
         return is_standby ? synchronize_standby(w, m) : synchronize_master(w, m, has_waited);
 }

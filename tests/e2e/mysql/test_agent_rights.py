@@ -145,7 +145,8 @@ cluster "test" {
   member "witness" { address = "127.0.0.3"  role = witness }
 }
 service "shop" {
-  mysql { data_dir = "%s"  config_file = "%s"  socket = "%s"  port = %d  passfile = "%s"  copy_port = %d  %s }
+  mysql { data_dir = "%s"  config_file = "%s"  socket = "%s"  port = %d  passfile = "%s"  copy_port = %d  %s
+          rejoin = rewind }
 }
 """ % (name, w.dir, w.dir, w.dir, one.address, two.address, one.data, one.options, one.socket, one.port, w.passfile,
                 one.copy_port, 'bin_dir = "%s"' % w.bin if w.is_mysql else ""))
@@ -154,6 +155,8 @@ service "shop" {
 
     r = ctl("db1", "preflight", "shop")
     assert r.returncode == 0 and "ok " in r.stdout and "missing" not in r.stdout, r
+    r = ctl("db1", "config", "check")
+    assert "no rewind, so this means manual" in r.stdout + r.stderr, r
     os.remove(w.passfile)
     r = ctl("db1", "preflight", "shop", "-o", "json")
     found = json.loads(r.stdout)

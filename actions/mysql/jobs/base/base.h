@@ -175,9 +175,11 @@ struct refused_option {
 struct options {
         const struct dialect *dialect;
         bool has_log; /* the binary log */
+        bool has_log_in_engine; /* not in files that we can read */
         bool has_server_id; /* one of its own */
         bool runs_events;
         bool has_general_log;
+        bool resolves_names; /* of clients, before it greets them */
         bool waits_for_standbys; /* with each commit */
         const char *missing; /* a line that the option files need; or NULL */
         char flaw[TEXT_SIZE]; /* an error that the program prints and goes on; or empty */
@@ -208,6 +210,9 @@ int options_check(struct work *w);
 /* All options of the files as arguments, in their order; @ret is allocated or NULL. Returns 0, or fails the job. */
 int options_list(struct work *w, char **ret);
 
+/* Takes the next option off such a list. Returns its name as a variable has it, or NULL at the end. */
+const char *options_next(char **list, const char **ret_value);
+
 /*
  * @ret is an option of the files that keeps changes from the standbys, or NULL. Returns 0, or fails
  * the job.
@@ -222,6 +227,18 @@ int options_validate(struct work *w, const struct dialect *d);
 
 /* What the program here is, which a server that does not run cannot be asked. Returns 0, or fails the job. */
 int options_find_dialect(struct work *w, const struct dialect **ret);
+
+/* --- overrides.c: The settings in which failoverd overrules the administrator. */
+
+enum override_need { OVERRIDE_OTHER, OVERRIDE_STANDBY, OVERRIDE_SYNC };
+
+/* Puts back the configured values of those that were set for @need. A failure is only logged. */
+void overrides_end(const struct work *w, MYSQL *m, enum override_need need);
+
+/* Before this job starts a server. */
+void overrides_limit_lookups(const struct work *w);
+
+void overrides_preflight(const struct work *w, const struct options *o);
 
 /* --- password.c: The password of the replication account. */
 
@@ -248,6 +265,9 @@ int password_invent(struct work *w, char ret[static PASSWORD_SIZE]);
 
 /* Removes what would open the next server, let it replicate by itself, or discard its relay log. Returns 0, or fails the job. */
 int persisted_close(struct work *w);
+
+/* The persisted value of a variable, which lasts as long as the job; or NULL. */
+const char *persisted_find(const struct work *w, const char *name);
 
 /*
  * --- position.c: Which transactions a copy has: its binary log begins anew, so they stand in a
@@ -367,6 +387,8 @@ int replica_get_system_id(struct work *w, MYSQL *m, char ret[static NAME_SIZE]);
  * --- semi-sync.c: Commits that wait until a standby has them, by the order of the service or else
  * by the option files.
  */
+
+#define SEMI_SYNC_FOR_EVER "4294967295" /* milliseconds, 49 days: the most that MySQL takes */
 
 enum semi_sync_side { SEMI_SYNC_SOURCE, SEMI_SYNC_REPLICA };
 

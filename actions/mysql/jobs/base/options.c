@@ -10,6 +10,8 @@
 #include "election/base/cleanup.h"
 #include "system/files.h"
 
+#define LOG_IN_ENGINE "hides lost transactions, and rules out semi-synchronous replication"
+
 enum {
         VALUE_SIZE = PATH_SIZE / 2,
         TAGS_VERSION = 80300, /* of MySQL: its GTIDs can have tags */
@@ -151,6 +153,8 @@ static void take_logs(const struct work *w, const char *output, struct options *
         locate(w, value, "", o->log_base);
         find_index(w, output, "log-bin", o->log_index);
         find_index(w, output, "relay-log", o->relay_index);
+        find_value(output, "binlog-storage-engine", value);
+        o->has_log_in_engine = value[0] != '\0';
         find_value(output, "log-error", value);
         if (value[0] != '\0' && strcmp(value, "stderr") != 0)
                 locate(w, value, strchr(basename(value), '.') ? "" : ".err", o->error_log);
@@ -186,6 +190,7 @@ static const struct refused_option *find_refused(const struct options *o, const 
                 { "replica-skip-errors",   "lets a standby drop changes without notice" },
                 { "innodb-read-only",      "keeps the server from applying or accepting writes" },
                 { "innodb-force-recovery", "is only for rescuing damaged data" },
+                { "binlog-storage-engine", LOG_IN_ENGINE },
         };
         /* clang-format on */
         char value[VALUE_SIZE];
@@ -336,6 +341,7 @@ int options_read(struct work *w, struct options *ret)
         take_logs(w, output, ret);
         find_value(output, "server-id", id);
         ret->has_general_log = is_on(output, "general-log");
+        ret->resolves_names = !is_on(output, "skip-name-resolve");
         ret->runs_events = is_on(output, "event-scheduler");
         ret->waits_for_standbys = is_on(output, "rpl-semi-sync-master-enabled") ||
                                   is_on(output, "rpl-semi-sync-source-enabled");
@@ -352,6 +358,22 @@ int options_read(struct work *w, struct options *ret)
         return 0;
 }
 
+const char *options_next(char **list, const char **ret_value)
+{
+        char *word, *name;
+
+        do
+                word = strsep(list, " \n");
+        while (word && strncmp(word, "--", 2) != 0);
+        if (!word)
+                return NULL;
+        name = strsep(&word, "=") + 2;
+        *ret_value = word ? word : "ON";
+        for (char *dash = name; (dash = strchr(dash, '-'));)
+                *dash = '_';
+        return strncmp(name, "loose_", strlen("loose_")) == 0 ? name + strlen("loose_") : name;
+}
+
 /* "--help" does not show these. One that is for a channel with a name has that name in it. */
 static const char *find_filter(char *arguments)
 {
@@ -366,20 +388,11 @@ static const char *find_filter(char *arguments)
                 "replicate_wild_ignore_table",
                 "replicate_rewrite_db",
         };
-        char *rest = NULL;
+        const char *word, *value;
 
-        for (char *word = strtok_r(arguments, " \n", &rest); word;
-             word = strtok_r(NULL, " \n", &rest)) {
-                char *value = strchr(word, '=');
-
-                if (!value || value[1] == '\0' || (value[1] != ':' && strchr(value, ':')))
+        while ((word = options_next(&arguments, &value))) {
+                if (value[0] == '\0' || (value[0] != ':' && strchr(value, ':')))
                         continue;
-                *value = '\0';
-                for (char *dash = strchr(word, '-'); dash; dash = strchr(dash, '-'))
-                        *dash = '_';
-                word += strspn(word, "_");
-                if (strncmp(word, "loose_", strlen("loose_")) == 0)
-                        word += strlen("loose_");
                 for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
                         if (strcmp(word, names[i]) == 0)
                                 return names[i];
@@ -412,6 +425,9 @@ int options_check(struct work *w)
         struct options o;
 
         TRY(options_read(w, &o));
+        if (o.has_log_in_engine)
+                return work_fail(w, "binlog_storage_engine " LOG_IN_ENGINE
+                                    ": remove it from the server's option files");
         if (!o.missing)
                 return 0;
         return work_fail(w, "%s is missing in the server's option files; copy " EXAMPLES "%s to %s",

@@ -75,3 +75,23 @@ int persisted_close(struct work *w)
         json_decref(root);
         return r < 0 ? work_fail_errno(w, r, "cannot write %s", path) : 0;
 }
+
+static const char *find_in(json_t *group, const char *name)
+{
+        const char *value = json_string_value(
+                json_object_get(json_object_get(group, name), "Value"));
+
+        for (void *i = json_object_iter(group); i && !value; i = json_object_iter_next(group, i))
+                value = find_in(json_object_iter_value(i), name);
+        return value;
+}
+
+const char *persisted_find(const struct work *w, const char *name)
+{
+        json_t *root = json_load_file(work_file(w, FILE_NAME), 0, NULL);
+        const char *value = find_in(root, name);
+
+        value = value ? work_text("%s", value) : NULL;
+        json_decref(root);
+        return value;
+}

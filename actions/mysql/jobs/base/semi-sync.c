@@ -11,7 +11,6 @@
 #include "system/clock.h"
 #include "system/files.h"
 
-#define FOR_EVER "4294967295" /* milliseconds, 49 days: the most that MySQL takes */
 #define MOMENT (300 * USEC_PER_MSEC)
 
 /* In the state directory. */
@@ -193,7 +192,7 @@ static int set_waiting(struct work *w, MYSQL *m)
         const char *replica = strcmp(source, "master") == 0 ? "slave" : "replica";
 
         TRY(sql_run(w, m,
-                    "SET GLOBAL rpl_semi_sync_%s_timeout = " FOR_EVER ","
+                    "SET GLOBAL rpl_semi_sync_%s_timeout = " SEMI_SYNC_FOR_EVER ","
                     " GLOBAL rpl_semi_sync_%s_wait_point = AFTER_SYNC,"
                     " GLOBAL rpl_semi_sync_%s_wait_no_%s = ON",
                     source, source, source, replica));

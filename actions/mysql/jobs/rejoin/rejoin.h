@@ -35,7 +35,7 @@ int backup_end(struct work *w, const struct backup *b);
  * logs that lie elsewhere.
  */
 
-/* Gives the clone the persisted settings, the keys and the delay of the old server. Returns 0, or fails the job. */
+/* Gives the clone the settings, keys, text logs, file modes and delay of the old server. Returns 0, or fails the job. */
 int belongings_carry_over(struct work *w, const struct place *p);
 
 /* Removes the logs of the data that were replaced, and gives the clone its position. Can be repeated. */

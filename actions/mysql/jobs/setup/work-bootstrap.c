@@ -109,6 +109,8 @@ int work_settle(struct work *w)
         if (r == 0)
                 r = events_enable(w, m, w->order.details->runs_events);
         if (r == 0)
+                overrides_end(w, m, OVERRIDE_STANDBY);
+        if (r == 0)
                 r = events_note(w, m);
         return end_with_hazards(w, m, r);
 }

@@ -144,6 +144,7 @@ static void look_at_options(struct work *w, const struct dialect *d, struct opti
                             d->newest_tested / 10000, d->newest_tested / 100 % 100);
         look_at_listen(w, ret);
         look_at_filters(w);
+        overrides_preflight(w, ret);
 }
 
 /* --- The server that runs here */
