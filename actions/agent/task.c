@@ -73,6 +73,8 @@ static void on_done(struct agent *a, const struct work_result *result)
         t->again = instant_after(clock_now(), t->kind->interval);
         if (t->kind->on_done)
                 t->kind->on_done(a, t, result);
+        if (t->hurried.usec > t->begun.usec) /* the run may have missed that change */
+                t->again = clock_now();
         if (t->stamp != result->stamp && !t->follows_change)
                 tasks_hurry(a);
         t->stamp = result->stamp;
