@@ -70,8 +70,15 @@ static void on_master_confirmed(struct call *c, const struct node_effect *answer
 
 static void ask_majority(struct api *a, struct http_request *r, const struct api_target *t)
 {
-        struct call *c = call_new(a, r, on_master_confirmed, NULL, NULL);
+        struct node_service_view v;
+        struct call *c;
 
+        node_service_view(engine_node(a->engine), t->service, clock_now(), &v);
+        if (v.lasts) { /* no majority can have another answer */
+                api_reply_json(r, HTTP_OK, master_json(a, t, &(struct store_lease){ .holder = v.holder, .epoch = v.epoch }));
+                return;
+        }
+        c = call_new(a, r, on_master_confirmed, NULL, NULL);
         if (!c)
                 return;
         c->target = *t;
@@ -264,6 +271,8 @@ static enum node_order_type variant_of(enum node_order_type verb, const struct f
 
         if (verb == NODE_ORDER_PAUSE && master && strcmp(master, "keep") == 0)
                 return NODE_ORDER_KEEP_MASTER;
+        if (verb == NODE_ORDER_PAUSE && master && strcmp(master, "alone") == 0)
+                return NODE_ORDER_KEEP_ALONE;
         if (verb == NODE_ORDER_RESUME && master && strcmp(master, "off") == 0)
                 return NODE_ORDER_MASTER_IS_OFF;
         return verb;
@@ -276,7 +285,7 @@ void api_order(struct api *a, struct http_request *r, enum node_order_type verb,
                                     .is_dry_run = r->method != HTTP_POST };
 
         if (form_value(form, "master") && order.type == verb) {
-                api_reply_error(r, HTTP_BADREQUEST, "use pause?master=keep or resume?master=off");
+                api_reply_error(r, HTTP_BADREQUEST, "use pause?master=keep, pause?master=alone or resume?master=off");
                 return;
         }
         if (take_target(a, r, t, form_value(form, "to"), &order) &&

@@ -374,6 +374,7 @@ bool hands_read_event(const struct conf *conf, const char *type, json_t *message
         (void)message_get_u64(message, "id", &e->id);
         if (strcmp(type, "ack") == 0) {
                 e->type = NODE_HANDS_ACK;
+                (void)get_instant(message, "close_by", &e->close_by); /* or it proves nothing */
                 e->ok = message_is_true(message, "suspends");
         } else if (strcmp(type, "status") == 0) {
                 e->type = NODE_HANDS_STATUS;

@@ -202,6 +202,13 @@ static void climb_down(struct service *s)
 static void begin_letting_go(struct service *s)
 {
         s->letting_go_since = clock_now();
+        if (lease_lasts(s->hold.close_by, s->letting_go_since)) {
+                s->hold.demote_at = s->letting_go_since;
+                s->hold.close_by = instant_after(s->letting_go_since, s->hold.ttl);
+                s->hold.suspend_until = INSTANT_NEVER;
+                hold_file_write(s);
+                holdings_held(s);
+        }
         climb_down(s);
 }
 
@@ -314,7 +321,7 @@ static const char *hold_refusal(const struct service *s, const struct hold *hold
                 return "the suspension that it continues has ended";
         if (hold->demote_at.usec > hold->close_by.usec)
                 return "it ends before the release begins";
-        if (hold->close_by.usec > instant_after(now, s->conf->ttl).usec)
+        if (hold_is_too_long(hold->close_by, s->conf->ttl, now))
                 return "it is longer than the TTL";
         if (instant_reached(hold->demote_at, now) && !grip_is_suspended(s->grip))
                 return "it has already expired";
@@ -324,8 +331,9 @@ static const char *hold_refusal(const struct service *s, const struct hold *hold
 static void acknowledge(struct service *s, uint64_t epoch)
 {
         executor_tell_engine(s->executor,
-                             json_pack("{s:s, s:s, s:I, s:I, s:b}", "type", "ack", "service", s->conf->name,
+                             json_pack("{s:s, s:s, s:I, s:I, s:I, s:b}", "type", "ack", "service", s->conf->name,
                                        "epoch", (json_int_t)epoch, "at", (json_int_t)clock_now().usec,
+                                       "close_by", (json_int_t)s->hold.close_by.usec,
                                        "suspends", (int)grip_may_suspend(s)));
 }
 
@@ -436,6 +444,10 @@ void grip_adopt(struct service *s)
         case HOLD_FILE_LIVE:
                 s->epoch_seen = s->hold.epoch;
                 (void)set_grip(s, GRIP_HELD); /* logged, and ends the executor */
+                if (s->hold_file_lasts) {
+                        log_info("took over the kept master of %s", s->conf->name);
+                        return;
+                }
                 log_event(&(struct log_fields){ .priority = LOG_NOTICE,
                                                 .service = s->conf->name,
                                                 .epoch = s->hold.epoch },

@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "election/base/time.h"
+#include "election/base/chain.h"
 
 struct service;
 
@@ -15,11 +15,17 @@ struct hold {
         uint64_t incarnation;
         struct instant demote_at;
         struct instant close_by;
-        usec_t ttl; /* as it was configured then: close_by is no further away */
+        usec_t ttl; /* as it was configured then: close_by is no further away, or lasts */
         usec_t lease_ttl; /* shorter, if the lease is older than the configuration; 0: not known */
         struct instant suspend_until; /* NEVER: the service is released at demote_at */
         uint64_t resumes; /* the suspended epoch that this one continues, or 0 */
 };
+
+static inline bool hold_is_too_long(struct instant close_by, usec_t ttl, struct instant now)
+{
+        return instant_until(close_by, now) >
+               ttl + (lease_lasts(close_by, now) ? LEASE_LASTING : 0);
+}
 
 /* Whether a service is held, and how far letting go has come. */
 enum grip {

@@ -78,8 +78,14 @@ void hold_file_write(struct service *s)
         int r = overwrite(s, content) ? 0 : replace(s, content);
 
         json_decref(content);
-        if (r < 0)
-                (void)log_warning(r, "cannot write the hold file of %s", s->conf->name);
+        if (r == 0) {
+                s->hold_file_lasts = lease_lasts(s->hold.close_by, clock_now());
+                return;
+        }
+        (void)log_warning(r, "cannot write the hold file of %s", s->conf->name);
+        /* K3: no successor may adopt a lasting hold that has been replaced. */
+        if (s->hold_file_lasts && !lease_lasts(s->hold.close_by, clock_now()))
+                hold_file_remove(s);
 }
 
 void hold_file_remove(struct service *s)
@@ -129,7 +135,7 @@ static bool read_hold(const struct service *s, const json_t *object, struct hold
                message_get_u64(object, "demote_at", &ret->demote_at.usec) &&
                message_get_u64(object, "close_by", &ret->close_by.usec) &&
                ret->demote_at.usec <= ret->close_by.usec &&
-               ret->close_by.usec <= instant_after(clock_now(), ret->ttl).usec;
+               !hold_is_too_long(ret->close_by, ret->ttl, clock_now());
 }
 
 enum hold_file hold_file_read(struct service *s)
@@ -143,6 +149,7 @@ enum hold_file hold_file_read(struct service *s)
                 return HOLD_FILE_NONE;
         }
         s->hold = hold;
+        s->hold_file_lasts = lease_lasts(hold.close_by, now);
         holdings_load(s, object);
         json_decref(object);
         return instant_reached(s->hold.close_by, now) ? HOLD_FILE_OVER : HOLD_FILE_LIVE;

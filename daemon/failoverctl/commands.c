@@ -57,9 +57,10 @@ static const struct ctl_command commands[] = {
           "down cleanly; if the service manager only restarts failoverd, nothing is done. Exit status:\n"
           "0 everything has moved or was shut down, 1 something stays, 3 no answer, 5 timed out." },
         { "pause", "SERVICE", "suspend automatic failover and repairs of the service",
-          1, 1, CTL_OPTION_KEEP_MASTER, false, true, ctl_pause_service,
+          1, 1, CTL_OPTION_KEEP_MASTER | CTL_OPTION_FORCE, false, true, ctl_pause_service,
           "With --keep-master, waits until the master has confirmed it. No other node can then take over\n"
-          "until the master has also confirmed the end of the pause." },
+          "until the master has also confirmed the end of the pause. The master serves even while failoverd\n"
+          "is stopped. Its commits wait for no standby; with replication = strict, that needs --force." },
         { "resume", "SERVICE", "end a pause",
           1, 1, CTL_OPTION_MASTER_OFF | CTL_OPTION_YES | CTL_OPTION_DRY_RUN, false, true, ctl_resume_service,
           "Use --master-is-off only if the master really is off. If it is running but cut off, there will\n"

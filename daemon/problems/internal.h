@@ -50,6 +50,7 @@ void problem_excuse(json_t *problem, const char *work, const char *node);
 /* Comes last, because it lowers what the absence of a member has put on the list. */
 void problems_of_maintenance(json_t *list, const json_t *status);
 const json_t *problems_node_named(const json_t *service, const char *name);
+void problems_excuse_kept(json_t *list, const json_t *status);
 
 /* NULL if the member or its agent knows nothing of it. */
 /* Whether the node of @s has to give that proof. */

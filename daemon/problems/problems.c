@@ -200,6 +200,7 @@ json_t *problems_find(const json_t *status)
         problems_of_cluster(list, status);
         json_array_foreach(json_object_get(status, "services"), i, service)
                 problems_of_service(list, status, service);
+        problems_excuse_kept(list, status);
         problems_of_maintenance(list, status);
         return list;
 }

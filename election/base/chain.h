@@ -26,3 +26,11 @@ struct lease_chain lease_chain_of(usec_t ttl, usec_t demote_soft, usec_t demote_
 
 /* G1: when the kernel's gate must close, for a hold with these deadlines. */
 struct instant lease_gate_closes_at(usec_t ttl, struct instant demote_at, struct instant close_by);
+
+/* The hold of a kept master ends this much later than others, which no boot lives to see (K2). */
+#define LEASE_LASTING (USEC_PER_SEC * 3600 * 24 * 365 * 20)
+
+static inline bool lease_lasts(struct instant end, struct instant now)
+{
+        return instant_until(end, now) > LEASE_LASTING / 2;
+}

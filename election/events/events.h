@@ -48,6 +48,7 @@ enum node_order_type {
         NODE_ORDER_PAUSE,
         NODE_ORDER_RESUME,
         NODE_ORDER_KEEP_MASTER, /* a pause in which the master needs no quorum */
+        NODE_ORDER_KEEP_ALONE, /* nor a standby, even with strict replication */
         NODE_ORDER_MASTER_IS_OFF, /* resume, without waiting for a kept master to confirm it */
         NODE_ORDER_BOOTSTRAP, /* here; @bootstrap */
         NODE_ORDER_CLONE, /* here */
@@ -149,7 +150,7 @@ enum node_event_type {
          */
         NODE_CONFIGURED,
         NODE_HANDS_STATUS, /* @status of the database of @service */
-        NODE_HANDS_ACK, /* the hold of @service and @epoch is armed; @ok: they would suspend */
+        NODE_HANDS_ACK, /* the hold of @service, @epoch and @close_by is armed; @ok: can suspend */
         NODE_CHECKED, /* the checks of @service have new @findings */
         NODE_HANDS_DONE, /* step @id of @service ended: @ok, @text, @status->position */
         NODE_HANDS_CLOSED, /* the hands let go of @service by themselves: @ok if it is proved */
@@ -192,6 +193,7 @@ struct node_event {
         const struct failover_findings *findings;
         /* NODE_HANDS_ADDRESSES: it is about these instead */
         const struct failover_elastic *elastic;
+        struct instant close_by; /* NODE_HANDS_ACK */
         enum gate_state gate; /* NODE_HANDS_GATE */
         const struct etcd_answer *answer;
 };

@@ -210,6 +210,7 @@ struct failover_report {
         char escape[FAILOVER_REASON_SIZE];
         bool is_kept; /* a master that needs no quorum now. Only for people */
         bool can_follow; /* its version knows standby clusters */
+        bool can_leave; /* and lets a database serve without failoverd */
         char reason[FAILOVER_REASON_SIZE]; /* why it is not healthy, or cannot have the addresses */
         unsigned conditions; /* enum condition; includes those of @checks */
         struct proof proofs[PROOF_KINDS]; /* with their age at @heard */
@@ -279,6 +280,7 @@ struct failover_view {
         bool is_in_turn; /* OURS: nobody has had the lease since this process asked for it */
         struct sync_record sync;
         struct sync_answer sync_answer; /* of the database here */
+        bool waives_sync; /* for now, commits are to wait for no standby in any mode */
         struct fencing_record fencing;
         /* another node has announced, before this one's announcement, that it powers this one off */
         bool is_fenced_first;

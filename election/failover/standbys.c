@@ -237,7 +237,7 @@ struct sync_order standbys_choose(const struct failover *f, const struct failove
         unsigned number = p->number;
 
         assert(f->sync.is_watching);
-        if (p->mode == SYNC_ASYNC || (p->mode == SYNC_SYNC && !awaits))
+        if (p->mode == SYNC_ASYNC || v->waives_sync || (p->mode == SYNC_SYNC && !awaits))
                 return (struct sync_order){ 0 };
         if (p->mode == SYNC_SYNC && set == 0)
                 return v->sync.order;

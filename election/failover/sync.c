@@ -166,7 +166,7 @@ static void go_alone(struct failover *f, const struct failover_view *v)
 {
         struct failover_sync *s = &f->sync;
 
-        assert(f->config.options.sync.mode != SYNC_STRICT); /* its commits always wait */
+        assert(f->config.options.sync.mode != SYNC_STRICT || v->waives_sync);
         if (s->doubted == 0)
                 s->doubted = v->sync.order.id;
         if (s->new_epoch == v->epoch || (s->doubted != v->sync.order.id && is_answered(v)))
@@ -209,7 +209,7 @@ static void approach(struct failover *f, const struct failover_view *v, struct s
         const struct sync_record *r = &v->sync;
 
         assert(v->sync.epoch == v->epoch); /* the record was claimed */
-        assert(f->config.options.sync.mode != SYNC_STRICT ||
+        assert(f->config.options.sync.mode != SYNC_STRICT || v->waives_sync ||
                wanted.number == f->config.options.sync.number); /* strict never waits for fewer */
         if (wanted.number == 0 && r->order.number > 0) {
                 go_alone(f, v);

@@ -6,7 +6,7 @@
  *      result/SERVICE          EPOCH ok|failed TEXT            how the last order ended; see base/status/outcome.h
  *      schedule/SERVICE        EPOCH TARGET WALL               a switchover from that mastership at that time
  *      restart/SERVICE         NODE STAGE TEXT                 asked, running, ok or failed: a restart ordered elsewhere
- *      paused/SERVICE          1|keep                          only while the service is paused
+ *      paused/SERVICE          1|keep|alone                    only while the service is paused
  *      follows/SERVICE         1                               only while the service is a standby cluster
  *      stale/SERVICE           EPOCH NODES                     these must be cloned from a later master; a bit for each
  *      kept/SERVICE            EPOCH INCARNATION               this master may go on without a quorum
@@ -37,6 +37,7 @@ enum {
 };
 
 #define SERVICE_PAUSE_KEEPS "keep"
+#define SERVICE_PAUSE_ALONE "alone"
 
 enum service_key {
         SERVICE_KEY_ORDER,

@@ -135,6 +135,11 @@ bool service_lease_wanted(const struct node_service *s)
                (h->old_incarnation != 0 && failover_stands_by(failover_state(s->failover)));
 }
 
+bool service_lease_lasts(const struct service_node *n, const struct node_service *s)
+{
+        return lease_lasts(s->holder.close_by, n->now);
+}
+
 static void send_hold(struct service_node *n, size_t service)
 {
         struct node_service *s = &n->services[service];
@@ -155,23 +160,29 @@ static void send_hold(struct service_node *n, size_t service)
         backend_effect(n->node, &e);
 }
 
-/* The chain of deadlines counts from the stamp, whenever the answer came (rule L1). */
-static void extend(struct service_node *n, size_t service, struct instant stamped)
+static void hold_from(struct service_node *n, size_t service, struct instant from)
 {
         struct node_service *s = &n->services[service];
         struct lease_chain chain = service_lease_chain(&s->config, ttl_held(n, s));
         struct node_holder *h = &s->holder;
-        struct instant demote_at = instant_after(stamped, chain.demote);
 
         assert(h->epoch != 0 && !h->over); /* rule L7 */
+        h->valid_until = instant_after(from, chain.holder_valid);
+        h->demote_at = instant_after(from, chain.demote);
+        h->close_by = instant_after(from, chain.end);
+        send_hold(n, service);
+}
+
+/* The chain of deadlines counts from the stamp, whenever the answer came (rule L1). */
+static void extend(struct service_node *n, size_t service, struct instant stamped)
+{
+        const struct node_service *s = &n->services[service];
+        struct lease_chain chain = service_lease_chain(&s->config, ttl_held(n, s));
+
         assert(instant_reached(stamped, n->now)); /* rule L1 */
         /* An adopted hold with a longer TTL may end later, and yet begin its release sooner. */
-        if (instant_reached(demote_at, h->demote_at))
-                return;
-        h->valid_until = instant_after(stamped, chain.holder_valid);
-        h->demote_at = demote_at;
-        h->close_by = instant_after(stamped, chain.end);
-        send_hold(n, service);
+        if (!instant_reached(instant_after(stamped, chain.demote), s->holder.demote_at))
+                hold_from(n, service, stamped);
 }
 
 /*
@@ -359,6 +370,8 @@ void service_lease_adopt(struct service_node *n, const struct node_adopted *adop
         h->demote_at = adopted->demote_at;
         h->close_by = adopted->close_by;
         h->valid_until = adopted->close_by;
+        h->hands_close_by = adopted->close_by;
+        n->services[adopted->service].pause.hands_rely = lease_lasts(h->close_by, n->now);
         h->renew_at = n->now;
 }
 
@@ -431,12 +444,45 @@ static void renew(struct service_node *n, size_t service)
                 stamp(n, &s->holder, request);
 }
 
+static void let_go(struct service_node *n, size_t service)
+{
+        struct node_holder *h = &n->services[service].holder;
+
+        h->over = true;
+        if (service_lease_lasts(n, &n->services[service]))
+                h->valid_until = h->demote_at = h->close_by = n->now;
+        if (h->epoch != 0)
+                backend_effect(n->node, &(struct node_effect){ .type = NODE_LET_GO,
+                                                               .service = service,
+                                                               .epoch = h->epoch });
+}
+
+/* Rule K5: no clock ends a lasting hold, so we must. */
+static void look_at_lasting(struct service_node *n, size_t service)
+{
+        struct node_service *s = &n->services[service];
+        const struct node_holder *h = &s->holder;
+
+        if (!service_lease_lasts(n, s))
+                return;
+        service_order_read_all(n);
+        if (n->is_deposed || (n->current && !is_valid(n, s))) {
+                let_go(n, service);
+        } else if (n->current &&
+                   !(s->pause.is_ordered && service_pause_spares(n, s->config.name, h->epoch))) {
+                hold_from(n, service, n->now);
+                s->pause.recalled_by = h->close_by;
+                s->report_at = n->now;
+        }
+}
+
 void service_lease_renew(struct service_node *n)
 {
         for (size_t i = 0; i < n->config.n_services; i++) {
                 struct node_service *s = &n->services[i];
 
                 look_at_end(n, i);
+                look_at_lasting(n, i);
                 if (!service_lease_wanted(s) || !instant_reached(s->holder.renew_at, n->now))
                         continue;
                 s->holder.renew_at = instant_after(n->now, renew_interval(n, s));
@@ -444,7 +490,7 @@ void service_lease_renew(struct service_node *n)
                         continue;
                 renew(n, i);
                 if (service_pause_extends(n, s))
-                        extend(n, i, n->now);
+                        hold_from(n, i, instant_after(n->now, LEASE_LASTING));
         }
 }
 
@@ -481,12 +527,8 @@ void service_lease_release(struct service_node *n, size_t service, node_id reser
         struct store_renewal last;
         bool has_last;
 
-        s->holder.over = true;
         /* Also when the lease is gone: a hold that stays armed would close what comes after it. */
-        if (s->holder.epoch != 0)
-                backend_effect(n->node, &(struct node_effect){ .type = NODE_LET_GO,
-                                                               .service = service,
-                                                               .epoch = s->holder.epoch });
+        let_go(n, service);
         if (!l || l->state == STORE_LEASE_FREE || l->holder != n->config.self)
                 return;
         if (service_lease_is_of_other_boot(n, l)) /* rule L13 */

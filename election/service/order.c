@@ -231,7 +231,9 @@ static void store_order(struct service_node *n, const struct node_event *event,
 static void set_key(struct service_node *n, const struct node_event *event, enum service_key key,
                     enum service_action action)
 {
-        const char *value = event->order.type == NODE_ORDER_KEEP_MASTER ? SERVICE_PAUSE_KEEPS : "1";
+        const char *value = event->order.type == NODE_ORDER_KEEP_MASTER  ? SERVICE_PAUSE_KEEPS
+                            : event->order.type == NODE_ORDER_KEEP_ALONE ? SERVICE_PAUSE_ALONE
+                                                                         : "1";
 
         service_key_write(n, &n->services[event->order.service], key,
                           (struct service_write){
@@ -489,7 +491,8 @@ static const char *objection_to(struct service_node *n, const struct node_event 
         case NODE_ORDER_MASTER_IS_OFF:
                 return resume_objection(s);
         case NODE_ORDER_KEEP_MASTER:
-                return service_pause_objection(n, order->service);
+        case NODE_ORDER_KEEP_ALONE:
+                return service_pause_objection(n, order);
         case NODE_ORDER_PROMOTE:
                 return promote_objection(n, order->service);
         case NODE_ORDER_BOOTSTRAP:
@@ -550,6 +553,7 @@ void service_order_take(struct service_node *n, const struct node_event *event)
                 break;
         case NODE_ORDER_PAUSE:
         case NODE_ORDER_KEEP_MASTER:
+        case NODE_ORDER_KEEP_ALONE:
                 set_key(n, event, SERVICE_KEY_PAUSED, SERVICE_PUT);
                 break;
         case NODE_ORDER_RESUME:

@@ -143,6 +143,7 @@ void service_own_report(struct service_node *n, struct node_service *s)
                 .gate = s->gate,
                 .is_kept = service_pause_keeps(n, s),
                 .can_follow = true,
+                .can_leave = true,
                 .vips_digest = s->config.failover.options.vips_digest,
                 .yielded = failover_yielded(s->failover),
                 .upstream = d->upstream,

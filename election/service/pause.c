@@ -1,6 +1,6 @@
 /*
- * "pause --keep-master": a master that needs no quorum, because its lease is not expired until it
- * has itself agreed to that again. The rules K1 to K4 are in docs/leases.md.
+ * "pause --keep-master": a master that needs neither a quorum nor failoverd, because its lease is not
+ * expired until it has itself agreed to that again. The rules K1 to K5 are in docs/leases.md.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -32,9 +32,10 @@ bool service_pause_spares(const struct service_node *n, const char *service, uin
         return epoch != 0 && claim_of(n, service).epoch == epoch;
 }
 
-const char *service_pause_objection(const struct service_node *n, size_t service)
+const char *service_pause_objection(const struct service_node *n, const struct node_order *order)
 {
-        const struct store_lease *l = service_lease(n, &n->services[service]);
+        const struct node_service *s = &n->services[order->service];
+        const struct store_lease *l = service_lease(n, s);
 
         if (!n->current)
                 return "this node has not caught up with the cluster yet";
@@ -43,6 +44,8 @@ const char *service_pause_objection(const struct service_node *n, size_t service
         if (!backend_all_spare_kept(n->node))
                 return "a member runs an earlier version, or has not been heard since this node "
                        "started: it might replace the master";
+        if (order->type == NODE_ORDER_KEEP_ALONE && !s->view.reports[l->holder].can_leave)
+                return "the master runs an earlier version, or has not reported to this node";
         return NULL;
 }
 
@@ -52,7 +55,8 @@ void service_pause_read(struct service_node *n, struct node_service *s, const ch
         struct node_pause *k = &s->pause;
         const struct store_lease *l;
 
-        k->is_ordered = pause && strcmp(pause, SERVICE_PAUSE_KEEPS) == 0;
+        k->is_alone = pause && strcmp(pause, SERVICE_PAUSE_ALONE) == 0;
+        k->is_ordered = k->is_alone || (pause && strcmp(pause, SERVICE_PAUSE_KEEPS) == 0);
         if (c.version == k->version)
                 return;
         l = service_lease(n, s);
@@ -86,7 +90,7 @@ bool service_pause_needs_entry(const struct service_node *n, const struct node_s
 }
 
 /* Rule K2. */
-bool service_pause_keeps(const struct service_node *n, const struct node_service *s)
+static bool may_extend(const struct service_node *n, const struct node_service *s)
 {
         const struct store_lease *l = service_lease(n, s);
 
@@ -97,10 +101,46 @@ bool service_pause_keeps(const struct service_node *n, const struct node_service
 bool service_pause_extends(struct service_node *n, struct node_service *s)
 {
         service_order_read_all(n);
-        if (!service_pause_keeps(n, s))
+        if (!may_extend(n, s))
                 return false;
-        s->pause.extended_at = n->now;
+        s->pause.hands_rely = true;
         return true;
+}
+
+bool service_pause_keeps(const struct service_node *n, const struct node_service *s)
+{
+        return service_lease_wanted(s) && service_lease_lasts(n, s) &&
+               lease_lasts(s->holder.hands_close_by, n->now);
+}
+
+/* Without a quorum, or without failoverd, nobody could release commits from a standby that goes. */
+bool service_pause_waives_sync(const struct node_service *s)
+{
+        return s->pause.is_alone ||
+               (s->pause.is_ordered && s->config.failover.options.sync.mode != SYNC_STRICT);
+}
+
+bool service_pause_is_pending(const struct node_service *s)
+{
+        const struct failover_report *master = &s->view.reports[s->view.holder];
+        const struct sync_order *order = &s->view.sync.order;
+
+        if (s->pause.is_ordered && !master->is_kept)
+                return true;
+        return service_pause_waives_sync(s) && master->can_leave && master->writable &&
+               (order->number > 0 || master->sync_id != order->id);
+}
+
+/* A hold from before the lasting one ends earlier than recalled_by, however late it is confirmed. */
+void service_pause_acknowledged(struct service_node *n, struct node_service *s)
+{
+        struct instant close_by = s->holder.hands_close_by;
+
+        if (!s->pause.hands_rely || service_lease_lasts(n, s) || lease_lasts(close_by, n->now) ||
+            instant_reached(close_by, s->pause.recalled_by))
+                return;
+        s->pause.hands_rely = false;
+        s->pause.extended_at = n->now;
 }
 
 /* Only the version that we have seen is changed, however late the request arrives. */
@@ -118,12 +158,15 @@ static void change_claim(struct service_node *n, struct node_service *s, enum se
                                                   .if_version = s->pause.version });
 }
 
-/* A copy of the machine has the same name, and cannot know that the master has stopped (rule L13). */
-static bool may_still_extend_elsewhere(const struct service_node *n, const struct node_service *s,
-                                       const struct store_lease *l)
+/*
+ * Of a hold that this process has not adopted, only a release proves the end. After a reboot there is
+ * none: a copy of the machine has the same name, and cannot know that the master has stopped (L13).
+ */
+static bool may_still_last(const struct service_node *n, const struct node_service *s,
+                           const struct store_lease *l)
 {
-        return service_lease_is_of_other_boot(n, l) &&
-               service_pause_spares(n, s->config.name, l->epoch);
+        return l->state != STORE_LEASE_FREE && service_pause_spares(n, s->config.name, l->epoch) &&
+               (s->pause.hands_rely || s->holder.epoch != l->epoch);
 }
 
 /* Rule K3. An earlier process may have extended its hold until this one started. */
@@ -132,7 +175,7 @@ static bool may_withdraw(const struct service_node *n, const struct node_service
 {
         struct instant last = instant_later(s->pause.extended_at, n->started);
 
-        return l && l->holder == n->config.self && !may_still_extend_elsewhere(n, s, l) &&
+        return l && l->holder == n->config.self && !may_still_last(n, s, l) &&
                instant_reached(instant_after(last, l->ttl), n->now);
 }
 

@@ -26,6 +26,7 @@ enum extension {
         EXTENSION_SUSPENDED = 24, /* earlier versions see a master that is not writable */
         EXTENSION_KEPT = 31,
         EXTENSION_CAN_FOLLOW = 32,
+        EXTENSION_CAN_LEAVE = 48,
 };
 
 static void put_text(struct buffer *b, uint8_t tag, const char *text)
@@ -204,6 +205,7 @@ static void put_extensions(struct buffer *b, const struct failover_report *r)
         put_number(b, EXTENSION_SUSPENDED, r->state == FAILOVER_SUSPENDED);
         put_number(b, EXTENSION_KEPT, r->is_kept);
         put_number(b, EXTENSION_CAN_FOLLOW, r->can_follow);
+        put_number(b, EXTENSION_CAN_LEAVE, r->can_leave);
         put_number(b, EXTENSION_VIPS_DIGEST, r->vips_digest);
         put_number(b, EXTENSION_SYNC_ID, r->sync_id);
 }
@@ -249,6 +251,9 @@ static void get_extension(struct reader *r, struct failover_report *ret)
                 break;
         case EXTENSION_CAN_FOLLOW:
                 ret->can_follow = get_number(r) != 0;
+                break;
+        case EXTENSION_CAN_LEAVE:
+                ret->can_leave = get_number(r) != 0;
                 break;
         case EXTENSION_GATE:
                 ret->gate = get_gate(r);

@@ -29,6 +29,7 @@ struct node_holder {
                 hands_asked; /* the oldest hold that the hands have not confirmed; or NEVER */
         struct instant suspend_until; /* of the last hold */
         bool hands_suspend; /* as they said last */
+        struct instant hands_close_by; /* of the hold that they confirmed last */
         uint64_t resumes; /* see struct node_hold */
         struct node_stamp stamps[NODE_STAMPS_MAX]; /* ring by sequence */
 };
@@ -70,11 +71,14 @@ struct node_deferred {
 /* What this process knows of the key kept/SERVICE; see pause.c. */
 struct node_pause {
         bool is_ordered; /* the service is paused with --keep-master */
+        bool is_alone; /* even strict replication is to wait for no standby */
         uint64_t version; /* of the key; 0: there is none */
         uint64_t renewed_seen; /* `renewed` of the lease when this version was first seen */
         uint64_t epoch_own; /* that it names, if this process wrote it; else 0 */
         bool is_withdrawn; /* we have asked to delete this version */
         struct instant extended_at; /* we last relied on the key */
+        bool hands_rely; /* they may have a lasting hold */
+        struct instant recalled_by; /* close_by of the hold that has replaced it */
         struct instant retry_at;
 };
 
@@ -242,6 +246,8 @@ void service_lease_allow_suspension(struct service_node *n, size_t service);
 void service_lease_campaign(struct service_node *n, size_t service);
 void service_lease_release(struct service_node *n, size_t service, node_id reserved_for);
 enum failover_lease_state service_lease_state(const struct service_node *n, size_t service);
+/* Whether the newest hold is one without an end. */
+bool service_lease_lasts(const struct service_node *n, const struct node_service *s);
 bool service_lease_wanted(const struct node_service *s);
 bool service_lease_hands_answer(const struct service_node *n, const struct node_service *s);
 struct instant service_lease_deadline(const struct service_node *n);
@@ -270,16 +276,22 @@ node_set service_pledges_aside(const struct node_service *s);
 struct sync_record service_pledge_amend(const struct service_node *n, struct node_service *s);
 
 /* pause.c */
-/* Whether this node is the master, and would continue without a quorum. */
+/* Whether this node is the master, and would continue without a quorum and without failoverd. */
 bool service_pause_keeps(const struct service_node *n, const struct node_service *s);
+/* Whether commits are to wait for no standby. */
+bool service_pause_waives_sync(const struct node_service *s);
+/* Whether the master is to be kept, and has not reported yet that all of that is in effect. */
+bool service_pause_is_pending(const struct node_service *s);
 /* Why the master cannot be kept, or NULL. */
-const char *service_pause_objection(const struct service_node *n, size_t service);
+const char *service_pause_objection(const struct service_node *n, const struct node_order *order);
 /* After the store has changed. @pause is the value of paused/SERVICE, or NULL. */
 void service_pause_read(struct service_node *n, struct node_service *s, const char *pause);
 /* Whether the next renewal must reach the record. */
 bool service_pause_needs_entry(const struct service_node *n, const struct node_service *s);
-/* Whether the holder may extend its validity from now without asking. Notes that it does. */
+/* Whether the holder may give a lasting hold now. Notes that it does. */
 bool service_pause_extends(struct service_node *n, struct node_service *s);
+/* The hands have confirmed a hold. */
+void service_pause_acknowledged(struct service_node *n, struct node_service *s);
 
 /* suspend.c */
 /* For a hold that begins to end at @demote_at; see struct node_hold. */

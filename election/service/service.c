@@ -58,6 +58,7 @@ void service_refresh(struct service_node *n, size_t service)
         v->is_store_doubted = backend_is_doubted(n->node);
         v->has_addresses = s->addresses;
         v->sync_answer = s->status.sync;
+        v->waives_sync = service_pause_waives_sync(s);
         v->is_fenced_first = service_fencing_comes_second(n, s);
         v->has_address_problem = s->address_problem[0] != '\0';
         v->unaddressed = v->has_address_problem && !s->addresses;
@@ -566,6 +567,8 @@ void service_take(struct service_node *n, const struct node_event *event)
                         break;
                 s->holder.hands_asked = INSTANT_NEVER;
                 s->holder.hands_suspend = event->ok;
+                s->holder.hands_close_by = event->close_by;
+                service_pause_acknowledged(n, s);
                 break;
         case NODE_HANDS_DONE:
                 got_done(n, event);

@@ -65,6 +65,7 @@ struct node_service_view {
         bool paused;
         bool is_kept; /* the lease does not expire: see pause.c */
         bool is_keep_pending; /* but its holder has not reported yet that it needs no quorum */
+        bool lasts; /* this node is that holder */
         node_id informant; /* knows of a change of master that this member cannot read; or NODE_NOBODY */
         node_id successor; /* the informant, if it has been master itself; or NODE_NOBODY */
         bool is_master_unknown; /* for that reason, or a bystander cannot judge an overdue lease (E9) */

@@ -22,6 +22,21 @@ static node_id find_informant(const struct service_node *n, const struct node_se
         return is_news ? s->claim.node : NODE_NOBODY;
 }
 
+/* A lasting hold proves who the master is, also to a new process that cannot read the store yet. */
+static void show_lasting(const struct service_node *n, const struct node_service *s,
+                         struct instant now, struct node_service_view *v)
+{
+        v->lasts = true;
+        v->valid_until = instant_after(now, s->config.chain.holder_valid);
+        if (n->current)
+                return;
+        v->holder = n->config.self;
+        v->epoch = s->holder.epoch;
+        v->paused = v->is_kept = true;
+        v->is_keep_pending = false;
+        v->state = v->reports[v->holder].state = FAILOVER_MASTER;
+}
+
 void service_view(const struct service_node *n, size_t service, struct instant now,
                   struct node_service_view *ret)
 {
@@ -44,7 +59,7 @@ void service_view(const struct service_node *n, size_t service, struct instant n
                 .stale = s->view.stale,
                 .is_kept = s->view.lease != FAILOVER_LEASE_FREE &&
                            service_pause_spares(n, s->config.name, s->view.epoch),
-                .is_keep_pending = s->pause.is_ordered && !s->view.reports[s->view.holder].is_kept,
+                .is_keep_pending = service_pause_is_pending(s),
                 .informant = informant,
                 .successor = s->claim.has_held ? informant : NODE_NOBODY,
                 .is_master_unknown = informant != NODE_NOBODY ||
@@ -61,6 +76,8 @@ void service_view(const struct service_node *n, size_t service, struct instant n
         memcpy(ret->reports, s->view.reports, sizeof(ret->reports));
         for (unsigned id = 0; id <= MEMBERS_MAX; id++)
                 ret->intruders[id] = s->intruders[id].certain;
+        if (ret->holds && service_lease_lasts(n, s))
+                show_lasting(n, s, now, ret);
 }
 
 struct failover_config service_judge(const struct service_node *n, size_t service)

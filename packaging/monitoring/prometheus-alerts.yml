@@ -15,6 +15,7 @@ groups:
       - alert: FailoverdNoQuorum
         expr: >-
           max by (cluster) (failoverd_problem{code="no_quorum"}) unless on (cluster) failoverd_raft_has_leader == 1
+          unless on (cluster) failoverd_problem{code="no_quorum", severity="warning"}
           or max by (cluster) (failoverd_raft_has_leader) == 0
           unless on (cluster) failoverd_problems
         for: 30s

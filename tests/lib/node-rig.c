@@ -305,7 +305,7 @@ static void hold(struct bench *b, node_id node, const struct node_effect *e)
         struct bench_machine *m = &b->machines[node];
 
         /* The executor refuses a hold that is longer than the TTL. */
-        if (instant_until(e->hold.close_by, b->now) > b->services[e->service].ttl)
+        if (instant_until(e->hold.close_by, b->now) > b->services[e->service].ttl && !lease_lasts(e->hold.close_by, b->now))
                 return;
         m->held[e->service] = true;
         m->holds[e->service] = (struct node_adopted){ .service = e->service,
@@ -316,7 +316,8 @@ static void hold(struct bench *b, node_id node, const struct node_effect *e)
         if (!m->no_acks)
                 enqueue(b, node,
                         &(struct node_event){
-                                .type = NODE_HANDS_ACK, .service = e->service, .epoch = e->epoch });
+                                .type = NODE_HANDS_ACK, .service = e->service, .epoch = e->epoch,
+                                .close_by = e->hold.close_by });
 }
 
 /* What the steps do to the database: the barest one that the core can live with. */

@@ -537,6 +537,7 @@ static void acknowledge(struct sim *s, struct machine *m, const struct node_effe
                    &(struct node_event){ .type = NODE_HANDS_ACK,
                                          .service = e->service,
                                          .epoch = e->epoch,
+                                         .close_by = m->hands[e->service].hold.close_by,
                                          .ok = may_suspend(s, m, e->service) });
 }
 
@@ -556,7 +557,7 @@ static void take_hold(struct sim *s, struct machine *m, const struct node_effect
         }
         if (h->suspended)
                 resume(s, m, e);
-        if (!h->armed || e->epoch > h->epoch) {
+        if (!h->armed || e->epoch > h->epoch || lease_lasts(h->hold.close_by, machine_clock(s, m))) {
                 h->hold = e->hold;
                 h->epoch = e->epoch;
                 h->armed = true;

@@ -201,9 +201,15 @@ static json_t *service_json(struct api *a, const struct api_target *t, struct in
         const struct store_lease *l = store_lease(node_store(n), t->conf->name);
         const char *holder = NULL;
         struct node_service_view v;
+        struct store_lease kept = { .state = STORE_LEASE_HELD, .ttl = t->conf->ttl };
         json_t *o;
 
         node_service_view(n, t->service, now, &v);
+        if (v.lasts && !node_is_current(n)) {
+                kept.holder = v.holder;
+                kept.epoch = v.epoch;
+                l = &kept;
+        }
         if (l && l->state != STORE_LEASE_FREE && !v.is_master_unknown)
                 holder = api_member_name(a, l->holder);
         o = json_pack("{s:s, s:s, s:s, s:o, s:o, s:o, s:o, s:b, s:b, s:b}", "name", t->conf->name,
@@ -237,6 +243,8 @@ static json_t *service_json(struct api *a, const struct api_target *t, struct in
                 (void)json_object_set_new(o, "master_kept", json_true());
         if (v.is_kept && v.is_keep_pending)
                 (void)json_object_set_new(o, "master_kept_pending", json_true());
+        if (v.is_kept && v.reports[v.holder].is_kept && v.reports[v.holder].can_leave)
+                (void)json_object_set_new(o, "master_independent", json_true());
         if (t->conf->observer)
                 (void)json_object_set_new(o, "observed", json_true());
         (void)json_object_set_new(o, "vips", vips_json(t->conf));

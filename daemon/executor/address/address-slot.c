@@ -88,7 +88,8 @@ int slot_renew(struct address_slot *a)
         struct instant now = clock_now();
         int r;
 
-        if (!instant_reached(a->renew_at, now))
+        if (!instant_reached(a->renew_at, now) &&
+            lease_lasts(a->ends_at, now) == lease_lasts(a->service->hold.close_by, now))
                 return 0;
         r = netlink_vip_renew(slot_netlink(a), &a->vip, a->ifindex, lifetime);
         if (r == 0 && a->has_route)

@@ -44,6 +44,9 @@
 #define CALM (60 * USEC_PER_SEC)
 #define COMPLAINTS_SERIOUS 4
 
+/* The timers of many languages overflow after 24 days, so a custom agent gets no longer hold. */
+#define CUSTOM_HOLD_MAX (USEC_PER_SEC * 3600 * 24 * 20)
+
 static const char *service_name(const struct agent *a)
 {
         return a->holding.service->conf->name;
@@ -87,15 +90,19 @@ static void tell_hold(struct agent *a)
         const struct service *s = a->holding.service;
         const struct hold *hold = &s->hold;
         bool suspends = s->grip == GRIP_HELD && grip_may_suspend(s);
+        usec_t excess = 0;
 
         if (!a->supervisor.link || a->conf->observed_by)
                 return;
+        if (!conf_database_is_ours(a->conf))
+                excess = instant_until(hold->close_by, instant_after(clock_now(), CUSTOM_HOLD_MAX));
+        a->told_close_by = instant_before(hold->close_by, excess);
         if (a->hold_unanswered.usec == INSTANT_NEVER.usec)
                 a->hold_unanswered = clock_now();
         tell(a,
              json_pack("{s:s, s:I, s:I, s:I, s:o*}", "type", "hold", "epoch", (json_int_t)hold->epoch,
-                       "demote_at", (json_int_t)hold->demote_at.usec, "close_by",
-                       (json_int_t)hold->close_by.usec, "suspend_until",
+                       "demote_at", (json_int_t)instant_before(hold->demote_at, excess).usec, "close_by",
+                       (json_int_t)a->told_close_by.usec, "suspend_until",
                        suspends ? json_integer((json_int_t)hold->suspend_until.usec) : NULL));
 }
 
@@ -280,8 +287,7 @@ static void on_ack(struct agent *a, json_t *message)
             a->hold_unanswered.usec == INSTANT_NEVER.usec)
                 return;
         /* An answer to an older hold is a sign of life, too. */
-        a->hold_unanswered = close_by >= a->holding.service->hold.close_by.usec ? INSTANT_NEVER
-                                                                        : clock_now();
+        a->hold_unanswered = close_by >= a->told_close_by.usec ? INSTANT_NEVER : clock_now();
 }
 
 static void on_status(struct agent *a, json_t *message)

@@ -21,6 +21,7 @@ struct agent {
         struct instant frozen_for; /* the demote_at at which it last froze the database */
         struct instant started;
         struct instant hold_unanswered; /* when the oldest one without ack was sent; NEVER: none */
+        struct instant told_close_by; /* in the newest hold */
         struct instant last_status;
         unsigned n_failures; /* in a row */
         unsigned n_complaints; /* in the journal, or left out there, without a calm between them */

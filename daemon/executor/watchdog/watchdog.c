@@ -194,6 +194,8 @@ static void held(struct holding *h)
 
         s->watchdog.deadline = feeding_deadline(&times, s->hold.demote_at, s->hold.close_by);
         s->watchdog.is_unguarded = s->watchdog.deadline.usec == INSTANT_FOREVER.usec;
+        if (lease_lasts(s->hold.close_by, clock_now())) /* our death must not reset a kept master */
+                s->watchdog.deadline = INSTANT_FOREVER;
         update(s->executor);
 }
 

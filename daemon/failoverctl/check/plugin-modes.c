@@ -418,7 +418,7 @@ static void judge_if_informed(struct plugin *p, const json_t *service)
         else if (problem_severity(blinding) == PROBLEM_CRITICAL)
                 report(p, p->mode->without_quorum, blinding);
         else
-                report(p, PLUGIN_UNKNOWN, blinding);
+                report(p, problem_is_planned(blinding) ? PLUGIN_WARNING : PLUGIN_UNKNOWN, blinding);
         p->service = NULL;
 }
 

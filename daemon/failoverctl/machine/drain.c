@@ -388,6 +388,26 @@ static enum ctl_exit run_dry(struct ctl *c)
         return exit_status == CTL_YES ? plan_judge(&plan) : exit_status;
 }
 
+static void warn_of_shutdowns(struct ctl *c)
+{
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+        const json_t *service;
+        size_t i;
+
+        ctl_ask_one(c, 0, &(struct ctl_question){ .path = "/v1/status", .timeout = ABSENCE_MAX },
+                    &a);
+        json_array_foreach(json_object_get(a.body, "services"), i, service)
+                if (is_at(service, "holder", text_at(a.body, "node")) &&
+                    !bool_at(service, "master_independent") &&
+                    !bool_at(service, "can_failover.possible"))
+                        fprintf(stderr,
+                                "failoverctl: warning: this stop shuts %s down%s; \"failoverctl pause %s --keep-master\" before a stop keeps it serving\n",
+                                text_at(service, "name"),
+                                bool_at(service, "paused") ? " until it is resumed"
+                                                           : ", unless another node can take over",
+                                text_at(service, "name"));
+}
+
 enum ctl_exit ctl_drain(struct ctl *c)
 {
         struct draining d = { .c = c, .began = ctl_now(), .is_stop = c->options.for_stop };
@@ -406,6 +426,8 @@ enum ctl_exit ctl_drain(struct ctl *c)
         }
         if (intent.is_restart && !plan_restart(&d))
                 return CTL_YES;
+        if (d.is_stop && !intent.is_restart && !intent.is_shutdown && !c->options.json)
+                warn_of_shutdowns(c);
         d.timeout = timeout_of(c, &intent);
         d.is_shutdown = intent.is_shutdown;
         d.held = json_array();

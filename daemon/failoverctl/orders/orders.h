@@ -86,6 +86,11 @@ int64_t move_result_number(struct waiting *w);
 /* Returns whether the order has ended, with the exit status. */
 bool move_has_ended(struct waiting *w, enum ctl_exit *ret);
 
+/* pause.c */
+
+/* Returns once the master is kept, or complains. With @is_alone, even strict replication is suspended. */
+enum ctl_exit pause_keep_master(struct waiting *w, bool is_alone);
+
 /* setup.c */
 
 /* Whether this node serves as the master; @text says so in either case. */

@@ -6,16 +6,22 @@
 
 #define KEEP_TIMEOUT (10 * USEC_PER_SEC)
 
-static enum ctl_exit await_kept(struct waiting *w)
+enum ctl_exit pause_keep_master(struct waiting *w, bool is_alone)
 {
-        while (!waiting_is_late(w)) {
+        char url[CTL_URL_SIZE];
+        enum ctl_exit exit_status;
+
+        order_url(url, w->service, "pause");
+        ctl_url_add(url, "master", is_alone ? "alone" : "keep");
+        exit_status = order_post(w->c, url);
+        if (exit_status != CTL_YES)
+                return exit_status;
+        for (; !waiting_is_late(w); ctl_pause(POLL_INTERVAL)) {
                 const json_t *service = waiting_fetch(w);
 
                 if (bool_at(service, "paused") && bool_at(service, "master_kept") &&
                     !bool_at(service, "master_kept_pending"))
-                        return waiting_end(w, CTL_YES,
-                                           "paused; the master continues even without a quorum");
-                ctl_pause(POLL_INTERVAL);
+                        return CTL_YES;
         }
         return waiting_end(
                 w, CTL_TIMED_OUT,
@@ -23,42 +29,47 @@ static enum ctl_exit await_kept(struct waiting *w)
                 "check that all members are up");
 }
 
-static void warn_of_waiting_commits(struct waiting *w)
+static const char *caveat_of(const json_t *service)
 {
-        const char *mode = text_at(waiting_fetch(w), "replication.mode");
-
-        if (strcmp(mode, "sync") == 0)
-                fputs("failoverctl: warning: without a quorum, commits keep waiting for a synchronous standby; stop each "
-                      "standby's database now, and keep all machines up until \"failoverctl status\" reports "
-                      "\"unprotected\"\n",
-                      stderr);
-        else if (strcmp(mode, "strict") == 0)
-                fputs("failoverctl: warning: with \"replication = strict\", no commit completes without a standby\n",
-                      stderr);
+        if (!bool_at(service, "master_independent"))
+                return "the master may run an earlier version: then it shuts down if its failoverd stops, and its commits still wait for a synchronous standby";
+        if (integer_at(service, "replication.awaited") > 0)
+                return "with \"replication = strict\", no commit completes without a standby; to do without one until the resume, add --force";
+        if (is_at(service, "replication.mode", "sync") ||
+            is_at(service, "replication.mode", "strict"))
+                return "until the resume, commits wait for no standby, and are safe on the master only";
+        return NULL;
 }
 
 enum ctl_exit ctl_pause_service(struct ctl *c)
 {
         struct waiting w = waiting_begin(c, KEEP_TIMEOUT);
-        char url[CTL_URL_SIZE];
         enum ctl_exit exit_status;
+        const json_t *service;
 
-        if (!c->options.keep_master)
-                return order_send(c, "pause", "is paused");
-        order_url(url, w.service, "pause");
-        ctl_url_add(url, "master", "keep");
-        exit_status = order_post(c, url);
-        if (exit_status == CTL_YES)
-                exit_status = await_kept(&w);
-        if (exit_status == CTL_YES)
-                warn_of_waiting_commits(&w);
-        return exit_status;
+        if (!c->options.keep_master) {
+                if (c->options.force)
+                        return ctl_fail(c, CTL_USAGE,
+                                        "pause takes --force only with --keep-master");
+                exit_status = order_send(c, "pause", "is paused");
+                if (exit_status == CTL_YES && !c->options.json)
+                        fputs("failoverctl: warning: the master shuts down until the resume if its failoverd stops or loses the quorum; --keep-master avoids that\n",
+                              stderr);
+                return exit_status;
+        }
+        exit_status = pause_keep_master(&w, c->options.force);
+        if (exit_status != CTL_YES)
+                return exit_status;
+        service = ctl_service_in(c->status.body, w.service);
+        if (caveat_of(service))
+                fprintf(stderr, "failoverctl: warning: %s\n", caveat_of(service));
+        return waiting_end(&w, CTL_YES, "paused; the master continues even without a quorum");
 }
 
 /* Scripts are warned, not asked. */
 static void describe_master_is_off(struct plan *p)
 {
-        fputs("failoverctl: warning: if the master is still running, there will be two masters\n"
+        fputs("failoverctl: warning: if the master is still running, even without failoverd, there will be two masters\n"
               "failoverctl: warning: a standby that takes over lacks all commits that it has not received, "
               "regardless of max_loss\n",
               stderr);

@@ -56,12 +56,7 @@ def switch_over(lab, number):
 
 def keep_master(lab):
     lab.db1.ctl("pause", SERVICE, "--keep-master")
-    lab.db2.isolate()
-    until = now() + lab.ttl
-    wait_for("the lease's former deadline", lambda: not lab.db2.is_armed() or now() > until, poll=1)
-    check(lab.db2.is_armed(), "a kept master is not guarded")
-    lab.db2.heal()
-    lab.outlast_lease(terms=0)
+    check(not lab.db2.is_armed(), "the death of failoverd would reset a kept master")
     lab.db1.ctl("resume", SERVICE)
 
 

@@ -518,6 +518,68 @@ static void kept_master_stays_kept_after_a_restart_while_a_member_is_off(void **
         bench_done(&b);
 }
 
+static bool hands_last(const struct bench *b)
+{
+        return b->machines[1].held[0] && lease_lasts(b->machines[1].holds[0].close_by, b->now);
+}
+
+static void keep_master(struct bench *b)
+{
+        start_databases(b);
+        bench_wait(b, BENCH_TTL);
+        (void)bench_order(b, 3, NODE_ORDER_KEEP_MASTER, NODE_NOBODY);
+        bench_wait(b, BENCH_TTL / 2);
+        assert_true(hands_last(b));
+}
+
+static void kept_master_outlasts_a_long_stop_and_a_start_without_a_quorum(void **state)
+{
+        struct bench b;
+
+        (void)state;
+        keep_master(&b);
+        bench_stop(&b, 1);
+        bench_wait(&b, 5 * BENCH_TTL);
+        bench_stop(&b, 2);
+        bench_stop(&b, 3);
+        bench_run(&b, 1, true);
+        bench_wait(&b, 5 * BENCH_TTL);
+        assert_true(hands_last(&b) && bench_view(&b, 1).holds);
+        assert_int_equal(bench_view(&b, 1).state, FAILOVER_MASTER);
+        bench_done(&b);
+}
+
+static void lease_is_spared_until_the_hands_confirm_the_end_of_a_lasting_hold(void **state)
+{
+        struct bench b;
+
+        (void)state;
+        keep_master(&b);
+        b.machines[1].no_acks = b.machines[1].mute_hands = true;
+        (void)bench_order(&b, 3, NODE_ORDER_RESUME, NODE_NOBODY);
+        bench_wait(&b, 4 * BENCH_TTL);
+        assert_true(bench_view(&b, 3).is_kept);
+        assert_int_equal(bench_lease(&b, 3)->holder, 1);
+        bench_done(&b);
+}
+
+static void lasting_hold_of_a_lease_that_is_gone_is_ended(void **state)
+{
+        struct bench b;
+
+        (void)state;
+        keep_master(&b);
+        bench_stop(&b, 1);
+        bench_wait(&b, BENCH_TTL);
+        (void)bench_order(&b, 3, NODE_ORDER_MASTER_IS_OFF, NODE_NOBODY);
+        bench_wait(&b, 3 * BENCH_TTL);
+        assert_int_equal(bench_lease(&b, 3)->holder, 2);
+        bench_run(&b, 1, true);
+        bench_wait(&b, BENCH_TTL);
+        assert_false(b.machines[1].held[0]);
+        bench_done(&b);
+}
+
 static void master_is_called_kept_only_when_it_needs_no_quorum(void **state)
 {
         struct bench b;
@@ -673,6 +735,9 @@ int main(void)
                 cmocka_unit_test(paused_service_is_not_taken_over),
                 cmocka_unit_test(kept_master_is_replaced_only_after_it_has_confirmed_the_resume),
                 cmocka_unit_test(kept_master_is_replaced_when_it_is_said_to_be_off),
+                cmocka_unit_test(kept_master_outlasts_a_long_stop_and_a_start_without_a_quorum),
+                cmocka_unit_test(lease_is_spared_until_the_hands_confirm_the_end_of_a_lasting_hold),
+                cmocka_unit_test(lasting_hold_of_a_lease_that_is_gone_is_ended),
                 cmocka_unit_test(master_is_called_kept_only_when_it_needs_no_quorum),
                 cmocka_unit_test(kept_master_stays_kept_after_a_restart_while_a_member_is_off),
                 cmocka_unit_test(scheduled_switchover_waits_and_ends_only_the_mastership_that_it_names),
