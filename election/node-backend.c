@@ -386,6 +386,11 @@ void node_service_view(const struct node *n, size_t service, struct instant now,
         ret->is_keep_pending = ret->is_keep_pending && hears_of_keeping(n, ret->holder);
 }
 
+bool node_service_is_removed(const struct node *n, size_t service)
+{
+        return service_is_removed(n->services, service);
+}
+
 struct node_drain_view node_drain_view(const struct node *n)
 {
         return service_drain_view(n->services);

@@ -136,6 +136,7 @@ enum twin node_twin_of(const struct node *n, node_id id, uint32_t boot);
 bool node_has_twin(const struct node *n, node_id id);
 /* Whether this machine takes no part, because another one runs as this member, or may do so. */
 bool node_is_kept_out(const struct node *n);
+bool node_service_is_removed(const struct node *n, size_t service);
 
 /* Whether @id is missing from our committed member list. @ret is then for its NODE_DISMISSED. */
 bool node_dismisses(const struct node *n, node_id id, struct node_standing *ret);

@@ -107,6 +107,9 @@ int netlink_vip_renew(struct netlink *nl, const struct vip *vip, unsigned ifinde
  */
 int netlink_vip_take(struct netlink *nl, const struct vip *vip, uint32_t valid_sec);
 
+/* Makes @vip an address like the administrator's: with @prefix_len, no lifetime and no tag. */
+int netlink_vip_disown(struct netlink *nl, const struct vip *vip, unsigned prefix_len);
+
 /*
  * Takes @vip off this host, wherever one with our tag is, each with its exact prefix. 0 means that
  * the host does not have the address any more, or never had it (missing interface included). Addresses

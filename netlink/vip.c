@@ -4,6 +4,7 @@
 #include <linux/rtnetlink.h>
 #include <string.h>
 
+#include "election/base/try.h"
 #include "netlink/internal.h"
 
 enum {
@@ -275,6 +276,24 @@ int netlink_vip_remove(struct netlink *nl, const struct vip *vip)
 int netlink_vip_remove_all(struct netlink *nl, const struct vip *vip)
 {
         return remove_copies(nl, vip, true);
+}
+
+/* Older kernels cannot change the tag in place. Connections outlive the moment without the address. */
+int netlink_vip_disown(struct netlink *nl, const struct vip *vip, unsigned prefix_len)
+{
+        struct netlink_message m;
+        unsigned ifindex;
+
+        TRY(netlink_link_index(nl, vip->interface, &ifindex));
+        netlink_message_init(&m, RTM_NEWADDR, NLM_F_CREATE | NLM_F_REPLACE);
+        put_place(&m, &vip->address, &vip->address, prefix_len, ifindex);
+        if (vip->address.family == AF_INET6)
+                netlink_message_put_u32(&m, IFA_FLAGS, IFA_F_NODAD);
+        else
+                put_ipv4(&m, vip);
+        put_lifetime(&m, vip, VIP_FOREVER);
+        TRY(netlink_vip_remove_all(nl, vip));
+        return netlink_request(nl, &m, NULL, NULL);
 }
 
 /* Whether setting @vip changes @have, and does not add another one beside it. */

@@ -116,6 +116,8 @@ struct database {
         work_job *grants; /* prints the statements that make our accounts; or NULL */
         work_job *preflight; /* tells what the service lacks here, and changes nothing; or NULL */
         work_job *verify; /* compares the data of the standbys with the master's; or NULL */
+        /* takes our traces out of a removed service's files: as the primary if order.has_primary; or NULL */
+        work_job *disown;
 
         /* --- Proofs (report/report.h) */
 

@@ -264,6 +264,7 @@ const struct database postgres = {
         .grants = work_grants,
         .passwords = &postgres_passwords,
         .preflight = work_preflight,
+        .disown = work_disown,
 
         .lend = lend,
         .take_back = take_back,

@@ -108,6 +108,7 @@ const struct route routes[] = {
         { SERVICE "/restart",       POST,        ASK(READ),    ORDER(OPERATE), .order = DO(RESTART) },
         { SERVICE "/clone",         POST,        ASK(READ),    ORDER(OPERATE), .order = DO(CLONE) },
         { SERVICE "/promote",       POST,        ASK(READ),    ORDER(ADMIN),   .order = DO(PROMOTE) },
+        { SERVICE "/remove",        POST,        ASK(READ),    ORDER(ADMIN),   .order = DO(REMOVE) },
         { SERVICE "/bootstrap",     POST,        ASK(READ),    ORDER(ADMIN),   .order = DO(BOOTSTRAP) },
         { SERVICE "/drill",         POST,        ASK(READ),    ORDER(ADMIN),   .service = api_drill },
         /* Settings may hold passwords, and archive_command runs as the database's user. */

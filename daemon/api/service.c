@@ -58,7 +58,7 @@ static void on_master_confirmed(struct call *c, const struct node_effect *answer
         else if (api_is_lease_stuck(a, &v, clock_now()))
                 api_reply_error(c->request, HTTP_SERVUNAVAIL,
                                 "unknown: the last master has not renewed its lease, and etcd refuses writes");
-        else if (l && l->state == STORE_LEASE_HELD && conf_member_by_id(a->conf, l->holder))
+        else if (l && !v.is_removed && l->state == STORE_LEASE_HELD && conf_member_by_id(a->conf, l->holder))
                 api_reply_json(c->request, HTTP_OK, master_json(a, &c->target, l));
         else
                 api_reply_json(c->request, HTTP_OK,

@@ -172,7 +172,7 @@ static void look_at_prospect(struct engine *e, size_t service)
         struct failover_prospect prospect;
         const char *event = NULL;
 
-        if (note.epoch > 0 && engine_foresee(e, service, &prospect))
+        if (note.epoch > 0 && !node_service_is_removed(e->node, service) && engine_foresee(e, service, &prospect))
                 event = events[prospect.successor != NODE_NOBODY];
         p->n_seconds = event == p->seen ? p->n_seconds + 1 : 0;
         p->seen = event;

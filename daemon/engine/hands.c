@@ -113,8 +113,8 @@ void hands_tell(struct link *l, const struct conf *conf, const struct node_effec
                 tell(l, hold_object(s, effect));
                 break;
         case NODE_LET_GO:
-                tell(l, json_pack("{s:s, s:s, s:I}", "type", "release", "service", s->name, "epoch",
-                                  integer(effect->epoch)));
+                tell(l, json_pack("{s:s, s:s, s:I}", "type", effect->is_removed ? "remove" : "release",
+                                  "service", s->name, "epoch", integer(effect->epoch)));
                 break;
         case NODE_RUN:
                 tell(l,

@@ -127,6 +127,12 @@ static void on_release(struct executor *x, struct service *s, json_t *message)
                 grip_release(s, epoch);
 }
 
+static void on_remove(struct executor *x, struct service *s, json_t *message)
+{
+        (void)x, (void)message;
+        grip_remove(s);
+}
+
 static void on_cancel(struct executor *x, struct service *s, json_t *message)
 {
         uint64_t id;
@@ -186,13 +192,14 @@ static const struct {
         bool of_service;
         void (*take)(struct executor *x, struct service *s, json_t *message);
 } messages[] = {
-        { "hold", true, on_hold },        { "run", true, on_run },
-        { "sync", true, on_sync },        { "release", true, on_release },
-        { "cancel", true, on_cancel },    { "state", true, on_state },
-        { "ready", false, on_ready },     { "handler", false, on_handler },
-        { "alive", false, on_alive },     { "reloaded", false, on_reloaded },
-        { "members", false, on_members }, { "received", false, on_received },
-        { "check", true, on_check },      { "settings", true, on_settings },
+        { "hold", true, on_hold },         { "run", true, on_run },
+        { "sync", true, on_sync },         { "release", true, on_release },
+        { "cancel", true, on_cancel },     { "state", true, on_state },
+        { "ready", false, on_ready },      { "handler", false, on_handler },
+        { "alive", false, on_alive },      { "reloaded", false, on_reloaded },
+        { "members", false, on_members },  { "received", false, on_received },
+        { "remove", true, on_remove },     { "check", true, on_check },
+        { "settings", true, on_settings },
 };
 
 void engine_said(struct executor *x, const char *type, json_t *message)

@@ -189,6 +189,8 @@ static void climb_down(struct service *s)
         if (s->executor->is_shutdown && rung->from == GRIP_HELD)
                 log_event(&(struct log_fields){ .service = s->conf->name, .epoch = s->hold.epoch },
                           "the machine is shutting down: releasing the service");
+        else if (s->epoch_dead == s->hold.epoch && rung->from == GRIP_HELD)
+                log_info("%s is removed: releasing the service", s->conf->name);
         else if (rung->phrase)
                 log_event(&(struct log_fields){ .priority = LOG_WARNING,
                                                 .service = s->conf->name,
@@ -407,6 +409,23 @@ void grip_release(struct service *s, uint64_t epoch)
         }
         log_event(&(struct log_fields){ .service = s->conf->name, .epoch = epoch }, "released");
         forget_hold(s);
+}
+
+void grip_remove(struct service *s)
+{
+        grip_end_suspension(s, "the service is removed");
+        if (s->grip != GRIP_HELD)
+                return;
+        if (!s->conf->database) {
+                s->epoch_dead = s->hold.epoch;
+                begin_letting_go(s);
+                return;
+        }
+        log_info("%s is removed: its database and its addresses stay, without a lease", s->conf->name);
+        holdings_abandon(s);
+        hold_file_remove(s);
+        s->epoch_dead = s->hold.epoch;
+        (void)set_grip(s, GRIP_NONE); /* logged, and ends the executor */
 }
 
 bool grip_allows(const struct service *s, uint64_t epoch, usec_t budget)

@@ -56,6 +56,8 @@ bool grip_allows(const struct service *s, uint64_t epoch, usec_t budget);
 /* From the engine. */
 void grip_hold(struct service *s, const json_t *message);
 void grip_release(struct service *s, uint64_t epoch);
+/* A database that is held goes on without us, with its addresses. Other services are released. */
+void grip_remove(struct service *s);
 
 /* Whether the service would be suspended at demote_at, or may stay so. */
 bool grip_may_suspend(const struct service *s);

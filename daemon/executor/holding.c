@@ -52,6 +52,18 @@ void holdings_released(struct service *s)
         }
 }
 
+void holdings_abandon(struct service *s)
+{
+        for (size_t i = 0; i < s->holdings.n; i++) {
+                struct holding *h = s->holdings.list[i];
+
+                if (h->kind->abandon)
+                        h->kind->abandon(h);
+                else if (h->kind->released)
+                        h->kind->released(h);
+        }
+}
+
 bool holdings_can_suspend(const struct service *s)
 {
         for (size_t i = 0; i < s->holdings.n; i++) {

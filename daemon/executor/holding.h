@@ -38,6 +38,8 @@ struct holding_kind {
         bool (*may_serve)(const struct holding *h);
         /* Nothing of the service acts: the deadline of the last hold counts no more. Or NULL. */
         void (*released)(struct holding *h);
+        /* The service goes on without us, and without a deadline. NULL: as released(). */
+        void (*abandon)(struct holding *h);
 
         /* Whether it can stop serving and go on later, as things are. NULL: it always can. */
         bool (*can_suspend)(const struct holding *h);
@@ -74,6 +76,7 @@ void holdings_held(struct service *s);
 void holdings_let_go(struct service *s, enum let_go how);
 bool holdings_may_serve(const struct service *s);
 void holdings_released(struct service *s);
+void holdings_abandon(struct service *s);
 bool holdings_can_suspend(const struct service *s);
 void holdings_suspend(struct service *s);
 bool holdings_are_suspended(const struct service *s);

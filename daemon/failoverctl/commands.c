@@ -106,6 +106,11 @@ static const struct ctl_command commands[] = {
           "In a paused PostgreSQL service, --adopt replaces the service's database, as after pg_upgrade.\n"
           "--standby makes the service a standby cluster, from a clone of its upstream or, with --adopt, from the\n"
           "database that is here. Waits until this node is the master, or prints what failed." },
+        { "remove", "SERVICE", "remove a service, and leave its database running by itself",
+          1, 1, CTL_OPTION_YES | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_remove_service,
+          "Run it as root on the master, then on each standby that you keep. The database restarts once, under\n"
+          "its own systemd unit. A service without a database loses its addresses. Asks for confirmation;\n"
+          "--yes skips the question. Repeat it after an interruption." },
         { "promote", "SERVICE", "make a standby cluster accept writes",
           1, 1, CTL_OPTION_YES | CTL_OPTION_DRY_RUN, false, true, ctl_promote,
           "Refused while the leader streams from its upstream. Asks for confirmation; --yes skips the question.\n"

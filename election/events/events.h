@@ -50,6 +50,7 @@ enum node_order_type {
         NODE_ORDER_KEEP_MASTER, /* a pause in which the master needs no quorum */
         NODE_ORDER_KEEP_ALONE, /* nor a standby, even with strict replication */
         NODE_ORDER_MASTER_IS_OFF, /* resume, without waiting for a kept master to confirm it */
+        NODE_ORDER_REMOVE, /* the service */
         NODE_ORDER_BOOTSTRAP, /* here; @bootstrap */
         NODE_ORDER_CLONE, /* here */
         NODE_ORDER_PROMOTE, /* the standby cluster */
@@ -287,6 +288,7 @@ struct node_note {
 
 struct node_effect {
         enum node_effect_type type;
+        bool is_removed; /* NODE_LET_GO: nothing is closed yet, and a database is to stay open */
         node_id to;
         const uint8_t *bytes; /* SEND, SNAPSHOT_WRITE; valid until the next step */
         size_t n;

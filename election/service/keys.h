@@ -10,6 +10,7 @@
  *      follows/SERVICE         1                               only while the service is a standby cluster
  *      stale/SERVICE           EPOCH NODES                     these must be cloned from a later master; a bit for each
  *      kept/SERVICE            EPOCH INCARNATION               this master may go on without a quorum
+ *      removed/SERVICE         MASTER EPOCH                    until a grant after that epoch, unless it is 0
  *      bystanders/SERVICE      EPOCH INCARNATION NODES         with etcd: these expire no lease of the service
  *      sync/SERVICE            EPOCH MASTER MEMBERS COPIES FLOOR STANDBYS NUMBER SINCE
  *                                                              struct sync_record; sets have a bit for each node
@@ -49,6 +50,7 @@ enum service_key {
         SERVICE_KEY_STALE,
         SERVICE_KEY_DEPOSED,
         SERVICE_KEY_KEPT,
+        SERVICE_KEY_REMOVED,
         SERVICE_KEY_BYSTANDERS,
         SERVICE_KEY_SYNC,
         SERVICE_KEY_FENCING,

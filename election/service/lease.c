@@ -95,6 +95,8 @@ enum failover_lease_state service_lease_state(const struct service_node *n, size
         const struct node_service *s = &n->services[service];
         const struct store_lease *l = service_lease(n, s);
 
+        if (s->removal.is_removed)
+                return FAILOVER_LEASE_UNUSED;
         if (is_valid(n, s))
                 return FAILOVER_LEASE_OURS;
         if (!l || l->epoch == 0)
@@ -498,6 +500,7 @@ void service_lease_campaign(struct service_node *n, size_t service)
 {
         struct node_service *s = &n->services[service];
 
+        service_removal_end(n, s);
         stamp(n, &s->holder, backend_acquire(n->node, s->config.name, s->config.ttl));
 }
 

@@ -139,6 +139,7 @@ void service_order_read_all(struct service_node *n)
                         s->view.order.id = order.version;
                 s->view.paused = pause.text != NULL;
                 service_pause_read(n, s, pause.text);
+                service_removal_read(n, s);
                 service_bystanders_read(n, s);
                 service_sync_read(n, i);
                 read_follows(n, i);
@@ -482,6 +483,8 @@ static const char *objection_to(struct service_node *n, const struct node_event 
         struct node_service *s = &n->services[order->service];
         const char *objection;
 
+        if (order->type == NODE_ORDER_REMOVE || (s->removal.is_removed && order->type != NODE_ORDER_BOOTSTRAP))
+                return service_removal_objection(n, order);
         switch (order->type) {
         case NODE_ORDER_SWITCHOVER:
         case NODE_ORDER_FAILOVER:
@@ -557,7 +560,11 @@ void service_order_take(struct service_node *n, const struct node_event *event)
                 set_key(n, event, SERVICE_KEY_PAUSED, SERVICE_PUT);
                 break;
         case NODE_ORDER_RESUME:
-                set_key(n, event, SERVICE_KEY_PAUSED, SERVICE_DELETE);
+                set_key(n, event, n->services[event->order.service].removal.is_removed ? SERVICE_KEY_REMOVED : SERVICE_KEY_PAUSED,
+                        SERVICE_DELETE);
+                break;
+        case NODE_ORDER_REMOVE:
+                service_removal_begin(n, event);
                 break;
         case NODE_ORDER_MASTER_IS_OFF:
                 forget_master(n, event);

@@ -82,6 +82,15 @@ struct node_pause {
         struct instant retry_at;
 };
 
+/* The key removed/SERVICE; see removal.c. */
+struct node_removal {
+        bool is_stored;
+        node_id master; /* whose database goes on accepting writes, or nobody */
+        uint64_t last_epoch; /* a later grant ends the removal; 0: none does */
+        bool is_removed; /* as of the last look */
+        struct instant retry_at;
+};
+
 /* The key bystanders/SERVICE. */
 struct node_bystanders {
         uint64_t version; /* 0: there is none */
@@ -118,6 +127,7 @@ struct node_service {
         struct failover_intruder intruders[MEMBERS_MAX + 1]; /* by node */
         struct node_holder holder;
         struct node_pause pause;
+        struct node_removal removal;
         struct node_bystanders bystanders;
         struct node_pledge pledge;
         struct service_statement
@@ -292,6 +302,15 @@ bool service_pause_needs_entry(const struct service_node *n, const struct node_s
 bool service_pause_extends(struct service_node *n, struct node_service *s);
 /* The hands have confirmed a hold. */
 void service_pause_acknowledged(struct service_node *n, struct node_service *s);
+
+/* removal.c */
+/* For an order to remove a service, and for one to a removed service: why not, or NULL. */
+const char *service_removal_objection(struct service_node *n, const struct node_order *order);
+void service_removal_begin(struct service_node *n, const struct node_event *event);
+/* Before a request for the lease, which only a bootstrap makes for a removed service. */
+void service_removal_end(struct service_node *n, const struct node_service *s);
+void service_removal_read(const struct service_node *n, struct node_service *s);
+void service_removal_look(struct service_node *n, size_t service);
 
 /* suspend.c */
 /* For a hold that begins to end at @demote_at; see struct node_hold. */

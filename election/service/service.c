@@ -77,6 +77,10 @@ void service_refresh(struct service_node *n, size_t service)
                 if (l->state != STORE_LEASE_FREE)
                         s->over_at = instant_after(l->noted, l->ttl);
         }
+        if (s->removal.is_removed) { /* the epoch stays, because the hands refuse an older one */
+                v->holder = v->reserved_for = NODE_NOBODY;
+                v->has_recorded = false;
+        }
         if (s->failover)
                 service_own_report(n, s);
 }
@@ -314,6 +318,7 @@ void service_look(struct service_node *n)
         for (size_t i = 0; i < n->config.n_services; i++) {
                 struct node_service *s = &n->services[i];
 
+                service_removal_look(n, i);
                 sample_pace(n, s);
                 if (!s->failover) {
                         if (!s->looked_at)

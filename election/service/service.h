@@ -66,6 +66,8 @@ struct node_service_view {
         bool is_kept; /* the lease does not expire: see pause.c */
         bool is_keep_pending; /* but its holder has not reported yet that it needs no quorum */
         bool lasts; /* this node is that holder */
+        bool is_removed;
+        node_id last_master; /* of a removed service */
         node_id informant; /* knows of a change of master that this member cannot read; or NODE_NOBODY */
         node_id successor; /* the informant, if it has been master itself; or NODE_NOBODY */
         bool is_master_unknown; /* for that reason, or a bystander cannot judge an overdue lease (E9) */
@@ -162,6 +164,7 @@ void service_depose_all(struct service_node *n);
 bool service_keeps_out(const struct service_node *n, node_id id);
 /* Whether a database on this node replicates from another member. */
 bool service_any_replicates(const struct service_node *n);
+bool service_is_removed(const struct service_node *n, size_t service);
 bool service_history_is_pending(const struct service_node *n);
 void service_history_visit_unwritten(const struct service_node *n,
                                      void (*visit)(const struct history_event *event,

@@ -57,6 +57,8 @@ void service_view(const struct service_node *n, size_t service, struct instant n
                 .follows = s->view.follows,
                 .deposed = s->deposed.is_told || s->deposed.is_stored,
                 .stale = s->view.stale,
+                .is_removed = s->removal.is_removed,
+                .last_master = s->removal.master,
                 .is_kept = s->view.lease != FAILOVER_LEASE_FREE &&
                            service_pause_spares(n, s->config.name, s->view.epoch),
                 .is_keep_pending = service_pause_is_pending(s),

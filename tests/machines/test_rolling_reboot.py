@@ -94,7 +94,9 @@ def test_restart_of_failoverd_raises_no_alarm(pair):
             machine.run("failoverctl", "wait", "well")
 
 
-def test_rolling_reboot_of_mariadb(build, image, ttl):
+@contextlib.contextmanager
+def mariadb_pair(build, image, ttl):
+    """Yields the machines, set up by the manual, and a client that writes."""
     steps = read_steps("docs/mariadb.md", "Three machines")
     with Pair(build, image.with_packages(MARIADB), ttl) as lab:
         lab.boot()
@@ -113,6 +115,11 @@ def test_rolling_reboot_of_mariadb(build, image, ttl):
         client = Writer(lab.client(os.path.join(lab.build, "e2e", "writer-mysql"), "-t", "5000", "10.0.0.102", "3306"))
         lab.clients.append(client)
         wait_for("the first write", client.last_ack)
+        yield lab, client
+
+
+def test_rolling_reboot_of_mariadb(build, image, ttl):
+    with mariadb_pair(build, image, ttl) as (lab, client):
         reboot_all(lab, "shop", client)
         acknowledged = {n for n, _ in client.acks()}
         assert not acknowledged - set(map(int, lab.db2.run("mariadb", "-Ne", "SELECT n FROM test.ledger").split()))

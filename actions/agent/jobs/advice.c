@@ -2,6 +2,7 @@
 #include "actions/agent/jobs/advice.h"
 
 #include <errno.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -55,6 +56,28 @@ void advice_state(const char *statement)
         print(json_pack("{s:s}", "statement", statement));
 }
 
+void advice_name_unit(const char *name)
+{
+        print(json_pack("{s:s}", "unit", name));
+}
+
+/* Without a deadline: whoever gives up in the middle leaves no server behind. */
+static int stop_server(struct work *w)
+{
+        const struct cluster_signs *signs = w->database->signs;
+        _cleanup_(freep) char *dir = realpath(w->settings->data_dir, NULL);
+        pid_t pids[CLUSTER_PROCESSES_MAX];
+        int n = dir ? cluster_processes(signs, dir, pids) : -errno;
+
+        for (int i = 0; i < n; i++)
+                if (!signs->is_child || !signs->is_child(pids[i]))
+                        (void)kill(pids[i], w->database->signals[CLOSE_FAST]); /* or it has ended */
+        w->order.deadline = INSTANT_FOREVER;
+        while (n > 0 && work_wait(w))
+                n = cluster_processes(signs, dir, pids);
+        return n < 0 ? work_fail_errno(w, n, "cannot find the server's processes") : 0;
+}
+
 static int fail(const char *why)
 {
         print(json_pack("{s:s}", "error", why));
@@ -88,6 +111,8 @@ int advice_main(const struct database *d, const char *word)
         work_job *job = strcmp(word, "grants") == 0      ? d->grants
                         : strcmp(word, "preflight") == 0 ? d->preflight
                         : strcmp(word, "verify") == 0    ? d->verify
+                        : strcmp(word, "disown") == 0    ? d->disown
+                        : strcmp(word, "stop") == 0      ? stop_server
                                                          : NULL;
         char why[TEXT_SIZE] = "";
         struct settings s;

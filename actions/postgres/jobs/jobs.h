@@ -146,6 +146,8 @@ work_job work_keep_unarchived; /* takes WAL that the archive lacks away from a s
 work_job work_archive; /* archives it */
 /* keeps service managers from starting the server by themselves; never fails */
 work_job work_starters;
+work_job work_return_to_starters; /* undoes that, and names the unit */
+work_job work_disown;
 work_job
         work_access; /* lets the members, and us, connect to the running server, if bootstrap has begun with that */
 work_job work_service_trial; /* whether a server would work with details->on_trial */

@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "actions/agent/jobs/advice.h"
 #include "actions/postgres/formats/formats.h"
 #include "actions/postgres/jobs/base/base.h"
 #include "election/base/cleanup.h"
@@ -134,5 +135,26 @@ int work_starters(struct work *w)
                 return 0; /* somebody else's database, as yet */
         find_clusters(w, make_manual);
         look_at_units(w);
+        return 0;
+}
+
+static void make_automatic(struct work *w, const char *dir)
+{
+        const char *path = work_text("%s/start.conf", dir);
+        _cleanup_(freep) char *real = realpath(path, NULL);
+
+        if (write_as_owner(real ? real : path, "auto\n") < 0)
+                advice_find(VERDICT_WARNING, work_text("echo auto >%s", path),
+                            "the database does not start at boot");
+        name_unit(w, dir);
+        advice_name_unit(w->found->unit);
+        /* The agent removes it too, but only when the server has ended. */
+        (void)unlink(
+                work_text("%s/%s" WORK_UNIT_MARK, w->settings->own->socket_dir, w->found->unit));
+}
+
+int work_return_to_starters(struct work *w)
+{
+        find_clusters(w, make_automatic);
         return 0;
 }

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/server.h"
 #include "actions/postgres/tasks/tasks.h"
 
@@ -19,9 +20,10 @@ static void mark(const struct agent *a, bool runs)
 
         if (a->server->unit.name[0] == '\0')
                 return;
-        snprintf(path, sizeof(path), "%s/%s.use-failoverctl-restart", a->settings.own->socket_dir,
+        snprintf(path, sizeof(path), "%s/%s" WORK_UNIT_MARK, a->settings.own->socket_dir,
                  a->server->unit.name);
-        if (!runs) {
+        if (!runs ||
+            !work_has_file(&(struct work){ .settings = &a->settings }, WORK_REPLICATION_CONF)) {
                 (void)unlink(path); /* mostly it is not there */
                 return;
         }

@@ -32,6 +32,8 @@ static bool say_who_leads(const struct health_question *q, char reason[static HE
                 (void)snprintf(reason, HEALTH_REASON_SIZE, "%s holds the lease", m->name);
         else if (!q->is_current)
                 (void)no(reason, "this node has not caught up with the cluster yet");
+        else if (q->view->is_removed)
+                (void)no(reason, "the service is removed");
         else if (q->view->lease == FAILOVER_LEASE_UNUSED)
                 (void)no(reason, "the service has never had a master: bootstrap it first");
         else if (q->view->lease == FAILOVER_LEASE_FREE)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "daemon/api/handlers.h"
+#include "system/json.h"
 
 static void put_one(const struct metric *m, struct series s, const json_t *object,
                     const struct label *labels)
@@ -53,6 +54,15 @@ static void put_service(const struct metric *m, struct series s)
         }
 }
 
+static void put_services(const struct metric *m, struct series s, const json_t *services)
+{
+        for (s.index = 0; s.index < s.api->conf->n_services; s.index++) {
+                s.service = find_by(services, "name", s.api->conf->services[s.index]->name);
+                if (s.service) /* or it is removed */
+                        put_service(m, s);
+        }
+}
+
 static void put_table(const struct metric *table, struct series s, const json_t *status)
 {
         for (const struct metric *m = table; m->name; m++) {
@@ -62,8 +72,7 @@ static void put_table(const struct metric *table, struct series s, const json_t 
                 else if (m->scope == OF_PEER)
                         put_peers(m, s, json_object_get(status, "members"));
                 else
-                        json_array_foreach(json_object_get(status, "services"), s.index, s.service)
-                                put_service(m, s);
+                        put_services(m, s, json_object_get(status, "services"));
         }
 }
 

@@ -205,6 +205,8 @@ static json_t *service_json(struct api *a, const struct api_target *t, struct in
         json_t *o;
 
         node_service_view(n, t->service, now, &v);
+        if (v.is_removed)
+                l = NULL;
         if (v.lasts && !node_is_current(n)) {
                 kept.holder = v.holder;
                 kept.epoch = v.epoch;
@@ -229,6 +231,8 @@ static json_t *service_json(struct api *a, const struct api_target *t, struct in
                 (void)json_object_set_new(o, "custom_agent", json_true());
         if (v.follows)
                 (void)json_object_set_new(o, "standby_cluster", json_true());
+        if (v.is_removed)
+                (void)json_object_update_new(o, json_pack("{s:b, s:s?}", "removed", true, "last_master", api_member_name(a, v.last_master)));
         if (v.deposed)
                 (void)json_object_set_new(o, "deposed", json_true());
         if (v.is_master_unknown)
@@ -315,6 +319,20 @@ static json_t *raft_json(const struct api *a)
                          api_json_u64(raft_index_committed(raft)), "current", node_is_current(n));
 }
 
+/* Nobody is to judge or monitor them. */
+static void set_removed_apart(json_t *status)
+{
+        json_t *services = json_object_get(status, "services");
+        json_auto_t *removed = json_array();
+
+        for (size_t i = json_array_size(services); i-- > 0;)
+                if (json_object_get(json_array_get(services, i), "removed") &&
+                    json_array_insert(removed, 0, json_array_get(services, i)) == 0)
+                        (void)json_array_remove(services, i); /* it is there */
+        if (json_array_size(removed) > 0)
+                (void)json_object_set(status, "removed_services", removed);
+}
+
 static void add_problems(json_t *status)
 {
         json_t *problems = problems_find(status), *service;
@@ -336,6 +354,7 @@ json_t *api_status_json(struct api *a)
 
         (void)json_object_set_new(o, "access", api_access(a));
         api_add_vitals(a, o, now);
+        set_removed_apart(o);
         add_problems(o);
         (void)json_object_set_new(o, "evidence", problems_evidence(o, json_object_get(o, "problems")));
         return o;

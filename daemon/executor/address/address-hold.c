@@ -29,6 +29,28 @@ static void let_go(struct holding *h, enum let_go how)
         s->addresses.is_foreign_told = r < 0;
 }
 
+/* An address that stays ours after an error lasts until our next start. */
+static void abandon(struct holding *h)
+{
+        struct service *s = h->service;
+        char text[ADDRESS_SIZE];
+
+        for (size_t i = 0; s->addresses.wanted && i < s->addresses.n; i++) {
+                struct address_slot *a = s->addresses.list[i];
+                int r = netlink_vip_disown(slot_netlink(a), &a->vip,
+                                           a->has_route ? a->prefix : a->vip.prefix_len);
+
+                if (r < 0)
+                        (void)log_error(r, "cannot make %s an ordinary address",
+                                        slot_print(a, text));
+                slot_unroute(a);
+                a->is_here = a->is_ours = a->has_route = false;
+                a->is_touched = true;
+        }
+        s->addresses.wanted = false;
+        addresses_look(s);
+}
+
 static bool may_serve(const struct holding *h)
 {
         return h->service->addresses.wanted;
@@ -163,6 +185,7 @@ static const struct holding_kind address_holding = {
         .held = held,
         .let_go = let_go,
         .may_serve = may_serve,
+        .abandon = abandon,
         .suspend = suspend,
         .save = save,
         .load = load,

@@ -133,6 +133,13 @@ static void suspend(struct holding *h)
         let_go(h, h->service->grip == GRIP_SUSPENDED ? LET_GO_HARD : LET_GO_SOFTLY);
 }
 
+/* An agent that is told of the end may detach its address. Its successor only looks. */
+static void abandon(struct holding *h)
+{
+        h->service->elastic.is_wanted = false;
+        let_go(h, LET_GO_KILL);
+}
+
 static bool may_serve(const struct holding *h)
 {
         return h->service->elastic.is_wanted || may_act(&h->service->elastic);
@@ -156,6 +163,7 @@ static const struct holding_kind elastic_holding = {
         .held = held,
         .let_go = let_go,
         .may_serve = may_serve,
+        .abandon = abandon,
         .suspend = suspend,
         .save = save,
         .load = load,

@@ -310,6 +310,16 @@ static void released(struct holding *h)
                 service_gate_update(h->service);
 }
 
+/* The clients keep their connections. */
+static void abandon(struct holding *h)
+{
+        struct service_gate *g = &h->service->gate;
+
+        g->is_held = g->guards_server = false;
+        g->n_listeners = 0;
+        service_gate_update(h->service);
+}
+
 bool service_gate_is_closed(const struct service *s)
 {
         const struct service_gate *g = &s->gate;
@@ -370,6 +380,7 @@ static const struct holding_kind gate_holding = {
         .held = held,
         .let_go = let_go,
         .released = released,
+        .abandon = abandon,
         .can_suspend = can_suspend,
         .suspend = suspend,
         .is_suspended = is_suspended,

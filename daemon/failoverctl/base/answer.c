@@ -17,7 +17,9 @@ bool ctl_is_good(const struct ctl_answer *a)
 
 const json_t *ctl_service_in(const json_t *status, const char *name)
 {
-        return find_by(value_at(status, "services"), "name", name);
+        const json_t *service = find_by(value_at(status, "services"), "name", name);
+
+        return service ? service : find_by(value_at(status, "removed_services"), "name", name);
 }
 
 const json_t *ctl_node_in(const json_t *service, const char *name)

@@ -31,6 +31,7 @@ struct question {
         const struct conf_elastic_ip *elastic;
         bool is_long; /* it has no time limit of its own, and its findings are printed as they come */
         json_t *lines; /* what the program has said */
+        const char *primary; /* its name, or "" for none; NULL: the cluster is asked */
 };
 
 /* --- What the program is told */
@@ -71,7 +72,11 @@ static char *make_hello(const struct question *q)
                                              .n_places = member_list_read(q->c->conf, places) });
         char *text;
 
-        if (hello)
+        if (hello && q->primary)
+                (void)json_object_set_new(
+                        hello, "primary", /* or there is none */
+                        json_deep_copy(find_by(value_at(hello, "members"), "name", q->primary)));
+        else if (hello)
                 name_master(q->c, q->service->name, hello);
         text = json_dumps(hello, 0);
         json_decref(hello);
@@ -263,6 +268,17 @@ static enum ctl_exit begin(struct ctl *c, const char *word, struct question *ret
         }
         ret->lines = json_array();
         return CTL_YES;
+}
+
+enum ctl_exit ctl_run_agent_job(struct ctl *c, const char *word, bool is_primary, json_t *lines)
+{
+        return ask(&(struct question){
+                .c = c,
+                .word = word,
+                .service = conf_service_by_name(c->conf, c->options.arguments[0]),
+                .is_long = true,
+                .lines = lines,
+                .primary = is_primary ? c->conf->node.name : "" });
 }
 
 /* --- grants */

@@ -380,6 +380,10 @@ static void print_status(const struct ctl *c, const json_t *status, const json_t
         print_round_trips(status);
         json_array_foreach(json_object_get(status, "services"), i, service)
                 print_service(c, service, is_current(status));
+        json_array_foreach(json_object_get(status, "removed_services"), i, service)
+                printf("\nService %s is removed: delete its block, or bring it back with \"failoverctl %s %s\".\n",
+                       text_at(service, "name"), bool_at(service, "database") ? "bootstrap --adopt" : "resume",
+                       text_at(service, "name"));
         if (c->options.verbose)
                 print_evidence(c, status, problems);
         putchar('\n');

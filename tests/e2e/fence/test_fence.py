@@ -9,8 +9,10 @@ import pytest
 from expect import check, equal, kill_pids, run, wait_for
 from fence.fencelab import PASSWORD, SUSHY, FenceLab, Ipmi, Redfish, Script
 from lab import SERVICE, VIP
+from pairlab import hold_fault
 from safety import predicts
 from scripts.scriptlab import write
+from synclab import wait_until_told
 
 NEEDS_IPMI = pytest.mark.needs("fence-agents", "ipmitool", "openipmi")
 IPMI = pytest.param(Ipmi, marks=[pytest.mark.long, NEEDS_IPMI])
@@ -174,3 +176,18 @@ def test_reload_advises_removing_a_service_from_its_master_last(lab):
         wait_for(node.name + " to have caught up again", lambda: node.log().count("has caught up with the") > 1)
     wait_for("the address to go", lambda: not lab.db1.has_address(), poll=0.2)
     lab.wait_whole()
+
+
+@pytest.mark.parametrize("kind", [Script])
+def test_removed_service_can_leave_the_masters_files_first_and_comes_back(lab):
+    wait_until_told(lab.witness, "you can delete its block", "remove", SERVICE, "--yes")
+    wait_for("the address to go", lambda: not lab.db1.has_address(), poll=0.1)
+    lab.db1.stop()
+    write(lab.db1.conf, lab.configuration(lab.db1).split('service "')[0])
+    lab.db1.start()
+    wait_for("the expiry", lambda: "expired" in lab.db2.log().partition("the service is removed")[2], poll=0.2)
+    hold_fault(3, until=lab.db2.has_address)
+    check(not lab.db2.has_address(), "db2 has taken over")
+    wait_until_told(lab.witness, "is resumed", "resume", SERVICE)
+    wait_for("the address on db2", lab.db2.has_address, poll=0.2)
+    check(lab.supply.is_on() and not lab.power_offs(), "the last master was powered off")

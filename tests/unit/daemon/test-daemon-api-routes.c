@@ -40,7 +40,7 @@ static const struct {
         { "ask read", "order admin",
           "/v1/backup /v1/gossip/join /v1/gossip/leave /v1/gossip/force-leave /v1/gossip/keys "
           "/v1/members/1f/promote /v1/tls/token /v1/tls/revoke /v1/secede " WEB "/bootstrap " WEB "/promote "
-          WEB "/settings/propose " WEB "/settings/apply " WEB "/drill" },
+          WEB "/settings/propose " WEB "/settings/apply " WEB "/drill " WEB "/remove" },
         { "ask admin", "closed", WEB "/settings" },
         { "ask admin", "order admin",
           "/v1/auth/tokens /v1/auth/tokens/a /v1/auth/certificates /v1/auth/certificates/a /v1/auth/other "

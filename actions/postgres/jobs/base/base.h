@@ -28,10 +28,14 @@ DEFINE_CLEANUP(PGresult *, PQclear)
 #define WORK_LEADER_SETTING "failoverd.standby_leader"
 /* By this slot a promoted standby cluster tells its former upstream to stop. */
 #define WORK_DEPOSED_SLOT "deposed_by_standby_cluster"
+/* After the name of Debian's unit, in socket_dir: see tasks/unit.c. */
+#define WORK_UNIT_MARK ".use-failoverctl-restart"
 /* How configuration begins that belongs to one node alone. */
 #define WORK_FILE_HEAD "# Written by failoverd"
 /* In the state directory: a rewind of the data directory has begun and has not ended. */
 #define WORK_REWIND_MARK "rewind-unfinished"
+/* Likewise: the service was removed, so a database without our files is left as it is. */
+#define WORK_DISOWNED_MARK "disowned"
 /* Likewise: the data directory is a copy that has not streamed yet. */
 #define WORK_COPY_MARK "copied"
 /* Likewise: the copy may lack databases, and is no standby until it was compared with the primary. */
@@ -107,6 +111,8 @@ int work_include_conf(struct work *w, const char *dir);
 int work_restore_includes(struct work *w, const char *dir);
 /* The same for a configuration that may have come from another data directory, with lines that name that one. */
 int work_renew_includes(struct work *w);
+/* Puts @lines in their place, if they are still there. */
+int work_replace_includes(struct work *w, const char *lines);
 
 /* Whether sslmode forbids plain connections between the members. */
 bool work_needs_tls(const struct settings *s);

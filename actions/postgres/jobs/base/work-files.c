@@ -87,6 +87,8 @@ int work_after_close(struct work *w)
         r = work_look(w, w->settings->data_dir);
         if (r < 0 || w->found->absent)
                 return r;
+        if (file_exists(work_state_file(w, WORK_DISOWNED_MARK)) && !file_exists(work_file(w, WORK_REPLICATION_CONF)))
+                return 0;
         return work_mark_standby(w, w->settings->data_dir);
 }
 
@@ -556,6 +558,23 @@ int work_include_conf(struct work *w, const char *dir)
         int r = work_restore_includes(w, dir);
 
         return r < 0 ? r : 0;
+}
+
+int work_replace_includes(struct work *w, const char *lines)
+{
+        static const char *const ours[] = { INCLUDES_NOTE, WORK_SHARED_CONF "'", WORK_REPLICATION_CONF "'", NULL };
+        _cleanup_(freep) char *text = NULL, *before = NULL, *after = NULL;
+        char path[PATH_IN_DIR_SIZE], *rest;
+
+        path_of_conf(w, w->settings->data_dir, path);
+        TRY(work_read(w, path, &text));
+        rest = strstr(text, WORK_REPLICATION_CONF "'");
+        if (!rest)
+                return 0;
+        after = text_without_lines(text_next_line(rest), ours);
+        rest[strcspn(rest, "\n")] = '\0';
+        before = text_without_lines(text, ours);
+        return write_if_new(w, path, work_text("%s%s%s", before, lines, after));
 }
 
 int work_renew_includes(struct work *w)

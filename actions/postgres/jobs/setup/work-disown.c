@@ -1,0 +1,80 @@
+/* Makes the database of a removed service an ordinary one. It can be repeated after any interruption. */
+#include <string.h>
+
+#include "actions/agent/jobs/advice.h"
+#include "actions/postgres/jobs/base/base.h"
+
+#define OUR_SLOTS                                                                                  \
+        " FROM pg_replication_slots WHERE slot_name ~ '^failoverd_' AND slot_type = 'physical'"
+
+/* What our files include lies in the state directory, and serves only failoverd. */
+static int move_settings(struct work *w)
+{
+        static const char *const dropped[] = { WORK_FILE_HEAD, "include_if_exists", NULL };
+        _cleanup_(freep) char *shared = NULL, *own = NULL, *lines = NULL;
+
+        TRY(work_read_or_empty(w, work_file(w, WORK_SHARED_CONF), &shared));
+        TRY(work_read(w, work_file(w, WORK_REPLICATION_CONF), &own));
+        lines = text_without_lines(own, dropped);
+        return work_replace_includes(
+                w,
+                work_text(
+                        "# The settings that were in effect when the service was removed from failoverd.\n%s\n%ssynchronous_standby_names = ''\n",
+                        shared, lines));
+}
+
+/* The guard has made a standby of a server that somebody has started since the removal. */
+static int remove_guard(struct work *w, PGconn *conn)
+{
+        char is_open[TEXT_SIZE] = "t";
+
+        if (conn)
+                TRY(work_ask(w, conn,
+                             "SELECT CASE WHEN pg_is_in_recovery() THEN pg_promote() ELSE true END",
+                             is_open));
+        if (strcmp(is_open, "t") != 0)
+                return work_fail(w, "the server is still in recovery");
+        return work_remove(w, work_file(w, "standby.signal"));
+}
+
+/* Nobody watches any more whether a slot fills the disk. The checkpoint shortens the restart. */
+static int tidy_server(struct work *w, PGconn *conn)
+{
+        char answer[TEXT_SIZE];
+
+        TRY(work_ask(w, conn, "SELECT pg_reload_conf()", answer));
+        TRY(work_ask(w, conn,
+                     "SELECT count(pg_drop_replication_slot(slot_name))" OUR_SLOTS
+                     " AND NOT active",
+                     answer));
+        TRY(work_ask(w, conn, "CHECKPOINT; SELECT string_agg(slot_name, ', ')" OUR_SLOTS, answer));
+        if (answer[0])
+                advice_find(
+                        VERDICT_WARNING, NULL,
+                        "standbys still use the slots %s; when you give up a standby, drop its slot, or WAL piles up",
+                        answer);
+        return 0;
+}
+
+int work_disown(struct work *w)
+{
+        _cleanup_(PQfinishp) PGconn *conn = NULL;
+
+        if (work_finds_server(w))
+                TRY(work_connect_locally(w, NULL, NULL, &conn));
+        if (work_has_file(w, WORK_REPLICATION_CONF)) {
+                TRY(work_touch(w, work_state_file(w, WORK_DISOWNED_MARK)));
+                TRY(move_settings(w));
+                TRY(w->order.has_primary ? remove_guard(w, conn)
+                                         : work_mark_standby(w, w->settings->data_dir));
+                TRY(work_remove(w, work_file(w, WORK_SHARED_CONF)));
+                TRY(work_remove(w, work_file(w, WORK_REPLICATION_CONF)));
+        }
+        if (conn)
+                TRY(tidy_server(w, conn));
+        else
+                advice_find(
+                        VERDICT_WARNING, NULL,
+                        "the server is not running; when it runs, repeat this command to drop unused replication slots");
+        return work_return_to_starters(w);
+}

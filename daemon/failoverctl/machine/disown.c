@@ -1,0 +1,202 @@
+/* The database's agent changes what its user owns. Option files and units need root. */
+#include "daemon/failoverctl/machine/disown.h"
+
+#include <errno.h>
+#include <glob.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <systemd/sd-daemon.h>
+#include <unistd.h>
+
+#include "election/base/try.h"
+#include "election/base/words.h"
+#include "system/files.h"
+#include "system/program.h"
+
+enum { INCLUDE_DEPTH_MAX = 10 }; /* as in the servers */
+
+/* --- The option files of MariaDB and MySQL */
+
+struct edit {
+        bool is_primary;
+        bool only_reads;
+        bool has_server_id;
+        unsigned server_id; /* failoverd has given one on the command line */
+        char failed[PATH_MAX];
+};
+
+/* @names has a space before and after each. */
+static bool sets_one_of(const char *line, const char *names)
+{
+        char name[64] = "", word[sizeof(name) + 2];
+
+        if (sscanf(line, " %63[a-z_-]", name) != 1)
+                return false;
+        for (char *dash; (dash = strchr(name, '-'));)
+                *dash = '_';
+        words_print(word, sizeof(word), " %s ", name + (strncmp(name, "loose_", 6) == 0 ? 6 : 0));
+        return strstr(names, word) != NULL;
+}
+
+static void put_line(struct edit *e, struct buffer *b, const char *line)
+{
+        bool closes = sets_one_of(line, " read_only super_read_only ");
+        char id[32];
+
+        e->has_server_id |= sets_one_of(line, " server_id ");
+        if (closes && !e->has_server_id && !e->only_reads) {
+                words_print(id, sizeof(id), "server_id = %u\n", e->server_id);
+                buffer_put_text(b, id);
+        }
+        if ((closes && e->is_primary) ||
+            sets_one_of(
+                    line,
+                    " skip_slave_start skip_replica_start rpl_semi_sync_master_enabled rpl_semi_sync_source_enabled "))
+                buffer_put_text(b, "# until failoverctl remove: ");
+        buffer_put_text(b, line);
+}
+
+static int rewrite(const char *path, const char *text)
+{
+        _cleanup_(freep) char *real = realpath(path, NULL);
+        struct stat before;
+
+        if (!real || stat(real, &before) < 0)
+                return -errno;
+        TRY(file_write(real, text, 0644));
+        return lchown(real, before.st_uid, before.st_gid) < 0 ? -errno : 0;
+}
+
+static int edit_file(struct edit *e, const char *path, unsigned depth);
+
+static int edit_folder(struct edit *e, const char *path, unsigned depth)
+{
+        char pattern[PATH_MAX];
+        glob_t found;
+        int r = 0;
+
+        words_print(pattern, sizeof(pattern), "%s/*.cnf", path);
+        if (glob(pattern, 0, NULL, &found) != 0)
+                return 0;
+        for (size_t i = 0; r == 0 && i < found.gl_pathc; i++)
+                r = edit_file(e, found.gl_pathv[i], depth);
+        globfree(&found);
+        return r;
+}
+
+static int edit_file(struct edit *e, const char *path, unsigned depth)
+{
+        _cleanup_(buffer_done) struct buffer b = { 0 };
+        _cleanup_(freep) char *text = NULL;
+        char other[PATH_MAX], *rest, *line;
+        size_t size;
+
+        if (depth > INCLUDE_DEPTH_MAX || !file_exists(path))
+                return 0;
+        words_print(e->failed, sizeof(e->failed), "%s", path);
+        TRY(file_read(path, &text));
+        size = strlen(text) + 1;
+        for (rest = text; (line = strsep(&rest, "\n"));) {
+                if (sscanf(line, " !includedir %1000s", other) == 1)
+                        TRY(edit_folder(e, other, depth + 1));
+                else if (sscanf(line, " !include %1000s", other) == 1)
+                        TRY(edit_file(e, other, depth + 1));
+                put_line(e, &b, line);
+                buffer_put_u8(&b, rest ? '\n' : '\0');
+        }
+        words_print(e->failed, sizeof(e->failed), "%s", path);
+        return e->only_reads || b.n == size ? 0 : rewrite(path, (const char *)b.bytes);
+}
+
+static int edit_all(struct edit *e, const struct conf_mysql *m)
+{
+        if (m->config_file[0])
+                return edit_file(e, m->config_file, 0);
+        TRY(edit_file(e, "/etc/my.cnf", 0));
+        return edit_file(e, "/etc/mysql/my.cnf", 0);
+}
+
+/* --- Units */
+
+static void complain_of_start(const struct program *p, int r)
+{
+        (void)dprintf(STDERR_FILENO, "failoverctl: cannot run %s: %s\n", p->path, strerror(-r));
+}
+
+static bool systemctl(const char *verb, const char *unit)
+{
+        const char *const argv[] = { "systemctl", verb, unit, NULL };
+        const struct program p = { .path = "/bin/systemctl",
+                                   .argv = argv,
+                                   .complain = complain_of_start };
+        _cleanup_(buffer_done) struct buffer output = { 0 };
+
+        return program_run(&p, &(struct program_io){ .output = &output, .merges_errors = true }) ==
+               0;
+}
+
+static enum ctl_exit disown_mysql(struct ctl *c, const struct conf_mysql *m, bool is_primary,
+                                  char *ret_unit)
+{
+        struct edit e = { .is_primary = is_primary,
+                          .only_reads = true,
+                          .server_id = 7000U + c->conf->self };
+        const char *unit = "mariadb.service";
+        int r = edit_all(&e, m);
+
+        e.only_reads = false;
+        if (r == 0)
+                r = edit_all(&e, m);
+        if (r < 0)
+                return ctl_fail(c, CTL_NO, "cannot edit %s: %s", e.failed, strerror(-r));
+        /* The distribution's unit would start another server. */
+        if (m->config_file[0] || m->bin_dir[0] || m->database.port != 3306 ||
+            strcmp(m->database.data_dir, "/var/lib/mysql") != 0 || sd_booted() <= 0)
+                return CTL_YES;
+        if (!systemctl("cat", unit))
+                unit = "mysql.service";
+        if (systemctl("enable", unit))
+                words_print(ret_unit, CTL_URL_SIZE, "%s", unit);
+        return CTL_YES;
+}
+
+static enum ctl_exit disown_postgres(struct ctl *c, bool is_primary, char *ret_unit)
+{
+        json_auto_t *lines = json_array();
+        enum ctl_exit exit_status = ctl_run_agent_job(c, "disown", is_primary, lines);
+        const json_t *line;
+        size_t i;
+
+        json_array_foreach(lines, i, line)
+                if (has_text(line, "unit") && sd_booted() > 0 &&
+                    systemctl("enable", "postgresql.service"))
+                        words_print(ret_unit, CTL_URL_SIZE, "postgresql@%s.service",
+                                    text_at(line, "unit"));
+        return exit_status;
+}
+
+enum ctl_exit disown_database(struct ctl *c, const struct conf_service *s, bool is_primary,
+                              char ret_unit[static CTL_URL_SIZE])
+{
+        json_auto_t *lines = json_array();
+        enum ctl_exit exit_status;
+
+        ret_unit[0] = '\0';
+        if (!conf_database_is_ours(s->database))
+                return CTL_YES;
+        exit_status = conf_service_postgres(s)
+                              ? disown_postgres(c, is_primary, ret_unit)
+                              : disown_mysql(c, (const struct conf_mysql *)s->database, is_primary,
+                                             ret_unit);
+        if (exit_status != CTL_YES || !ret_unit[0] || systemctl("is-active", ret_unit))
+                return exit_status;
+        exit_status = ctl_run_agent_job(c, "stop", is_primary, lines);
+        if (exit_status == CTL_YES && !systemctl("start", ret_unit))
+                return ctl_fail(
+                        c, CTL_NO,
+                        "the database is down, because its unit does not start; see \"journalctl -u %s\"",
+                        ret_unit);
+        return exit_status;
+}

@@ -1,0 +1,130 @@
+"""failoverctl remove leaves a database that needs no failoverd. tests/machines has the part of systemd."""
+
+import pathlib
+import signal
+
+import pytest
+
+from expect import kill_pids, now, run, wait_for
+from harness.labs import shared_lab
+from harness.selection import databases
+from lab import SERVICE, VIP
+from pairlab import exit_of, fit_pair
+from synclab import service, wait_for_writes, wait_protected, wait_until_told
+
+TTL = 4
+
+pytestmark = pytest.mark.spoils_lab
+
+
+@shared_lab
+def lab(build, lab_class):
+    with lab_class(build=build, extra="  ttl = %ds\n  replication = strict\n" % TTL) as lab:
+        yield lab.start_pair()
+
+
+def begin(lab):
+    primary, standby = fit_pair(lab)
+    wait_protected(primary)
+    writer = lab.write_by_address(patience_msec=30000)
+    wait_for_writes(writer)
+    return primary, standby, writer
+
+
+def wait_current(node):
+    def is_current():
+        status = node.ctl_json("status") or {}
+        return status.get("node") == node.name and status["raft"]["current"]
+
+    wait_for(node.name + " to catch up", is_current, poll=0.2)
+
+
+def restart(node, configuration):
+    node.stop()
+    pathlib.Path(node.conf).write_text(configuration)
+    node.start()
+    wait_current(node)
+
+
+def without_service(node):
+    return node.lab.configuration(node).split('service "')[0]
+
+
+def start_by_hand(node):
+    if node.agent == "failoverd-mysql":
+        node.lab.follow_program(node.namespace, *node.server("--port=3306"))
+    else:
+        node.lab.follow_program(node.namespace, "setpriv", "--reuid", "postgres", "--regid", "postgres",
+                                "--clear-groups", node.lab.bin + "/postgres", "-D", node.data_dir)
+
+
+def stop_by_hand(node):
+    kill_pids([node.postmaster()], signal.SIGTERM if node.agent == "failoverd-mysql" else signal.SIGINT)
+    wait_for("the server's end", lambda: not node.database_pids(), poll=0.1)
+
+
+@databases("postgres", long=["mariadb", "mysql"])
+def test_database_serves_through_the_removal_and_the_end_of_all_else(lab):
+    primary, standby, writer = begin(lab)
+    since = now()
+    assert exit_of(standby, "remove", SERVICE, "--yes") == (4, "failoverctl: run this on the master of the service\n")
+    assert "nothing has changed" in primary.ctl("remove", SERVICE, "--dry-run")
+    assert not service(primary)["paused"]
+
+    primary.ctl("remove", SERVICE, "--yes")
+    assert "failoverd" not in run(*primary.inside("nft", "list", "tables"))
+    wait_until_told(standby, "is removed", "status")
+    assert not [p for p in standby.ctl_json("status")["problem_details"] if p["service"]]
+    assert "is removed" in standby.ctl("failover", SERVICE, "--to", standby.name, "--yes", check=False)
+    restart(primary, without_service(primary))
+    wait_for("the expiry of the lease", lambda: "expired" in standby.log().partition("service is removed")[2], poll=0.2)
+    wait_for_writes(writer, 2)
+    assert standby.streams() and not standby.has_address()
+
+    standby.die()
+    primary.stop()
+    wait_for_writes(writer, 1)
+    assert not writer.errors(since) and not lab.missing(writer.acks())
+
+
+@pytest.mark.long
+@databases("postgres", "mariadb", "mysql")
+def test_removal_is_completed_after_a_power_failure_and_both_servers_start_by_themselves(lab):
+    primary, standby, writer = begin(lab)
+    primary.ctl("pause", SERVICE, "--keep-master", "--force")
+    run(*primary.inside("curl", "-sf", "--noproxy", "*", "-X", "POST",
+                        "http://127.0.0.1:4001/v1/services/%s/remove" % SERVICE))
+    primary.die()
+    primary.boot()
+    wait_current(primary)
+    for node in primary, standby:
+        wait_until_told(node, "is removed", "status")
+        node.ctl("remove", SERVICE, "--yes")
+        node.ctl("remove", SERVICE, "--yes")
+    for node in lab.nodes.values():
+        node.stop()
+    stop_by_hand(standby)
+    start_by_hand(primary)
+    wait_for_writes(lab.write_to(primary, 10 ** 9, patience_msec=30000))
+    assert not lab.missing(writer.acks())
+    start_by_hand(standby)
+    wait_for("the standby to stream", standby.streams, poll=0.2)
+    assert not standby.is_primary()
+
+
+@pytest.mark.long
+@databases("postgres", "mariadb")
+def test_removed_service_comes_back_and_fails_over(lab):
+    primary, standby, writer = begin(lab)
+    primary.ctl("remove", SERVICE, "--yes")
+    restart(primary, without_service(primary))
+    run("ip", "-n", primary.namespace, "addr", "del", VIP + "/32", "dev", "eth0")
+    primary.configure()
+    restart(primary, lab.configuration(primary))
+    primary.ctl("bootstrap", SERVICE, "--adopt", "--yes")
+    assert fit_pair(lab)[0] is primary and not service(primary)["paused"]
+    wait_protected(primary)
+    wait_for_writes(writer)
+    primary.die()
+    wait_for("the standby to take over", standby.is_primary, poll=0.1)
+    assert not lab.missing(writer.acks())
