@@ -62,7 +62,7 @@ static const struct ctl_command commands[] = {
           "until the master has also confirmed the end of the pause. The master serves even while failoverd\n"
           "is stopped. Its commits wait for no standby; with replication = strict, that needs --force." },
         { "resume", "SERVICE", "end a pause",
-          1, 1, CTL_OPTION_MASTER_OFF | CTL_OPTION_YES | CTL_OPTION_DRY_RUN, false, true, ctl_resume_service,
+          1, 1, CTL_OPTION_MASTER_OFF | CTL_OPTION_YES | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_resume_service,
           "Use --master-is-off only if the master really is off. If it is running but cut off, there will\n"
           "be two masters. Commits that no standby has received are lost." },
         { "why-not", "SERVICE [NODE]", "show which nodes could take over, and why others could not",

@@ -11,7 +11,7 @@ static bool serves(const json_t *service, const json_t *node)
                 (bool_at(node, "writable") && is_at(node, "database", "running")));
 }
 
-static bool streams_from_master(const json_t *service, const json_t *node)
+bool problems_streams_from_master(const json_t *service, const json_t *node)
 {
         return !problems_node_is_silent(service, node) && bool_at(node, "streaming") &&
                is_at(node, "upstream", text_at(service, "holder"));
@@ -28,7 +28,7 @@ static bool is_kept_alive(const json_t *service)
         if (!problems_node_is_silent(service, master))
                 return serves(service, master);
         json_array_foreach(nodes, i, node)
-                if (streams_from_master(service, node))
+                if (problems_streams_from_master(service, node))
                         return true;
         return false;
 }

@@ -151,3 +151,4 @@ json_t *problems_can_failover(const json_t *list, const json_t *service);
 bool problems_node_has(const json_t *node, enum condition condition);
 bool problems_node_is_delayed(const json_t *node);
 bool problems_node_is_silent(const json_t *service, const json_t *node);
+bool problems_streams_from_master(const json_t *service, const json_t *node);

@@ -30,6 +30,8 @@ PROOFS = [
     ("DEAD", "machine_gone", FAULTS + "killed_node_fails_over_and_comes_back"),
     ("CUT_OFF", "stops_itself", FAULTS + "isolated_primary_lets_go_first"),
     ("CUT_OFF", "kept", KEPT),
+    ("HUNG KERNEL PAUSED", "kept",
+     "e2e/failover/test_keep_master.py::test_kept_master_has_no_deadline_until_the_resume"),
     ("CUT_OFF", "cloud_moves", CLOUD),
     ("HUNG", "watchdog",
      "e2e/watchdog/test_devices.py::test_a_master_that_hangs_is_reset_before_the_standby_accepts_a_write"),

@@ -79,12 +79,31 @@ static void describe_master_is_off(struct plan *p)
         p->question = "Is the master's machine off, and do you accept that loss?";
 }
 
+/* A kept master whose failoverd is stopped looks just like a dead one. */
+static void find_live_master(struct plan *p, const json_t *service)
+{
+        const char *master = text_at(service, "holder");
+        const json_t *node;
+        size_t i;
+
+        if (!bool_at(service, "master_kept") ||
+            !problems_node_is_silent(service, ctl_node_in(service, master)))
+                return;
+        json_array_foreach(value_at(service, "nodes"), i, node)
+                if (problems_streams_from_master(service, node))
+                        plan_hazard(p, "%s still streams from %s, so there would be two masters",
+                                    text_at(node, "node"), master);
+}
+
 enum ctl_exit ctl_resume_service(struct ctl *c)
 {
         char url[CTL_URL_SIZE];
         struct plan plan = { .c = c, .order = url };
         enum ctl_exit exit_status;
 
+        exit_status = c->options.master_is_off ? plan_make(&plan, find_live_master) : CTL_YES;
+        if (exit_status != CTL_YES)
+                return exit_status;
         order_url_by_options(url, c, "resume");
         plan_step(&plan, "turn automatic failover and repairs on again");
         if (c->options.master_is_off)

@@ -71,7 +71,7 @@ static const struct rule rules[] = {
           "its server is gone, and accepts no writes" },
         { DEAD, STOP, 0, "machine_gone", "yes", NULL,
           "it is off, and after a failover it returns as a standby" },
-        { CUT_OFF, STOP, KEPT, "kept", "no", "operations.md#keep-the-master-running-without-a-quorum",
+        { CUT_OFF | HUNG | KERNEL | PAUSED, STOP, KEPT, "kept", "no", "operations.md#keep-the-master-running-without-a-quorum",
           "nothing: {master} is kept, and serves every client that reaches it" },
         { CUT_OFF, STOP, NO_DATABASE | ELASTIC, "cloud_moves", "partly", "cloud.md#how-it-works",
           "{master} lets go, but gets the traffic of an elastic IP until the cloud has moved it" },

@@ -2,6 +2,7 @@
 
 import json
 import re
+import signal
 
 import pytest
 
@@ -98,6 +99,8 @@ def test_kept_master_serves_without_failoverd_and_without_its_synchronous_standb
     assert "safe on the master only" in standby.ctl("pause", SERVICE, "--keep-master")
     primary.stop()
     wait_for_planned(standby, "node_silent")
+    status, said = exit_of(standby, "resume", SERVICE, "--master-is-off", "--timeout", "6s")
+    assert status == 4 and "still streams from" in said
     standby.die()
     lab.witness.die()
     wait_for_writes(writer, 1)
@@ -122,10 +125,17 @@ def test_kept_master_serves_without_failoverd_and_without_its_synchronous_standb
 @pytest.mark.long
 @pytest.mark.spoils_lab
 @databases("postgres", "mariadb")
-def test_all_deadlines_are_back_after_the_resume(lab):
+def test_kept_master_has_no_deadline_until_the_resume(lab):
     primary, standby, writer = replicate(lab, "sync")
     standby.ctl("pause", SERVICE, "--keep-master")
     assert address_lifetime(primary) > TTL
+    for failure in "processes_hung", "kernel_hung", "machine_paused":
+        predicts(standby, failure, "kept")
+    kill_pids(primary.pids(), signal.SIGSTOP)
+    hold_fault(TTL)
+    kill_pids(primary.database_pids(), signal.SIGCONT)
+    wait_for_writes(writer, 1)
+    kill_pids(primary.pids(), signal.SIGCONT)
     resume(standby)
     assert address_lifetime(primary) <= TTL
     timeouts = re.findall(r'"timeout": (\d+)', run(*primary.inside("nft", "-j", "list", "ruleset")))
