@@ -303,7 +303,7 @@ bool look_at_fencing(struct failover *f, const struct failover_view *v)
         if (f->state == FAILOVER_PROMOTING)
                 return f->fencing.promotion.is_held_back && go_on(f, v);
         end_promotion(f, v);
-        if (!is_used(f))
+        if (!is_used(f) || v->lease == FAILOVER_LEASE_UNUSED) /* R2 */
                 return false;
         note_release(f, v);
         record_master(f, v);

@@ -189,5 +189,6 @@ def test_removed_service_can_leave_the_masters_files_first_and_comes_back(lab):
     hold_fault(3, until=lab.db2.has_address)
     check(not lab.db2.has_address(), "db2 has taken over")
     wait_until_told(lab.witness, "is resumed", "resume", SERVICE)
+    check("demoting" not in lab.db1.log().partition("the service is removed")[2], "a database would be shut down")
     wait_for("the address on db2", lab.db2.has_address, poll=0.2)
     check(lab.supply.is_on() and not lab.power_offs(), "the last master was powered off")
