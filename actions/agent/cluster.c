@@ -12,8 +12,7 @@
 #include "system/io.h"
 #include "system/proc.h"
 
-/* Whether @path, as /proc/PID/exe shows it, is the server's program, replaced since or not. */
-static bool is_server_program(const struct cluster_signs *signs, const char *path)
+bool cluster_is_program(const struct cluster_signs *signs, const char *path)
 {
         const char *base = strrchr(path, '/');
         size_t n;
@@ -55,7 +54,7 @@ static bool is_hidden_server(const struct cluster_signs *signs, const char *data
         if (!signs->has_open || proc_read(pid, "comm", name, sizeof(name)) < 0)
                 return false;
         name[strcspn(name, "\n")] = '\0';
-        return is_server_program(signs, name) && signs->has_open(data_dir, pid);
+        return cluster_is_program(signs, name) && signs->has_open(data_dir, pid);
 }
 
 enum cluster_owner cluster_process_owner(const struct cluster_signs *signs, const char *data_dir, pid_t pid)
@@ -70,7 +69,7 @@ enum cluster_owner cluster_process_owner(const struct cluster_signs *signs, cons
                 if (proc_read(pid, "comm", name, sizeof(name)) < 0)
                         return CLUSTER_NOBODY;
                 name[strcspn(name, "\n")] = '\0';
-                return is_server_program(signs, name) ? CLUSTER_FOREIGN : CLUSTER_NOBODY;
+                return cluster_is_program(signs, name) ? CLUSTER_FOREIGN : CLUSTER_NOBODY;
         }
         proc_read_link(pid, "cwd", path, sizeof(path));
         if (path[0] == '\0' && is_hidden_server(signs, data_dir, pid))
@@ -78,7 +77,7 @@ enum cluster_owner cluster_process_owner(const struct cluster_signs *signs, cons
         if (strcmp(path, data_dir) != 0)
                 return CLUSTER_NOBODY;
         proc_read_link(pid, "exe", path, sizeof(path));
-        return is_server_program(signs, path) || is_agent_program(path) ? CLUSTER_OURS : CLUSTER_NOBODY;
+        return cluster_is_program(signs, path) || is_agent_program(path) ? CLUSTER_OURS : CLUSTER_NOBODY;
 }
 
 bool cluster_process_is_other(const struct cluster_signs *signs, const char *data_dir, pid_t pid)
@@ -91,7 +90,7 @@ bool cluster_process_is_other(const struct cluster_signs *signs, const char *dat
         proc_read_link(pid, "cwd", dir, sizeof(dir));
         if (program[0] == '\0' || dir[0] == '\0')
                 return false;
-        return !is_server_program(signs, program) || (data_dir && strcmp(dir, data_dir) != 0);
+        return !cluster_is_program(signs, program) || (data_dir && strcmp(dir, data_dir) != 0);
 }
 
 pid_t cluster_process_command(pid_t parent)

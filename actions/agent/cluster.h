@@ -31,6 +31,9 @@ enum cluster_owner {
         CLUSTER_FOREIGN, /* runs the server as another user */
 };
 
+/* Whether @path, as /proc/PID/exe shows it, is the server's program, replaced since or not. */
+bool cluster_is_program(const struct cluster_signs *signs, const char *path);
+
 /* Whose process @pid is. @data_dir is a real path, without symbolic links. */
 enum cluster_owner cluster_process_owner(const struct cluster_signs *signs, const char *data_dir,
                                          pid_t pid);

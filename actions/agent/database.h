@@ -18,6 +18,8 @@
 #include "actions/agent/watch.h"
 #include "actions/agent/work.h"
 
+struct environment;
+
 enum role {
         ROLE_UNKNOWN, /* the server has not said it */
         ROLE_PRIMARY,
@@ -101,6 +103,8 @@ struct database {
         size_t details_size, findings_size;
         /* variables of the programs that they run, NULL at the end; or NULL */
         const char *const *environment;
+        /* adds what the database's own tools would give the server; or NULL */
+        void (*add_variables)(const struct work *w, struct environment *e);
         /* In the child, before each job; @s is its own copy of the settings; or NULL. */
         void (*prepare)(struct work *w, struct settings *s);
         work_job *inspect; /* what is in the data directory of a server that is closed */

@@ -41,6 +41,7 @@ struct watch {
         enum watch_state state;
         char data_dir[PATH_SIZE]; /* real path */
         pid_t pid;
+        pid_t pid_noted; /* the last server whose environment was looked at */
         uint64_t start;
         int pidfd;
         struct event *ended;

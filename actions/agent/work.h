@@ -37,6 +37,7 @@ struct work_order {
         bool is_repair; /* a rejoin, which no operator has asked for */
         bool has_primary;
         struct member primary;
+        pid_t server; /* for environment_task */
         const struct details *details; /* or NULL */
         struct loan loan;
         bool is_routine; /* the task's last run found nothing wrong, and nothing has changed since */
@@ -62,6 +63,7 @@ struct work {
         /* variables of the programs that it runs, NULL at the end; or NULL */
         const char *const *environment;
         const char *passfile; /* the only one to log in with; NULL: see passwords_find() */
+        bool runs_command; /* during work_run_command() */
         struct work_order order;
         const struct sync_wanted *sync;
         struct sync_found sync_found;
@@ -139,6 +141,9 @@ int work_run(struct work *w, const char *program, const char *const *args, const
 int work_run_path(struct work *w, const char *path, const char *const *args, const char *input,
                   char **ret_output);
 
+/* The same for a command of the administrator. Like the server's program, it gets the server's environment. */
+int work_run_command(struct work *w, const char *path, const char *const *args, char **ret_output);
+
 /*
  * Starts a program by its absolute path with @fds as its standard input, output and errors, and does not wait: @ret is
  * a child of this job, and dies with it. Returns 0, or fails the job.
@@ -147,12 +152,11 @@ int work_begin_program(struct work *w, const char *path, const char *const *args
                        const int fds[static 3], pid_t *ret);
 
 /*
- * Starts the server, which goes on without us: @argv begins with an absolute path, and like @environment ends with NULL;
+ * Starts the server, which goes on without us: @argv begins with an absolute path, and ends with NULL;
  * what it writes goes to @fd_output. Its process id is in @ret: until it has ended it is a child of this job. Returns 0,
  * or fails the job.
  */
-int work_launch(struct work *w, const char *const *argv, const char *const *environment,
-                int fd_output, pid_t *ret);
+int work_launch(struct work *w, const char *const *argv, int fd_output, pid_t *ret);
 
 /* --- lasting.c */
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "actions/agent/jobs/environment.h"
 #include "actions/agent/passwords.h"
 #include "actions/mysql/base/base.h"
 #include "actions/mysql/stages.h"
@@ -184,7 +185,7 @@ const struct database mysql = {
         .tend = tend,
         .tasks = { &changes_probe, &admin_port_task, &jam_task, &copies_task, &settle_task, &veto_task, &log_filter_task,
                    &filtered_task, &silence_task, &server_probe, &credentials_probe, &standbys_probe, &links_task,
-                   &errant_task, &log_task, &delayed_task, &passwords_task },
+                   &errant_task, &log_task, &delayed_task, &passwords_task, &environment_task },
         .role = server_role,
         .position = server_position,
         .find_upstream = server_find_upstream,

@@ -29,7 +29,7 @@ ROOMS = {
     "fence": ("actions/fence", [], ["system", "base"]),
     "agent": ("actions/agent", ["jobs/advice.h", "agent.h", "attempts.h", "cluster.h", "jobs/evidence.h",
                                 "jobs/place.h", "own-log.h", "report/loss.h", "report/replay.h", "settings.h",
-                                "jobs/swap.h", "jobs/tree.h", "passwords.h", "work.h"],
+                                "jobs/environment.h", "jobs/swap.h", "jobs/tree.h", "passwords.h", "work.h"],
               ["system", "base"]),
     "postgres": ("actions/postgres", [], ["agent", "system", "base"]),
     "mysql": ("actions/mysql", [], ["agent", "system", "base"]),

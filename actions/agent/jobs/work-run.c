@@ -8,6 +8,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "actions/agent/database.h"
+#include "actions/agent/jobs/environment.h"
 #include "actions/agent/work.h"
 #include "election/base/buffer.h"
 #include "election/base/memory.h"
@@ -25,6 +27,7 @@ struct invocation {
         struct program program;
         const char *argv[ARGS_MAX + 2];
         const char *environment[VARIABLES_MAX + 1];
+        struct environment of_server;
         pid_t parent;
 };
 
@@ -45,6 +48,11 @@ static void complain(const struct program *p, int r)
         dprintf(STDERR_FILENO, "cannot execute %s: %s\n", p->path, strerror(-r));
 }
 
+static void invocation_done(struct invocation *c)
+{
+        environment_done(&c->of_server);
+}
+
 static int invocation_init(struct invocation *c, const struct work *w, const char *path,
                            const char *const *args)
 {
@@ -60,6 +68,11 @@ static int invocation_init(struct invocation *c, const struct work *w, const cha
                         return -E2BIG;
                 c->argv[i + 1] = args[i];
         }
+        if (w->runs_command || (w->database && cluster_is_program(w->database->signs, path))) {
+                environment_init(&c->of_server, w);
+                c->program.environment = (const char *const *)c->of_server.list;
+                return 0;
+        }
         for (const char *const *v = process_environment; *v && n < VARIABLES_MAX; v++)
                 c->environment[n++] = *v;
         for (const char *const *v = w->environment; v && *v && n < VARIABLES_MAX; v++)
@@ -70,7 +83,7 @@ static int invocation_init(struct invocation *c, const struct work *w, const cha
 int work_begin_program(struct work *w, const char *path, const char *const *args,
                        const int fds[static 3], pid_t *ret)
 {
-        struct invocation c;
+        _cleanup_(invocation_done) struct invocation c = { 0 };
         int r = invocation_init(&c, w, path, args);
 
         if (r == 0)
@@ -127,7 +140,7 @@ int work_run_path(struct work *w, const char *path, const char *const *args, con
                 .userdata = &(struct output){ w, &output },
                 .merges_errors = true,
         };
-        struct invocation c;
+        _cleanup_(invocation_done) struct invocation c = { 0 };
         int status = invocation_init(&c, w, path, args);
 
         if (status == 0)
@@ -141,6 +154,16 @@ int work_run_path(struct work *w, const char *path, const char *const *args, con
                 return work_fail(w, "%s failed: %s", strrchr(path, '/') + 1,
                                  find_complaint((char *)output.bytes));
         return 0;
+}
+
+int work_run_command(struct work *w, const char *path, const char *const *args, char **ret_output)
+{
+        int r;
+
+        w->runs_command = true;
+        r = work_run_path(w, path, args, NULL, ret_output);
+        w->runs_command = false;
+        return r;
 }
 
 int work_run(struct work *w, const char *program, const char *const *args, const char *input,
@@ -157,24 +180,26 @@ int work_run(struct work *w, const char *program, const char *const *args, const
  * finds it, either as one of our group or by its working directory.
  */
 static _Noreturn void become_server(const char *data_dir, const char *const *argv,
-                                    const char *const *environment, int fd_output)
+                                    char *const *environment, int fd_output)
 {
         if (chdir(data_dir) < 0 || setsid() < 0)
                 _exit(127);
         process_clean_child(fd_output, 0);
         umask(0077);
-        execve(argv[0], (char *const *)(uintptr_t)argv, (char *const *)(uintptr_t)environment);
+        execve(argv[0], (char *const *)(uintptr_t)argv, environment);
         dprintf(STDERR_FILENO, "cannot execute %s: %s\n", argv[0], strerror(errno));
         _exit(127);
 }
 
-int work_launch(struct work *w, const char *const *argv, const char *const *environment,
-                int fd_output, pid_t *ret)
+int work_launch(struct work *w, const char *const *argv, int fd_output, pid_t *ret)
 {
-        pid_t pid = fork();
+        _cleanup_(environment_done) struct environment e = { 0 };
+        pid_t pid;
 
+        environment_init(&e, w);
+        pid = fork();
         if (pid == 0)
-                become_server(w->settings->data_dir, argv, environment, fd_output);
+                become_server(w->settings->data_dir, argv, e.list, fd_output);
         if (pid < 0)
                 return work_fail_errno(w, -errno, "cannot start the server");
         *ret = pid;

@@ -172,7 +172,7 @@ static int launch(struct work *w, const struct dialect *d, int fd_log, pid_t *re
         for (size_t i = 0; i < START_ARGS_MAX && d->start_args[i]; i++)
                 argv[n++] = d->start_args[i];
         argv[n] = NULL;
-        return work_launch(w, argv, (const char *const *)environ, fd_log, ret);
+        return work_launch(w, argv, fd_log, ret);
 }
 
 /* Until it lets somebody in, has ended, or is busy with a recovery, which the agent waits for. */
@@ -249,7 +249,7 @@ int work_start(struct work *w)
         free_socket(w);
         overrides_limit_lookups(w);
         if (w->settings->start_command.n > 0)
-                return work_run_path(w, args[0], (const char *const *)args + 1, NULL, NULL);
+                return work_run_command(w, args[0], (const char *const *)args + 1, NULL);
         return start_directly(w);
 }
 

@@ -2,19 +2,33 @@
 #include "actions/postgres/jobs/jobs.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/jobs/config/config.h"
 
-#define OOM_FILE "PG_OOM_ADJUST_FILE=/proc/self/oom_score_adj"
-#define OOM_VALUE "PG_OOM_ADJUST_VALUE=0"
-
-const char *const jobs_server_oom[] = { OOM_FILE, OOM_VALUE, NULL };
-
-/* One of the programs may be the start command. */
 const char *const jobs_environment[] = {
-        OOM_FILE, OOM_VALUE, "PGOPTIONS=-c statement_timeout=0", "PGCONNECT_TIMEOUT=5", NULL,
+        "PGOPTIONS=-c statement_timeout=0",
+        "PGCONNECT_TIMEOUT=5",
+        NULL,
 };
+
+void jobs_add_variables(const struct work *w, struct environment *e)
+{
+        const struct own_settings *own = w->settings->own;
+
+        /* The postmaster is spared when memory runs out, and its children are not. */
+        environment_set(e, "PG_OOM_ADJUST_FILE", "/proc/self/oom_score_adj");
+        environment_set(e, "PG_OOM_ADJUST_VALUE", "0");
+        if (own->config_file[0] != '\0') {
+                char path[PATH_SIZE + 16];
+                int n = (int)(strrchr(own->config_file, '/') - own->config_file);
+
+                snprintf(path, sizeof(path), "%.*s/environment", n, own->config_file);
+                environment_add_file(e, path);
+        }
+        environment_set(e, "PGDATA", w->settings->data_dir);
+}
 
 void jobs_prepare(struct work *w, struct settings *s)
 {

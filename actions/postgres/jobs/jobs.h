@@ -4,6 +4,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "actions/agent/jobs/environment.h"
 #include "actions/agent/work.h"
 #include "actions/postgres/formats/formats.h"
 #include "actions/postgres/own-settings.h"
@@ -101,8 +102,8 @@ void jobs_prepare(struct work *w, struct settings *s);
 /* Variables of the programs that they run. */
 extern const char *const jobs_environment[];
 
-/* By these the postmaster is spared when memory runs out, and its children are not. */
-extern const char *const jobs_server_oom[];
+/* What pg_ctl and Debian's pg_ctlcluster give a server. */
+void jobs_add_variables(const struct work *w, struct environment *e);
 
 /* The jobs. */
 work_job work_inspect; /* what is in the data directory */

@@ -17,53 +17,18 @@
 #include "system/files.h"
 #include "system/oom.h"
 
-enum {
-        ENVIRONMENT_MAX = 128, /* variables that the server is given */
-};
-
 #define ROOM_MIN (UINT64_C(16) << 20) /* a server wants that for the next file of its WAL */
 /* In the state directory: the next server is to speak English, and this one does. */
 #define PLAIN_NEXT "speak-english"
 #define PLAIN_NOW "speaks-english"
 
-extern char **environ;
-
-/* What a service manager meant for us, and what would change the server's language or connections. */
-static bool is_for_the_server(const char *variable)
-{
-        static const char *const ours[] = {
-                "NOTIFY_SOCKET=", "LISTEN_",  "WATCHDOG_",       "MAINPID=",      "PG", "LC_",
-                "LANG",           "FDSTORE=", "JOURNAL_STREAM=", "INVOCATION_ID="
-        };
-
-        for (size_t i = 0; i < sizeof(ours) / sizeof(ours[0]); i++)
-                if (strncmp(variable, ours[i], strlen(ours[i])) == 0)
-                        return false;
-        return true;
-}
-
-static void make_environment(const char *ret[static ENVIRONMENT_MAX + 4])
-{
-        size_t n = 0;
-
-        for (char **v = environ; *v && n < ENVIRONMENT_MAX; v++)
-                if (is_for_the_server(*v))
-                        ret[n++] = *v;
-        ret[n++] = "LC_ALL=C";
-        for (size_t i = 0; jobs_server_oom[i]; i++)
-                ret[n++] = jobs_server_oom[i];
-        ret[n] = NULL;
-}
-
 static int launch(struct work *w, int fd_log, bool plain, pid_t *ret)
 {
         const struct settings *s = w->settings;
-        const char *environment[ENVIRONMENT_MAX + 4];
         char program[PATH_SIZE + 16], config[PATH_SIZE + 32];
         const char *argv[16] = { program, "-D", s->data_dir };
         size_t n = 3;
 
-        make_environment(environment);
         snprintf(program, sizeof(program), "%s/postgres", s->bin_dir);
         if (s->own->config_file[0] != '\0') {
                 snprintf(config, sizeof(config), "config_file=%s", s->own->config_file);
@@ -85,7 +50,7 @@ static int launch(struct work *w, int fd_log, bool plain, pid_t *ret)
                 argv[n++] = "-c";
                 argv[n++] = "lc_messages=C";
         }
-        return work_launch(w, argv, environment, fd_log, ret);
+        return work_launch(w, argv, fd_log, ret);
 }
 
 /* A server that never stays up is not seen by the task that rotates its log. */
@@ -229,7 +194,7 @@ static int start_by_command(struct work *w)
         char *const *args = w->settings->start_command.args;
         int r;
 
-        r = work_run_path(w, args[0], (const char *const *)args + 1, NULL, NULL);
+        r = work_run_command(w, args[0], (const char *const *)args + 1, NULL);
         if (r < 0 && work_finds_server(w))
                 r = 0; /* others were faster */
         while (r == 0 && !server_is_up(w, 0))

@@ -273,6 +273,8 @@ static void put_primary_conninfo(struct work *w, struct buffer *b, const struct 
         _cleanup_(freep) char *plain = make_conninfo(w, primary, dbname, SILENCE_SECONDS, true);
         struct buffer whole = { 0 };
 
+        /* The server may have PGPASSWORD and PGHOSTADDR for its archive_command. */
+        buffer_put_text(&whole, "password='' hostaddr='' ");
         buffer_put_text(&whole, plain);
         text_conninfo_put(&whole, "options", "-c tcp_user_timeout=10s");
         buffer_put_u8(&whole, '\0');

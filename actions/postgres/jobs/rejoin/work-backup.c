@@ -54,7 +54,7 @@ static int run_command(struct work *w, const char *dir)
             chmod(dir, (mode_t)strtoul(PQgetvalue(mode, 0, 0), NULL, 8)) < 0)
                 return work_fail_errno(w, -errno, "cannot create %s", dir);
         meter = show_growth(w, dir);
-        r = work_run_path(w, "/usr/bin/env", args, NULL, NULL);
+        r = work_run_command(w, "/usr/bin/env", args, NULL);
         if (meter > 0 && kill(meter, SIGKILL) == 0)
                 (void)waitpid(meter, NULL, 0); /* it has no result */
         if (r == 0)

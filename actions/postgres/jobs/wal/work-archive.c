@@ -28,7 +28,6 @@ enum {
         FILE_PATH_SIZE = PATH_SIZE + 300,
         FREE_PART = 10, /* of the disk, one in so many bytes stays free */
         WORDS_MAX = 100, /* characters of what a command says, in a reason */
-        ENVIRONMENT_MAX = 5,
 };
 
 struct places {
@@ -452,35 +451,15 @@ static const char *last_words(char *output)
 }
 
 /*
- * In the data directory, by a shell, and in the environment of the server, which is ours. Only a command that ends with 0
+ * In the data directory, by a shell, and in the environment of the server. Only a command that ends with 0
  * has archived the file.
  */
 static int run_command(struct work *w, const char *data_dir, const char *command)
 {
-        static const char *const variables[ENVIRONMENT_MAX] = { "PATH", "HOME", "USER", "LOGNAME",
-                                                                "LC_ALL" };
-        const char *args[3 + ENVIRONMENT_MAX + 4] = { "-i", "-C", data_dir };
-        struct buffer environment[ENVIRONMENT_MAX] = { 0 };
+        const char *const args[] = { "-C", data_dir, "/bin/sh", "-c", command, NULL };
         _cleanup_(freep) char *output = NULL;
-        size_t n = 3;
-        int r;
+        int r = work_run_command(w, "/usr/bin/env", args, &output);
 
-        for (size_t i = 0; i < ENVIRONMENT_MAX; i++) {
-                const char *value = getenv(variables[i]);
-
-                if (!value)
-                        continue;
-                buffer_put_text(&environment[i], variables[i]);
-                buffer_put_u8(&environment[i], '=');
-                buffer_put(&environment[i], value, strlen(value) + 1);
-                args[n++] = (const char *)environment[i].bytes;
-        }
-        args[n++] = "/bin/sh";
-        args[n++] = "-c";
-        args[n] = command;
-        r = work_run_path(w, "/usr/bin/env", args, NULL, &output);
-        for (size_t i = 0; i < ENVIRONMENT_MAX; i++)
-                buffer_done(&environment[i]);
         if (r < 0 && output)
                 return work_fail(w, "archive_command failed: %.*s", WORDS_MAX, last_words(output));
         return r;

@@ -1,0 +1,29 @@
+/*
+ * The variables of the server, and of the administrator's commands that act in its place. failoverd's
+ * own are few, so those of a server that others have started are noted in the state directory.
+ */
+#pragma once
+
+#include <stddef.h>
+
+#include "actions/agent/task.h"
+
+struct environment {
+        char **list; /* NAME=VALUE, with NULL at the end */
+        size_t n;
+};
+
+/* The agent's own variables, then the noted ones, then the database's: later ones win. */
+void environment_init(struct environment *e, const struct work *w);
+void environment_done(struct environment *e);
+
+void environment_set(struct environment *e, const char *name, const char *value);
+
+/* Adds the NAME = VALUE lines of a file of systemd's or Debian's. An unreadable one is empty. */
+void environment_add_file(struct environment *e, const char *path);
+
+/* Adds what "systemctl show" has printed for Environment and EnvironmentFiles. */
+void environment_add_unit(struct environment *e, const char *shown);
+
+/* Notes the variables of the running server. */
+extern const struct task_kind environment_task;

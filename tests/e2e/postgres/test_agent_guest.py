@@ -1,0 +1,72 @@
+"""An adopted server stays its administrator's: its environment, its settings, and who may connect."""
+import os
+import shutil
+import subprocess
+from pathlib import Path
+
+from agents import BIN, USER
+from expect import run, wait_for
+from postgres.situations import own_folder
+
+TOKEN = "it's \\ a\ntoken"
+
+
+def append(path, text):
+    with open(path, "a", encoding="ascii") as file:
+        file.write(text + "\n")
+    shutil.chown(path, USER, USER)
+
+
+def make_database(node, settings="", *options):
+    run(*node.inside(BIN + "/initdb", "-Nk", "--auth-local=peer", "--auth-host=reject", *options, node.data), cwd="/")
+    append(node.data + "/postgresql.conf", "port = %d\nunix_socket_directories = '%s'\nlisten_addresses = '127.0.0.1'\n"
+           % (node.port, node.world.dir) + settings)
+
+
+def start_by_hand(node, *options, **variables):
+    subprocess.run(node.inside(BIN + "/pg_ctl", "-D", node.data, "-l", node.state + "/log", *options, "start"),
+                   env={**os.environ, **variables}, check=True, cwd="/", stdout=subprocess.DEVNULL)
+
+
+def adopt(agent):
+    agent.run("bootstrap", 1, method="adopt")
+    agent.hold(1)
+    agent.run("promote", 1)
+
+
+def restart(agent):
+    agent.run("demote", 1, mode="fast")
+    agent.run("promote", 1)
+
+
+def variables(node):
+    return dict(line.split("=", 1) for line in Path("/proc/%d/environ" % node.postmaster()).read_text().split("\0")
+                if "=" in line)
+
+
+def test_the_server_keeps_its_environment(w):
+    node = w.nodes[0]
+    make_database(node)
+    etc = own_folder(w.dir + "/etc")
+    append(etc + "/postgresql.conf", "include '%s/postgresql.conf'" % node.data)
+    append(etc + "/environment", "REMOVED = 'later'")
+    start_by_hand(node, TOKEN=TOKEN, REMOVED="later", NOTIFY_SOCKET=w.dir + "/gone")
+    agent = node.start_agent(config_file=etc + "/postgresql.conf")
+    wait_for("the note", lambda: agent.logged("saved the server's environment"))
+    assert os.stat(node.state + "/environment").st_mode & 0o077 == 0
+    adopt(agent)
+    Path(etc, "environment").write_text("ADDED = 'by Debian' # remark\n", encoding="ascii")
+    restart(agent)
+    found = variables(node)
+    assert (found["TOKEN"], found["ADDED"], found["PGDATA"]) == (TOKEN, "by Debian", node.data)
+    assert not {"REMOVED", "NOTIFY_SOCKET"} & set(found)
+
+
+def test_commands_get_the_environment_and_replication_does_not(w):
+    one, two = w.nodes
+    w.primary()
+    append(two.state + "/environment", "PGPASSWORD=for-backups\nPGHOSTADDR=127.0.0.9")
+    agent = two.start_agent(clone_command="echo $PGPASSWORD >%s/seen; false" % two.state)
+    agent.run("clone", 1, primary=one.member())
+    agent.wait_status(streaming=True)
+    assert Path(two.state, "seen").read_text().strip() == variables(two)["PGPASSWORD"] == "for-backups"
