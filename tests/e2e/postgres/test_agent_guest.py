@@ -4,6 +4,8 @@ import shutil
 import subprocess
 from pathlib import Path
 
+import pytest
+
 from agents import BIN, USER
 from expect import run, wait_for
 from postgres.situations import own_folder
@@ -70,3 +72,22 @@ def test_commands_get_the_environment_and_replication_does_not(w):
     agent.run("clone", 1, primary=one.member())
     agent.wait_status(streaming=True)
     assert Path(two.state, "seen").read_text().strip() == variables(two)["PGPASSWORD"] == "for-backups"
+
+
+@pytest.mark.needs("openssl")
+def test_a_setting_is_tested_by_a_real_start(w):
+    def refusal():
+        return agent.done(agent.begin("checkpoint", 1, restart=True))["error"]
+
+    node, agent, _ = w.primary()
+    run(*node.inside("openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=db1",
+                     "-keyout", "server.key", "-out", "server.crt"), cwd=node.data)
+    append(node.data + "/postgresql.conf", "ssl = on\nshared_buffers = 200MB\nlogging_collector = on\n"
+           "shared_preload_libraries = pg_stat_statements")
+    assert refusal() == ""
+    Path(node.data, "server.key").write_text("no key\n", encoding="ascii")
+    assert "could not load private key" in refusal()
+    wait_for("the probe", lambda: "could not load private key" in str(agent.status()), poll=0.1)
+    if Path("/proc/sys/vm/nr_hugepages").read_text() == "0\n":
+        append(node.data + "/postgresql.conf", "ssl = off\nhuge_pages = on")
+        assert "raise vm.nr_hugepages" in refusal()

@@ -91,6 +91,8 @@ HARMFUL = [
     ("port = 5433", "", "port is set in failoverd's configuration"),
     ("wal_level = minimal", "", "replication or rewinds would fail: wal_level is minimal"),
     ("shared_buffers = 7TB", "", "more than the machine's"),
+    ("huge_pages = on\nshared_memory_type = sysv", "", "huge pages not supported"),
+    ("logging_collector = on\nlog_directory = '/nonexistent/log'", "", "cannot write in the log_directory"),
     ("max_connections = 2", "", "must be less than"),
     ("shared_preload_libraries = 'absent'", "", 'could not access file "absent"'),
     ("session_preload_libraries = 'absent'", "", "failoverd could not log in"),

@@ -48,6 +48,14 @@ int carried_take_from_primary(struct work *w, const char *dir);
 /* Sets config_file if it is not given, the data directory has none, and one below /etc/postgresql is for it. */
 void outside_find(const struct settings *s);
 
+/* --- rehearsal.c */
+
+/*
+ * Tries whether a server would start with the files as they are, in the folder @name of the state directory.
+ * Returns 1 if it would, 0 if that could not be tried, or fails the job with the server's complaint.
+ */
+int rehearse_start(struct work *w, const char *name, bool loads_libraries);
+
 /* --- server-log.c: The file to which a server that we start writes its standard error. */
 
 /* In the state directory, unless the distribution has a log for this server. */

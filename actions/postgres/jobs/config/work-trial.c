@@ -28,10 +28,9 @@
 enum {
         ARGUMENTS_MAX = 64,
         ARGUMENT_SIZE = PATH_SIZE + 64,
-        BLOCK_SIZE = 8192, /* the unit of shared_buffers */
 };
 
-/* The files' own values are still checked where these replace them. */
+/* rehearse_start() has tried the files' own values of these. */
 static const char *const isolation[] = {
         "listen_addresses=",
         "external_pid_file=external.pid",
@@ -194,19 +193,6 @@ static int check_replication(struct trial *t, bool has_tls)
                        : work_fail(t->work, "replication or rewinds would fail: %s", missing);
 }
 
-static int check_memory(struct trial *t)
-{
-        uint64_t memory = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
-        _cleanup_(freep) char *blocks = NULL;
-
-        TRY(ask(t, "shared_buffers", &blocks));
-        if (strtoull(blocks, NULL, 10) * BLOCK_SIZE > memory)
-                return work_fail(t->work,
-                                 "shared_buffers is more than the machine's %llu MB of memory",
-                                 (unsigned long long)(memory >> 20));
-        return 0;
-}
-
 /* The server. */
 
 /* A relative path starts at the real data directory. */
@@ -343,7 +329,7 @@ static int try_files(struct trial *t, const struct service_files *files)
         TRY(write_hba(t, files->hba));
         TRY(ask(t, "ssl", &ssl));
         TRY(check_replication(t, strcmp(ssl, "on") == 0));
-        TRY(check_memory(t));
+        TRY(rehearse_start(t->work, DIRECTORY "/rehearsal", false));
         if (strcmp(ssl, "on") == 0)
                 TRY(keep_tls_paths(t));
         TRY(keep_path(t, "ident_file"));

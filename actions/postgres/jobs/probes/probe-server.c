@@ -10,6 +10,7 @@
 #include "actions/postgres/jobs/config/config.h"
 #include "election/base/cleanup.h"
 #include "election/base/words.h"
+#include "system/files.h"
 
 enum { SQL_SIZE = 2048 };
 
@@ -38,6 +39,19 @@ static const char flaws_sql[] = WITH_FILES
         "   OR EXISTS (SELECT FROM files WHERE name = 'archive_mode' AND setting ~* '^(on|a|t|y|1)'))"
         " UNION ALL SELECT format('pg_hba.conf, line %s: %s', line_number, error)"
         "  FROM pg_hba_file_rules WHERE type IS NULL";
+
+/*
+ * Empty if the running server proves that the files work. Otherwise t or f for whether its libraries are to
+ * change, and a hash. A setting that needs a restart has an error, and a reload survives bad TLS files.
+ */
+static const char changes_sql[] =
+        "WITH f AS (SELECT lower(name) AS name, setting, error FROM pg_file_settings)"
+        " SELECT concat(bool_or(name = 'shared_preload_libraries' AND error IS NOT NULL),"
+        "  hashtext(concat(array_agg(f), array(SELECT (pg_stat_file(path, true)).change FROM"
+        "   (SELECT setting FROM f WHERE name ~ '^ssl_.*_file$' UNION VALUES ('server.crt'), ('server.key'))"
+        "   AS p (path) WHERE path <> '' AND current_setting('ssl')::bool ORDER BY path))))"
+        " FROM f WHERE error IS NOT NULL OR name ~ '^(ssl|log_directory)'"
+        " HAVING bool_or(error IS NOT NULL OR name IN ('ssl', 'log_directory'))";
 
 static const char key_sql[] = WITH_FILES
         " SELECT coalesce((SELECT setting FROM files WHERE name = 'ssl_key_file'), current_setting('ssl_key_file'))"
@@ -98,22 +112,41 @@ static int find_open_key(struct work *w, PGconn *conn, char ret[static TEXT_SIZE
         return 0;
 }
 
-/* @ret is empty if there is none. */
-static int find_flaw(struct work *w, PGconn *conn, char ret[static TEXT_SIZE])
+/* Each new state of the files is rehearsed until it has passed. */
+static int rehearse(struct work *w, const char *name, const char *changes)
 {
-        TRY(work_ask(w, conn, flaws_sql, ret));
-        return ret[0] != '\0' ? 0 : find_open_key(w, conn, ret);
+        const char *note = work_state_file(w, "rehearsed");
+        _cleanup_(freep) char *passed = NULL;
+        int r;
+
+        if (changes[0] == '\0' || (file_read(note, &passed) == 0 && strcmp(passed, changes) == 0))
+                return 0;
+        TRY(work_check_conf(w));
+        r = rehearse_start(w, name, changes[0] == 't');
+        if (r > 0)
+                (void)file_write(note, changes, 0600); /* or it is rehearsed again */
+        return r < 0 ? r : 0;
 }
 
-/* The view also has an error for a change that merely needs a restart, so the program decides. */
+/* @ret is empty if there is none. @name is the folder for a rehearsal. */
+static int find_flaw(struct work *w, PGconn *conn, const char *name, char ret[static TEXT_SIZE])
+{
+        char changes[TEXT_SIZE];
+
+        TRY(work_ask(w, conn, flaws_sql, ret));
+        if (ret[0] == '\0')
+                TRY(find_open_key(w, conn, ret));
+        TRY(work_ask(w, conn, changes_sql, changes));
+        if (ret[0] == '\0' && rehearse(w, name, changes) < 0)
+                memcpy(ret, w->error, TEXT_SIZE);
+        return 0;
+}
+
 static int check_settings(struct work *w, PGconn *conn)
 {
         char text[TEXT_SIZE];
 
-        TRY(work_ask(w, conn, "SELECT 1 FROM pg_file_settings WHERE error IS NOT NULL", text));
-        if (text[0] != '\0')
-                TRY(work_check_conf(w));
-        TRY(find_flaw(w, conn, text));
+        TRY(find_flaw(w, conn, "rehearsal", text));
         return text[0] == '\0' ? 0 : work_fail(w, "%s", text);
 }
 
@@ -124,8 +157,9 @@ int work_check_restart(struct work *w)
         char flaw[TEXT_SIZE];
 
         TRY(work_check_conf(w));
-        if (work_connect_locally(w, NULL, NULL, &conn) == 0 && find_flaw(w, conn, flaw) == 0 &&
-            flaw[0] != '\0')
+        (void)file_remove(work_state_file(w, "rehearsed")); /* the machine may have changed since */
+        if (work_connect_locally(w, NULL, NULL, &conn) == 0 &&
+            find_flaw(w, conn, "rehearsal-of-restart", flaw) == 0 && flaw[0] != '\0')
                 return work_fail(w, WORK_WOULD_NOT_START "%s", flaw);
         w->error[0] = '\0';
         return 0;
