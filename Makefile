@@ -222,9 +222,10 @@ install: all
 	install -m 644 $(BUILD)/manual/completion.bash $(DESTDIR)$(PREFIX)/share/bash-completion/completions/failoverctl
 	ln -sf failoverctl $(DESTDIR)$(PREFIX)/share/bash-completion/completions/failoverd
 	install -D -m 644 packaging/failoverd.service $(DESTDIR)/lib/systemd/system/failoverd.service
-	install -m 644 packaging/failoverd-handover.service $(DESTDIR)/lib/systemd/system/
+	install -m 644 packaging/failoverd-handover.service packaging/postgresql-failoverd@.service $(DESTDIR)/lib/systemd/system/
 	sed -i 's|/usr/local/|$(PREFIX)/|' $(addprefix $(DESTDIR)/lib/systemd/system/,failoverd.service failoverd-handover.service)
 	install -D -m 644 packaging/failoverd-postgresql.conf $(DESTDIR)/lib/systemd/system/postgresql@.service.d/failoverd.conf
+	install -D -m 644 packaging/failoverd-postgresql-reload.conf $(DESTDIR)/lib/systemd/system/postgresql.service.d/failoverd.conf
 	install -D -m 644 packaging/failoverd.sysusers $(DESTDIR)/usr/lib/sysusers.d/failoverd.conf
 	install -D -m 644 packaging/failoverd.catalog $(DESTDIR)/usr/lib/systemd/catalog/failoverd.catalog
 	install -D -m 640 conf/failoverd.conf $(DESTDIR)/usr/share/doc/failoverd/failoverd.conf.sample

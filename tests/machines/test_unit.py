@@ -90,16 +90,23 @@ def test_restart_by_the_distribution_is_refused(pair):
         server = postmaster(machine)
         for words in (["systemctl", "restart", UNIT], ["pg_ctlcluster", POSTGRESQL, "main", "restart"]):
             said = machine.run(*words, check=False)
-            check("Assertion failed" in said, said)
-            said = machine.run("systemctl", "status", UNIT, check=False)
-            check("use-failoverctl-restart was not met" in said, said)
-            equal(machine.run("systemctl", "--failed", "--plain", "--no-legend"), "", "what has failed")
+            check("journalctl -xe" in said, said)
+            wait_for("the advice", lambda: "run: failoverctl restart" in machine.run(
+                "systemctl", "status", UNIT, check=False), poll=0.2)
+            wait_for("no failed unit", lambda: not machine.run("systemctl", "--failed", "--no-legend"), poll=0.2)
             check("online,recovery" in machine.run("pg_lsclusters"), "the database seems to be down")
         equal(postmaster(machine), server, "the server")
         machine.run("failoverctl", "restart", SERVICE)
         check(postmaster(machine) != server, "the old server runs")
         after, _ = pair.judge(since, moves=0)
         equal(after.name, primary.name, "the master")
+
+
+def test_reload_by_the_distribution_reloads(pair):
+    for machine in pair.wait_whole():
+        pair.ask(machine, "ALTER SYSTEM SET work_mem = '5MB'")
+        machine.run("systemctl", "reload", "postgresql")
+        wait_for("the new value", lambda: pair.ask(machine, "SHOW work_mem") == "5MB", poll=0.2)
 
 
 def test_handlers_use_ip(pair):

@@ -24,6 +24,8 @@ SHARED = ["share/man/man8/failoverd.8", "share/man/man1/failoverctl.1",
           "share/failoverd/prometheus-alerts.yml", "share/failoverd/grafana-dashboard.json"]
 ELSEWHERE = ["lib/systemd/system/failoverd.service", "lib/systemd/system/failoverd-handover.service",
              "lib/systemd/system/postgresql@.service.d/failoverd.conf", "usr/lib/sysusers.d/failoverd.conf",
+             "lib/systemd/system/postgresql.service.d/failoverd.conf",
+             "lib/systemd/system/postgresql-failoverd@.service",
              "usr/lib/systemd/catalog/failoverd.catalog",
              "usr/share/doc/failoverd/failoverd.conf.sample",
              "usr/share/doc/failoverd/operations.md",

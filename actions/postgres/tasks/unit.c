@@ -1,7 +1,7 @@
 /*
  * Debian's service for this database, postgresql@VERSION-NAME. It knows nothing of a server that we have started: a
  * restart by it fails, and takes the server's pid file with it. So a file says that this one runs, and what to use
- * instead; packaging/failoverd-postgresql.conf has the service look for it.
+ * instead; the units and drop-ins in packaging/ look for it.
  */
 #include <fcntl.h>
 #include <stdio.h>
