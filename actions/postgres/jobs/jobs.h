@@ -81,6 +81,7 @@ struct findings {
         char doubt[TEXT_SIZE]; /* what speaks against a takeover by this server, or its rejoin */
         char pending_restart
                 [TEXT_SIZE]; /* settings that have changed, and count from the next start */
+        bool has_stale_overrides;
         bool has_rival; /* the former upstream is a primary too */
         bool is_unreachable; /* the job could not log in */
         bool is_reloaded; /* the server has read the service's settings */

@@ -6,6 +6,7 @@
 
 #include "actions/postgres/formats/formats.h"
 #include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/config/config.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 

@@ -308,6 +308,8 @@ int work_start(struct work *w)
         if (r == 0)
                 service_write_before_start(w);
         if (r == 0)
+                r = overrides_renew(w, NULL);
+        if (r == 0)
                 r = work_raise_limits(w, dir);
         return r < 0 ? explain_room(w, r) : start(w);
 }
@@ -327,6 +329,8 @@ int work_restart(struct work *w)
         r = work_write_replication_conf(w, w->settings->data_dir, NULL, ARCHIVE_OFF);
         if (r == 0)
                 service_write_before_start(w);
+        if (r == 0)
+                r = overrides_renew(w, NULL);
         if (r == 0)
                 r = work_review_limits(w, w->settings->data_dir);
         if (r == 0)

@@ -64,6 +64,7 @@ const struct task_kind commit_probe = {
 static void on_server(struct agent *a, struct task *t, const struct work_result *result)
 {
         if (result->ok) {
+                a->server->access.is_wanted |= result->found->has_stale_overrides;
                 agent_warn(a, a->server->programs_warning, result->found->doubt);
                 memcpy(a->server->pending_restart, result->found->pending_restart,
                        sizeof(a->server->pending_restart));

@@ -91,3 +91,32 @@ def test_a_setting_is_tested_by_a_real_start(w):
     if Path("/proc/sys/vm/nr_hugepages").read_text() == "0\n":
         append(node.data + "/postgresql.conf", "ssl = off\nhuge_pages = on")
         assert "raise vm.nr_hugepages" in refusal()
+
+
+def test_settings_are_overridden_only_while_needed(w):
+    def own(text):
+        Path(node.data, "own.conf").write_text(text, encoding="ascii")
+        node.sql("SELECT pg_reload_conf()")
+
+    def expect(name, value):
+        wait_for("%s to be %s" % (name, value), lambda: node.sql("SHOW " + name) == value, poll=0.2)
+
+    node, sockets = w.nodes[0], "%s, %s" % (w.dir, own_folder(w.dir + "/more"))
+    make_database(node, "wal_level = minimal\nmax_wal_senders = 0\nunix_socket_directories = '%s'\n"
+                  "include_if_exists = 'own.conf'" % sockets, "--allow-group-access")
+    agent = node.start_agent()
+    adopt(agent)
+    limit = node.sql("SHOW max_slot_wal_keep_size")
+    assert limit != "-1" and node.sql("SHOW unix_socket_directories") == sockets
+    assert {path.stat().st_mode & 0o777 for path in Path(node.data).glob("failoverd*.conf")} == {0o640}
+    expect("wal_retrieve_retry_interval", "100ms")
+
+    node.sql("CREATE SUBSCRIPTION s CONNECTION 'host=%s' PUBLICATION p WITH (connect = false)" % w.dir)
+    own("max_slot_wal_keep_size = 77MB")
+    expect("max_slot_wal_keep_size", "77MB")
+    expect("wal_retrieve_retry_interval", "5s")
+    own("wal_level = logical")
+    agent.run("demote", 1, mode="fast")
+    agent.run("start", 1)
+    assert [node.sql("SHOW " + name) for name in (
+        "wal_level", "max_slot_wal_keep_size", "wal_retrieve_retry_interval")] == ["logical", limit, "100ms"]

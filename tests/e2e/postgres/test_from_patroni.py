@@ -60,6 +60,7 @@ def test_failoverd_takes_over_without_a_restart(sandbox, build):
             "SELECT slot_name FROM pg_replication_slots WHERE active") == "failoverd_db2", poll=0.2)
         for node in lab.databases():
             type_in(node, drop_slots)
+            assert node.sql("SHOW max_slot_wal_keep_size") != "-1"
         configure(lab, ["replication = sync"])
         wait_for("a synchronous standby", lambda: primary.sql(
             "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'quorum'") == standby.name, poll=0.2)

@@ -47,6 +47,11 @@ DEFINE_CLEANUP(PGresult *, PQclear)
 #define WORK_SYNC_CONF "sync.conf"
 /* Likewise, so that no copy of the data has it: the settings that failover slots need. */
 #define WORK_LOGICAL_CONF "failover-slots.conf"
+/* Likewise: wal_retrieve_retry_interval, which a primary with subscriptions does without. */
+#define WORK_RETRY_CONF "retry.conf"
+
+/* Writes @text to @path if it says something else. A new file is as readable as the server's own. */
+int work_write_if_new(struct work *w, const char *path, const char *text);
 
 /* Reads version and control data of @dir into the result; a missing directory is marked absent. */
 int work_look(struct work *w, const char *dir);
@@ -125,9 +130,6 @@ int work_write_hba(struct work *w, const char *path);
 int work_renew_hba(struct work *w, const char *path);
 /* Puts them there with one for the agent's own user. Returns the same. */
 int work_return_to_hba(struct work *w, const char *path);
-
-/* Puts them there if the data directory is a standby that others have made, and has never been ours. */
-int work_admit_members_once(struct work *w);
 
 /* Whom this server followed last. Returns 0, or -ENOENT. */
 int work_read_upstream(struct work *w, struct member *ret);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "actions/agent/jobs/place.h"
@@ -19,6 +20,8 @@
 enum { SILENCE_SECONDS = 3, LOGIN_SECONDS = 15 };
 
 #define INCLUDES_NOTE "# Added by failoverd, and must stay last: later lines win."
+/* With the default of 5 s one promotion in twenty waits that long. */
+#define RETRY_LINE "wal_retrieve_retry_interval = '100ms'\n"
 #define CONF_STANDBY "standby.conf" /* in the state directory */
 
 enum {
@@ -28,6 +31,15 @@ enum {
 static void path_in(const char *dir, const char *name, char ret[static PATH_IN_DIR_SIZE])
 {
         snprintf(ret, PATH_IN_DIR_SIZE, "%s/%s", dir, name);
+}
+
+/* A backup by the group of the data directory must be able to read our files too. */
+static unsigned file_mode(const char *path)
+{
+        _cleanup_(freep) char *dir = must_copy(path, (size_t)(strrchr(path, '/') - path));
+        struct stat st;
+
+        return 0600 | (stat(dir, &st) == 0 ? st.st_mode & S_IRGRP : 0);
 }
 
 /* --- Looking */
@@ -74,7 +86,7 @@ int work_mark_standby(struct work *w, const char *dir)
         int r;
 
         path_in(dir, "standby.signal", path);
-        r = file_write(path, "", 0600);
+        r = file_write(path, "", file_mode(path));
         if (r < 0)
                 return work_fail_errno(w, r, "cannot write %s", path);
         return 0;
@@ -190,13 +202,35 @@ void work_put_slot_names(struct buffer *b, const struct settings *settings)
         buffer_put_text(b, "::text[])");
 }
 
-static void put_place(struct buffer *b, const struct settings *s)
+/* Whether the administrator's @list has @ours, and no directory that would keep the server from starting. */
+static bool has_socket_dir(const char *list, const char *ours)
 {
+        _cleanup_(freep) char *copy = must_copy(list, strlen(list));
+        _cleanup_(freep) char *wanted = realpath(ours, NULL);
+        bool has = false;
+        char *rest;
+
+        for (char *dir = strtok_r(copy, ", ", &rest); dir; dir = strtok_r(NULL, ", ", &rest)) {
+                _cleanup_(freep) char *real = realpath(dir, NULL);
+
+                if (dir[0] != '/' || !real || !wanted || access(real, W_OK) < 0)
+                        return false;
+                has |= strcmp(real, wanted) == 0;
+        }
+        return has;
+}
+
+static void put_place(struct buffer *b, const struct work *w, const char *dir)
+{
+        const struct settings *s = w->settings;
+        _cleanup_(freep) char *theirs = work_read_conf(w, dir);
+        _cleanup_(freep) char *sockets = text_setting_value(theirs, "unix_socket_directories");
         char port[8];
 
         snprintf(port, sizeof(port), "%u", s->port);
         text_setting_put(b, "port", port);
-        text_setting_put(b, "unix_socket_directories", s->own->socket_dir);
+        text_setting_put(b, "unix_socket_directories",
+                         sockets && has_socket_dir(sockets, s->own->socket_dir) ? sockets : s->own->socket_dir);
         if (s->own->listen[0] != '\0')
                 text_setting_put(b, "listen_addresses", s->own->listen);
 }
@@ -291,10 +325,12 @@ static void put_upstream(struct work *w, struct buffer *b, const char *dir, cons
 
         text_setting_put(b, "recovery_target_timeline", "latest");
         text_setting_put(b, "hot_standby", "on");
-        /* With the default of 5 s one promotion in twenty waits that long. A leader may poll an archive for years. */
-        text_setting_put(b, "wal_retrieve_retry_interval", leads ? "1s" : "100ms");
-        if (leads)
+        if (leads) {
+                text_setting_put(b, "wal_retrieve_retry_interval", "1s"); /* it may poll an archive for years */
                 text_setting_put(b, WORK_LEADER_SETTING, "on");
+        } else {
+                text_setting_put(b, "include_if_exists", work_state_file(w, WORK_RETRY_CONF));
+        }
         if (primary && (!leads || w->settings->own->upstream[0] != '\0')) {
                 put_primary_conninfo(w, b, primary, dbname);
                 (void)work_slot_on(w, primary, slot); /* or it streams without one */
@@ -312,8 +348,7 @@ static void put_upstream(struct work *w, struct buffer *b, const char *dir, cons
                 text_setting_put(b, "include_if_exists", path);
 }
 
-/* Writes @text to @path if it says something else. */
-static int write_if_new(struct work *w, const char *path, const char *text)
+int work_write_if_new(struct work *w, const char *path, const char *text)
 {
         _cleanup_(freep)
         char *old = NULL;
@@ -321,7 +356,7 @@ static int write_if_new(struct work *w, const char *path, const char *text)
 
         if (file_read(path, &old) == 0 && strcmp(old, text) == 0)
                 return 0;
-        r = file_write(path, text, 0600);
+        r = file_write(path, text, file_mode(path));
         if (r < 0)
                 return work_fail_errno(w, r, "cannot write %s", path);
         return 0;
@@ -338,7 +373,7 @@ static int write_standby_conf(struct work *w, enum archive_use archive)
                  "recovery_target_time = ''\nrecovery_target_xid = ''\n%s",
                  archive == ARCHIVE_OFF ? "restore_command = ''\n" : "");
         work_state_path(w, CONF_STANDBY, path);
-        return archive == ARCHIVE_AS_IT_WAS && file_exists(path) ? 0 : write_if_new(w, path, text);
+        return archive == ARCHIVE_AS_IT_WAS && file_exists(path) ? 0 : work_write_if_new(w, path, text);
 }
 
 /* Logs what @text sets @name to, between the words @verb and @where. Two settings may hold a password. */
@@ -467,7 +502,7 @@ int work_write_replication_conf(struct work *w, const char *dir, const struct me
         if (strcmp(dir, w->settings->data_dir) == 0 && restore_refuse_targeted(w) < 0)
                 return -EIO;
         buffer_put_text(&b, WORK_FILE_HEAD " for this node; changes here are lost.\n");
-        put_place(&b, w->settings);
+        put_place(&b, w, dir);
         put_upstream(w, &b, dir, primary);
         path_in(dir, WORK_REPLICATION_CONF, path);
         if (file_read(path, &before) == 0)
@@ -476,7 +511,9 @@ int work_write_replication_conf(struct work *w, const char *dir, const struct me
         tell_overridden(w, dir);
         r = write_standby_conf(w, archive);
         if (r == 0)
-                r = write_if_new(w, path, (const char *)b.bytes);
+                r = work_write_if_new(w, work_state_file(w, WORK_RETRY_CONF), WORK_FILE_HEAD ".\n" RETRY_LINE);
+        if (r == 0)
+                r = work_write_if_new(w, path, (const char *)b.bytes);
         if (r == 0)
                 r = clean_auto_conf(w, dir);
         if (r == 0 && primary && !primary->is_upstream)
@@ -491,10 +528,10 @@ int work_write_restore_conf(struct work *w)
         char path[PATH_SIZE];
 
         buffer_put_text(&b, WORK_FILE_HEAD " for this node; changes here are lost.\n" WORK_RESTORE_NOTE);
-        put_place(&b, w->settings);
+        put_place(&b, w, w->settings->data_dir);
         buffer_put_u8(&b, '\0');
         work_path(w, WORK_REPLICATION_CONF, path);
-        return write_if_new(w, path, (const char *)b.bytes);
+        return work_write_if_new(w, path, (const char *)b.bytes);
 }
 
 int work_write_sync_conf(struct work *w, const char *text)
@@ -507,7 +544,7 @@ int work_write_sync_conf(struct work *w, const char *text)
         int r;
 
         work_state_path(w, WORK_SYNC_CONF, path);
-        r = write_if_new(w, path, text);
+        r = work_write_if_new(w, path, text);
         if (r < 0)
                 return r;
         work_path(w, WORK_REPLICATION_CONF, includer);
@@ -519,7 +556,7 @@ int work_write_sync_conf(struct work *w, const char *text)
         buffer_put_text(&b, ours);
         text_setting_put(&b, "include_if_exists", path);
         buffer_put_u8(&b, '\0');
-        return write_if_new(w, includer, (const char *)b.bytes);
+        return work_write_if_new(w, includer, (const char *)b.bytes);
 }
 
 int work_restore_includes(struct work *w, const char *dir)
@@ -576,7 +613,7 @@ int work_replace_includes(struct work *w, const char *lines)
         after = text_without_lines(text_next_line(rest), ours);
         rest[strcspn(rest, "\n")] = '\0';
         before = text_without_lines(text, ours);
-        return write_if_new(w, path, work_text("%s%s%s", before, lines, after));
+        return work_write_if_new(w, path, work_text("%s%s%s", before, lines, after));
 }
 
 int work_renew_includes(struct work *w)
@@ -593,7 +630,7 @@ int work_renew_includes(struct work *w)
         path_in(w->settings->data_dir, WORK_REPLICATION_CONF, wanted);
         if (file_read(path, &text) == 0 && strstr(text, "/" WORK_REPLICATION_CONF) && !strstr(text, wanted)) {
                 clean = text_without_lines(text, ours);
-                r = write_if_new(w, path, clean);
+                r = work_write_if_new(w, path, clean);
         }
         return r < 0 ? r : work_include_conf(w, w->settings->data_dir);
 }
@@ -690,18 +727,4 @@ int work_renew_hba(struct work *w, const char *path)
 int work_return_to_hba(struct work *w, const char *path)
 {
         return put_hba(w, path, HBA_RETURN);
-}
-
-int work_admit_members_once(struct work *w)
-{
-        _cleanup_(freep)
-        char *hba = NULL;
-        char ours[PATH_SIZE];
-        int r;
-
-        work_path(w, WORK_REPLICATION_CONF, ours);
-        if (file_exists(ours))
-                return 0;
-        r = work_get_setting(w, NULL, "hba_file", &hba);
-        return r < 0 ? r : work_write_hba(w, hba);
 }

@@ -161,7 +161,7 @@ int work_guard_plainly(struct work *w)
 
         if (!work_is_guarded(w))
                 return 0;
-        fd = open(aside, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+        fd = open(aside, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0640);
         if (fd < 0)
                 return -errno;
         close(fd);

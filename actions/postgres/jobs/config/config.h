@@ -171,8 +171,21 @@ int service_refuse_stranger(struct work *w);
  * comes first. Returns 0, or fails the job.
  */
 int work_list_missing_settings(struct work *w, PGconn *conn, char ret[static TEXT_SIZE]);
-/* The same, but appends to @missing, and appends the lines that set them to @b. */
-int work_put_missing_settings(struct work *w, PGconn *conn, struct buffer *b,
-                              char missing[static TEXT_SIZE]);
-/* The value for max_wal_senders and max_replication_slots. */
-size_t work_senders_wanted(const struct work *w);
+/* Writes them and the limits of WAL, and appends them to @missing of TEXT_SIZE. With NULL there, only the limits. */
+int required_write_missing(struct work *w, PGconn *conn, char *missing);
+/* The text that WORK_SHARED_CONF would have after that; free() it. */
+int required_plan(struct work *w, PGconn *conn, char **ret);
+/* Writes the settings of a new database. */
+int required_write_new(struct work *w);
+/* The text that the file should have with the administrator's present settings, or NULL if it has it; free() it. */
+char *required_review(const struct work *w);
+
+/* Gives the members' lines and the limits of WAL to a standby that others have made, and that has never been ours. */
+int work_admit_members_once(struct work *w);
+
+/* --- overrides.c */
+
+/* Whether overrides_renew() is due for the server at @conn. */
+bool overrides_are_stale(struct work *w, PGconn *conn);
+/* Overrides just what is needed now, and reloads the server unless @conn is NULL. */
+int overrides_renew(struct work *w, PGconn *conn);

@@ -204,5 +204,7 @@ int work_access(struct work *w)
         if (r < 0)
                 return r;
         TRY(renew_hba(w, conn));
+        if (overrides_are_stale(w, conn))
+                TRY(overrides_renew(w, conn));
         return look_after_rights(w, conn);
 }

@@ -234,6 +234,7 @@ int work_probe_server(struct work *w)
         if (r == 0) {
                 work_prove(w, PROOF_SETTINGS, check_settings(w, conn),
                            "the configuration files load, and their libraries exist");
+                w->found->has_stale_overrides = overrides_are_stale(w, conn);
                 r = work_list_pending_restart(w, conn);
         }
         if (r == 0)

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "actions/postgres/formats/formats.h"
@@ -14,11 +13,6 @@
 #include "actions/postgres/jobs/setup/setup.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
-
-enum {
-        SLOTS_KEEP_PART = 4, /* of the disk */
-        SLOTS_KEEP_MIN = 1024, /* MiB */
-};
 
 /* --- The role; each statement is one line, as a single-user server wants it */
 
@@ -60,88 +54,6 @@ static int run_sql_running(struct work *w, PGconn *conn, const char *sql)
         if (PQresultStatus(result) != PGRES_COMMAND_OK)
                 return work_fail(w, "cannot create the role: %s", PQresultErrorMessage(result));
         return 0;
-}
-
-/* --- Settings that the members share */
-
-static int write_shared_conf(struct work *w, const char *text)
-{
-        char path[PATH_SIZE];
-        int r;
-
-        work_path(w, WORK_SHARED_CONF, path);
-        r = file_write(path, text, 0600);
-        if (r < 0)
-                return work_fail_errno(w, r, "cannot write %s", path);
-        return 0;
-}
-
-#define WAL_KEPT "256MB"
-#define SHARED_HEAD "# Written by failoverd when the service was made; the same on all members.\n"
-
-/* What a slot that nobody reads may keep: a part of the disk, in MiB. */
-static unsigned long long slots_may_keep(const struct work *w)
-{
-        struct statvfs fs;
-        uint64_t part;
-
-        if (statvfs(w->settings->data_dir, &fs) < 0)
-                return SLOTS_KEEP_MIN;
-        part = (uint64_t)fs.f_blocks * fs.f_frsize / SLOTS_KEEP_PART / 1024 / 1024;
-        return part > SLOTS_KEEP_MIN ? part : SLOTS_KEEP_MIN;
-}
-
-/* What is right by default is left to postgresql.conf, where people write wal_level = logical. */
-static int write_new_conf(struct work *w)
-{
-        char text[1024];
-
-        snprintf(text, sizeof(text),
-                 SHARED_HEAD "wal_log_hints = on\n"
-                             "max_wal_senders = %zu\nmax_replication_slots = %zu\n"
-                             "password_encryption = 'scram-sha-256'\nwal_keep_size = " WAL_KEPT
-                             "\nmax_slot_wal_keep_size = %lluMB\n%s\n"
-                             /* A member that vanished holds up a shutdown no longer than that. */
-                             "wal_sender_timeout = 10s\nwal_receiver_timeout = 10s\n",
-                 work_senders_wanted(w), work_senders_wanted(w), slots_may_keep(w), w->settings->own->facts->crash_sync);
-        return write_shared_conf(w, text);
-}
-
-/* The one that a reload is enough for: pg_rewind must find a checkpoint from before the switch. */
-static int put_wal_keep(struct work *w, PGconn *conn, struct buffer *b)
-{
-        _cleanup_(freep)
-        char *value = NULL;
-        int r;
-
-        r = work_get_setting(w, conn, "wal_keep_size", &value);
-        if (r == 0 && strcmp(value, "0") == 0)
-                text_setting_put(b, "wal_keep_size", WAL_KEPT);
-        return r;
-}
-
-/*
- * Adds what is missing to our file, and its names to @ret_missing. What the file has from before
- * stays: it may be the reason why nothing is missing now.
- */
-static int write_missing_conf(struct work *w, PGconn *conn, char ret_missing[static TEXT_SIZE])
-{
-        _cleanup_(buffer_done)
-        struct buffer b = { 0 };
-        _cleanup_(freep)
-        char *before = NULL;
-        char path[PATH_SIZE];
-        int r;
-
-        work_path(w, WORK_SHARED_CONF, path);
-        buffer_put_text(&b, file_read(path, &before) == 0 ? before : SHARED_HEAD);
-        r = work_put_missing_settings(w, conn, &b, ret_missing);
-        if (r == 0)
-                r = put_wal_keep(w, conn, &b);
-        if (r < 0)
-                return r;
-        buffer_put_u8(&b, '\0');
-        return write_shared_conf(w, (const char *)b.bytes);
 }
 
 /* --- The two ways */
@@ -194,7 +106,7 @@ static int make_new(struct work *w)
         if (r == 0)
                 work_log("info", "creating the role %s", s->replication_user);
         if (r == 0)
-                r = write_new_conf(w);
+                r = required_write_new(w);
         if (r == 0)
                 r = configure(w, NULL);
         if (r == 0)
@@ -277,7 +189,7 @@ static int adopt_running(struct work *w, const char *sql)
                  w->settings->replication_user);
         r = work_connect_locally(w, NULL, NULL, &conn);
         if (r == 0)
-                r = write_missing_conf(w, conn, missing);
+                r = required_write_missing(w, conn, missing);
         if (r == 0)
                 r = find_listen(w, conn, missing);
         if (r == 0)
@@ -303,7 +215,7 @@ static int adopt_stopped(struct work *w, const char *sql)
         stood = file_exists(signal);
         r = file_remove(signal);
         if (r == 0)
-                r = write_missing_conf(w, NULL, missing);
+                r = required_write_missing(w, NULL, missing);
         if (r == 0)
                 r = configure(w, NULL);
         if (r == 0)
