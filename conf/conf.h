@@ -178,6 +178,7 @@ struct conf_postgres {
         char *listen;
         char *replication_user;
         char *passfile; /* "": none */
+        bool trust_members;
         unsigned sslmode; /* see type_sslmode */
         char *sslrootcert, *sslcert, *sslkey; /* "": libpq's default */
         char *stop_command; /* "": pg_ctl */

@@ -64,7 +64,7 @@ int agent_main(const struct database *d, int argc, char **argv)
                                 "%s accepts only --version: failoverd starts this program itself; "
                                 "see docs/agent-protocol.md\n",
                                 argv[0]);
-                return r;
+                _exit(r); /* as any job does, whose strings are never freed */
         }
         oom_spare(); /* we keep a deadline; what we start does not, see system/process.c */
         base = event_base_new();

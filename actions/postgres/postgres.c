@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "actions/agent/passwords.h"
+#include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/stages.h"
 #include "actions/postgres/tasks/tasks.h"
 #include "actions/postgres/titles.h"
@@ -119,6 +120,12 @@ static void begin(struct agent *a)
         /* A service that has had a master is ours to start, whichever agent has set it up. */
         if (a->epoch.highest > 0)
                 task_start(a, &starters_task);
+        if (a->epoch.highest > 0 && a->settings.passfile[0] == '\0' &&
+            !a->settings.own->trusts_members)
+                agent_log(a, "warning",
+                          PASSFILE_MISSING
+                          " as in replication-password.md, or trust_members = true",
+                          a->settings.replication_user);
         a->server->access.is_wanted = true; /* the agent before us may have wanted less */
 }
 

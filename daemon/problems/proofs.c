@@ -89,10 +89,11 @@ static void add_failure(const struct subject *s, enum proof_kind kind, const cha
                                       kinds[kind].failure, colon_before(text), text);
 
         if (kind == PROOF_CREDENTIALS && strstr(text, "pg_hba.conf"))
-                problem_advise(problem,
-                               "copy failoverd's block from pg_hba.conf on %s to the top of the "
-                               "master's pg_hba.conf, and reload PostgreSQL on the master",
-                               s->node);
+                problem_advise(
+                        problem,
+                        "run \"failoverctl preflight %s\" on each database node; it prints the "
+                        "command that restores failoverd's block in pg_hba.conf",
+                        s->service);
 }
 
 static bool is_up(const json_t *service, const json_t *node)

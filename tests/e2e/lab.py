@@ -41,6 +41,12 @@ def postgres_programs():
     return folder
 
 
+def trust_line(build):
+    """A lab's network is its own. Earlier versions trust it unasked, and refuse the option."""
+    with open(os.path.join(build, "failoverd"), "rb") as program:
+        return "    trust_members = true\n" if b"trust_members" in program.read() else ""
+
+
 def postgres_runs():
     for maps in glob.glob("/proc/[0-9]*/maps"):
         try:
@@ -415,8 +421,8 @@ service "%s" {
     port = %d
     socket_dir = "%s"
     user = "postgres"
-  }
-""" % (node.data_dir, self.version, self.bin, PORT, node.socket_dir)
+%s  }
+""" % (node.data_dir, self.version, self.bin, PORT, node.socket_dir, trust_line(node.build))
 
     def start(self):
         for node in self.nodes.values():

@@ -49,7 +49,7 @@ struct details {
         bool promoting; /* and becomes the primary now */
         bool to_target; /* a restored backup is started, and pauses at its recovery target */
         bool without_archive; /* a standby is started that asks no archive for WAL */
-        bool only_looks; /* whether WAL still waits for the archive; the command is not run */
+        bool only_looks; /* no archive_command is run, and no server started */
         usec_t since_renewal; /* of the hold */
         bool is_paused; /* the replay of a delayed standby is */
         bool ends_pause; /* if it is not, then not because the server was restarted */

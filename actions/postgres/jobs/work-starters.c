@@ -14,6 +14,7 @@
 #include "actions/agent/jobs/advice.h"
 #include "actions/postgres/formats/formats.h"
 #include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/config/config.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 
@@ -58,20 +59,6 @@ static void make_manual(struct work *w, const char *dir)
                          path);
 }
 
-static bool is_for(const char *config_file, const char *data_dir)
-{
-        _cleanup_(freep) char *text = NULL;
-        _cleanup_(freep) char *value = NULL;
-        _cleanup_(freep) char *real = NULL;
-        _cleanup_(freep) char *ours = realpath(data_dir, NULL);
-
-        if (file_read(config_file, &text) < 0)
-                return false;
-        value = text_setting_value(text, "data_directory");
-        real = value ? realpath(value, NULL) : NULL;
-        return real && ours && strcmp(real, ours) == 0;
-}
-
 /* Calls @on_found with the directory of each configuration below /etc/postgresql that is for this data directory. */
 static void find_clusters(struct work *w, void (*on_found)(struct work *w, const char *dir))
 {
@@ -83,7 +70,7 @@ static void find_clusters(struct work *w, void (*on_found)(struct work *w, const
         if (glob(pattern, 0, NULL, &found) != 0)
                 return;
         for (size_t i = 0; i < found.gl_pathc; i++)
-                if (is_for(found.gl_pathv[i], w->settings->data_dir))
+                if (outside_is_for(found.gl_pathv[i], w->settings))
                         on_found(w, dirname(found.gl_pathv[i]));
         globfree(&found);
 }

@@ -119,7 +119,7 @@ class Host:
         """By default, no time limit that can be configured is reached during a test."""
         self.ttl = ttl
         lease = f"ttl = {ttl}s" + (f" demote_hard = {LONG_DEMOTE_HARD}s" if ttl == LONG_TTL else "")
-        postgres = f'''postgres {{ data_dir = "{self.data}" version = {VERSION} port = 54329
+        postgres = f'''postgres {{ data_dir = "{self.data}" version = {VERSION} port = 54329 trust_members = true
                 health_interval = {health_interval} socket_dir = "{self.data.parent}" }}''' if database else ""
         address = f'vip {{ address = "{VIP}/24" }}' if vip else ""
         commands = "".join(f"handler h{i} {{ events = user  timeout = {handler_timeout}  command = '{command}' }}\n"

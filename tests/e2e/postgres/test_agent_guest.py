@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from agents import BIN, USER
+from agents import BIN, USER, VERSION, ask, missing
 from expect import run, wait_for
 from postgres.situations import own_folder
 
@@ -120,3 +120,79 @@ def test_settings_are_overridden_only_while_needed(w):
     agent.run("start", 1)
     assert [node.sql("SHOW " + name) for name in (
         "wal_level", "max_slot_wal_keep_size", "wal_retrieve_retry_interval")] == ["logical", limit, "100ms"]
+
+
+def findings(node, words, **hello):
+    return [line for line in ask(node, "preflight", **hello) if words in line["text"]]
+
+
+def methods(node):
+    return node.sql("SELECT DISTINCT auth_method FROM pg_hba_file_rules WHERE user_name = '{replicator}'")
+
+
+def test_trust_is_written_only_on_request(w):
+    node = w.nodes[0]
+    agent = node.start_agent(passfile=None)
+    error = agent.run("bootstrap", 1, method="initdb", ok=False)["error"]
+    assert "add passfile" in error and not os.path.exists(node.data)
+    assert missing(node, config=node.hello(passfile=None)["config"]) == [error]
+    make_database(node)
+    assert agent.run("bootstrap", 1, method="adopt", ok=False)["error"] == error
+    agent.send(node.hello(passfile=None, trust_members=True))
+    adopt(agent)
+    assert methods(node) == "trust"
+
+    agent.run("demote", 1, mode="fast")
+    agent.end()
+    agent = node.start_agent(passfile=None)  # as in a cluster that an earlier version has made
+    adopt(agent)
+    assert agent.logged("replicator has no password")
+    agent.send(node.hello())
+    wait_for("the stricter lines", lambda: methods(node) == "scram-sha-256", poll=0.1)
+
+
+def test_preflight_and_bootstrap_agree_on_the_files_of_debians_patroni(w):
+    def both_refuse(words):
+        error = agent.run("bootstrap", 1, method="adopt", ok=False)["error"]
+        assert words in error and "bootstrap would fail: " + error in missing(node)
+
+    def listed(verb):
+        (line,) = findings(node, "failoverd %s: " % verb)
+        return {setting.split()[0] for setting in line["text"].split(": ")[1].split(", ")}
+
+    node = w.nodes[0]
+    make_database(node)
+    node.etc = w.dir + "/etc"
+    folder = "%s/%d/main" % (node.etc, VERSION)
+    os.makedirs(folder)
+    os.rename(node.data + "/postgresql.conf", folder + "/postgresql.base.conf")
+    append(folder + "/postgresql.conf", "include 'postgresql.base.conf'")
+    start_by_hand(node, "-o", "--config_file=%s/postgresql.conf" % folder)
+    agent = node.start_agent()
+    both_refuse("set config_file")
+    append(folder + "/postgresql.base.conf", "data_directory = '%s'" % node.data)
+    both_refuse("cannot write in its directory")
+    shutil.chown(folder, USER)
+    assert not missing(node)
+    announced = listed("will override")
+    adopt(agent)
+    written = set(node.sql("SELECT name FROM pg_file_settings WHERE sourcefile !~ '/postgresql[.a-z]*$'").split())
+    assert "max_slot_wal_keep_size" in written and written == listed("overrides") and written <= announced
+
+
+def test_preflight_restores_the_block_and_foresees_a_refused_clone(w):
+    one, two = w.nodes
+    w.primary()
+    Path(one.data, "pg_hba.conf").write_text("local all all peer\n", encoding="ascii")
+    one.sql("SELECT pg_reload_conf()")
+    wait_for("the refusal", lambda: findings(two, "preflight on db1 shows", primary=one.member()), poll=0.1)
+    (advice,) = findings(one, "lacks failoverd's block")
+    run("sh", "-c", advice["run"], cwd="/")
+    wait_for("the login", lambda: not missing(two, primary=one.member()), poll=0.1)
+    assert methods(one) == "scram-sha-256" and not findings(one, "lacks failoverd's block")
+
+    make_database(two)
+    assert not missing(two, primary=one.member())
+    run(*two.inside(BIN + "/pg_resetwal", "-o", "9000000", two.data), cwd="/")  # as after long use
+    error = two.start_agent().run("clone", 1, primary=one.member(), ok=False)["error"]
+    assert missing(two, primary=one.member()) == ["a clone would fail: " + error]

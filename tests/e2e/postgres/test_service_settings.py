@@ -9,7 +9,7 @@ import pytest
 from earlier import build_of
 from expect import kill_pids, run, wait_for
 from harness.labs import shared_lab
-from lab import SERVICE
+from lab import SERVICE, trust_line
 from postgres.settingslab import OPTION, SettingsLab
 from synclab import service, wait_until_told
 
@@ -234,7 +234,7 @@ def test_a_member_of_an_earlier_version_gets_the_settings_after_its_upgrade(lab)
 
     primary, standby = lab.wait_whole()
     today = Path(standby.conf).read_text()
-    run_with(build_of("be3d06c"), today.replace(OPTION, ""))
+    run_with(build_of("be3d06c"), today.replace(OPTION, "").replace(trust_line(lab.build), ""))
     wait_until_told(primary, "No fault is known", "status")
     assert standby.name + ": not applied: upgrade failoverd" in load(lab, "work_mem = 5MB", exits=NOT_APPLIED)
     wait_until_told(primary, "may be of an earlier version", "status")

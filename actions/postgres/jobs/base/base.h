@@ -119,6 +119,11 @@ int work_renew_includes(struct work *w);
 /* Puts @lines in their place, if they are still there. */
 int work_replace_includes(struct work *w, const char *lines);
 
+/* Whether we could add our lines to postgresql.conf and pg_hba.conf. Returns 0, or fails the job. */
+int work_check_files(struct work *w);
+/* The lines that failoverd sets for every primary here; free() them. */
+char *work_plan_overrides(const struct work *w);
+
 /* Whether sslmode forbids plain connections between the members. */
 bool work_needs_tls(const struct settings *s);
 /* @text, a pg_hba.conf, with the lines that let the members connect; free() it. */
@@ -278,6 +283,12 @@ char *includes_read(const char *path);
  * it, or misread it because of how an editor has saved it. A file that everybody may read stays one that is ignored.
  */
 void passfile_prepare(struct settings *s);
+
+/* Fails a bootstrap that would add lines with "trust" to pg_hba.conf unasked. */
+int passfile_demand(struct work *w);
+
+#define PASSFILE_MISSING                                                                           \
+        "%s has no password: anyone who can connect from a member's address can copy the database; set passfile"
 
 /* Why libpq ignores the whole file, and what to type; or "". */
 void passfile_describe_flaw(const struct settings *s, char ret[static TEXT_SIZE]);

@@ -22,6 +22,12 @@ enum { SILENCE_SECONDS = 3, LOGIN_SECONDS = 15 };
 #define INCLUDES_NOTE "# Added by failoverd, and must stay last: later lines win."
 /* With the default of 5 s one promotion in twenty waits that long. */
 #define RETRY_LINE "wal_retrieve_retry_interval = '100ms'\n"
+#define STANDBY_LINES "recovery_target_timeline = 'latest'\nhot_standby = 'on'\n"
+#define NO_PRIMARY_LINES "primary_conninfo = ''\nprimary_slot_name = ''\n"
+#define NO_TARGET_LINES                                                               \
+        "recovery_target = ''\nrecovery_target_lsn = ''\nrecovery_target_name = ''\n" \
+        "recovery_target_time = ''\nrecovery_target_xid = ''\n"
+#define NO_ARCHIVE_LINE "restore_command = ''\n"
 #define CONF_STANDBY "standby.conf" /* in the state directory */
 
 enum {
@@ -323,8 +329,7 @@ static void put_upstream(struct work *w, struct buffer *b, const char *dir, cons
         char slot[SLOT_NAME_SIZE] = "", path[PATH_SIZE];
         bool leads = primary && primary->is_upstream;
 
-        text_setting_put(b, "recovery_target_timeline", "latest");
-        text_setting_put(b, "hot_standby", "on");
+        buffer_put_text(b, STANDBY_LINES);
         if (leads) {
                 text_setting_put(b, "wal_retrieve_retry_interval", "1s"); /* it may poll an archive for years */
                 text_setting_put(b, WORK_LEADER_SETTING, "on");
@@ -334,10 +339,10 @@ static void put_upstream(struct work *w, struct buffer *b, const char *dir, cons
         if (primary && (!leads || w->settings->own->upstream[0] != '\0')) {
                 put_primary_conninfo(w, b, primary, dbname);
                 (void)work_slot_on(w, primary, slot); /* or it streams without one */
+                text_setting_put(b, "primary_slot_name", slot);
         } else {
-                text_setting_put(b, "primary_conninfo", "");
+                buffer_put_text(b, NO_PRIMARY_LINES);
         }
-        text_setting_put(b, "primary_slot_name", slot);
         work_state_path(w, CONF_STANDBY, path);
         text_setting_put(b, "include_if_exists", path);
         work_state_path(w, WORK_LOGICAL_CONF, path);
@@ -369,9 +374,7 @@ static int write_standby_conf(struct work *w, enum archive_use archive)
         snprintf(text, sizeof(text),
                  WORK_FILE_HEAD ". Not in the data directory, because what is restored from a backup on\n"
                  "# another machine may need these settings.\n"
-                 "recovery_target = ''\nrecovery_target_lsn = ''\nrecovery_target_name = ''\n"
-                 "recovery_target_time = ''\nrecovery_target_xid = ''\n%s",
-                 archive == ARCHIVE_OFF ? "restore_command = ''\n" : "");
+                 NO_TARGET_LINES "%s", archive == ARCHIVE_OFF ? NO_ARCHIVE_LINE : "");
         work_state_path(w, CONF_STANDBY, path);
         return archive == ARCHIVE_AS_IT_WAS && file_exists(path) ? 0 : work_write_if_new(w, path, text);
 }
@@ -510,8 +513,8 @@ int work_write_replication_conf(struct work *w, const char *dir, const struct me
         buffer_put_u8(&b, '\0');
         tell_overridden(w, dir);
         r = write_standby_conf(w, archive);
-        if (r == 0)
-                r = work_write_if_new(w, work_state_file(w, WORK_RETRY_CONF), WORK_FILE_HEAD ".\n" RETRY_LINE);
+        if (r == 0 && work_write_if_new(w, work_state_file(w, WORK_RETRY_CONF), WORK_FILE_HEAD ".\n" RETRY_LINE) < 0)
+                w->error[0] = '\0'; /* a promotion may only be slower */
         if (r == 0)
                 r = work_write_if_new(w, path, (const char *)b.bytes);
         if (r == 0)
@@ -633,6 +636,43 @@ int work_renew_includes(struct work *w)
                 r = work_write_if_new(w, path, clean);
         }
         return r < 0 ? r : work_include_conf(w, w->settings->data_dir);
+}
+
+/* A file is replaced by a new one in its directory, unless it has @ours already. */
+static int check_file(struct work *w, const char *path, const char *ours)
+{
+        const char *dir = work_text("%.*s", (int)(strrchr(path, '/') - path), path);
+        _cleanup_(freep) char *text = NULL;
+
+        TRY(work_read(w, path, &text));
+        if (strstr(text, ours) || access(dir, W_OK) == 0)
+                return 0;
+        return work_fail_errno(w, -errno, "%s must be able to replace %s, but cannot write in its directory",
+                               w->settings->user, path);
+}
+
+int work_check_files(struct work *w)
+{
+        _cleanup_(freep) char *hba = NULL;
+        char conf[PATH_IN_DIR_SIZE];
+
+        path_of_conf(w, w->settings->data_dir, conf);
+        if (!file_exists(conf))
+                return work_fail(w, "%s does not exist: set config_file to the server's postgresql.conf", conf);
+        TRY(check_file(w, conf, WORK_REPLICATION_CONF));
+        TRY(work_check_conf(w));
+        TRY(work_get_setting(w, NULL, "hba_file", &hba));
+        return check_file(w, hba, HBA_BEGIN);
+}
+
+char *work_plan_overrides(const struct work *w)
+{
+        struct buffer b = { 0 };
+
+        put_place(&b, w, w->settings->data_dir);
+        buffer_put_text(&b, STANDBY_LINES NO_PRIMARY_LINES RETRY_LINE NO_TARGET_LINES NO_ARCHIVE_LINE);
+        buffer_put_u8(&b, '\0');
+        return (char *)b.bytes;
 }
 
 /* --- Who may connect */

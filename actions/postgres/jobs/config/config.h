@@ -47,6 +47,8 @@ int carried_take_from_primary(struct work *w, const char *dir);
 
 /* Sets config_file if it is not given, the data directory has none, and one below /etc/postgresql is for it. */
 void outside_find(const struct settings *s);
+/* Whether @config_file names our data directory. */
+bool outside_is_for(const char *config_file, const struct settings *s);
 
 /* --- rehearsal.c */
 

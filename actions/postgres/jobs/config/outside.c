@@ -5,19 +5,20 @@
 #include <string.h>
 
 #include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/jobs/config/config.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 
-static bool is_for(const char *path, const char *data_dir)
+/* Patroni moves Debian's postgresql.conf to a file that its own includes. */
+bool outside_is_for(const char *config_file, const struct settings *s)
 {
-        _cleanup_(freep) char *text = NULL;
-        _cleanup_(freep) char *value = NULL;
+        _cleanup_(freep) char *text = includes_read(config_file);
+        _cleanup_(freep) char *value = text_setting_value(text, "data_directory");
+        _cleanup_(freep) char *real = value ? realpath(value, NULL) : NULL;
+        _cleanup_(freep) char *ours = realpath(s->data_dir, NULL);
 
-        if (file_read(path, &text) < 0)
-                return false;
-        value = text_setting_value(text, "data_directory");
-        return value && strcmp(value, data_dir) == 0;
+        return real && ours ? strcmp(real, ours) == 0 : value && strcmp(value, s->data_dir) == 0;
 }
 
 void outside_find(const struct settings *s)
@@ -33,7 +34,7 @@ void outside_find(const struct settings *s)
                 return;
         for (size_t i = 0; i < found.gl_pathc && s->own->config_file[0] == '\0'; i++)
                 if (strlen(found.gl_pathv[i]) < PATH_MAX_GIVEN &&
-                    is_for(found.gl_pathv[i], s->data_dir))
+                    outside_is_for(found.gl_pathv[i], s))
                         snprintf(s->own->config_file, sizeof(s->own->config_file), "%s",
                                  found.gl_pathv[i]);
         s->own->config_is_found = s->own->config_file[0] != '\0';

@@ -69,6 +69,8 @@ static bool is_fresh(struct work *w)
 {
         bool fresh;
 
+        if (w->order.details->only_looks)
+                return controldata_may_be_untouched(&w->found->control);
         if (!controldata_may_be_untouched(&w->found->control) || work_finds_server(w))
                 return false;
         work_let_servers_in(w, w->settings->data_dir); /* a rejoin was cut off */
@@ -174,5 +176,7 @@ int work_check_clone(struct work *w)
         struct parts parts;
         struct outside o;
 
+        if (w->order.primary.is_upstream && !w->order.is_repair)
+                TRY(passfile_demand(w));
         return work_ready_to_clone(w, true, &s, &o, &parts);
 }

@@ -9,6 +9,7 @@
 #include "actions/postgres/formats/formats.h"
 #include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/jobs/config/config.h"
+#include "actions/postgres/jobs/rejoin/rejoin.h"
 #include "actions/postgres/jobs/setup/setup.h"
 #include "election/base/cleanup.h"
 
@@ -53,6 +54,10 @@ static void tell_failure(struct work *w, const struct member *m, enum refusal re
                             is_primary || m == settings_self(w->settings)
                                     ? ""
                                     : "if a server is running there, ");
+        else if (w->order.has_primary && strstr(w->error, "pg_hba.conf"))
+                advice_find(verdict, NULL,
+                            "%s; preflight on %s shows whether failoverd's block is missing there",
+                            w->error, m->name);
         else if (w->order.has_primary)
                 advice_find_failure(w, verdict, print_grants(w, command, sizeof(command)));
         else
@@ -84,6 +89,23 @@ static void tell_rights(struct work *w, const struct member *m, PGconn *there)
                             m->name);
 }
 
+/* Only for a node that needs one: a member or a standby is not asked for room for a second copy. */
+static void look_at_clone(struct work *w, const struct member *m)
+{
+        struct work dry = *w;
+        _cleanup_(source_done) struct source source = { 0 };
+        struct outside outside;
+        struct parts parts;
+
+        if (!w->order.has_primary || strcmp(m->name, w->order.primary.name) != 0 ||
+            work_has_file(w, WORK_REPLICATION_CONF) ||
+            (w->found->has_control && !controldata_was_primary(&w->found->control)))
+                return;
+        dry.order.details = &(const struct details){ .only_looks = true };
+        if (work_ready_to_clone(&dry, false, &source, &outside, &parts) < 0)
+                advice_find(VERDICT_MISSING, NULL, "a clone would fail: %s", dry.error);
+}
+
 void preflight_members(struct work *w, bool runs_here)
 {
         const struct settings *s = w->settings;
@@ -95,9 +117,11 @@ void preflight_members(struct work *w, bool runs_here)
 
                 if (!runs_here && strcmp(m->name, s->node) == 0)
                         continue;
-                if (log_in(w, m, &refusal, &there) < 0)
+                if (log_in(w, m, &refusal, &there) < 0) {
                         tell_failure(w, m, refusal);
-                else
-                        tell_rights(w, m, there);
+                        continue;
+                }
+                tell_rights(w, m, there);
+                look_at_clone(w, m);
         }
 }

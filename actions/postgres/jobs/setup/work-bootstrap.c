@@ -72,6 +72,23 @@ static int configure(struct work *w, PGconn *conn)
         return r < 0 ? r : work_write_hba(w, hba);
 }
 
+static int check_new(struct work *w)
+{
+        const struct settings *s = w->settings;
+        int r = dir_is_free(s->data_dir);
+
+        if (r < 0)
+                return work_fail_errno(w, r, "cannot inspect %s", s->data_dir);
+        if (r == 0)
+                return work_fail(w, "%s is not empty: use the existing database with --adopt", s->data_dir);
+        if (s->own->config_is_found) /* that of a cluster which was there */
+                w->settings->own->config_file[0] = '\0';
+        if (s->own->config_file[0] != '\0')
+                return work_fail(w, "config_file cannot be set for a new database, "
+                                    "which keeps its configuration in the data directory");
+        return 0;
+}
+
 static int make_new(struct work *w)
 {
         const struct settings *s = w->settings;
@@ -88,18 +105,8 @@ static int make_new(struct work *w)
                                      NULL };
         _cleanup_(freep)
         char *sql = NULL;
-        int r = dir_is_free(s->data_dir);
+        int r = work_make_role_sql(w, &sql);
 
-        if (r < 0)
-                return work_fail_errno(w, r, "cannot inspect %s", s->data_dir);
-        if (r == 0)
-                return work_fail(w, "%s is not empty: use the existing database with --adopt", s->data_dir);
-        if (s->own->config_is_found) /* that of a cluster which was there */
-                w->settings->own->config_file[0] = '\0';
-        if (s->own->config_file[0] != '\0')
-                return work_fail(w, "config_file cannot be set for a new database, "
-                                    "which keeps its configuration in the data directory");
-        r = work_make_role_sql(w, &sql);
         work_log("info", "creating a new database in %s", s->data_dir);
         if (r == 0)
                 r = work_run(w, "initdb", args, NULL, NULL);
@@ -145,7 +152,7 @@ static int adopt_standby(struct work *w)
 }
 
 /* A server that listens on this machine alone cannot be copied. */
-static int find_listen(struct work *w, PGconn *conn, char ret_missing[static TEXT_SIZE])
+int bootstrap_find_listen(struct work *w, PGconn *conn, char ret_missing[static TEXT_SIZE])
 {
         static const char *const alone[] = { "", "localhost", "127.0.0.1", "::1" };
         size_t n = strlen(ret_missing);
@@ -191,7 +198,7 @@ static int adopt_running(struct work *w, const char *sql)
         if (r == 0)
                 r = required_write_missing(w, conn, missing);
         if (r == 0)
-                r = find_listen(w, conn, missing);
+                r = bootstrap_find_listen(w, conn, missing);
         if (r == 0)
                 r = configure(w, conn);
         if (r == 0)
@@ -229,22 +236,27 @@ static int adopt_stopped(struct work *w, const char *sql)
         return work_after_close(w);
 }
 
+int bootstrap_check(struct work *w, bool adopts)
+{
+        if (!adopts)
+                return check_new(w);
+        TRY(check_adoptable(w));
+        /* A member's files have our lines, and may name the data directory of another node. */
+        return work_has_file(w, WORK_REPLICATION_CONF) ? 0 : work_check_files(w);
+}
+
 int work_bootstrap(struct work *w)
 {
         _cleanup_(freep)
         char *sql = NULL;
-        int r;
 
+        TRY(bootstrap_check(w, w->order.details->adopt));
+        if (w->order.details->adopt && !controldata_was_primary(&w->found->control))
+                return adopt_standby(w);
+        TRY(passfile_demand(w));
         if (!w->order.details->adopt)
                 return make_new(w);
-        r = check_adoptable(w);
-        if (r == 0 && !controldata_was_primary(&w->found->control))
-                return adopt_standby(w);
-        if (r == 0)
-                r = work_renew_includes(w);
-        if (r == 0)
-                r = work_make_role_sql(w, &sql);
-        if (r < 0)
-                return r;
+        TRY(work_renew_includes(w));
+        TRY(work_make_role_sql(w, &sql));
         return w->order.details->running ? adopt_running(w, sql) : adopt_stopped(w, sql);
 }

@@ -41,14 +41,10 @@ static void look_at_password(struct work *w)
         const struct settings *s = w->settings;
         _cleanup_(freep) char *sql = NULL;
 
-        if (work_make_role_sql(w, &sql) < 0)
+        if (work_make_role_sql(w, &sql) < 0 || (!w->order.has_primary && passfile_demand(w) < 0))
                 advice_find_failure(w, VERDICT_MISSING, NULL);
         else if (s->passfile[0] == '\0')
-                advice_find(
-                        VERDICT_WARNING, NULL,
-                        "%s has no password: "
-                        "anyone who can connect from a member's address can copy the database; set passfile",
-                        s->replication_user);
+                advice_find(VERDICT_WARNING, NULL, PASSFILE_MISSING, s->replication_user);
         else
                 advice_find(VERDICT_OK, NULL, "%s has the password of %s for every member",
                             s->passfile, s->replication_user);
@@ -62,7 +58,9 @@ static void look_at_settings(struct work *w, PGconn *conn)
         const char *service = w->settings->service;
         char missing[TEXT_SIZE], command[COMMAND_SIZE];
 
-        if (work_list_missing_settings(w, conn, missing) < 0) {
+        if (preflight_hba(w, conn) < 0 || preflight_overrides(w, conn) < 0 ||
+            work_list_missing_settings(w, conn, missing) < 0 ||
+            (conn && bootstrap_find_listen(w, conn, missing) < 0)) {
                 advice_find_failure(w, VERDICT_MISSING, NULL);
                 return;
         }
@@ -142,6 +140,10 @@ static bool look_at_server(struct work *w)
                 advice_find_failure(w, VERDICT_MISSING, NULL);
                 return false;
         }
+        /* A node without a database may be meant for a clone, which is less demanding. */
+        if (!w->order.has_primary && bootstrap_check(w, !w->found->absent) < 0)
+                advice_find(w->found->absent ? VERDICT_WARNING : VERDICT_MISSING, NULL,
+                            "bootstrap would fail: %s", w->error);
         if (w->found->absent) {
                 advice_find(VERDICT_OK, NULL,
                             "%s has no database yet: bootstrap or clone creates one",
