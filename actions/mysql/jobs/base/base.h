@@ -96,6 +96,8 @@ int events_disable(struct work *w, MYSQL *m);
  * nobody yet.
  */
 
+#define IDENTITY_NOTE "failoverd.service" /* in the data directory of a member */
+
 /*
  * A copy replaces only data of the same service, and a database that has no tables but the server's own. @there is the
  * primary that is to be copied. Returns 0, or fails the job.

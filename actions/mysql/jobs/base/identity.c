@@ -10,15 +10,13 @@
 #include "system/files.h"
 #include "system/io.h"
 
-#define NOTE "failoverd.service"
-
 int identity_note(struct work *w, MYSQL *m, const char *dir)
 {
         char path[PATH_SIZE + 64], id[NAME_SIZE];
         _cleanup_(freep) char *noted = NULL;
 
         TRY(replica_get_system_id(w, m, id));
-        snprintf(path, sizeof(path), "%s/" NOTE, dir);
+        snprintf(path, sizeof(path), "%s/" IDENTITY_NOTE, dir);
         if (file_read(path, &noted) == 0 && strcmp(noted, id) == 0)
                 return 0;
         return work_write(w, path, id);
@@ -34,7 +32,7 @@ static void find(struct work *w, char ret[static NAME_SIZE])
         if (sql_connect_here(w, &here) == 0 && replica_get_system_id(w, here, ret) == 0)
                 return;
         w->error[0] = '\0';
-        if (file_read(work_file(w, NOTE), &noted) == 0)
+        if (file_read(work_file(w, IDENTITY_NOTE), &noted) == 0)
                 snprintf(ret, NAME_SIZE, "%s", noted);
 }
 

@@ -139,3 +139,8 @@ int transfer_receive(const struct transfer *t, struct transfer_part *ret);
  */
 int clone_receive(struct work *w, MYSQL *there, const char *dir,
                   char ret_before[static GTID_TEXT_SIZE]);
+
+/* --- work-clone.c */
+
+/* Whether a copy of order.primary, which @there leads to, may replace what is here. Changes nothing. */
+int clone_check(struct work *w, MYSQL *there);

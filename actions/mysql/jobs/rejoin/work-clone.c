@@ -108,6 +108,12 @@ static int check_programs(struct work *w, MYSQL *there)
         return o.unclonable[0] != '\0' ? work_fail(w, "%s", o.unclonable) : 0;
 }
 
+int clone_check(struct work *w, MYSQL *there)
+{
+        TRY(check_programs(w, there));
+        return identity_check(w, there);
+}
+
 /* One that was cut off on its last way. */
 static int end_earlier(struct work *w, const struct place *p)
 {
@@ -141,9 +147,7 @@ int work_copy(struct work *w)
         if (r == 0)
                 r = sql_connect_member(w, &w->order.primary, &there);
         if (r == 0)
-                r = check_programs(w, there);
-        if (r == 0)
-                r = identity_check(w, there);
+                r = clone_check(w, there);
         aside_open(w);
         if (r == 0)
                 r = place_clear(w, &p);

@@ -10,7 +10,9 @@
 
 #include "actions/agent/jobs/advice.h"
 #include "actions/mysql/jobs/base/base.h"
+#include "actions/mysql/jobs/rejoin/rejoin.h"
 #include "election/base/cleanup.h"
+#include "system/files.h"
 
 #define SHOW_POLICY "SHOW GLOBAL VARIABLES LIKE '%s%%'"
 
@@ -102,6 +104,16 @@ static void tell_monitor_rights(struct work *w, const struct member *m, MYSQL *t
                             w->settings->replication_user, m->name, missing);
 }
 
+/* A standby needs none now, and may run a newer version during an upgrade. */
+static void look_at_clone(struct work *w, const struct member *m, MYSQL *there)
+{
+        if (!w->order.has_primary || strcmp(m->name, w->order.primary.name) != 0 ||
+            m == settings_self(w->settings) || clone_check(w, there) == 0)
+                return;
+        advice_find(file_exists(work_file(w, IDENTITY_NOTE)) ? VERDICT_WARNING : VERDICT_MISSING,
+                    NULL, "a clone would fail: %s", w->error);
+}
+
 /* MySQL's come along when a data directory is copied as files. */
 static void compare_uuids(const struct settings *s, char (*uuids)[ID_SIZE])
 {
@@ -151,6 +163,7 @@ void preflight_members(struct work *w, const struct dialect *d, bool runs_here)
                 tell_tls(w, m, there);
                 tell_rights(w, m, there);
                 tell_monitor_rights(w, m, there);
+                look_at_clone(w, m, there);
                 if (sql_get(w, there, "SELECT @@global.server_id", ids[i], sizeof(ids[i])) < 0 ||
                     sql_get(w, there, "SELECT @@global.server_uuid", uuids[i], sizeof(uuids[i])) <
                             0)

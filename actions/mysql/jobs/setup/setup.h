@@ -19,3 +19,9 @@ void preflight_members(struct work *w, const struct dialect *d, bool runs_here);
 
 /* Tells whether that will work. @runs: there is a server to try it with. */
 void admin_port_preflight(struct work *w, const struct options *o, bool runs);
+
+/* --- work-bootstrap.c: What it checks before it changes anything. preflight runs the same. */
+
+int bootstrap_check_new(struct work *w);
+/* Sets found->needs_restart if a restart would help. */
+int bootstrap_check_running(struct work *w, MYSQL *m);

@@ -8,6 +8,7 @@
 #include "actions/mysql/jobs/data/data.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "actions/mysql/jobs/rejoin/rejoin.h"
+#include "actions/mysql/jobs/setup/setup.h"
 #include "election/base/cleanup.h"
 #include "election/base/status/conditions.h"
 #include "system/files.h"
@@ -117,13 +118,19 @@ int work_settle(struct work *w)
 
 /* --- The first master */
 
+int bootstrap_check_new(struct work *w)
+{
+        if (dir_is_free(w->settings->data_dir) == 1)
+                return 0;
+        return work_fail(w, "%s is not empty: use its database with --adopt",
+                         w->settings->data_dir);
+}
+
 int work_create(struct work *w)
 {
         const struct dialect *d;
 
-        if (dir_is_free(w->settings->data_dir) != 1)
-                return work_fail(w, "%s is not empty: use its database with --adopt",
-                                 w->settings->data_dir);
+        TRY(bootstrap_check_new(w));
         TRY(options_find_dialect(w, &d));
         return d->family == FAMILY_MYSQL ? create_mysql(w) : create_mariadb(w);
 }
@@ -143,7 +150,7 @@ static int make_tables(struct work *w, MYSQL *m)
                                (unsigned long long)id);
 }
 
-static int check_running(struct work *w, MYSQL *m)
+int bootstrap_check_running(struct work *w, MYSQL *m)
 {
         char is_good[8];
 
@@ -151,11 +158,11 @@ static int check_running(struct work *w, MYSQL *m)
         if (strcmp(is_good, "1") == 0)
                 return 0;
         w->found->needs_restart = true;
-        if (w->order.details->may_restart)
+        if (w->order.details && w->order.details->may_restart)
                 return 0;
         return work_fail(
                 w,
-                "the server must be restarted to apply its option files; repeat with --adopt --restart");
+                "the server must be restarted to apply its option files; run failoverctl bootstrap with --adopt --restart");
 }
 
 int work_bootstrap(struct work *w)
@@ -166,7 +173,7 @@ int work_bootstrap(struct work *w)
         TRY(options_check(w));
         TRY(log_name_check(w));
         TRY(sql_connect_here(w, &m));
-        TRY(check_running(w, m));
+        TRY(bootstrap_check_running(w, m));
         if (w->found->needs_restart)
                 return 0;
         TRY(server_id_settle(w, m, NULL));

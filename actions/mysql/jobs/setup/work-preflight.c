@@ -121,9 +121,8 @@ static void look_at_options(struct work *w, const struct dialect *d, struct opti
                 return;
         }
         snprintf(command, sizeof(command), "cp " EXAMPLES "%s %s", d->example, d->example_place);
-        if (ret->missing)
-                advice_find(VERDICT_MISSING, command, "%s is missing in the server's option files",
-                            ret->missing);
+        if (options_check(w) < 0)
+                advice_find_failure(w, VERDICT_MISSING, command);
         else
                 advice_find(
                         VERDICT_OK, NULL,
@@ -204,14 +203,9 @@ static void look_at_hazard(struct work *w, MYSQL *m,
 
 static void look_at_running(struct work *w, MYSQL *m, bool runs_events)
 {
-        char is_fit[8];
-
-        if (sql_get(w, m, sql_dialect(m)->is_fit_sql, is_fit, sizeof(is_fit)) < 0)
-                advice_find_failure(w, VERDICT_MISSING, NULL);
-        else if (strcmp(is_fit, "1") != 0)
-                advice_find(VERDICT_WARNING, NULL,
-                            "the server must be restarted to apply its option files: "
-                            "run failoverctl bootstrap --adopt --restart");
+        if (bootstrap_check_running(w, m) < 0)
+                advice_find_failure(w, w->found->needs_restart ? VERDICT_WARNING : VERDICT_MISSING,
+                                    NULL);
         look_at_log_age(w, m);
         look_at_channel(w, m);
         look_at_hazard(w, m, hazards_describe_accounts);
@@ -278,6 +272,9 @@ int work_preflight(struct work *w)
         look_at_options(w, d, &o);
         if (log_name_check(w) < 0)
                 advice_find_failure(w, VERDICT_MISSING, NULL);
+        if (!w->order.has_primary && !file_exists(work_file(w, "mysql")) &&
+            bootstrap_check_new(w) < 0)
+                advice_find(VERDICT_WARNING, NULL, "bootstrap --initdb would fail: %s", w->error);
         advice_look_at_data_dir(w);
         advice_look_at_room(w);
         look_at_tables(w, d);
