@@ -124,6 +124,9 @@ int work_check_files(struct work *w);
 /* The lines that failoverd sets for every primary here; free() them. */
 char *work_plan_overrides(const struct work *w);
 
+/* Fails a bootstrap that would add lines with "trust" to pg_hba.conf unasked. */
+int work_demand_passfile(struct work *w);
+
 /* Whether sslmode forbids plain connections between the members. */
 bool work_needs_tls(const struct settings *s);
 /* @text, a pg_hba.conf, with the lines that let the members connect; free() it. */
@@ -283,9 +286,6 @@ char *includes_read(const char *path);
  * it, or misread it because of how an editor has saved it. A file that everybody may read stays one that is ignored.
  */
 void passfile_prepare(struct settings *s);
-
-/* Fails a bootstrap that would add lines with "trust" to pg_hba.conf unasked. */
-int passfile_demand(struct work *w);
 
 #define PASSFILE_MISSING                                                                           \
         "%s has no password: anyone who can connect from a member's address can copy the database; set passfile"

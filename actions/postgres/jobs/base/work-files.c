@@ -677,6 +677,25 @@ char *work_plan_overrides(const struct work *w)
 
 /* --- Who may connect */
 
+int work_demand_passfile(struct work *w)
+{
+        const struct settings *s = w->settings;
+        _cleanup_(freep) char *path = NULL;
+        _cleanup_(freep) char *hba = NULL;
+
+        if (s->passfile[0] != '\0' || s->own->trusts_members)
+                return 0;
+        /* A cluster that has our lines is being restored, and they never become less strict. */
+        if (work_has_file(w, "PG_VERSION") && work_get_setting(w, NULL, "hba_file", &path) == 0 &&
+            file_read(path, &hba) == 0 && strstr(hba, HBA_BEGIN))
+                return 0;
+        return work_fail(
+                w,
+                "%s needs a password: add passfile = \"FILE\" (with the line *:*:*:%s:PASSWORD) to each "
+                "node's postgres block and reload, or trust_members = true to do without",
+                s->replication_user, s->replication_user);
+}
+
 bool work_needs_tls(const struct settings *s)
 {
         const char *mode = s->own->tls.mode;

@@ -41,7 +41,8 @@ static void look_at_password(struct work *w)
         const struct settings *s = w->settings;
         _cleanup_(freep) char *sql = NULL;
 
-        if (work_make_role_sql(w, &sql) < 0 || (!w->order.has_primary && passfile_demand(w) < 0))
+        if (work_make_role_sql(w, &sql) < 0 ||
+            (!w->order.has_primary && work_demand_passfile(w) < 0))
                 advice_find_failure(w, VERDICT_MISSING, NULL);
         else if (s->passfile[0] == '\0')
                 advice_find(VERDICT_WARNING, NULL, PASSFILE_MISSING, s->replication_user);

@@ -1,0 +1,110 @@
+/* Notes the environment of a server that others have started. */
+#include <fcntl.h>
+#include <string.h>
+
+#include "actions/agent/agent.h"
+#include "actions/agent/jobs/environment.h"
+#include "system/files.h"
+#include "system/io.h"
+
+static void put_line(struct buffer *b, const char *assignment)
+{
+        size_t n = strcspn(assignment, "=") + 1;
+
+        buffer_put(b, assignment, n);
+        buffer_put_u8(b, '\'');
+        for (const char *s = assignment + n; *s; s++) {
+                if (strchr("'\\", *s))
+                        buffer_put_u8(b, '\\');
+                buffer_put(b, s, 1);
+        }
+        buffer_put_text(b, "'\n");
+}
+
+/* /proc hides the environment of a server to which its unit has given capabilities. */
+static int ask_unit(struct work *w, struct environment *e)
+{
+        const char *args[] = { "show", "--value", "-pEnvironment,EnvironmentFiles", NULL, NULL };
+        _cleanup_(freep) char *groups = NULL;
+        _cleanup_(freep) char *shown = NULL;
+        char *end;
+
+        TRY(work_read(w, work_text("/proc/%d/cgroup", (int)w->order.server), &groups));
+        end = strstr(groups, ".service\n");
+        if (!end || strstr(groups, "/failoverd.service\n"))
+                return 0;
+        end[strlen(".service")] = '\0';
+        args[3] = strrchr(groups, '/') + 1;
+        TRY(work_run_path(w, "/bin/systemctl", args, NULL, &shown));
+        environment_add_unit(e, shown);
+        return 0;
+}
+
+static int read_server(struct work *w, struct environment *e)
+{
+        const char *path = work_text("/proc/%d/environ", (int)w->order.server);
+        _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC);
+        _cleanup_(buffer_done) struct buffer b = { 0 };
+
+        if (fd < 0 || read_all(fd, FILE_SIZE_MAX, &b) < 0)
+                return ask_unit(w, e);
+        buffer_put_u8(&b, '\0');
+        for (size_t i = 0; i < b.n; i += strlen((const char *)b.bytes + i) + 1)
+                environment_add(e, (const char *)b.bytes + i);
+        return 0;
+}
+
+/* Once the service has begun, the file is the administrator's: a start from a shell must not replace it. */
+static int note(struct work *w)
+{
+        const char *path = work_state_file(w, ENVIRONMENT_NOTED);
+        _cleanup_(environment_done) struct environment has = { 0 };
+        _cleanup_(environment_done) struct environment gets = { 0 };
+        _cleanup_(buffer_done) struct buffer text = { 0 };
+
+        if (w->order.epoch > 0 && file_exists(path))
+                return 0;
+        TRY(read_server(w, &has));
+        if (has.n == 0 || environment_find(&has, ENVIRONMENT_OURS) < has.n)
+                return 0;
+        environment_compose(&gets, w, NULL);
+        for (size_t i = 0; i < has.n; i++) {
+                size_t at = environment_find(&gets, has.list[i]);
+
+                if (at == gets.n || strcmp(gets.list[at], has.list[i]) != 0)
+                        put_line(&text, has.list[i]);
+        }
+        buffer_put_u8(&text, '\0');
+        TRY(work_write(w, path, (const char *)text.bytes));
+        work_log("info", "saved the server's environment in %s", path);
+        return 0;
+}
+
+static bool is_due(const struct agent *a)
+{
+        return a->locked && a->watch.state == WATCH_ALIVE && !a->watch.foreign &&
+               a->watch.pid != a->watch.pid_noted;
+}
+
+static void prepare(struct agent *a, struct work_order *order, struct details *details)
+{
+        (void)details;
+        order->server = a->watch.pid;
+        a->watch.pid_noted = a->watch.pid;
+}
+
+static void on_done(struct agent *a, struct task *t, const struct work_result *result)
+{
+        (void)t;
+        if (!result->ok && a->watch.pid == a->watch.pid_noted)
+                agent_log(a, "warning", "cannot save the server's environment: %s", result->error);
+}
+
+const struct task_kind environment_task = {
+        .job = note,
+        .limit = 60 * USEC_PER_SEC,
+        .outlives_server = true,
+        .is_due = is_due,
+        .prepare = prepare,
+        .on_done = on_done,
+};
