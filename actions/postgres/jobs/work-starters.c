@@ -111,8 +111,9 @@ static void name_unit(struct work *w, const char *dir)
 
 int work_find_unit(struct work *w)
 {
-        if (is_ours(w))
-                find_clusters(w, name_unit);
+        if (!is_ours(w))
+                return -ENOENT;
+        find_clusters(w, name_unit);
         return 0;
 }
 

@@ -12,6 +12,8 @@
 #include "actions/postgres/server.h"
 #include "actions/postgres/tasks/tasks.h"
 
+#define LOOK_AGAIN (2 * USEC_PER_SEC) /* while the database is not ours */
+
 /* In a file system in memory, so that the loop may write there. */
 static void mark(const struct agent *a, bool runs)
 {
@@ -34,15 +36,25 @@ static void mark(const struct agent *a, bool runs)
 
 static void on_found(struct agent *a, struct task *t, const struct work_result *result)
 {
-        (void)t;
+        if (!result->ok)
+                t->again = instant_after(clock_now(), LOOK_AGAIN);
         snprintf(a->server->unit.name, sizeof(a->server->unit.name), "%s", result->found->unit);
         mark(a, a->watch.state != WATCH_NONE);
 }
 
+/* A server can become ours while it runs. */
+static bool is_due(const struct agent *a)
+{
+        return a->locked && a->server->unit.name[0] == '\0' && a->watch.state == WATCH_ALIVE &&
+               a->epoch.highest > 0 && !a->step;
+}
+
 const struct task_kind unit_task = {
         .job = work_find_unit,
+        .interval = 3600 * USEC_PER_SEC,
         .limit = 30 * USEC_PER_SEC,
         .outlives_server = true,
+        .is_due = is_due,
         .on_done = on_found,
 };
 

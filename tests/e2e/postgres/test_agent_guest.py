@@ -176,6 +176,7 @@ def test_preflight_and_bootstrap_agree_on_the_files_of_debians_patroni(w):
     assert not missing(node)
     announced = listed("will override")
     adopt(agent)
+    wait_for("the marker for Debian's units", Path(w.dir, "%d-main.use-failoverctl-restart" % VERSION).exists)
     written = set(node.sql("SELECT name FROM pg_file_settings WHERE sourcefile !~ '/postgresql[.a-z]*$'").split())
     assert "max_slot_wal_keep_size" in written and written == listed("overrides") and written <= announced
 
