@@ -87,6 +87,7 @@ def test_a_setting_is_tested_by_a_real_start(w):
     assert refusal() == ""
     Path(node.data, "server.key").write_text("no key\n", encoding="ascii")
     assert "could not load private key" in refusal()
+    node.sql("SELECT pg_reload_conf()")
     wait_for("the probe", lambda: "could not load private key" in str(agent.status()), poll=0.1)
     if Path("/proc/sys/vm/nr_hugepages").read_text() == "0\n":
         append(node.data + "/postgresql.conf", "ssl = off\nhuge_pages = on")
