@@ -224,7 +224,12 @@ def test_members_verify_each_other_and_plain_connections_stay_rejected(w):
 def test_a_rewind_uses_the_certificates(w):
     tls = pair_with_certificates(w)
     one, two = w.nodes
-    one.agent.send(one.hello(**tls))
+    # The rewind moves all of these: a file, one in a directory, a link, and the target of a link.
+    subprocess.run(one.inside("sh", "-ec", 'mkdir tls; cp -p "$0" tls/key; cp "$1" ca; ln -s "$1" cert; cp -p "$2" pw;'
+                              ' ln -s "$PWD/pw" "$2.link"', tls["sslkey"], tls["sslcert"], w.passfile),
+                   cwd=one.data, check=True)
+    tls.update(sslkey=one.data + "/tls/key", sslrootcert=one.data + "/ca", sslcert=one.data + "/cert")
+    one.agent.send(one.hello(passfile=w.passfile + ".link", **tls))
     w.caught_up(one, two)
     two.agent.run("freeze", 1)
     one.sql("INSERT INTO t VALUES (1)")

@@ -1,6 +1,7 @@
 /* Which entries of a data directory belong to the node, and where they wait during a rewind. */
 #include <errno.h>
 #include <fnmatch.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -39,6 +40,10 @@ static void list_named(const struct work *w, bool with_settings, struct buffer *
         char *rest = conf, *line;
 
         buffer_put_text(ret, "/log/server.crt/server.key/");
+        put_entry(w, ret, w->settings->passfile);
+        put_entry(w, ret, w->settings->own->tls.rootcert);
+        put_entry(w, ret, w->settings->own->tls.cert);
+        put_entry(w, ret, w->settings->own->tls.key);
         for (size_t i = 0; with_settings && i < sizeof(settings) / sizeof(settings[0]); i++) {
                 _cleanup_(freep) char *path = carried_find(w, w->settings->data_dir, settings[i]);
 
@@ -88,7 +93,38 @@ static const char *find_shelter(const struct work *w, const struct place *p)
         return p->stays ? work_state_file(w, "own-files") : work_text("%s.own-files", p->data);
 }
 
-int own_files_shelter(struct work *w)
+/* Links are resolved first, because they may break on the move. Of two equal keywords, the later one counts. */
+static const char *move_out(struct work *w, const char *data, const char *shelter)
+{
+        static const char *const keywords[] = { "passfile", "sslrootcert", "sslcert", "sslkey",
+                                                "sslcrl" };
+        enum { KEYWORDS = sizeof(keywords) / sizeof(keywords[0]) };
+        _cleanup_(freep) char *conninfo = work_conninfo_for_program(
+                w, w->settings->own->primary_dbname);
+        PQconninfoOption *options = PQconninfoParse(conninfo, NULL);
+        _cleanup_(buffer_done) struct buffer b = { 0 };
+        char *paths[KEYWORDS] = { 0 };
+
+        for (const PQconninfoOption *o = options; o && o->keyword; o++)
+                for (size_t i = 0; i < KEYWORDS; i++)
+                        if (o->val && !paths[i] && strcmp(o->keyword, keywords[i]) == 0)
+                                paths[i] = realpath(o->val, NULL);
+        PQconninfoFree(options);
+        save(w, true, shelter, tree_move);
+        buffer_put_text(&b, conninfo);
+        for (size_t i = 0; i < KEYWORDS; i++) {
+                const char *path = paths[i];
+
+                if (path && !file_exists(path) && strncmp(path, data, strlen(data)) == 0)
+                        path = work_text("%s%s", shelter, path + strlen(data));
+                if (path)
+                        text_conninfo_put(&b, keywords[i], path);
+                free(paths[i]);
+        }
+        return work_text("%.*s", (int)b.n, (const char *)b.bytes);
+}
+
+int own_files_shelter(struct work *w, const char **ret_conninfo)
 {
         const char *shelter;
         struct place p;
@@ -99,7 +135,7 @@ int own_files_shelter(struct work *w)
         r = mkdir(shelter, 0700) < 0 ? -errno : file_sync_parent(shelter);
         if (r < 0)
                 return work_fail_errno(w, r, "cannot create %s", shelter);
-        save(w, true, shelter, tree_move);
+        *ret_conninfo = move_out(w, p.data, shelter);
         return 0;
 }
 

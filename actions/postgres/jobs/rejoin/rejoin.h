@@ -10,8 +10,8 @@
 
 /* --- own-files.c: A node's logs, certificates and settings, where they are in the data directory. */
 
-/* Moves them out of the reach of pg_rewind. */
-int own_files_shelter(struct work *w);
+/* Moves them out of the reach of pg_rewind. @ret_conninfo logs in at the primary meanwhile. */
+int own_files_shelter(struct work *w, const char **ret_conninfo);
 
 /* Moves back whatever is sheltered, also after an interruption of either function. */
 int own_files_return(struct work *w);

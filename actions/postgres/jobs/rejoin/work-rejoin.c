@@ -70,11 +70,9 @@ static bool is_hopeless(const char *output)
  * Tells in @ret whether there is something to rewind. -EBADMSG: the directory is of no use now; -ENODATA: it is as it
  * was, and no rewind can help.
  */
-static int run_rewind(struct work *w, bool dry_run, bool *ret)
+static int run_rewind(struct work *w, const char *conninfo, bool dry_run, bool *ret)
 {
         const struct settings *s = w->settings;
-        _cleanup_(freep)
-        char *conninfo = work_conninfo_for_program(w, w->settings->own->primary_dbname);
         char target[PATH_SIZE + 32], config[PATH_SIZE + 32];
         _cleanup_(freep)
         char *output = NULL;
@@ -102,12 +100,20 @@ static int run_rewind(struct work *w, bool dry_run, bool *ret)
         return r;
 }
 
+static int run_dry_rewind(struct work *w, bool *ret)
+{
+        _cleanup_(freep) char *conninfo = work_conninfo_for_program(w, w->settings->own->primary_dbname);
+
+        return run_rewind(w, conninfo, true, ret);
+}
+
 /*
  * A rewind that was cut off leaves old and new pages side by side, which no server may ever start
  * on, whoever starts it. The mark is there from before the first change until the last one.
  */
 static int rewind_marked(struct work *w, bool *ret)
 {
+        const char *conninfo = NULL;
         char mark[PATH_SIZE];
         int r;
 
@@ -118,9 +124,9 @@ static int rewind_marked(struct work *w, bool *ret)
         r = file_touch(mark);
         if (r < 0)
                 return work_fail_errno(w, r, "cannot write %s", mark);
-        r = own_files_shelter(w);
+        r = own_files_shelter(w, &conninfo);
         if (r == 0)
-                r = run_rewind(w, false, ret);
+                r = run_rewind(w, conninfo, false, ret);
         TRY(own_files_return(w));
         if (r == -EBADMSG)
                 return r;
@@ -195,7 +201,7 @@ static int rewind_server(struct work *w, void *userdata)
                 return work_fail_errno(w, r, "cannot copy %s", control);
         work_log("info", "rewinding to %s", w->order.primary.name);
         /* After a switchover, no files are moved, and a power failure costs no clone. */
-        r = is_history ? run_rewind(w, true, &rewound) : 0;
+        r = is_history ? run_dry_rewind(w, &rewound) : 0;
         if (r == 0 && rewound)
                 r = rewind_marked(w, &rewound);
         /* A server that was closed cleanly and had sent everything lost nothing. */
@@ -337,7 +343,7 @@ static bool rewind_is_needed(struct work *w, const struct source *s)
 {
         bool needed = true;
 
-        if (source_wait_for_checkpoint(w, s) < 0 || run_rewind(w, true, &needed) < 0)
+        if (source_wait_for_checkpoint(w, s) < 0 || run_dry_rewind(w, &needed) < 0)
                 needed = true;
         w->error[0] = '\0';
         w->found->cause = CAUSE_ANY;
