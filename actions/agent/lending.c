@@ -6,6 +6,7 @@
 #include "actions/agent/agent.h"
 
 #define TURN_LIMIT (3 * USEC_PER_SEC)
+#define WRITE_EXCUSES (5 * USEC_PER_SEC)
 /*
  * An unhealthy master hands over after 10 s. With these two, a standby that has the same fault is
  * unhealthy by then, so the master stays, and its clients keep their sessions.
@@ -58,4 +59,18 @@ bool lending_judge(struct agent *a, bool is_shut)
                 *since = now;
         return is_shut && (a->database->role(a) != ROLE_PRIMARY ||
                            instant_reached(instant_after(*since, PRIMARY_GRACE), now));
+}
+
+bool lending_excuses(struct agent *a, bool is_overloaded, uint64_t lsn)
+{
+        bool is_primary = a->database->role(a) == ROLE_PRIMARY, excuses;
+        struct lending *l = &a->lending;
+        struct instant now = clock_now();
+
+        if (l->lsn > 0 && lsn > l->lsn)
+                l->excused_until = instant_after(now, WRITE_EXCUSES);
+        l->lsn = is_primary ? lsn : 0;
+        excuses = is_overloaded && is_primary && !instant_reached(l->excused_until, now);
+        agent_warn(a, l->warning, excuses ? LENDING_EXCUSE : "");
+        return excuses;
 }

@@ -6,10 +6,15 @@
 
 #include "actions/agent/work.h"
 
+#define LENDING_EXCUSE "it is too busy for new clients, but open sessions still commit"
+
 struct lending {
         const void *borrower; /* or NULL */
         struct instant renewed; /* INSTANT_NEVER: something has changed since */
         struct instant shut_since; /* the server accepts no new client; or INSTANT_NEVER */
+        uint64_t lsn; /* of the primary, at the last look; or 0 */
+        struct instant excused_until;
+        char warning[TEXT_SIZE];
 };
 
 /*
@@ -24,3 +29,8 @@ void lending_end(struct agent *a, const void *borrower, bool ok);
 bool lending_renews(struct agent *a, usec_t interval_on_primary);
 /* Takes whether the server refuses all new clients, and returns whether that fails a health check. */
 bool lending_judge(struct agent *a, bool is_shut);
+/*
+ * Takes, at each look, the position and whether logins fail as they do under overload. Returns whether
+ * that is excused, because the server is a primary that writes: its load would follow a failover.
+ */
+bool lending_excuses(struct agent *a, bool is_overloaded, uint64_t lsn);

@@ -63,9 +63,10 @@ static enum probe_answer read_error(const char *fields, size_t n)
                         break;
                 if (strcmp(fields, "C57P03") == 0)
                         return PROBE_BUSY;
-                /* A system error, an internal one, a lack of memory or of files, or an unusable state. */
+                if (strncmp(fields, "C53", 3) == 0 && strcmp(fields, "C53300") != 0)
+                        return PROBE_STARVED;
+                /* A system error, an internal one, or an unusable state. */
                 if (strncmp(fields, "C58", 3) == 0 || strncmp(fields, "CXX", 3) == 0 ||
-                    (strncmp(fields, "C53", 3) == 0 && strcmp(fields, "C53300") != 0) ||
                     strcmp(fields, "C42501") == 0 || strcmp(fields, "C55000") == 0)
                         return PROBE_SHUT;
                 fields += n_field;
@@ -174,13 +175,23 @@ static void ask(struct probe *p, const char *dbname)
         }
 }
 
-bool probe_is_needless(const struct probe *p, pid_t postmaster)
+static bool listens(const struct probe *p, pid_t postmaster, bool may_run)
 {
         char path[PATH_SIZE + 32], waits_in[64];
 
         snprintf(path, sizeof(path), "%s/.s.PGSQL.%u", p->settings->own->socket_dir, p->settings->port);
         return access(path, W_OK) == 0 && proc_read(postmaster, "wchan", waits_in, sizeof(waits_in)) > 0 &&
-               (strstr(waits_in, "poll") || strstr(waits_in, "select"));
+               (strstr(waits_in, "poll") || strstr(waits_in, "select") || (may_run && strcmp(waits_in, "0") == 0));
+}
+
+bool probe_is_needless(const struct probe *p, pid_t postmaster)
+{
+        return listens(p, postmaster, false);
+}
+
+bool probe_finds_awake(const struct probe *p, pid_t postmaster)
+{
+        return listens(p, postmaster, true);
 }
 
 void probe_ask(struct probe *p)

@@ -28,8 +28,9 @@
 enum probe_answer {
         PROBE_ACCEPTS, /* it gets as far as authentication, or is out of slots */
         PROBE_SHUT, /* it fails before it looks at who we are, so it fails for everybody */
+        PROBE_STARVED, /* the same for lack of memory or files */
         PROBE_BUSY, /* alive, but starting, closing or recovering (SQLSTATE 57P03) */
-        PROBE_REFUSED, /* nobody listens */
+        PROBE_REFUSED, /* nobody listens, the backlog is full, or the postmaster cannot fork */
         PROBE_SILENT, /* no answer in time */
 };
 
@@ -47,6 +48,8 @@ void probe_ask(struct probe *p);
 
 /* Whether the postmaster waits for clients at its socket, as far as that shows without a connection. */
 bool probe_is_needless(const struct probe *p, pid_t postmaster);
+/* Whether it does that or is running: then it is not the one that hangs. */
+bool probe_finds_awake(const struct probe *p, pid_t postmaster);
 
 /* Forgets a question under way. */
 void probe_reset(struct probe *p);
@@ -89,6 +92,7 @@ struct pulse {
         char news[64]; /* when it last read its configuration, and who streams from it */
         bool probe_bad; /* the last new connection got no answer */
         bool probe_shut; /* see PROBE_SHUT */
+        bool probe_starved; /* see PROBE_STARVED */
         bool probe_busy; /* it was told to come back later */
         bool late; /* the last question took too long */
         bool hurry; /* asks again as soon as the session is free */

@@ -255,6 +255,13 @@ static bool is_shut(const struct server *s, const PGresult *result)
                 sscanf(answer, "%*[^\"]\"%127[^\"]", library) == 1 && strstr(text_of(result, COLUMN_PRELOADS), library));
 }
 
+static bool is_overloaded(const struct agent *a)
+{
+        const struct server *s = a->server;
+
+        return s->pulse.probe_starved || (s->pulse.probe_bad && probe_finds_awake(s->probe, a->watch.pid));
+}
+
 static void judge_shut(struct agent *a)
 {
         const char *trouble = session_trouble(a->server->probing), *answer = strstr(trouble, ":  ");
@@ -291,6 +298,8 @@ static void on_answer(const PGresult *result, int error, const char *why, void *
                 judge(a, false, why);
         else if (a->watch.stopped)
                 judge(a, false, "the postmaster was stopped by a signal");
+        else if (lending_excuses(a, is_overloaded(a), a->server->view.lsn))
+                judge(a, true, LENDING_EXCUSE);
         else if (a->server->pulse.probe_bad)
                 judge(a, false, "new connections get no answer");
         else if (lending_judge(a, is_shut(a->server, result)))
@@ -374,7 +383,8 @@ static void on_probe(enum probe_answer answer, void *userdata)
         if (a->watch.state != WATCH_ALIVE)
                 return;
         a->server->pulse.probe_busy = answer == PROBE_BUSY;
-        a->server->pulse.probe_shut = answer == PROBE_SHUT;
+        a->server->pulse.probe_shut = answer == PROBE_SHUT || answer == PROBE_STARVED;
+        a->server->pulse.probe_starved = answer == PROBE_STARVED;
         a->server->pulse.probe_bad = answer == PROBE_SILENT || (answer == PROBE_REFUSED && !starting);
         look_for_recovery(a);
         if (!a->server->pulse.probe_bad || session_is_connected(a->server->watching))

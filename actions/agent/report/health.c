@@ -40,7 +40,7 @@ void health_note(struct agent *a, enum look look, const char *reason)
                 h->ill = !good;
         }
         h->hung = look == LOOK_SILENT && h->bad >= a->settings.fall;
-        snprintf(h->reason, sizeof(h->reason), "%s", good ? "" : reason);
+        snprintf(h->reason, sizeof(h->reason), "%s", reason);
 }
 
 void health_wait(struct agent *a, const char *reason)

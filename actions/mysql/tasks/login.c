@@ -117,10 +117,12 @@ void login_take_back(struct agent *a, bool is_usable)
 bool login_has_failed(struct agent *a, char ret_why[static TEXT_SIZE])
 {
         const struct login *l = &a->server->login;
+        bool is_shut_out = session_is_shut_out(l->session);
+        bool is_excused = lending_excuses(a, is_shut_out && !l->is_offline, a->server->view.lsn);
 
         snprintf(ret_why, TEXT_SIZE, "it accepts no new client: %.200s",
                  l->is_offline ? "offline_mode is on" : session_trouble(l->session));
-        return lending_judge(a, l->is_offline || session_is_shut_out(l->session));
+        return lending_judge(a, l->is_offline || is_shut_out) && !is_excused;
 }
 
 void login_describe(const struct agent *a, struct status *status)

@@ -127,7 +127,7 @@ void login_tend(struct agent *a);
 int login_lend(struct agent *a, struct loan *ret);
 void login_take_back(struct agent *a, bool is_usable);
 
-/* Whether the server accepts no new client, whoever it is; and then why. */
+/* Whether the server accepts no new client, whoever it is, and has no excuse; and then why. */
 bool login_has_failed(struct agent *a, char ret_why[static TEXT_SIZE]);
 
 /* Closes its connection, and forgets what was found. */

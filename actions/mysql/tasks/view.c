@@ -46,7 +46,7 @@ static void judge(struct agent *a, bool good, const char *reason)
         if (good && (probe_has_failed(a, why) || login_has_failed(a, why)))
                 health_note(a, LOOK_BAD, why);
         else if (good || sign)
-                health_note(a, LOOK_GOOD, "");
+                health_note(a, LOOK_GOOD, good ? a->lending.warning : "");
         else
                 health_note(a, p->late || a->watch.stopped ? LOOK_SILENT : LOOK_BAD, reason);
 }

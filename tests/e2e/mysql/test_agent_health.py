@@ -75,13 +75,23 @@ def test_full_server_is_alive_and_asked_at_its_admin_port(w):
 
 
 @on_both
-def test_master_that_accepts_no_new_client_is_ill(w):
+def test_master_that_accepts_no_new_client_is_ill_unless_it_commits(w):
     node, agent, _ = w.primary()
+    writer = keep_writing(node)
+    node.lock("DO get_lock('writing', 0)")
+    holder = w.clients[-1]
+    node.client("DO get_lock('writing', 600); KILL %s; DO sleep(600)" % writer)
+    wait_for("the last login", lambda: "User lock" in node.sql("SHOW PROCESSLIST"), poll=POLL)
     prlimit = (*as_user("mysql"), "prlimit", "--pid", str(node.server()))
     n_threads = run(*prlimit, "--nproc", "--noheadings", "--output", "SOFT").strip()
     node.sql("SET GLOBAL thread_cache_size = 0" + ("" if w.is_mysql else "; FLUSH LOCAL THREADS"))
     run(*prlimit, "--nproc=1:")
     agent.send(node.hello())  # a reload makes it log in at once
+    wait_reason(agent, "open sessions still commit", healthy=True)
+    excused = agent.status()["received"]
+    wait_for("the time for a verdict", lambda: agent.status()["received"] > excused + 6 * 10**6)
+    wait_reason(agent, "open sessions still commit", healthy=True)
+    holder.kill()
     wait_reason(agent, "it accepts no new client", healthy=False)
     run(*prlimit, "--nproc=%s:" % n_threads)
     agent.wait_status(healthy=True)

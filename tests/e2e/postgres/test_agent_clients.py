@@ -1,12 +1,13 @@
 """What the agent makes of a server whose sessions go on while new ones fail, and of rare health checks."""
 import os
 import signal
+import subprocess
 from pathlib import Path
 
 import pytest
 
-from agents import clock
-from expect import wait_for
+from agents import BIN, USER, as_user, clock
+from expect import run, wait_for
 from lab import Lab
 
 PATIENT = {"health_timeout_usec": 20 * 10**6}
@@ -49,6 +50,26 @@ def test_a_postmaster_that_hangs_is_found(w):
     os.unlink(node.data + "/pg_ident.conf")
     os.mkfifo(node.data + "/pg_ident.conf", 0o644)  # only the postmaster reads it
     os.kill(node.postmaster(), signal.SIGHUP)
+    agent.wait_status(state="hung", reason="new connections get no answer")
+
+
+@pytest.mark.parametrize("fault", ["no process", pytest.param("slow login", marks=pytest.mark.long)])
+def test_an_overloaded_master_is_excused_while_it_commits(w, fault):
+    node, agent, _ = w.primary(health_timeout_usec=3 * 10**6)
+    loop = "DO 'BEGIN FOR i IN 1..9999 LOOP INSERT INTO t VALUES (i); COMMIT; PERFORM pg_sleep(0.05); END LOOP; END'"
+    client = subprocess.Popen([*as_user(USER), BIN + "/psql", "-Xh", w.dir, "-p", str(node.port), "-c", loop,
+                               "postgres"], cwd="/")
+    writer = wait_for("the writer", lambda: node.sql("SELECT pid FROM pg_stat_activity WHERE query ^@ 'DO ''BEGIN F'"))
+    if fault == "no process":
+        run(*as_user(USER), "prlimit", "--pid", str(node.postmaster()), "--nproc=1:")
+    else:
+        node.sql("ALTER SYSTEM SET pre_auth_delay = 60")
+    os.kill(node.postmaster(), signal.SIGHUP)  # a reload makes the agent log in at once
+    wait_reason(agent, "open sessions still commit", healthy=True)
+    agent.wait_reports(6)
+    wait_reason(agent, "open sessions still commit", healthy=True)
+    os.kill(int(writer), signal.SIGTERM)
+    client.wait()
     agent.wait_status(state="hung", reason="new connections get no answer")
 
 
