@@ -140,6 +140,15 @@ int watchdog_open(const struct watchdog_device *device)
         return fd < 0 ? -errno : fd;
 }
 
+/* By default, HPE's driver panics 9 s before the timeout. */
+static bool clear_pretimeout(int fd)
+{
+        int seconds = 0;
+
+        (void)ioctl(fd, WDIOC_SETPRETIMEOUT, &seconds); /* only the result counts */
+        return ioctl(fd, WDIOC_GETPRETIMEOUT, &seconds) == 0 && seconds == 0;
+}
+
 bool watchdog_configure(int fd, usec_t timeout, char ret_why[static WATCHDOG_WHY_SIZE])
 {
         const int wanted = (int)(timeout / USEC_PER_SEC);
@@ -155,6 +164,10 @@ bool watchdog_configure(int fd, usec_t timeout, char ret_why[static WATCHDOG_WHY
         else if (seconds != wanted)
                 words_print(ret_why, WATCHDOG_WHY_SIZE, "the driver turns timeout = %ds into %ds",
                             wanted, seconds);
+        else if ((info.options & WDIOF_PRETIMEOUT) && !clear_pretimeout(fd))
+                words_print(ret_why, WATCHDOG_WHY_SIZE,
+                            "the driver keeps a pretimeout, which would panic before timeout = %ds",
+                            wanted);
         else
                 return true;
         return false;

@@ -154,6 +154,7 @@ def test_a_device_that_does_not_stop_is_fed(host, device):
 
 
 @pytest.mark.parametrize("fault, words", [("nowayout", "nowayout=1"), ("rounds", "turns timeout = 100s into 101s"),
+                                          ("fixed-pretimeout", "keeps a pretimeout"),
                                           ("no-magic", "would stop if failoverd were killed")])
 def test_an_unfit_device_is_never_armed(host, device, fault, words):
     device.fault(fault).touch()
@@ -162,6 +163,12 @@ def test_an_unfit_device_is_never_armed(host, device, fault, words):
     check(words in told["unusable"], told)
     check(not is_fed_by_a_hold_of_other(engine, device) and not device.is_running(), "it runs")
     check(fault != "nowayout" or not device.calls(), "it was opened")
+
+
+def test_a_pretimeout_is_turned_off(host, device):
+    device.fault("pretimeout").touch()
+    _, told = start(host, device)
+    check(not told["unusable"] and not device.fault("pretimeout").exists(), told)
 
 
 def test_the_service_manager_kills_a_hung_executor_only_after_the_device_has_fired(host, device):

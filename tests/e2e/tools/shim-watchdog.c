@@ -63,13 +63,19 @@ int ioctl(int fd, unsigned long request, ...)
         va_end(ap);
         switch (request) {
         case WDIOC_GETSUPPORT:
-                ((struct watchdog_info *)argument)->options = has_fault("no-magic")
-                                                                      ? 0
-                                                                      : WDIOF_MAGICCLOSE;
+                ((struct watchdog_info *)argument)->options =
+                        has_fault("no-magic") ? 0 : WDIOF_MAGICCLOSE | WDIOF_PRETIMEOUT;
                 return note(fd, "open");
         case WDIOC_SETTIMEOUT:
                 *(int *)argument += has_fault("rounds");
                 return note(fd, "timeout");
+        case WDIOC_SETPRETIMEOUT:
+                if (*(int *)argument == 0)
+                        (void)unlink(in_folder("pretimeout", (char[PATH_MAX]){ 0 }));
+                return 0;
+        case WDIOC_GETPRETIMEOUT:
+                *(int *)argument = has_fault("pretimeout") || has_fault("fixed-pretimeout") ? 9 : 0;
+                return 0;
         case WDIOC_KEEPALIVE:
                 return note(fd, "feed");
         case WDIOC_SETOPTIONS:
