@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "conf/conf.h"
@@ -47,6 +48,13 @@ enum part {
         PART_SCRIPT, /* what an interpreter reads */
 };
 
+static bool is_on_noexec(const char *path)
+{
+        struct statvfs fs;
+
+        return statvfs(path, &fs) == 0 && (fs.f_flag & ST_NOEXEC);
+}
+
 static bool has_flaw(const char *path, enum part part, const char *user, char *ret, size_t size)
 {
         char head[HEAD_SIZE + 1] = "", interpreter[HEAD_SIZE + 1] = "", closed[CONF_PATH_SIZE];
@@ -65,6 +73,11 @@ static bool has_flaw(const char *path, enum part part, const char *user, char *r
                 (void)snprintf(ret, size, "%s is not executable; run: chmod +x %s", path, path);
         else if (runs && interpreter[0] == '/' && access(interpreter, F_OK) < 0 && errno == ENOENT)
                 (void)snprintf(ret, size, "%s needs %s, which does not exist", path, interpreter);
+        else if (runs && (is_on_noexec(path) || is_on_noexec(interpreter)))
+                (void)snprintf(
+                        ret, size,
+                        "%s is on a noexec file system; move it, for example to /usr/local/bin",
+                        is_on_noexec(path) ? path : interpreter);
         else if (part != PART_OTHER &&
                  conf_file_is_closed(path, runs ? S_IXOTH : S_IROTH, user, closed))
                 (void)snprintf(ret, size, "user %s cannot %s %s; run: chmod o+%s %s", user,
