@@ -98,14 +98,15 @@ static int load(struct loading *l, const struct conf_files *files)
         return r < 0 ? r : conf_each_inner(NULL, l->conf, check_block, l);
 }
 
-int conf_load_with(const char *path, const struct conf_candidate *candidate, struct conf **ret,
-                   struct conf_complaint *ret_complaint)
+static int load_path(const char *path, const struct conf_candidate *candidate, bool examines_host,
+                     struct conf **ret, struct conf_complaint *ret_complaint)
 {
         _cleanup_(conf_freep)
         struct conf *conf = must_alloc(1, sizeof(*conf));
         struct conf_files files = { 0 };
         struct places places = { 0 };
-        struct loading loading = { .conf = conf, .places = &places, .complaint = ret_complaint };
+        struct loading loading = { .conf = conf, .places = &places, .complaint = ret_complaint,
+                                   .examines_host = examines_host };
         int r;
 
         r = conf_files_find(path, &files, ret_complaint);
@@ -121,9 +122,20 @@ int conf_load_with(const char *path, const struct conf_candidate *candidate, str
         return 0;
 }
 
+int conf_load_with(const char *path, const struct conf_candidate *candidate, struct conf **ret,
+                   struct conf_complaint *ret_complaint)
+{
+        return load_path(path, candidate, true, ret, ret_complaint);
+}
+
 int conf_load(const char *path, struct conf **ret, struct conf_complaint *ret_complaint)
 {
-        return conf_load_with(path, NULL, ret, ret_complaint);
+        return load_path(path, NULL, true, ret, ret_complaint);
+}
+
+int conf_read(const char *path, struct conf **ret, struct conf_complaint *ret_complaint)
+{
+        return load_path(path, NULL, false, ret, ret_complaint);
 }
 
 static int free_block(const struct conf_section *section, void *block, void *userdata)
@@ -150,6 +162,26 @@ void conf_free(struct conf *conf)
 }
 
 /* Looking things up */
+
+struct user_visit {
+        void (*function)(const char *name, void *userdata);
+        void *userdata;
+};
+
+static int visit_users(const struct conf_section *section, void *block, void *userdata)
+{
+        const struct conf_option *o = conf_option_find(section->name, "user");
+        const struct user_visit *v = userdata;
+
+        if (o && o->type == &type_name) /* etcd's is no user of this machine */
+                v->function(*(char **)conf_option_field(o, block), v->userdata);
+        return conf_each_inner(section, block, visit_users, userdata);
+}
+
+void conf_each_user(const struct conf *conf, void (*function)(const char *name, void *userdata), void *userdata)
+{
+        (void)conf_each_inner(NULL, conf, visit_users, &(struct user_visit){ function, userdata }); /* cannot fail */
+}
 
 const struct conf_member *conf_member_by_name(const struct conf *conf, const char *name)
 {

@@ -483,6 +483,13 @@ bool conf_watchdog_is_used(const struct conf *conf);
  */
 int conf_load(const char *path, struct conf **ret, struct conf_complaint *ret_complaint);
 
+/* The same without the warnings about users and programs, whose lookup can hang on LDAP or NFS. */
+int conf_read(const char *path, struct conf **ret, struct conf_complaint *ret_complaint);
+
+/* Calls @function for each option that names a user of this machine. */
+void conf_each_user(const struct conf *conf, void (*function)(const char *name, void *userdata),
+                    void *userdata);
+
 void conf_free(struct conf *conf);
 
 DEFINE_CLEANUP(struct conf *, conf_free)

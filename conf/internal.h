@@ -70,6 +70,7 @@ struct loading {
         struct conf *conf;
         struct places *places;
         struct conf_complaint *complaint;
+        bool examines_host; /* its users and programs, for warnings */
 };
 
 /* A complaint at the place of @key in @object, or of the block if the key was not written. */

@@ -23,6 +23,7 @@
 #include "daemon/founding.h"
 #include "daemon/refusal.h"
 #include "election/base/memory.h"
+#include "system/io.h"
 #include "system/loop.h"
 
 #define ENGINE_NAME "failoverd: engine"
@@ -82,15 +83,48 @@ static int run_engine(struct conf *conf)
         return engine_main(conf, &api_calls);
 }
 
-/* The same program even if another one has been installed under its name meanwhile. */
-static int run_executor(struct conf *conf, const char *path)
+/* Returns the exit status after a reading without a configuration, or -1 if the files are corrected. */
+static int refuse(const char *path, const struct conf_complaint *complaint)
+{
+        if (access(path, F_OK) < 0) {
+                log_unreadable(path, errno);
+                return EX_NOINPUT;
+        }
+        log_complaint(complaint, LOG_ERR);
+        return refusal_wait(path, complaint) < 0 ? EX_CONFIG : -1;
+}
+
+static void log_reading(const struct reading *r)
+{
+        if (r->replaced) {
+                log_complaint(&r->complaint, LOG_ERR);
+                (void)log_error(0, "restarting with the previous configuration; correct the files");
+                return;
+        }
+        for (size_t i = 0; i < r->conf->n_warnings; i++)
+                log_complaint(&r->conf->warnings[i], LOG_WARNING);
+}
+
+static int run_executor(const char *path)
 {
         const char *const argv[] = { ENGINE_NAME, "--engine", "--config", NULL };
+        struct reading *r;
 
+        while (!(r = reading_at_start(path))->conf) {
+                int status = refuse(path, &r->complaint);
+
+                closep(&r->order.inotify_fd);
+                reading_free(r, NULL);
+                if (status >= 0)
+                        return status;
+        }
+        log_level_set(LOG_ERR + (int)r->conf->node.log_level);
+        log_reading(r);
+        refusal_forget();
         if (executor_run(&(struct executor_config){
-                    .conf = conf,
+                    .reading = r,
                     .path = path,
-                    .engine_path = "/proc/self/exe",
+                    .engine_path = "/proc/self/exe", /* even if another program has been installed meanwhile */
                     .engine_argv = argv,
             }) == 0)
                 return EXIT_SUCCESS;
@@ -123,15 +157,18 @@ int main(int argc, char **argv)
                 return gates_remove_all();
         if (arguments.finds_gates)
                 return gates_exist() ? EXIT_SUCCESS : EXIT_FAILURE;
+        if (is_service(&arguments) && arguments.config[0] == '/')
+                return run_executor(arguments.config);
         path = realpath(arguments.config, NULL); /* the engine starts in another directory */
         if (!path) {
                 log_unreadable(arguments.config, errno);
                 return EX_NOINPUT;
         }
-        if (conf_load(path, &conf, &complaint) < 0) {
+        if (is_service(&arguments))
+                return run_executor(path);
+        if (conf_read(path, &conf, &complaint) < 0) {
                 log_complaint(&complaint, LOG_ERR);
-                if (!is_service(&arguments) || refusal_wait(path, &complaint, &conf) < 0)
-                        return EX_CONFIG;
+                return EX_CONFIG;
         }
         log_level_set(LOG_ERR + (int)conf->node.log_level);
         if (arguments.is_engine)
@@ -142,10 +179,5 @@ int main(int argc, char **argv)
                 return founding_restore(conf, arguments.restore);
         if (arguments.inits_ca || arguments.replaces_ca)
                 return certifying_init(conf, &arguments);
-        if (arguments.issue)
-                return certifying_issue(conf, &(struct certifying_client){ arguments.issue, arguments.days });
-        refusal_forget();
-        for (size_t i = 0; i < conf->n_warnings; i++)
-                log_complaint(&conf->warnings[i], LOG_WARNING);
-        return run_executor(conf, arguments.config[0] == '/' ? arguments.config : path);
+        return certifying_issue(conf, &(struct certifying_client){ arguments.issue, arguments.days });
 }

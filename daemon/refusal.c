@@ -46,7 +46,7 @@ static bool is_repeated(const char *note, const char *words)
         return same;
 }
 
-int refusal_wait(const char *path, const struct conf_complaint *complaint, struct conf **ret)
+int refusal_wait(const char *path, const struct conf_complaint *complaint)
 {
         char note[CONF_PATH_SIZE], words[REFUSAL_SIZE], status[REFUSAL_SIZE + 64],
                 now[REFUSAL_SIZE];
@@ -60,8 +60,11 @@ int refusal_wait(const char *path, const struct conf_complaint *complaint, struc
                        words); /* fits */
         systemd_notify(status);
         for (unsigned i = 0; i < LOOKS; i++) {
+                _cleanup_(freep) char *real = realpath(path, NULL);
+                _cleanup_(conf_freep) struct conf *conf = NULL;
+
                 (void)sleep(1); /* a signal ends us */
-                if (conf_load(path, ret, &c) == 0)
+                if (conf_read(real ? real : path, &conf, &c) == 0)
                         return 0;
                 describe(&c, now);
                 if (strcmp(now, words) != 0)

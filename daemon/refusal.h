@@ -8,10 +8,10 @@
 #include "conf/conf.h"
 
 /*
- * The configuration at @path was refused with @complaint. Returns 0 and one for conf_free() if it is corrected
+ * The configuration at @path was refused with @complaint. Returns 0 if it is corrected
  * during the pause, and -EINVAL when it is time to end.
  */
-int refusal_wait(const char *path, const struct conf_complaint *complaint, struct conf **ret);
+int refusal_wait(const char *path, const struct conf_complaint *complaint);
 
 /* The configuration is good: the next refusal is a first one. */
 void refusal_forget(void);

@@ -120,6 +120,13 @@ bool proc_is_asleep(pid_t pid)
         return read_stat(pid, &stat) == 0 && stat.state == 'S';
 }
 
+bool proc_is_runnable(pid_t pid)
+{
+        struct proc_stat stat;
+
+        return read_stat(pid, &stat) == 0 && stat.state == 'R';
+}
+
 bool proc_is_stopped(pid_t pid)
 {
         bool stopped;

@@ -25,6 +25,9 @@ pid_t proc_parent(pid_t pid);
 /* Whether it waits for something in a way that a signal would end. */
 bool proc_is_asleep(pid_t pid);
 
+/* Whether it runs, or waits only for a processor. */
+bool proc_is_runnable(pid_t pid);
+
 /* Whether it is stopped by a signal or a tracer. */
 bool proc_is_stopped(pid_t pid);
 

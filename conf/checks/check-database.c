@@ -53,11 +53,13 @@ int check_agent(const struct loading *l, const void *block)
                         "data_dir: \"/\" is not allowed, because a failure of the agent kills "
                         "every process in this working directory; write a directory that only the "
                         "server uses, or leave the option out");
-        if (is_for_us(l->conf, d) && conf_command_has_flaw(d->command, d->user, flaw, sizeof(flaw)))
+        if (!l->examines_host || !is_for_us(l->conf, d))
+                return check_database(l, d);
+        if (conf_command_has_flaw(d->command, d->user, flaw, sizeof(flaw)))
                 WARN(l, d, "command",
                      "command: %s; write the path of a program that speaks the agent protocol",
                      flaw);
-        if (is_for_us(l->conf, d) && !getpwnam(d->user))
+        if (!getpwnam(d->user))
                 WARN(l, d, "user",
                      "user: this machine has no user \"%s\", so failoverd cannot start here",
                      d->user);

@@ -67,7 +67,7 @@ int check_handler(const struct loading *l, const void *block)
         if (h->command[0] == '\0')
                 return REFUSE(l, h, "command",
                               "command: the command is empty; write what /bin/sh should run");
-        if (!getpwnam(h->user))
+        if (l->examines_host && !getpwnam(h->user))
                 WARN(l, h, "user",
                      "user: this machine has no user \"%s\", so handler \"%s\" will not run", h->user,
                      h->name);

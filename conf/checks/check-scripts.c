@@ -16,7 +16,7 @@ static void warn_of_user(const struct loading *l, const void *block, const char 
 {
         const struct conf_member *self = conf_member_by_id(l->conf, l->conf->self);
 
-        if (self->role == CONF_MEMBER && !getpwnam(user))
+        if (l->examines_host && self->role == CONF_MEMBER && !getpwnam(user))
                 WARN(l, block, "user",
                      "user: this machine has no user \"%s\", so the command will not run", user);
 }

@@ -843,6 +843,8 @@ static void done(struct engine *e)
         engine_gossip_done(e);
         engine_checks_done(e);
         peers_free(e->peers);
+        if (e->tls_files.worker)
+                worker_free(e->tls_files.worker);
         tls_free(e->tls);
         engine_handlers_done(e);
         engine_vitals_done(e);

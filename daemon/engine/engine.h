@@ -72,6 +72,7 @@ json_t *engine_etcd_json(const struct engine *e);
 uint64_t engine_cluster_id(const struct engine *e);
 
 struct tls *engine_tls(const struct engine *e);
+bool engine_do_tls_files_hang(const struct engine *e);
 /* With the member @id, or NULL; and why a new one could not take its place, or "". */
 const struct tls_session *engine_tls_session(const struct engine *e, node_id id);
 const char *engine_tls_refusal(const struct engine *e, node_id id);

@@ -102,6 +102,13 @@ struct engine {
         } default_service;
         struct engine_etcd *etcd; /* NULL: the store is the built-in one */
         struct tls *tls;
+        struct {
+                struct worker *worker; /* NULL until it is needed */
+                bool is_looking;
+                bool is_for_reload; /* the look has begun with the new options */
+                unsigned n_missed; /* looks, because this one lasts */
+        } tls_files;
+        bool is_reloading; /* the executor waits for the answer */
         struct instant expiry_warning_due; /* of our certificate */
         struct marks marks; /* when our log was received */
         bool keeps_marks; /* the executor takes them */
@@ -270,6 +277,8 @@ void engine_tls_refresh(struct engine *e);
 
 /* Takes over from the file @path what can change while we run, and tells the executor. */
 void engine_reload(struct engine *e, const char *path);
+/* The TLS files are read. Answers the reload, if there is one. */
+void engine_reload_end(struct engine *e);
 
 /* members.c */
 

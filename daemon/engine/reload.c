@@ -20,7 +20,7 @@ void engine_reload(struct engine *e, const char *path)
         struct conf_complaint complaint;
         struct conf *next;
 
-        if (conf_load(path ? path : "", &next, &complaint) < 0) {
+        if (conf_read(path ? path : "", &next, &complaint) < 0) {
                 answer(e, complaint.text);
                 return;
         }
@@ -29,8 +29,15 @@ void engine_reload(struct engine *e, const char *path)
         engine_members_follow(e); /* the cluster's list, not that of the files */
         engine_node_configure(e);
         engine_hooks_forget_failures(e);
-        engine_tls_refresh(e);
         engine_gossip_configure(e, &next->gossip);
         conf_free(next);
-        answer(e, NULL);
+        e->is_reloading = true;
+        engine_tls_refresh(e);
+}
+
+void engine_reload_end(struct engine *e)
+{
+        if (e->is_reloading)
+                answer(e, NULL);
+        e->is_reloading = false;
 }

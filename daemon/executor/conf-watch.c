@@ -1,22 +1,13 @@
-/*
- * Loading the files looks up users and scripts, which can hang on LDAP or NFS. The loop keeps the
- * deadlines, so a child does that, except in a reload.
- */
-#include <errno.h>
-#include <limits.h>
+/* Each change of the files is followed by a reading, whose result is only reported. */
 #include <stdalign.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/inotify.h>
 #include <unistd.h>
 
 #include "daemon/base/journal.h"
 #include "daemon/executor/internal.h"
-#include "system/io.h"
 
 #define SETTLE (300 * USEC_PER_MSEC) /* an editor saves a file in several steps */
-#define READ_TIMEOUT (60 * USEC_PER_SEC)
 #define DROPIN_DIR "conf.d"
 
 static const char *file_name_of(const char *path)
@@ -24,31 +15,6 @@ static const char *file_name_of(const char *path)
         const char *slash = strrchr(path, '/');
 
         return slash ? slash + 1 : path;
-}
-
-/* Watching a directory twice is harmless. One that does not exist yet is watched later. */
-static void watch_beside(const struct conf_watch *w, const char *path, const char *name)
-{
-        char dir[PATH_MAX + sizeof(DROPIN_DIR)];
-
-        (void)snprintf(dir, sizeof(dir), "%.*s%s", (int)(file_name_of(path) - path), path, name);
-        (void)inotify_add_watch(event_get_fd(w->changed), dir,
-                                IN_CLOSE_WRITE | IN_MOVE | IN_CREATE | IN_DELETE | IN_ATTRIB);
-}
-
-/* A link may lead elsewhere now. */
-static void watch_directories(struct executor *x)
-{
-        struct conf_watch *w = &x->conf_watch;
-
-        free(w->path);
-        w->path = realpath(x->config->path, NULL);
-        if (w->changed)
-                watch_beside(w, x->config->path, ".");
-        if (w->changed && w->path) {
-                watch_beside(w, w->path, ".");
-                watch_beside(w, w->path, DROPIN_DIR);
-        }
 }
 
 /* Takes @error, which may be NULL. */
@@ -75,19 +41,6 @@ static json_t *place_of(const struct conf_complaint *c)
         return place ? place : json_string("a file whose name is not UTF-8");
 }
 
-static json_t *load_and_report(const struct executor *x)
-{
-        const char *path = x->conf_watch.path;
-        _cleanup_(conf_freep) struct conf *files = NULL;
-        struct conf_complaint complaint;
-
-        if (conf_load(path ? path : x->config->path, &files, &complaint) < 0)
-                return report_on(x, x->conf, place_of(&complaint));
-        if (conf_is_renamed(x->conf, files))
-                return report_on(x, x->conf, json_string("the name of the node or the cluster"));
-        return report_on(x, files, NULL);
-}
-
 void conf_watch_tell(struct executor *x)
 {
         json_t *kept = x->conf_watch.report;
@@ -96,78 +49,54 @@ void conf_watch_tell(struct executor *x)
                                           kept ? json_incref(kept) : report_on(x, x->conf, NULL)));
 }
 
-static void take_report(struct executor *x, json_t *report)
+void conf_watch_take(struct executor *x, const struct reading *r)
 {
-        if (!report)
-                return;
+        json_t *error = NULL;
+
+        if (r->conf && conf_is_renamed(x->conf, r->conf))
+                error = json_string("the name of the node or the cluster");
+        else if (r->complaint.text[0])
+                error = place_of(&r->complaint);
         json_decref(x->conf_watch.report);
-        x->conf_watch.report = report;
+        x->conf_watch.report = report_on(x, error || !r->conf ? x->conf : r->conf, error);
         conf_watch_tell(x);
 }
 
-/* What an earlier reader would still say is out of date. */
-static void begin_reading(struct executor *x)
+struct reading *conf_watch_read(struct executor *x, void (*on_read)(void *userdata))
 {
-        process_cancel(TAKE_PTR(x->conf_watch.reader));
-        watch_directories(x);
+        struct conf_watch *w = &x->conf_watch;
+        struct reading *r = reading_new(&(struct reading_order){
+                x->config->path, x->conf, w->changed ? event_get_fd(w->changed) : -1 });
+
+        reading_free(TAKE_PTR(w->reading), x->base); /* it is out of date */
+        reading_await(r, x->base, on_read, x);
+        return r;
 }
 
-void conf_watch_read(struct executor *x)
-{
-        begin_reading(x);
-        take_report(x, load_and_report(x));
-}
-
-static int run_reader(void *x)
-{
-        json_auto_t *report = load_and_report(x);
-
-        return json_dumpfd(report, STDOUT_FILENO, JSON_COMPACT) < 0 ||
-               write_all(STDOUT_FILENO, "\n", 1) < 0;
-}
-
-static void on_reader_line(const char *line, void *x)
-{
-        take_report(x, json_loads(line, 0, NULL));
-}
-
-static void on_reader_done(const struct process_result *result, void *userdata)
+static void on_own_read(void *userdata)
 {
         struct executor *x = userdata;
 
-        x->conf_watch.reader = NULL;
-        if (result->timed_out)
-                (void)log_warning(0, "cannot check the changed configuration: a file system or "
-                                     "the lookup of a user hangs");
-}
-
-static void start_reader(struct executor *x)
-{
-        const struct process_options options = { .function = run_reader,
-                                                 .arg = x,
-                                                 .timeout = READ_TIMEOUT,
-                                                 .on_line = on_reader_line,
-                                                 .on_done = on_reader_done,
-                                                 .userdata = x };
-        int r;
-
-        begin_reading(x);
-        r = process_start(x->base, &options, &x->conf_watch.reader);
-        if (r < 0)
-                (void)log_warning(r, "cannot check the changed configuration");
-}
-
-void conf_watch_members_changed(struct executor *x)
-{
-        if (x->conf_watch.report || x->conf_watch.reader)
-                start_reader(x);
-        else
-                conf_watch_tell(x);
+        conf_watch_take(x, x->conf_watch.reading);
+        reading_free(TAKE_PTR(x->conf_watch.reading), x->base);
 }
 
 static void on_settled(void *userdata)
 {
-        start_reader(userdata);
+        struct executor *x = userdata;
+
+        if (x->reload.reading) /* its result could come last */
+                loop_timer_start(&x->conf_watch.settled, SETTLE);
+        else
+                x->conf_watch.reading = conf_watch_read(x, on_own_read);
+}
+
+void conf_watch_members_changed(struct executor *x)
+{
+        if (x->conf_watch.report || x->conf_watch.reading)
+                on_settled(x);
+        else
+                conf_watch_tell(x);
 }
 
 /* An event without a name is about a directory itself, or says that events were lost. */
@@ -196,26 +125,19 @@ static void on_changed(evutil_socket_t fd, short what, void *userdata)
         }
 }
 
-static int open_watch(struct executor *x)
+void conf_watch_begin(struct executor *x, const struct reading *first)
 {
-        int fd = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
         struct conf_watch *w = &x->conf_watch;
 
-        if (fd < 0)
-                return -errno;
         loop_timer_init(&w->settled, x->base, on_settled, x);
-        w->changed = event_new(x->base, fd, EV_READ | EV_PERSIST, on_changed, x);
-        return event_add(w->changed, NULL) < 0 ? -ENOMEM : 0;
-}
-
-void conf_watch_begin(struct executor *x)
-{
-        int r = open_watch(x);
-
-        if (r < 0)
-                (void)log_warning(r, "cannot watch the configuration files with inotify, so an "
+        if (first->order.inotify_fd >= 0)
+                w->changed = event_new(x->base, first->order.inotify_fd, EV_READ | EV_PERSIST,
+                                       on_changed, x);
+        if (!w->changed || event_add(w->changed, NULL) < 0)
+                (void)log_warning(0, "cannot watch the configuration files with inotify, so an "
                                      "error in them shows only at a reload");
-        watch_directories(x);
+        if (first->complaint.text[0])
+                w->report = report_on(x, x->conf, place_of(&first->complaint));
 }
 
 void conf_watch_done(struct conf_watch *w)
@@ -227,7 +149,6 @@ void conf_watch_done(struct conf_watch *w)
                 (void)close(fd); /* only read from */
         }
         loop_timer_done(&w->settled);
-        process_cancel(w->reader);
-        free(w->path);
+        reading_free(w->reading, NULL);
         json_decref(w->report);
 }

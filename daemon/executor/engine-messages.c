@@ -9,6 +9,7 @@
 #include "daemon/executor/files.h"
 #include "daemon/executor/grip.h"
 #include "daemon/executor/internal.h"
+#include "daemon/executor/reading/fallback.h"
 #include "daemon/executor/scripts/handler.h"
 #include "daemon/executor/step.h"
 
@@ -163,6 +164,9 @@ static void on_ready(struct executor *x, struct service *s, json_t *message)
         x->engine.is_ready = true;
         x->engine.n_failed_starts = 0;
         on_alive(x, s, message);
+        if (fallback_allow(x->conf->node.run_dir) < 0)
+                (void)log_warning(
+                        0, "cannot write to the runtime directory: a restart needs valid files");
         systemd_notify("READY=1");
         summary_tell(x);
         if (!x->reload.is_told)

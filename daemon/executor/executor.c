@@ -21,6 +21,7 @@
 #include "daemon/executor/grip.h"
 #include "daemon/executor/internal.h"
 #include "daemon/executor/privileges.h"
+#include "daemon/executor/reading/fallback.h"
 #include "daemon/executor/scripts/handler.h"
 #include "daemon/executor/scripts/hooks.h"
 #include "daemon/executor/step.h"
@@ -223,13 +224,13 @@ static int find_engine_user(struct executor *x)
         const char *name = x->conf->node.user;
         int r;
 
-        r = geteuid() == 0 ? user_lookup(name, &x->engine_user) : -ENOENT;
+        r = users_find(x->users, name, &x->engine_user);
         if (r == -ENOENT) {
                 if (geteuid() == 0)
                         (void)log_warning(0,
                                           "user \"%s\" does not exist: the engine runs as root, but without privileges",
                                           name);
-                r = user_self(&x->engine_user);
+                r = users_find(x->users, USERS_SELF, &x->engine_user);
         }
         return r < 0 ? log_error(r, "cannot look up the user \"%s\" of the engine", name) : 0;
 }
@@ -256,7 +257,7 @@ static int set_up(struct executor *x)
                 r = make_services(x);
         if (r < 0)
                 return r;
-        x->runner = runner_new(x->base, PRIORITY_HANDLERS, &x->conf->gossip, &runner_events, x);
+        x->runner = runner_new(x->base, PRIORITY_HANDLERS, &x->conf->gossip, x->users, &runner_events, x);
         r = files_prepare(x);
         if (r == 0)
                 r = addresses_open(x);
@@ -276,8 +277,10 @@ static int set_up(struct executor *x)
         return 0;
 }
 
-static void begin(struct executor *x)
+static void begin(struct executor *x, const struct reading *reading)
 {
+        if (!reading->replaced) /* until the engine has started with these files */
+                fallback_forbid();
         files_read_received(x);
         if (!x->received)
                 x->received = json_object();
@@ -287,13 +290,18 @@ static void begin(struct executor *x)
         watchdog_begin(x);
         gates_begin(x);
         addresses_clean(x);
-        conf_watch_begin(x);
-        fences_configure(x);
+        conf_watch_begin(x, reading);
+        fences_configure(x, reading->fences);
         x->checked = clock_now();
         for (size_t i = 0; i < x->n_services; i++)
                 for (size_t j = 0; j < x->services[i].n_agents; j++)
                         agent_start(x->services[i].agents[j]);
         engine_child_start(x);
+        if (!reading->is_complete) {
+                (void)log_warning(0, "a file system or the user database does not answer: "
+                                     "starting with what is known, and reloading");
+                reload_ask(x);
+        }
 }
 
 static void free_event(struct event *e)
@@ -342,13 +350,16 @@ static void tear_down(struct executor *x)
                 (void)close(x->lock_fd); /* nothing was written through it */
         if (x->run_fd >= 0)
                 (void)close(x->run_fd);
+        json_decref(x->users);
+        conf_free(x->conf);
 }
 
 int executor_run(const struct executor_config *config)
 {
         struct executor x = {
                 .config = config,
-                .conf = config->conf,
+                .conf = TAKE_PTR(config->reading->conf),
+                .users = TAKE_PTR(config->reading->users),
                 .run_fd = -1,
                 .lock_fd = -1,
                 .watchdog.fd = -1,
@@ -360,8 +371,10 @@ int executor_run(const struct executor_config *config)
         if (signal(SIGPIPE, SIG_IGN) == SIG_ERR)
                 return log_error(-errno, "cannot ignore SIGPIPE");
         r = set_up(&x);
+        if (r == 0)
+                begin(&x, config->reading);
+        reading_free(config->reading, x.base);
         if (r == 0) {
-                begin(&x);
                 if (event_base_dispatch(x.base) < 0)
                         x.result = log_error(-EIO, "the event loop has failed");
                 r = x.result;

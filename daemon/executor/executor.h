@@ -5,12 +5,12 @@
  */
 #pragma once
 
-#include "conf/conf.h"
+#include "daemon/executor/reading/reading.h"
 
 enum { EXECUTOR_ENGINE_ARGUMENTS_MAX = 8 };
 
 struct executor_config {
-        struct conf *conf; /* what can change while we run follows the files */
+        struct reading *reading; /* of reading_at_start(), with a configuration; it is taken over */
         const char *path; /* from which it was read */
         const char *engine_path; /* program of the engine */
         /* Its arguments with its name in front, NULL at the end; the path of its configuration comes behind them. */
@@ -21,6 +21,6 @@ struct executor_config {
  * Runs until SIGTERM or SIGINT, which leave databases and addresses in place with the deadlines
  * that they have, and returns 0; or a negative errno, logged, if it cannot start or cannot go on. SIGHUP, and
  * whoever asks at its socket, has it read the configuration again.
- * Everything in @config stays the caller's. For a process with one thread.
+ * All else in @config stays the caller's. For a process with one thread.
  */
 int executor_run(const struct executor_config *config);

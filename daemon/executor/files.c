@@ -99,7 +99,7 @@ static int prepare_data(struct executor *x)
         struct user self;
         int data_fd, agents_fd = -1, r;
 
-        r = user_self(&self);
+        r = users_find(x->users, USERS_SELF, &self);
         if (r < 0)
                 return log_error(r, "cannot look up the user of this process");
         data_fd = open_directory(x->conf->node.data_dir);
@@ -188,6 +188,8 @@ void files_write_conf(struct executor *x)
 {
         int r = write_conf(x);
 
+        if (files_write_note(x, USERS_NOTE, json_incref(x->users), JSON_COMPACT, 0600) < 0)
+                log_debug("cannot write %s/" USERS_NOTE, x->conf->node.run_dir); /* a restart waits for them */
         if (r == 0) {
                 (void)snprintf(x->conf_path, sizeof(x->conf_path), "%s/" CONF_NAME,
                                x->conf->node.run_dir);

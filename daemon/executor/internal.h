@@ -10,13 +10,13 @@
 #include "daemon/executor/executor.h"
 #include "daemon/executor/gate/gates.h"
 #include "daemon/executor/privileges.h"
+#include "daemon/executor/reading/users.h"
 #include "daemon/executor/scripts/plugins.h"
 #include "daemon/executor/service.h"
 #include "daemon/executor/supervisor.h"
 #include "netlink/netlink.h"
 #include "system/clock.h"
 #include "system/loop.h"
-#include "system/process.h"
 
 /* Of events: a deadline is served before everything else. */
 enum {
@@ -39,16 +39,17 @@ struct executor;
 struct conf_watch {
         struct event *changed; /* owns the inotify descriptor; NULL without inotify */
         struct loop_timer settled;
-        char *path; /* of the main file, with links resolved; or NULL */
-        struct process *reader; /* or NULL */
+        struct reading *reading; /* or NULL */
         json_t *report; /* NULL: the files have not been read since the start */
 };
 
-void conf_watch_begin(struct executor *x);
+void conf_watch_begin(struct executor *x, const struct reading *first);
 void conf_watch_done(struct conf_watch *w);
 
-/* Reads the files at once, which may block, and tells the result. */
-void conf_watch_read(struct executor *x);
+/* Begins a reading for the caller, and ends the watch's own. @on_read gets @x. */
+struct reading *conf_watch_read(struct executor *x, void (*on_read)(void *userdata));
+/* Tells the result of @r. */
+void conf_watch_take(struct executor *x, const struct reading *r);
 /* Tells the last result again. */
 void conf_watch_tell(struct executor *x);
 /* Compares the files with the new member list. */
@@ -99,6 +100,7 @@ void engine_child_forgive_silence(struct executor *x, usec_t length);
 /* The configuration is read again, by all processes one after the other. */
 struct reload {
         bool is_wanted; /* somebody has asked since it was read last */
+        struct reading *reading; /* the files are being read; or NULL */
         bool is_under_way; /* the engine has not taken it yet, */
         bool is_told; /* and was told to; the next one begins with it */
         struct conf_changes changes; /* by the one that is under way */
@@ -144,6 +146,7 @@ struct executor {
         struct event *monitor_readable;
         struct announcer *announcer;
         struct gates gates;
+        json_t *users; /* of every configuration since the start */
         struct user engine_user;
         struct engine_child engine;
         struct runner *runner; /* of the handlers */

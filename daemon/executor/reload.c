@@ -3,6 +3,7 @@
  * put in place: if that fails, nothing has changed. Then the executor, the agents and the engine go by it, in
  * this order. Nothing that a deadline depends on is among it, so none of them has to wait for the others.
  */
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,17 +26,19 @@ static void print_complaint(const struct conf_complaint *c, char *ret, size_t si
                 (void)snprintf(ret, size, "%s: %s", c->file, c->text);
 }
 
-static int read_files(struct executor *x, struct conf **ret, char *why, size_t size)
+static int judge(struct executor *x, const struct reading *reading, char *why, size_t size)
 {
-        struct conf_complaint complaint;
-        _cleanup_(conf_freep) struct conf *next = NULL;
-        /* a link may lead elsewhere now */
-        _cleanup_(freep) char *path = realpath(x->config->path, NULL);
-        int r = conf_load(path ? path : x->config->path, &next, &complaint);
+        const struct conf *next = reading->conf;
+        int r;
 
-        if (r < 0) {
-                print_complaint(&complaint, why, size);
-                return r;
+        if (!next) {
+                print_complaint(&reading->complaint, why, size);
+                return -EINVAL;
+        }
+        if (json_object_size(reading->fences) < next->n_fences) {
+                (void)snprintf(why, size,
+                               "the secrets_file of a fence block is on a file system that hangs");
+                return -ETIMEDOUT;
         }
         r = conf_compare(x->conf, next, &x->reload.changes);
         if (r < 0) {
@@ -47,7 +50,6 @@ static int read_files(struct executor *x, struct conf **ret, char *why, size_t s
                 return r;
         }
         conf_compare_members(next, x->places, x->n_places, &x->reload.changes);
-        *ret = TAKE_PTR(next);
         return 0;
 }
 
@@ -79,15 +81,22 @@ static void hand_on(struct executor *x)
                 reload_engine_ended(x);
 }
 
-static void take(struct executor *x, struct conf *next)
+static void take(struct executor *x, struct reading *reading)
 {
+        struct conf *next = TAKE_PTR(reading->conf);
+
+        if (!reading->is_complete)
+                (void)log_warning(
+                        0,
+                        "a file system or the user database does not answer: users may be out of date");
+        (void)json_object_update(x->users, reading->users); /* both are objects */
         conf_take(x->conf, next);
         x->reload.replaced = next;
         x->reload.is_under_way = true;
         log_level_set(LOG_ERR + (int)x->conf->node.log_level);
         files_write_conf(x);
         gates_configure(x);
-        fences_configure(x);
+        fences_configure(x, reading->fences);
         plugins_retire(&x->plugins);
         for (size_t i = 0; i < x->n_services; i++) {
                 for (size_t j = 0; j < x->services[i].n_agents; j++)
@@ -120,32 +129,32 @@ static void refuse(struct executor *x, const char *why)
         conf_changes_done(&x->reload.changes);
 }
 
-static void begin(struct executor *x)
+static void on_read(void *userdata)
 {
-        char why[WHY_SIZE] = "";
-        struct conf *next = NULL;
-        int r;
+        struct executor *x = userdata;
+        struct reading *reading = TAKE_PTR(x->reload.reading);
+        char why[WHY_SIZE] = "failoverd is stopping";
 
-        x->reload.is_wanted = false;
-        control_mark(x->control);
-        conf_watch_read(x);
-        r = read_files(x, &next, why, sizeof(why));
-        if (r == 0)
-                r = change_addresses(x, next, why, sizeof(why));
-        if (r < 0) {
+        conf_watch_take(x, reading);
+        if (x->is_stopping || judge(x, reading, why, sizeof(why)) < 0 ||
+            change_addresses(x, reading->conf, why, sizeof(why)) < 0) {
                 refuse(x, why);
-                conf_free(next);
-                return;
+        } else {
+                tell_warnings(x, reading->conf);
+                take(x, reading);
         }
-        tell_warnings(x, next);
-        take(x, next);
+        reading_free(reading, x->base);
+        if (x->reload.is_wanted)
+                reload_ask(x);
 }
 
 void reload_ask(struct executor *x)
 {
-        x->reload.is_wanted = true;
-        if (!x->reload.is_under_way && !x->is_stopping)
-                begin(x);
+        x->reload.is_wanted = x->reload.reading || x->reload.is_under_way || x->is_stopping;
+        if (x->reload.is_wanted)
+                return;
+        control_mark(x->control);
+        x->reload.reading = conf_watch_read(x, on_read);
 }
 
 static void tell_change(struct executor *x, const struct conf_change *c)
@@ -194,6 +203,7 @@ void reload_taken(struct executor *x, const char *error)
 
 void reload_done(struct executor *x)
 {
+        reading_free(x->reload.reading, NULL);
         conf_changes_done(&x->reload.changes);
         conf_free(x->reload.replaced);
 }

@@ -124,8 +124,10 @@ static void judge_certificates(const struct subject *s, const json_t *status)
 
 void problems_add_invalid_config(json_t *list, const char *node, const char *place)
 {
-        problem_add(&(struct subject){ .list = list, .node = node }, PROBLEM_CONFIG_INVALID,
-                    "failoverd on %s would not start again: there is an error in %s", node, place);
+        problem_add(
+                &(struct subject){ .list = list, .node = node }, PROBLEM_CONFIG_INVALID,
+                "failoverd on %s ignores its files, and would not start after a stop: there is an error in %s",
+                node, place);
 }
 
 static void judge_files(const struct subject *s, const json_t *files)

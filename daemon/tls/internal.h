@@ -1,11 +1,27 @@
 /* What the files of TLS share. */
 #pragma once
 
+#include "conf/conf.h"
 #include "daemon/tls/certificate.h"
 #include "daemon/tls/roll.h"
 #include "election/base/pace.h"
 
+/* One look at the files. It may run on a thread, so it has a copy of the options that can change. */
+struct tls_look {
+        struct conf conf; /* only node, members and tls */
+        struct conf_member members[MEMBERS_MAX];
+        char *domains[CONF_DOMAINS_MAX + 1];
+        char *texts[MEMBERS_MAX + CONF_DOMAINS_MAX + 4]; /* the copies, with four paths */
+        size_t n_texts;
+        bool has_changed; /* then the rest is of context_load() */
+        int result;
+        SSL_CTX *context;
+        struct tls_dates dates;
+        char problem[TLS_PROBLEM_SIZE];
+};
+
 struct tls {
+        struct tls_look look;
         const struct conf *conf;
         SSL_CTX *context; /* of the last files that were good; NULL: off, or there were none */
         BIO_METHOD *transport; /* of sessions; made for the first one */

@@ -29,8 +29,19 @@ struct tls *tls_new(const struct conf *conf)
         t->conf = conf;
         roll_init(&t->revoked, dir.s, "revoked", SIZE_MAX);
         roll_init(&t->known, dir.s, "known", KNOWN_LIMIT);
+        tls_look_begin(t);
+        tls_look(t);
+        tls_look_end(t);
         tls_refresh(t);
         return t;
+}
+
+static void look_clear(struct tls_look *l)
+{
+        while (l->n_texts > 0)
+                free(l->texts[--l->n_texts]);
+        SSL_CTX_free(l->context);
+        *l = (struct tls_look){ 0 };
 }
 
 void tls_free(struct tls *t)
@@ -38,6 +49,7 @@ void tls_free(struct tls *t)
         if (!t)
                 return;
         SSL_CTX_free(t->context);
+        look_clear(&t->look);
         BIO_meth_free(t->transport);
         buffer_done(&t->stamp);
         roll_done(&t->revoked);
@@ -83,10 +95,10 @@ static void stamp_file(struct buffer *stamp, const char *path)
 static bool restamp(struct tls *t)
 {
         _cleanup_(buffer_done) struct buffer before = t->stamp;
-        const struct conf *conf = t->conf;
+        const struct conf *conf = &t->look.conf;
 
         t->stamp = (struct buffer){ 0 };
-        buffer_put_u8(&t->stamp, tls_is_required_of_peers(t));
+        buffer_put_u8(&t->stamp, conf->tls.enabled && conf->tls.peers == CONF_REQUIRED);
         if (conf->tls.enabled) {
                 stamp_file(&t->stamp, conf_tls_path(conf, CONF_TLS_CA).s);
                 stamp_file(&t->stamp, conf_tls_path(conf, CONF_TLS_CERT).s);
@@ -125,21 +137,59 @@ static void use(struct tls *t, SSL_CTX *context)
                  date_print(s->dates.expires, date));
 }
 
-static void load(struct tls *t)
+static char *keep(struct tls_look *l, const char *text)
 {
-        char problem[TLS_PROBLEM_SIZE];
-        bool is_first_failure = !t->has_failed;
-        SSL_CTX *context = NULL;
-        int r = 0;
+        return l->texts[l->n_texts++] = must_copy(text, strlen(text));
+}
 
-        if (t->conf->tls.enabled) {
-                /* For the rolls, which tell if they cannot be written. */
-                (void)mkdir(conf_tls_path(t->conf, CONF_TLS_DIR).s, 0755);
-                r = context_load(t, &context, &t->status.dates, problem);
+void tls_look_begin(struct tls *t)
+{
+        struct tls_look *l = &t->look;
+        struct conf *conf = &l->conf;
+
+        look_clear(l);
+        *conf = (struct conf){ .node = t->conf->node,
+                               .cluster = t->conf->cluster,
+                               .tls = t->conf->tls };
+        conf->tls.ca_file = keep(l, conf->tls.ca_file);
+        conf->tls.cert_file = keep(l, conf->tls.cert_file);
+        conf->tls.key_file = keep(l, conf->tls.key_file);
+        conf->tls.crl_file = keep(l, conf->tls.crl_file);
+        for (size_t i = 0; conf->tls.domains[i]; i++)
+                l->domains[i] = keep(l, conf->tls.domains[i]);
+        conf->tls.domains = l->domains;
+        for (size_t i = 0; i < conf->cluster.n_members; i++) {
+                l->members[i] = *conf->cluster.members[i];
+                l->members[i].name = keep(l, l->members[i].name);
+                conf->cluster.members[i] = &l->members[i];
         }
+}
+
+void tls_look(struct tls *t)
+{
+        struct tls_look *l = &t->look;
+
+        l->has_changed = restamp(t);
+        if (!l->has_changed || !l->conf.tls.enabled)
+                return;
+        /* For the rolls, which tell if they cannot be written. */
+        (void)mkdir(conf_tls_path(&l->conf, CONF_TLS_DIR).s, 0755);
+        l->result = context_load(&(struct tls){ .conf = &l->conf, .context = t->context },
+                                 &l->context, &l->dates, l->problem);
+}
+
+void tls_look_end(struct tls *t)
+{
+        const char *problem = t->look.problem;
+        bool is_first_failure = !t->has_failed;
+        int r = t->look.result;
+
+        if (!t->look.has_changed)
+                return;
         t->has_failed = r < 0;
         if (r == 0) {
-                use(t, context);
+                t->status.dates = t->look.dates;
+                use(t, TAKE_PTR(t->look.context));
                 return;
         }
         /* A renewal writes key and certificate one after the other: look again before an alarm. */
@@ -152,7 +202,7 @@ static void load(struct tls *t)
         if (strcmp(problem, t->status.problem) != 0)
                 (void)log_warning(0, "TLS: %s%s", problem,
                                   t->context ? "; the previously loaded files stay in use" : "");
-        memcpy(t->status.problem, problem, sizeof(problem));
+        memcpy(t->status.problem, problem, TLS_PROBLEM_SIZE);
 }
 
 static int64_t seconds_now(void)
@@ -229,8 +279,6 @@ void tls_refresh(struct tls *t)
 {
         struct tls_status *s = &t->status;
 
-        if (restamp(t))
-                load(t);
         t->now = seconds_now();
         if (!t->context || !tls_expiry_is_near(t->conf->node.name, &s->dates, s->expiry))
                 s->expiry[0] = '\0';

@@ -30,9 +30,14 @@ struct tls *tls_new(const struct conf *conf);
 void tls_free(struct tls *t);
 
 /*
- * Follows the configuration, the files and the date; about once a second. Files that do not fit
- * together replace nothing.
+ * These three follow the configuration and the files. Files that do not fit together replace nothing.
+ * Only tls_look() can wait for a file system, and it may run on another thread.
  */
+void tls_look_begin(struct tls *t);
+void tls_look(struct tls *t);
+void tls_look_end(struct tls *t);
+
+/* Follows the date; about once a second, and after each look. */
 void tls_refresh(struct tls *t);
 
 /*

@@ -233,6 +233,9 @@ class Node:
             try:
                 with open("/proc/%d/cmdline" % pid, "rb") as file:
                     words = file.read().decode().split("\0")
+                with open("/proc/%d/comm" % pid, "rb") as file:
+                    if file.read() == b"failoverd-read\n":
+                        continue
             except (FileNotFoundError, ProcessLookupError):
                 continue
             program = os.path.basename(words[0])

@@ -117,20 +117,19 @@ def test_handlers_use_ip(pair):
     pair.witness.run("ip", "address", "del", "192.0.2.1/32", "dev", "lo")
 
 
-def test_typo_hands_over(pair):
-    """A restart that would end with the configuration refused."""
-    primary, standby = pair.wait_whole()
+def test_restart_with_a_typo_moves_nothing(pair):
+    primary, _ = pair.wait_whole()
     line = change(primary, "version  = " + POSTGRESQL, "version = fifteen")
     since = now()
-    primary.run("systemctl", "restart", "failoverd", check=False)
-    pair.wait_for_writes(since)
-    equal(pair.writers_in_turn(since)[-1], standby.name, "who accepts writes")
-    pair.check_handed_over(primary)
-    wait_for("the line that is wrong", lambda: "failoverd.conf:%d: " % line in primary.run(
-        "systemctl", "status", "-n", "0", "failoverd", check=False), poll=0.2)
+    primary.run("systemctl", "restart", "failoverd")
+    primary.run("systemctl", "kill", "--kill-who=main", "-s", "KILL", "failoverd")
+    wait_for("two starts", lambda: primary.run("journalctl", "-b", "-u", "failoverd").count(
+        "restarting with the previous configuration") >= 2, poll=0.2)
+    wait_for("the line that is wrong", lambda: "error in %s:%d" % (CONFIGURATION, line) in primary.run(
+        "failoverctl", "status", check=False), poll=0.2)
     primary.write(CONFIGURATION, pair.configurations[primary])
-    after, _ = pair.judge(since, moves=1)
-    equal(after.name, standby.name, "the master")
+    after, _ = pair.judge(since, moves=0)
+    equal(after.name, primary.name, "the master")
 
 
 def test_restart_hands_over_only_the_services_that_are_removed(pair):

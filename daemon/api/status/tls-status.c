@@ -51,6 +51,10 @@ static json_t *problems_json(const struct api *a, const struct tls_status *s)
 
         if (s->problem[0])
                 (void)json_array_append_new(list, json_sprintf("TLS of %s: %s", self, s->problem));
+        if (engine_do_tls_files_hang(a->engine))
+                (void)json_array_append_new(
+                        list,
+                        json_sprintf("the TLS files of %s are on a file system that hangs", self));
         if (s->is_revoked)
                 (void)json_array_append_new(list,
                                             json_sprintf("the certificate of %s is revoked", self));

@@ -551,7 +551,7 @@ int agent_new(struct service *s, const struct conf_database *database)
         a->steps.service = s;
         a->killer.pid_fd = -1;
         supervisor_init(&a->supervisor, s->executor->base, &events, a);
-        r = geteuid() == 0 ? user_lookup(database->user, &a->user) : user_self(&a->user);
+        r = users_find(s->executor->users, database->user, &a->user);
         return r < 0 ? log_error(r, "cannot look up the user \"%s\" of %s", database->user, s->conf->name)
                      : 0;
 }

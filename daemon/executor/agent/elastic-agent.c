@@ -211,7 +211,7 @@ int elastic_agent_new(struct service *s, const struct conf_elastic_ip *conf,
                                      .events = events,
                                      .status = { .state = "unknown",
                                                  .reason = "the cloud has not answered yet" } };
-        r = geteuid() == 0 ? user_lookup(conf->user, &a->user) : user_self(&a->user);
+        r = users_find(s->executor->users, conf->user, &a->user);
         if (r < 0)
                 return log_error(r, "cannot look up the user \"%s\" of elastic IP %s", conf->user,
                                  conf->address);

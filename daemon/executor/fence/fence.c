@@ -248,9 +248,11 @@ static struct fence_device *add(struct executor *x, const struct run_command *co
         return d;
 }
 
-static void configure(struct executor *x, const struct conf_fence *f)
+static void configure(struct executor *x, const struct conf_fence *f, const json_t *input)
 {
-        const struct run_command command = { RUN_FENCE, f->name, COMMAND, f->user, f->timeout };
+        const char *error = message_get_string(input, "error");
+        const struct run_command command = { RUN_FENCE, f->name,    COMMAND,
+                                             f->user,   f->timeout, x->users };
         struct fence_device *d = find(&x->fences, f->name);
 
         if (d)
@@ -260,7 +262,11 @@ static void configure(struct executor *x, const struct conf_fence *f)
         d->conf = f;
         buffer_clear(&d->input);
         d->input_error[0] = '\0';
-        (void)fence_call_input(f, &d->input, d->input_error); /* the test reports it */
+        if (!message_get_bytes(input, "input", &d->input)) /* the test reports it */
+                words_print(
+                        d->input_error, sizeof(d->input_error), "%s",
+                        error ? error
+                              : "the secrets were not read in time; run \"failoverctl reload\"");
         d->is_switched_off = false;
         d->state = "pending";
         d->text[0] = '\0';
@@ -268,7 +274,7 @@ static void configure(struct executor *x, const struct conf_fence *f)
         loop_timer_start(&d->next, 0);
 }
 
-void fences_configure(struct executor *x)
+void fences_configure(struct executor *x, const json_t *inputs)
 {
         for (size_t i = 0; i < x->fences.n; i++) {
                 x->fences.list[i]->conf = NULL;
@@ -276,7 +282,8 @@ void fences_configure(struct executor *x)
         }
         for (size_t i = 0; i < x->conf->n_fences; i++)
                 if (fence_is_usable_here(x->conf, x->conf->fences[i]))
-                        configure(x, x->conf->fences[i]);
+                        configure(x, x->conf->fences[i],
+                                  json_object_get(inputs, x->conf->fences[i]->name));
 }
 
 void fences_done(struct fences *all)

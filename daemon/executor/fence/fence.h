@@ -23,8 +23,8 @@ struct fence_request {
         struct instant begun;
 };
 
-/* At the start and after a reload: reads the secrets, and tests each device. */
-void fences_configure(struct executor *x);
+/* At the start and after a reload: takes the "fences" of a reading, and tests each device. */
+void fences_configure(struct executor *x, const json_t *inputs);
 void fences_done(struct fences *all);
 
 /* Tells the engine the last result of each test. */

@@ -13,6 +13,7 @@
 #include "daemon/base/journal.h"
 #include "daemon/base/message-bytes.h"
 #include "daemon/executor/child.h"
+#include "daemon/executor/reading/users.h"
 #include "daemon/executor/scripts/child-guard.h"
 #include "daemon/executor/scripts/child-output.h"
 #include "daemon/executor/scripts/handler.h"
@@ -325,8 +326,7 @@ void run_configure(struct run *run, const struct run_command *command)
         free(run->command);
         run->command = must_copy(command->text, strlen(command->text));
         run->timeout = command->timeout;
-        run->user_error = geteuid() == 0 ? user_lookup(command->user, &run->user)
-                                         : user_self(&run->user);
+        run->user_error = users_find(command->users, command->user, &run->user);
         if (run->user_error < 0)
                 (void)log_error(run->user_error,
                                 "cannot look up the user \"%s\": %s %s will not run", command->user,

@@ -26,6 +26,7 @@ struct run_command {
         const char *text; /* for /bin/sh -c */
         const char *user;
         usec_t timeout;
+        const json_t *users; /* the table that has @user */
 };
 
 struct run_end {

@@ -33,6 +33,7 @@ struct handler {
 struct runner {
         struct event_base *base;
         int priority;
+        const json_t *users;
         const struct runner_events *events;
         void *userdata;
         struct handler **handlers; /* in the order of the configuration */
@@ -260,7 +261,7 @@ void runner_configure(struct runner *r, const struct conf_gossip *conf)
         r->n_handlers = 0;
         for (size_t i = 0; i < conf->n_handlers; i++) {
                 const struct conf_handler *c = conf->handlers[i];
-                const struct run_command command = { RUN_HANDLER, c->name, c->command, c->user, c->timeout };
+                const struct run_command command = { RUN_HANDLER, c->name, c->command, c->user, c->timeout, r->users };
                 struct handler *h = take_handler(before, n_before, c->name);
 
                 if (h)
@@ -277,12 +278,12 @@ void runner_configure(struct runner *r, const struct conf_gossip *conf)
 }
 
 struct runner *runner_new(struct event_base *base, int priority, const struct conf_gossip *conf,
-                          const struct runner_events *events, void *userdata)
+                          const json_t *users, const struct runner_events *events, void *userdata)
 {
         struct runner *r = must_alloc(1, sizeof(*r));
 
         *r = (struct runner){
-                .base = base, .priority = priority, .events = events, .userdata = userdata
+                .base = base, .priority = priority, .users = users, .events = events, .userdata = userdata
         };
         loop_timer_init(&r->next, base, on_next, r);
         loop_timer_set_priority(&r->next, priority);

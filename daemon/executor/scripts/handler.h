@@ -34,11 +34,11 @@ struct runner_events {
 };
 
 /*
- * @conf and @events must live as long as it. Its events come last in @base, with @priority.
+ * @conf, @users and @events must live as long as it. Its events come last in @base, with @priority.
  * A handler whose user does not exist is answered with that.
  */
 struct runner *runner_new(struct event_base *base, int priority, const struct conf_gossip *conf,
-                          const struct runner_events *events, void *userdata);
+                          const json_t *users, const struct runner_events *events, void *userdata);
 
 /*
  * Goes by the handlers of @conf from now on, which must live as long as those before. One that has kept its name

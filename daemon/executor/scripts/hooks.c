@@ -350,8 +350,8 @@ int hooks_configure(struct service *s)
 
         for (size_t i = 0; s->hooks && i < s->conf->n_hooks; i++) {
                 const struct conf_hook *c = s->conf->hooks[i];
-                const struct run_command command = { RUN_HOOK, c->name, c->command, c->user,
-                                                     c->timeout };
+                const struct run_command command = { RUN_HOOK, c->name,    c->command,
+                                                     c->user,  c->timeout, s->executor->users };
                 struct run **run = &s->hooks->runs[i];
 
                 if (*run)

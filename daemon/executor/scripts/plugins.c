@@ -92,8 +92,8 @@ static void on_next(void *userdata)
 
 static struct plugin *plugin_add(struct service *s, const struct conf_check *c)
 {
-        const struct run_command command = { RUN_PLUGIN, c->name, conf_check_command(c), c->user,
-                                             c->timeout };
+        const struct run_command command = { RUN_PLUGIN, c->name,    conf_check_command(c),
+                                             c->user,    c->timeout, s->executor->users };
         struct executor *x = s->executor;
         struct plugins *all = &x->plugins;
         struct plugin *p = must_alloc(1, sizeof(*p));

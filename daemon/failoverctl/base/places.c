@@ -15,7 +15,7 @@
 static bool ctl_load_conf(struct ctl *c)
 {
         struct conf_complaint complaint, ignored;
-        int r = conf_load(c->options.config, &c->conf, &complaint);
+        int r = conf_read(c->options.config, &c->conf, &complaint);
 
         if (r == 0)
                 return true;
@@ -24,7 +24,7 @@ static bool ctl_load_conf(struct ctl *c)
                 fprintf(stderr, ":%u", complaint.line);
         fprintf(stderr, ": %s\n", complaint.text);
         c->is_config_refused = true;
-        if (conf_load(CTL_RUN_DIR_USUAL "/failoverd.conf", &c->conf, &ignored) < 0) {
+        if (conf_read(CTL_RUN_DIR_USUAL "/failoverd.conf", &c->conf, &ignored) < 0) {
                 if (r == -EACCES)
                         fputs("failoverctl: run this as root, or name a member with --endpoint ADDRESS\n",
                               stderr);

@@ -118,7 +118,7 @@ bool ctl_is_renamed(const struct conf *conf, struct conf_complaint *ret)
         if (access(path, F_OK) < 0)
                 return false;
         (void)snprintf(path, sizeof(path), "%s/failoverd.conf", conf->node.run_dir); /* fits */
-        if (conf_load(path, &last, ret) < 0 || !conf_is_renamed(last, conf))
+        if (conf_read(path, &last, ret) < 0 || !conf_is_renamed(last, conf))
                 return false;
         *ret = (struct conf_complaint){ .line = 0 };
         (void)snprintf(ret->text, sizeof(ret->text),

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <systemd/sd-daemon.h>
 
+#include "daemon/executor/reading/fallback.h"
 #include "daemon/failoverctl/ctl.h"
 #include "daemon/failoverctl/machine/manager.h"
 #include "daemon/failoverctl/orders/plan.h"
@@ -324,9 +325,12 @@ static bool plan_restart(struct draining *d)
 {
         struct conf_complaint ignored;
         struct ctl_answer a;
+        bool is_refused = d->c->is_config_refused ||
+                          (d->c->conf && ctl_is_renamed(d->c->conf, &ignored));
+        char fallback[PATH_MAX];
         bool has_short_lease;
 
-        if (d->c->is_config_refused || (d->c->conf && ctl_is_renamed(d->c->conf, &ignored))) {
+        if (is_refused && !fallback_find(fallback)) {
                 puts("failoverd would refuse to start with this configuration, so its services "
                      "are switched over first");
                 return true;
@@ -336,7 +340,7 @@ static bool plan_restart(struct draining *d)
                     &(struct ctl_question){
                             .method = CTL_GET, .path = "/v1/status", .timeout = ABSENCE_MAX },
                     &a);
-        if (d->c->conf)
+        if (d->c->conf && !is_refused)
                 ctl_list_abandoned(a.body, d->c->conf, d->only);
         has_short_lease = ctl_restart_needs_drain(a.body);
         if (has_text(a.body, "raft.leader"))
@@ -424,6 +428,8 @@ enum ctl_exit ctl_drain(struct ctl *c)
                         strerror(-r));
                 return CTL_UNKNOWN;
         }
+        if (c->options.for_stop && !intent.is_restart && getenv("MAINPID")) /* nor is it a crash */
+                fallback_forbid();
         if (intent.is_restart && !plan_restart(&d))
                 return CTL_YES;
         if (d.is_stop && !intent.is_restart && !intent.is_shutdown && !c->options.json)

@@ -164,7 +164,7 @@ enum ctl_exit ctl_reload(struct ctl *c)
         struct conf *conf;
         int fd;
 
-        if (conf_load(c->options.config, &conf, &complaint) < 0) {
+        if (conf_read(c->options.config, &conf, &complaint) < 0) {
                 fprintf(stderr, "%s:%u: %s\nNothing has changed.\n", complaint.file, complaint.line,
                         complaint.text);
                 return CTL_NO;

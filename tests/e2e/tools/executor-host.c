@@ -20,8 +20,7 @@ void memory_end(size_t size)
 
 int main(int argc, char **argv)
 {
-        struct conf_complaint complaint;
-        struct conf *conf = NULL;
+        struct reading *reading;
         int r;
 
         loop_set_allocators();
@@ -30,17 +29,19 @@ int main(int argc, char **argv)
                 fprintf(stderr, "usage: %s CONFIG ENGINE [ARGUMENT]...\n", argv[0]);
                 return 2;
         }
-        r = conf_load(argv[1], &conf, &complaint);
-        if (r < 0) {
+        reading = reading_at_start(argv[1]);
+        if (!reading->conf) {
+                const struct conf_complaint complaint = reading->complaint;
+
+                reading_free(reading, NULL);
                 fprintf(stderr, "%s:%u: %s\n", complaint.file, complaint.line, complaint.text);
                 return 2;
         }
         r = executor_run(&(struct executor_config){
-                .conf = conf,
+                .reading = reading,
                 .path = argv[1],
                 .engine_path = argv[2],
                 .engine_argv = (const char *const *)&argv[2],
         });
-        conf_free(conf);
         return r < 0 ? EXIT_FAILURE : EXIT_SUCCESS;
 }

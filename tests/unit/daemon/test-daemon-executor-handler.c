@@ -18,6 +18,7 @@
 #include <cmocka.h>
 
 #include "daemon/base/message-bytes.h"
+#include "daemon/executor/reading/users.h"
 #include "daemon/executor/scripts/child-guard.h"
 #include "system/link.h"
 #include "tests/lib/deadline.h"
@@ -33,6 +34,7 @@ struct fixture {
         struct conf_gossip conf;
         struct conf_handler handlers[CONF_HANDLERS_MAX];
         struct runner *runner;
+        json_t *users;
         bool is_deaf;
         json_t *answers[ANSWERS_MAX]; /* as they came */
         size_t n_answers;
@@ -69,6 +71,7 @@ static int setup(void **state)
         assert_int_equal(chmod(f->dir.dir, 0777), 0);
         (void)tempdir_path(&f->dir, "file", f->path);
         assert_int_equal(setenv("TEST_FILE", f->path, 1), 0);
+        f->users = json_object();
         *state = f;
         return 0;
 }
@@ -81,6 +84,7 @@ static int teardown(void **state)
         for (size_t i = 0; i < f->n_answers; i++)
                 json_decref(f->answers[i]);
         tempdir_remove(&f->dir);
+        json_decref(f->users);
         event_base_free(f->base);
         free(f);
         return 0;
@@ -101,7 +105,9 @@ static void start_runner(struct fixture *f)
 {
         static const struct runner_events events = { on_answer, is_heard };
 
-        f->runner = runner_new(f->base, 2, &f->conf, &events, f);
+        for (size_t i = 0; i < f->conf.n_handlers; i++)
+                users_add(f->users, f->conf.handlers[i]->user);
+        f->runner = runner_new(f->base, 2, &f->conf, f->users, &events, f);
 }
 
 static void run_with(struct fixture *f, size_t handler, uint64_t id, const void *input, size_t n,
