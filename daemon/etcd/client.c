@@ -19,6 +19,7 @@ enum { HTTP_STATUS_OK = 200 };
 struct etcd_client {
         const struct conf_etcd *conf;
         size_t endpoint;
+        char addresses[CONF_ETCD_ENDPOINTS_MAX][ADDRESS_SIZE];
         struct etcd_connection connection;
         unsigned n_unanswered; /* in a row */
         char *token; /* or NULL */
@@ -66,6 +67,7 @@ static struct reply call(struct etcd_client *c, const char *path, json_t *reques
                                         .path = path,
                                         .body = text ? text : "{}",
                                         .token = c->token,
+                                        .address = c->addresses[c->endpoint],
                                         .timeout = timeout };
         struct reply reply = { .result = etcd_connection_ask(&c->connection, &r, ret_trouble) };
         const char *body = (const char *)c->connection.body.bytes;
@@ -192,6 +194,12 @@ bool etcd_probe(const struct conf_etcd *conf, size_t endpoint, struct etcd_troub
         c->connection.may_connect = true;
         reply = call(c, "/v3/maintenance/status", json_object(), PROBE_TIMEOUT, ret_trouble);
         works = reply.body || reply.error == ETCD_ERROR_TOKEN || reply.error == ETCD_ERROR_REFUSAL;
+        if (json_is_true(json_object_get(reply.body, "isLearner"))) {
+                etcd_trouble_set(
+                        ret_trouble, "run \"etcdctl member promote\", or remove it from endpoints",
+                        "%s is a learner, which runs no transactions", etcd_client_endpoint(c));
+                works = false;
+        }
         json_decref(reply.body);
         etcd_client_free(c);
         return works;

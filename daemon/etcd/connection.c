@@ -118,6 +118,7 @@ static bool set_up(struct etcd_connection *c)
                SET(NOSIGNAL, 1L) && SET(WRITEFUNCTION, on_bytes) && SET(WRITEDATA, c) &&
                SET(SOCKOPTFUNCTION, on_socket) && SET(SOCKOPTDATA, c) &&
                SET(CA_CACHE_TIMEOUT, 0L) &&
+               SET(MAXLIFETIME_CONN, 0L) && /* a day by default, from libcurl 8.17 on */
                SET(SSL_SESSIONID_CACHE, 0L) && /* a resumed session keeps its old certificate */
                SET(QUICK_EXIT, 1L) && /* or a name lookup that hangs outlasts the timeout */
                (!conf->ca_file[0] || (SET(CAINFO, conf->ca_file) && SET(CAPATH, NULL))) &&
@@ -194,11 +195,13 @@ static CURLcode perform(struct etcd_connection *c, const struct etcd_request *r,
         struct curl_slist headers[] = { { leader, &headers[1] },
                                         { expect, r->token ? &headers[2] : NULL },
                                         { token, NULL } };
+        struct curl_slist detour = { c->detour, NULL };
         CURLcode code = CURLE_FAILED_INIT;
 
         (void)snprintf(url, sizeof(url), "%s%s", r->endpoint, r->path);
         (void)snprintf(token, sizeof(token), "Authorization: %s", r->token ? r->token : "");
         if (SET(URL, url) && SET(HTTPHEADER, headers) && SET(ERRORBUFFER, error) &&
+            SET(CONNECT_TO, c->detour[0] ? &detour : NULL) &&
             SET(TIMEOUT_MS, (long)(TIMEOUTS_MAX * r->timeout / USEC_PER_MSEC)) &&
             (r->body ? SET(POSTFIELDS, r->body) : SET(HTTPGET, 1L)) &&
             library.add(c->multi, c->curl) == CURLM_OK) {
@@ -206,8 +209,35 @@ static CURLcode perform(struct etcd_connection *c, const struct etcd_request *r,
                 measure_round_trip(c);
                 (void)library.remove(c->multi, c->curl); /* was added */
         }
+        (void)SET(CONNECT_TO, NULL);
         (void)SET(HTTPHEADER, NULL);
         (void)SET(ERRORBUFFER, NULL);
+        return code;
+}
+
+static bool is_unresolved(CURLcode code, const char *error)
+{
+        return code == CURLE_COULDNT_RESOLVE_HOST || strstr(error, "Resolving timed out");
+}
+
+/* Without an address nothing was sent, so the request can be repeated. TLS still checks the name. */
+static CURLcode perform_despite_dns(struct etcd_connection *c, const struct etcd_request *r,
+                                    char error[static CURL_ERROR_SIZE])
+{
+        CURLcode code = perform(c, r, error);
+        char *address = NULL;
+
+        if (!r->address)
+                return code;
+        if (c->may_connect && r->address[0] && is_unresolved(code, error)) {
+                words_print(c->detour, sizeof(c->detour),
+                            strchr(r->address, ':') ? "::[%s]:" : "::%s:", r->address);
+                error[0] = '\0';
+                code = perform(c, r, error);
+        }
+        if (code == CURLE_OK && library.get(c->curl, CURLINFO_PRIMARY_IP, &address) == CURLE_OK &&
+            address && address[0])
+                words_print(r->address, ADDRESS_SIZE, "%s", address);
         return code;
 }
 
@@ -216,7 +246,7 @@ static const char *advice_for(const struct etcd_connection *c, const struct etcd
 {
         bool is_plain = strncmp(r->endpoint, "http:", strlen("http:")) == 0;
 
-        if (code == CURLE_COULDNT_RESOLVE_HOST || strstr(error, "Resolving timed out"))
+        if (is_unresolved(code, error))
                 return "check this machine's DNS, or put etcd's names into /etc/hosts";
         switch (code) {
         case CURLE_PEER_FAILED_VERIFICATION:
@@ -258,7 +288,7 @@ int etcd_connection_ask(struct etcd_connection *c, const struct etcd_request *r,
                 return -EIO;
         }
         buffer_clear(&c->body);
-        code = perform(c, r, error);
+        code = perform_despite_dns(c, r, error);
         buffer_put_u8(&c->body, 0);
         if (code == CURLE_OK &&
             library.get(c->curl, CURLINFO_RESPONSE_CODE, &c->status) == CURLE_OK)
@@ -283,5 +313,6 @@ void etcd_connection_done(struct etcd_connection *c)
                 (void)library.multi_cleanup(c->multi); /* has no transfer left */
         c->curl = c->multi = NULL;
         c->round_trip = 0;
+        c->detour[0] = '\0';
         buffer_done(&c->body);
 }

@@ -32,8 +32,8 @@ class Daemon:
         pathlib.Path(self.conf).write_text(configuration.replace("DIR", self.dir))
         self.process = None
 
-    def start(self):
-        command = [os.path.join(self.build, "failoverd"), "-c", self.conf]
+    def start(self, *wrapper):
+        command = [*wrapper, os.path.join(self.build, "failoverd"), "-c", self.conf]
         if self.descriptors_max:
             command = ["prlimit", "--nofile=%d" % self.descriptors_max, *command]
         with open(self.log_path, "ab") as log:

@@ -169,6 +169,36 @@ def test_gateway_switched_off_or_nobody_there(build, etcd):
     assert "enable-grpc-gateway: true" in preflight(build, etcd)
 
 
+def test_a_member_reconnects_without_dns(build, etcd):
+    """Only the engine's own mount namespace knows the name, until the test takes it away."""
+    etcd.start()
+    daemon = Daemon(build, MEMBER + 'etcd { endpoints = "http://etcd.invalid:2379" }\n')
+    hosts = pathlib.Path(daemon.dir, "hosts")
+    hosts.write_text("127.0.0.1 etcd.invalid\n")
+    pathlib.Path(daemon.dir, "nsswitch.conf").write_text("passwd: files\ngroup: files\nhosts: files\n")
+    run("ip", "addr", "add", singlelab.NODE, "dev", "lo")
+    daemon.start("unshare", "-m", "sh", "-c",
+                 'for f in hosts nsswitch.conf; do mount --bind "$0/$f" /etc/$f; done; exec "$@"', daemon.dir)
+    wait_for_master()
+    hosts.write_text("")
+    etcd.kill()
+    wait_status(daemon, "no answer from")
+    etcd.start()
+    wait_for("a write", lambda: daemon.ctl("pause", "x", "--keep-master")[0] == 0, poll=0.1)
+    daemon.stop()
+
+
+def test_a_learner_is_no_spare_endpoint(build, etcd):
+    etcd.start()
+    etcd.ctl("member", "add", "e1", "--learner", "--peer-urls", "http://127.0.0.1:2390")
+    etcd.members, etcd.options = range(2), ["--initial-cluster-state", "existing"]
+    etcd.launch(1)
+    wait_for("the learner", lambda: "isLearner" in run(
+        "curl", "-s", "-m", "5", "-d", "{}", etcd.endpoint(1) + "/v3/maintenance/status", check=False), poll=0.1)
+    with singlelab.running(build, MEMBER + etcd.block()) as daemon:
+        wait_status(daemon, "is a learner")
+
+
 def test_name_lookup_that_hangs(build, sandbox):
     for name, text in ("resolv.conf", "nameserver 127.0.0.1\noptions timeout:30\n"), ("nsswitch.conf", "hosts: dns\n"):
         pathlib.Path(sandbox, name).write_text(text)
