@@ -180,6 +180,13 @@ _Static_assert(sizeof(struct neighbour_advert) == 40 + 24 + 8, "no padding on th
 struct neighbour_advert neighbour_advert(const struct in6_addr *address,
                                          const uint8_t mac[ETH_ALEN], bool is_router);
 
+/* The question for @address has the same layout. It comes from a link-local address made of @mac. */
+struct neighbour_advert neighbour_solicitation(const struct in6_addr *address,
+                                               const uint8_t mac[ETH_ALEN]);
+
+/* --- audit.c: netlink_gate_is_audited() with the socket @fd. */
+bool audit_records_filter(int fd);
+
 /*
  * --- socket.c: The request socket: one question to the kernel at a time, and its answer within a
  * bounded wait.

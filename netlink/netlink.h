@@ -257,6 +257,25 @@ DEFINE_CLEANUP(struct announcer *, announcer_free)
  */
 int announcer_send(struct announcer *a, const struct vip *vip);
 
+/* A host that says that it has an address. */
+struct rival {
+        struct address address;
+        unsigned ifindex;
+        uint8_t mac[6];
+};
+
+/* Returns a socket for the next two, for addresses of @family; or a negative errno. */
+int rivals_open(int family);
+/* Asks the neighbours who has @vip. Returns 0 or a negative errno. */
+int rivals_ask(struct netlink *nl, int fd, const struct vip *vip);
+/* The next answer that has arrived, to any question. */
+bool rivals_next(int fd, struct rival *ret);
+/* A second interface on the same network answers too. */
+bool rival_is_this_host(const struct rival *r);
+
+/* Whether each renewal of a gate would be in the kernel's audit log. Only root can find that out. May wait. */
+bool netlink_gate_is_audited(void);
+
 /*
  * How long to wait before the next announcement of @address when @n_sent have been sent since it came to this host (or
  * since there is a reason to start over). They fall 0, 10, 50, 200 ms, 1, 2, 5, 10, 20 and 40 s after the first, then

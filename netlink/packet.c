@@ -103,3 +103,19 @@ struct neighbour_advert neighbour_advert(const struct in6_addr *address,
         a.advert.nd_na_cksum = htons(icmpv6_checksum(&a.ip, &a.advert, n));
         return a;
 }
+
+struct neighbour_advert neighbour_solicitation(const struct in6_addr *address, const uint8_t mac[ETH_ALEN])
+{
+        const size_t n = sizeof(struct neighbour_advert) - sizeof(struct ip6_hdr);
+        const uint8_t source[] = { 0xfe, 0x80, [8] = mac[0] ^ 2, mac[1], mac[2], 0xff, 0xfe, mac[3], mac[4], mac[5] };
+        struct neighbour_advert s = {
+                .ip = neighbour_header(n, 1, 0xff000000 | ntohl(address->s6_addr32[3])), /* RFC 4291, 2.7.1 */
+                .advert = { .nd_na_type = ND_NEIGHBOR_SOLICIT, .nd_na_target = *address },
+                .option = { .nd_opt_type = ND_OPT_SOURCE_LINKADDR, .nd_opt_len = 1 },
+        };
+
+        memcpy(&s.ip.ip6_src, source, sizeof(source));
+        memcpy(s.mac, mac, ETH_ALEN);
+        s.advert.nd_na_cksum = htons(icmpv6_checksum(&s.ip, &s.advert, n));
+        return s;
+}
