@@ -166,6 +166,14 @@ void api_tls_revoke(struct api *a, struct http_request *r, const struct form *fo
 
 void api_tls(struct api *a, struct http_request *r, const struct form *form)
 {
+        json_t *status = api_tls_status(a), *m;
+        char serial[TLS_SERIAL_SIZE];
+        size_t i;
+
         (void)form;
-        api_reply_json(r, HTTP_OK, api_tls_status(a));
+        json_array_foreach(json_object_get(status, "members"), i, m)
+                if (json_is_null(json_object_get(m, "serial")) &&
+                    tls_last_serial(a->conf, a->conf->cluster.members[i]->name, serial))
+                        (void)json_object_set_new(m, "last_serial", json_string(serial));
+        api_reply_json(r, HTTP_OK, status);
 }

@@ -216,7 +216,7 @@ static const struct ctl_command commands[] = {
           1, 2, CTL_OPTION_TTL | CTL_OPTION_GRACE | CTL_OPTION_LISTEN, true, true, ctl_elect,
           LOCK_DETAILS },
         { "member", "list|add|token|promote|remove|update ...", "list or change the members of the cluster",
-          1, 4, CTL_OPTION_IF_NEEDED | CTL_OPTION_DRY_RUN, false, true, ctl_member,
+          1, 4, CTL_OPTION_IF_NEEDED | CTL_OPTION_DRY_RUN | CTL_OPTION_KEEP_CERTIFICATE, false, true, ctl_member,
           "member list\n"
           "member add NAME ADDRESS [witness|observer]\n"
           "                          prints a token for failoverd --join on the new node\n"

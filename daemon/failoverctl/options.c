@@ -325,6 +325,7 @@ static const struct ctl_option_row rows[] = {
         { "relay-factor",    0,   CTL_OPTION_ANSWERS,   TAKE(take_relays),   "N",              "let N other members relay the answers, too" },
         { "no-coalesce",     0,   CTL_OPTION_COALESCE,  FLAG(no_coalesce),   NULL,             "run handlers for every event, not only the latest of a name" },
         { "for-stop",        0,   CTL_OPTION_FOR_STOP,  FLAG(for_stop),      NULL,             "prepare for failoverd to stop on this node" },
+        { "keep-certificate", 0,  CTL_OPTION_KEEP_CERTIFICATE, FLAG(keep_certificate), NULL,   "do not revoke a removed member's certificate" },
         { "keep-master",     0,   CTL_OPTION_KEEP_MASTER, FLAG(keep_master), NULL,             "the master continues even without a quorum" },
         { "master-is-off",   0,   CTL_OPTION_MASTER_OFF, FLAG(master_is_off), NULL,            "the master is powered off: do not wait for it" },
 };

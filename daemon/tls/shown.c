@@ -1,6 +1,6 @@
 /*
  * The certificate that each other member has last shown. With a company's CA, names alone decide who
- * is a member, so "config check" compares a renewed certificate with these.
+ * is a member, so "config check" compares a renewed certificate with these. "member remove" revokes one.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -26,12 +26,24 @@ void shown_save(const struct conf *conf, const char *name, const X509 *c, bool i
         char path[PATH_MAX];
 
         print_path(conf, name, path);
-        if (conf_tls_uses_cluster_ca(conf) || (!is_new && file_exists(path)))
+        if (!is_new && file_exists(path))
                 return;
         pem = certificate_print(c);
         fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
         if (fd >= 0)
                 (void)dprintf(fd, "%s", pem); /* the rolls report a directory that is unwritable */
+}
+
+bool tls_last_serial(const struct conf *conf, const char *name, char ret[static TLS_SERIAL_SIZE])
+{
+        _cleanup_(certificates_freep) STACK_OF(X509) *shown = NULL;
+        char path[PATH_MAX], problem[TLS_PROBLEM_SIZE];
+
+        print_path(conf, name, path);
+        if (certificates_read(path, &shown, problem) < 0)
+                return false;
+        certificate_serial(sk_X509_value(shown, 0), ret);
+        return true;
 }
 
 /* The other member is taken to have the same "domains". */

@@ -65,6 +65,8 @@ uint64_t tls_generation(const struct tls *t);
 
 /* Reads a serial number as tools print it into the form that is used here. False if it is none. */
 bool tls_serial_parse(const char *text, char ret[static TLS_SERIAL_SIZE]);
+/* That of the certificate which the member @name has last shown here, if any. */
+bool tls_last_serial(const struct conf *conf, const char *name, char ret[static TLS_SERIAL_SIZE]);
 /* Refuses the certificate with @serial for good, also in sessions that are open. */
 void tls_revoke(struct tls *t, const char *serial);
 

@@ -301,8 +301,21 @@ static enum ctl_exit update(struct ctl *c)
                           "updated member");
 }
 
+static const char *name_of(const json_t *list, const char *id)
+{
+        const json_t *m;
+        size_t i;
+
+        json_array_foreach(json_object_get(list, "members"), i, m)
+                if (is_at(m, "id", id))
+                        return text_at(m, "name");
+        return id;
+}
+
 static enum ctl_exit remove_member(struct ctl *c)
 {
+        _cleanup_(ctl_answer_done) struct ctl_answer members = { 0 };
+        _cleanup_(ctl_answer_done) struct ctl_answer tls = { 0 };
         char path[CTL_URL_SIZE] = "/v2/members/", id[NAME_SIZE];
         enum ctl_exit exit_status;
 
@@ -312,10 +325,13 @@ static enum ctl_exit remove_member(struct ctl *c)
         if (exit_status != CTL_YES)
                 return exit_status;
         ctl_url_append(path, id, false);
-        return change(c,
-                      &(struct ctl_question){
-                              .method = CTL_DELETE, .path = path, .timeout = c->options.timeout },
-                      "removed member", c->options.arguments[1]);
+        ask_members(c, "/v1/members", &members);
+        ask_members(c, "/v1/tls", &tls);
+        exit_status = change(c, &(struct ctl_question){ .method = CTL_DELETE, .path = path, .timeout = c->options.timeout },
+                             "removed member", c->options.arguments[1]);
+        if (exit_status == CTL_YES && !c->options.keep_certificate && tls.status != 404)
+                ctl_revoke_member(c, tls.body, name_of(members.body, id));
+        return exit_status;
 }
 
 static enum ctl_exit promote(struct ctl *c)

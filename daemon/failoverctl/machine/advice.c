@@ -360,6 +360,8 @@ static void check_gate(const struct question *q)
         bool works = ctl_check_gate(q->service, text, sizeof(text));
 
         find(q, works ? "ok" : "warn", text);
+        if (works && ctl_gate_is_audited(q->service, text, sizeof(text)))
+                find(q, "warn", text);
 }
 
 static void check_fence(const struct question *q, const struct conf_fence *f)

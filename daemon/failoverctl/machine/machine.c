@@ -169,6 +169,21 @@ static void look_at_commands(struct machine *m)
         }
 }
 
+static void look_at_audit(struct machine *m)
+{
+        char text[sizeof(m->list->text)];
+
+        for (size_t i = 0; i < m->conf->n_services; i++) {
+                const struct conf_service *s = m->conf->services[i];
+
+                if (conf_service_has_member(s, m->conf->self) &&
+                    ctl_gate_is_audited(s, text, sizeof(text))) {
+                        machine_find(m, MACHINE_WRONG, "%s", text);
+                        return;
+                }
+        }
+}
+
 void machine_look(struct machine *m)
 {
         const struct conf *conf = m->conf;
@@ -179,6 +194,7 @@ void machine_look(struct machine *m)
         machine_look_at_tls(m);
         machine_look_at_room(m, conf->node.data_dir, 6 * conf->node.snapshot_size + STORE_SPARE);
         look_at_clock(m);
+        look_at_audit(m);
         look_at_commands(m);
         for (size_t i = 0; i < conf->n_services; i++)
                 if (conf_service_postgres(conf->services[i]) &&

@@ -1,10 +1,12 @@
 /* The kernel's gate in what status and preflight print. */
 #include <errno.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "daemon/failoverctl/ctl.h"
 #include "election/base/status/gate-state.h"
 #include "netlink/gate.h"
+#include "netlink/netlink.h"
 
 static void print_note(const json_t *service, enum gate_state state, const char *why)
 {
@@ -53,4 +55,14 @@ bool ctl_check_gate(const struct conf_service *service, char *ret, size_t size)
                                r == -EPERM ? "root with CAP_NET_ADMIN"
                                            : "nftables for inet and arp, and INET_DIAG_DESTROY");
         return r == 0;
+}
+
+bool ctl_gate_is_audited(const struct conf_service *service, char *ret, size_t size)
+{
+        (void)snprintf(
+                ret, size,
+                "each renewal of the gate goes into the kernel's audit log; write \"-a never,exclude -F msgtype=NETFILTER_CFG "
+                "-F exe=/usr%s/sbin/failoverd\" into /etc/audit/rules.d/failoverd.rules, and run: augenrules --load",
+                access("/usr/sbin/failoverd", F_OK) == 0 ? "" : "/local");
+        return service->gate != CONF_GATE_OFF && netlink_gate_is_audited();
 }

@@ -191,14 +191,14 @@ def rejoin_the_witness(lab, master):
 
 
 def witness_is_removed(lab, master, standby):
-    master.ctl("member", "remove", lab.witness.name)
+    master.ctl("member", "remove", lab.witness.name, "--keep-certificate")
     yield lab.witness
     rejoin_the_witness(lab, master)
 
 
 def witness_returns_after_its_removal(lab, master, standby):
     lab.witness.stop()
-    master.ctl("member", "remove", lab.witness.name)
+    master.ctl("member", "remove", lab.witness.name, "--keep-certificate")
     lab.witness.start()
     yield lab.witness
     rejoin_the_witness(lab, master)

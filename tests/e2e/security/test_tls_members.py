@@ -7,7 +7,7 @@ import shutil
 import pytest
 
 from expect import check, equal, wait_for
-from tlslab import SERVICE, Member, read, token_in
+from tlslab import SERVICE, Member, read, serial_of, token_in
 
 EX_USAGE = 64
 
@@ -52,3 +52,19 @@ def test_certificates_go_by_the_list_of_the_cluster(lab):
     n1.ctl("member", "remove", goes)
     wait_noted(n1, goes, False)
     equal(invited(n1.failoverd("--init-ca")), [stays, "n4"])
+
+
+@pytest.mark.own_lab
+def test_removal_revokes_the_certificate_even_of_a_member_that_is_long_gone(lab):
+    n1, n2, _ = lab.stores
+    n4 = add_observer(lab)
+    n4.kill()
+    n1.restart()
+    serial = serial_of(n4.identity).removeprefix("serial=").lstrip("0")
+    said = n1.ctl("member", "remove", "n4")
+    check("revoked its certificate " + serial in said, said)
+    n2.wait_said(serial + " is revoked")
+    with n2.refusing("revoked", 'certificate revoked ("n4"'):
+        n4.start()
+    said = n1.ctl("member", "remove", "n2" if lab.mastership()[0] == "n3" else "n3", "--keep-certificate")
+    check("revoked" not in said, said)
