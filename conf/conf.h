@@ -440,6 +440,12 @@ struct conf_watchdog {
 /* In run_dir: a symbolic link to the device, while failoverd has it armed. */
 #define CONF_WATCHDOG_LINK "watchdog"
 
+/* In data_dir: the gossip keys, if they were made or changed at run time. */
+#define CONF_GOSSIP_KEYS_FILE "gossip-keys"
+#define CONF_GOSSIP_UNENCRYPTED                                                                     \
+        "gossip is not encrypted, so anyone who reaches its port can run handlers; write the same " \
+        "gossip { key = \"KEY\" } from \"failoverctl keygen\" on every member, and restart them"
+
 struct conf {
         struct conf_node node;
         struct conf_cluster cluster;

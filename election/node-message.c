@@ -211,6 +211,18 @@ static bool is_heard(const struct node *n, node_id from, uint8_t type)
                from == raft_leader(n->raft);
 }
 
+static const uint8_t keys_head[] = { NODE_MESSAGE_MILESTONE, [1 + 2 * sizeof(uint64_t)] = NODE_EXTENSION_GOSSIP_KEYS };
+
+void node_message_begin_keys(struct buffer *b)
+{
+        buffer_put(b, keys_head, sizeof(keys_head));
+}
+
+size_t node_message_keys_offset(const uint8_t *bytes, size_t n)
+{
+        return n >= sizeof(keys_head) && memcmp(bytes, keys_head, sizeof(keys_head)) == 0 ? sizeof(keys_head) : 0;
+}
+
 bool node_message_is_for_all(const uint8_t *bytes, size_t n)
 {
         return n > 0 && (bytes[0] == NODE_MESSAGE_MEMBERS || bytes[0] == NODE_MESSAGE_CHANGE);

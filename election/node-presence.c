@@ -219,6 +219,8 @@ void node_presence_tell(struct node *n, node_id to)
                 put_watchdog(b, &n->watchdog);
         node_link_put(n, to, b);
         node_twin_put(n, b);
+        if (faults->address_conflict[0])
+                buffer_put_string(b, faults->address_conflict);
         node_send_end(n);
 }
 
@@ -254,6 +256,8 @@ void node_presence_told(struct node *n, node_id from, struct reader *r)
                 node_link_get(n, from, r);
         if (r->n > 0)
                 node_twin_get(n, from, r);
+        if (r->n > 0)
+                reader_get_string(r, faults.address_conflict, sizeof(faults.address_conflict));
         if (r->failed)
                 return;
         n->presences[from].is_told = true;

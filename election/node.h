@@ -123,6 +123,10 @@ const struct members *node_contacts(const struct node *n);
  */
 bool node_message_is_for_all(const uint8_t *bytes, size_t n);
 
+/* A message about gossip keys, which the core ignores. The offset of its content is 0 for other messages. */
+void node_message_begin_keys(struct buffer *b);
+size_t node_message_keys_offset(const uint8_t *bytes, size_t n);
+
 /*
  * Whether the log of the member @id is what was heard of it earlier, and no older copy of that: it is on the
  * disk @incarnation and names @milestones. For our own, too: the log may know more of us than we do.
@@ -234,6 +238,8 @@ struct node_faults {
         bool is_config_invalid;
         bool do_members_differ;
         bool has_stray_vips[SERVICES_MAX];
+        char address_conflict
+                [FAILOVER_REASON_SIZE]; /* who else has one of its virtual IPs; or "" */
         struct node_device devices[MEMBERS_MAX + 1]; /* by the member that each powers off */
 };
 

@@ -415,6 +415,7 @@ static void on_disk(evutil_socket_t fd, short what, void *userdata)
 
 static void on_received(void *userdata, node_id from, const uint8_t *bytes, size_t n)
 {
+        engine_gossip_keys_heard(userdata, from, bytes, n);
         engine_feed(userdata,
                     &(struct node_event){
                             .type = NODE_RECEIVED, .from = from, .bytes = bytes, .n = n });
@@ -628,6 +629,7 @@ static void on_alive(void *userdata)
         follow_trips(e);
         engine_marks_second(e);
         engine_members_second(e);
+        engine_gossip_keys_second(e);
         engine_vitals_second(e);
         engine_handlers_second(e);
         engine_settings_second(e);
@@ -685,6 +687,7 @@ static int start_peers(struct engine *e)
 static void on_hello(struct engine *e, json_t *message)
 {
         struct node_adopted adopted[SERVICES_MAX];
+        bool is_new = e->recovered.n_entries == 0 && e->recovered.snapshot_index == 0;
         size_t n = hands_read_holds(e->conf, message, adopted, SERVICES_MAX);
         const struct conf_member *self = conf_member_by_name(e->conf, e->conf->node.name);
         int r;
@@ -710,7 +713,7 @@ static void on_hello(struct engine *e, json_t *message)
                 stop(e, EXIT_FAILURE);
                 return;
         }
-        engine_gossip_start(e);
+        engine_gossip_start(e, is_new);
         (void)link_send(e->link, json_pack("{s:s}", "type", "ready"));
         cadence_start(&e->alive, USEC_PER_SEC);
         engine_feed(e, &(struct node_event){ .type = NODE_TIMEOUT });
@@ -746,6 +749,8 @@ static void on_message(struct link *l, const char *type, json_t *message, void *
                 engine_vitals_keep(&e->vitals.files, message, "files");
         else if (strcmp(type, "strays") == 0)
                 engine_vitals_keep(&e->vitals.strays, message, "services");
+        else if (strcmp(type, "conflict") == 0)
+                engine_vitals_keep(&e->vitals.conflict, message, "text");
         else if (strcmp(type, "fences") == 0)
                 engine_vitals_keep(&e->vitals.fences, message, "devices");
         else if (strcmp(type, "watchdog") == 0)

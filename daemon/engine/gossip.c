@@ -67,13 +67,13 @@ static void start_rpc(struct engine *e)
                 e->gossip_rpc = gossip_rpc_new(e->base, &at, c->rpc_key, e->gossip, e->calls->judge_rpc, e->api);
 }
 
-void engine_gossip_start(struct engine *e)
+void engine_gossip_start(struct engine *e, bool is_new)
 {
         int r;
 
         if (!e->conf->gossip.enabled)
                 return;
-        r = gossiper_new(e->base, e->conf, on_gossip, e, &e->gossip);
+        r = gossiper_new(e->base, e->conf, is_new, on_gossip, e, &e->gossip);
         if (r < 0) {
                 (void)log_warning(r, "gossip is off: failures are still detected, but later");
                 e->has_lost_gossip = true;

@@ -47,7 +47,8 @@ struct engine_fencing {
 /* Kept for monitoring; only the tests in @fences also decide something. */
 struct engine_vitals {
         json_t *statuses[SERVICES_MAX];
-        json_t *files, *strays, *fences; /* from the last messages of these types, or NULL */
+        json_t *files, *strays, *conflict,
+                *fences; /* from the last messages of these types, or NULL */
         struct instant timer_due;
         usec_t stalls[ENGINE_STALL_SECONDS]; /* the longest of each second: a ring */
         size_t second;
@@ -119,6 +120,11 @@ struct engine {
         struct gossiper *gossip; /* NULL: it is off */
         bool has_lost_gossip; /* it is off, although the configuration wants it */
         struct instant vouched_at[MEMBERS_MAX + 1]; /* by id */
+        struct engine_key_peer {
+                unsigned n_seconds; /* for which it is connected */
+                unsigned n_ignored; /* of our greetings, while it has spoken of other things */
+                bool has_spoken, has_no_gossip, is_undecided;
+        } key_peers[MEMBERS_MAX + 1];
         struct gossip_rpc *gossip_rpc; /* NULL: it is off */
         struct node *node;
         struct checks *checks[SERVICES_MAX];
@@ -317,7 +323,7 @@ void engine_vitals_done(struct engine *e);
 /* gossip.c */
 
 /* Joins the pool, if it can: nothing here needs it. */
-void engine_gossip_start(struct engine *e);
+void engine_gossip_start(struct engine *e, bool is_new);
 void engine_gossip_done(struct engine *e);
 /* Its configuration is another than @before. */
 void engine_gossip_configure(struct engine *e, const struct conf_gossip *before);
@@ -325,6 +331,12 @@ void engine_gossip_configure(struct engine *e, const struct conf_gossip *before)
 void engine_gossip_doubt(struct engine *e, node_id id);
 /* A message has come from @id, so gossip need not ask whether it lives. */
 void engine_gossip_vouch(struct engine *e, node_id id);
+
+/* gossip-keys.c */
+
+/* Gets every message of a member, before the core does. */
+void engine_gossip_keys_heard(struct engine *e, node_id from, const uint8_t *bytes, size_t n);
+void engine_gossip_keys_second(struct engine *e);
 
 /* snapshots.c */
 

@@ -3,6 +3,7 @@
 
 #include "daemon/engine/internal.h"
 #include "daemon/gossip/gossip.h"
+#include "election/base/words.h"
 #include "system/clock.h"
 #include "system/link.h"
 
@@ -149,6 +150,9 @@ static void tell_faults(struct engine *e)
 
         for (size_t i = 0; i < e->conf->n_services; i++)
                 faults.has_stray_vips[i] = engine_has_stray_vip(e, i) || is_standby_with_vips(e, i);
+        if (json_is_string(e->vitals.conflict))
+                words_print(faults.address_conflict, sizeof(faults.address_conflict), "%s",
+                            json_string_value(e->vitals.conflict));
         engine_fence_tests(e, &faults);
         node_set_faults(e->node, &faults);
 }
@@ -167,5 +171,6 @@ void engine_vitals_done(struct engine *e)
                 json_decref(e->vitals.statuses[i]);
         json_decref(e->vitals.files);
         json_decref(e->vitals.strays);
+        json_decref(e->vitals.conflict);
         json_decref(e->vitals.fences);
 }

@@ -75,6 +75,8 @@ void engine_greet(struct executor *x)
         }
         conf_watch_tell(x);
         addresses_tell_strays(x);
+        if (x->conflicts.text[0])
+                conflicts_tell(x);
         fences_tell(x);
 }
 

@@ -145,6 +145,7 @@ struct executor {
         struct netlink_monitor *monitor;
         struct event *monitor_readable;
         struct announcer *announcer;
+        struct conflicts conflicts;
         struct gates gates;
         json_t *users; /* of every configuration since the start */
         struct user engine_user;

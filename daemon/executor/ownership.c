@@ -151,6 +151,7 @@ int ownership_of_engine(int fd, const struct conf *conf, const struct user *engi
         ownership_give(fd, dir, "raft", engine);
         ownership_give(fd, dir, "tls", engine);
         give_file(fd, dir, "gossip", engine);
+        give_file(fd, dir, CONF_GOSSIP_KEYS_FILE, engine);
         if (keyring)
                 give_file(fd, dir, keyring, engine);
         return 0;

@@ -16,6 +16,7 @@
 #include "daemon/base/journal.h"
 #include "daemon/base/worker.h"
 #include "daemon/gossip/internal.h"
+#include "daemon/gossip/keyring.h"
 #include "election/base/memory.h"
 #include "system/clock.h"
 #include "system/loop.h"
@@ -52,7 +53,8 @@ struct gossiper {
         struct gossip *core;
         struct gossip_socket *socket;
         struct gossip_streams *streams;
-        struct envelope envelope;
+        struct keyring keyring;
+        struct envelope envelope; /* with a copy of its keys */
         uint64_t n_foreign;
         struct loop_timer timer;
         struct instant timer_at; /* FOREVER: not armed */
@@ -94,23 +96,15 @@ static void queue_key_order(struct gossiper *g, const struct gossip_effect *e)
         g->n_key_orders++;
 }
 
-static void carry_out_key_order(struct gossiper *g, const struct key_order *o)
+static void answer_key_order(struct gossiper *g, const struct key_order *o, const char *problem)
 {
         char texts[GOSSIP_KEYS_MAX][SEAL_KEY_TEXT_SIZE];
-        struct gossip_keyring answer = { 0 };
+        struct gossip_keyring answer = { .ok = !problem, .text = problem ? problem : "" };
         struct gossip_event event = { .type = GOSSIP_KEYS_DONE,
                                       .query_time = o->time,
                                       .query_id = o->id,
                                       .keyring = &answer };
-        const char *path = g->conf->gossip.keyring_file;
-        const char *problem = seal_order(&g->envelope.keys, o->order,
-                                         (struct raw){ o->key.bytes, o->key.n });
 
-        if (!problem && o->order != GOSSIP_KEY_LIST && path[0] &&
-            seal_write_file(path, &g->envelope.keys) < 0)
-                problem = "Cannot write the keyring file";
-        answer.ok = !problem;
-        answer.text = problem ? problem : "";
         for (size_t i = 0; o->order == GOSSIP_KEY_LIST && i < g->envelope.keys.n; i++) {
                 seal_key_print(&g->envelope.keys.keys[i], texts[i]);
                 answer.keys[answer.n_keys++] = (struct raw){ (const uint8_t *)texts[i],
@@ -119,34 +113,100 @@ static void carry_out_key_order(struct gossiper *g, const struct key_order *o)
         feed(g, &event);
 }
 
-static int read_keys(struct gossiper *g)
-{
-        const struct conf_gossip *c = &g->conf->gossip;
-        struct raw text = { (const uint8_t *)c->key, strlen(c->key) };
-        int r = c->keyring_file[0] ? seal_read_file(c->keyring_file, &g->envelope.keys) : -ENOENT;
+struct keys_job {
+        struct job job;
+        const struct conf *conf;
+        struct keyring keyring;
+        struct key_order order; /* to be answered, if it has a key */
+        int result;
+};
 
-        if (r == 0) {
-                if (text.n > 0 && !seal_has_key(&g->envelope.keys, text))
-                        (void)log_warning(0,
-                                          "gossip: using the keys in %s; the one in the configuration is not among "
-                                          "them",
-                                          c->keyring_file);
-                return 0;
-        }
-        if (r == -EINVAL)
-                return log_error(
-                        r,
-                        "%s is not a keyring; write [ \"KEY\", \"KEY\" ] with keys from \"failoverctl keygen\", or "
-                        "remove the file",
-                        c->keyring_file);
-        if (r != -ENOENT)
-                return log_error(r, "cannot use the keyring in %s", c->keyring_file);
-        if (text.n == 0)
-                return 0;
-        if (!seal_key_parse(text, &g->envelope.keys.keys[0]))
-                return log_error(-EINVAL, "the gossip key is not 16, 24 or 32 bytes in base64");
-        g->envelope.keys.n = 1;
-        return c->keyring_file[0] ? seal_write_file(c->keyring_file, &g->envelope.keys) : 0;
+static void write_keys(struct job *job)
+{
+        struct keys_job *j = (struct keys_job *)job;
+
+        j->result = keyring_save(j->conf, &j->keyring);
+}
+
+static void on_keys_written(struct job *job, void *userdata)
+{
+        const struct keys_job *j = (struct keys_job *)job;
+
+        if (j->result < 0)
+                (void)log_warning(j->result, "cannot save the gossip keys");
+        if (j->order.key.n > 0)
+                answer_key_order(userdata, &j->order, j->result < 0 ? "Cannot write the keyring file" : NULL);
+}
+
+static void use_keys(struct gossiper *g, struct key_order order)
+{
+        struct keys_job j = { { write_keys, on_keys_written }, g->conf, g->keyring, order, -EAGAIN };
+
+        g->envelope.keys = g->keyring.keys;
+        if (!worker_add(g->writer, must_copy(&j, sizeof(j))))
+                on_keys_written(&j.job, g);
+}
+
+static void carry_out_key_order(struct gossiper *g, const struct key_order *o)
+{
+        const char *problem = keyring_order(&g->keyring, o->order, (struct raw){ o->key.bytes, o->key.n });
+
+        if (problem || o->order == GOSSIP_KEY_LIST)
+                answer_key_order(g, o, problem);
+        else
+                use_keys(g, *o);
+}
+
+static void warn_if_unencrypted(const struct gossiper *g)
+{
+        if (g->conf->tls.enabled && !gossiper_is_sealed(g))
+                (void)log_warning(0, CONF_GOSSIP_UNENCRYPTED);
+}
+
+/* With its former keys, this member could not talk to the pool. */
+static void use_keys_of_cluster(struct gossiper *g)
+{
+        const struct conf_cluster *cluster = &g->conf->cluster;
+        struct endpoint homes[MEMBERS_MAX];
+        size_t n = 0;
+
+        use_keys(g, (struct key_order){ 0 });
+        warn_if_unencrypted(g);
+        if (gossiper_is_sealed(g))
+                log_info("gossip: using the keys of the cluster");
+        for (size_t i = 0; i < cluster->n_members; i++)
+                if (cluster->members[i]->id != g->conf->self)
+                        homes[n++] = (struct endpoint){ cluster->members[i]->address, cluster->members[i]->gossip_port };
+        gossiper_members_changed(g);
+        (void)gossiper_order(g, &(struct gossip_event){ .type = GOSSIP_JOIN, .endpoints = homes, .n_endpoints = n },
+                             NULL, NULL);
+}
+
+void gossiper_greet(const struct gossiper *g, bool has_tls, struct buffer *b)
+{
+        keyring_put_greeting(g->conf, &g->keyring, has_tls, b);
+}
+
+bool gossiper_hear_keys(struct gossiper *g, bool has_tls, struct raw message, struct buffer *reply)
+{
+        enum keyring_news news = keyring_hear(g->conf, &g->keyring, has_tls, message, reply);
+
+        if (news == KEYRING_CHANGED)
+                use_keys_of_cluster(g);
+        return news == KEYRING_BOTH_UNDECIDED;
+}
+
+bool gossiper_is_undecided(const struct gossiper *g)
+{
+        return g->keyring.is_undecided;
+}
+
+void gossiper_decide_keys(struct gossiper *g, bool encrypts)
+{
+        g->keyring.is_undecided = false;
+        if (!encrypts)
+                g->keyring.keys.n = 0;
+        use_keys_of_cluster(g);
 }
 
 /* Effects. */
@@ -327,6 +387,8 @@ static void on_foreign(void *userdata, const struct endpoint *from)
         struct gossiper *g = userdata;
         char text[ADDRESS_SIZE + 80], address[ADDRESS_SIZE];
 
+        if (g->keyring.is_undecided)
+                return;
         g->n_foreign++;
         if (!instant_reached(instant_after(g->foreign_noted_at, FOREIGN_INTERVAL), clock_now()))
                 return;
@@ -501,6 +563,8 @@ uint64_t gossiper_order_keys(struct gossiper *g, enum gossip_key_order order, co
 
         *ret_problem = g->envelope.keys.n == 0 ? "gossip is not encrypted: there are no keys"
                                                : NULL;
+        if (g->keyring.is_undecided)
+                *ret_problem = "there is no key yet: the members must connect with TLS first";
         if (!*ret_problem && text &&
             !seal_key_parse((struct raw){ (const uint8_t *)text, strlen(text) }, &key))
                 *ret_problem = "a key must be 16, 24 or 32 bytes in base64";
@@ -642,6 +706,8 @@ void gossiper_members_changed(struct gossiper *g)
                 seeds[n++] = g->memory.members[i];
         feed(g, &(struct gossip_event){ .type = GOSSIP_CLOSE, .names = names, .n_names = n_names,
                                         .endpoints = homes, .n_endpoints = n_names });
+        if (g->keyring.is_undecided)
+                return;
         feed(g,
              &(struct gossip_event){ .type = GOSSIP_SEEDS, .endpoints = seeds, .n_endpoints = n });
 }
@@ -726,7 +792,7 @@ static void open_sockets(struct gossiper *g)
         g->streams = gossip_streams_new(g->base, &config, &streams_events, g);
 }
 
-int gossiper_new(struct event_base *base, const struct conf *conf, gossip_listener *all,
+int gossiper_new(struct event_base *base, const struct conf *conf, bool is_new, gossip_listener *all,
                  void *userdata, struct gossiper **ret)
 {
         struct gossiper *g = must_alloc(1, sizeof(*g));
@@ -742,7 +808,8 @@ int gossiper_new(struct event_base *base, const struct conf *conf, gossip_listen
         (void)snprintf(g->memory_path, sizeof(g->memory_path), "%s/gossip", conf->node.data_dir);
         gossip_memory_read(g->memory_path, &g->memory);
         g->writer = worker_new(base, g);
-        r = read_keys(g);
+        r = keyring_load(conf, is_new, &g->keyring);
+        g->envelope.keys = g->keyring.keys;
         if (r == 0)
                 open_sockets(g);
         loop_timer_init(&g->timer, base, on_timer, g);
@@ -753,6 +820,7 @@ int gossiper_new(struct event_base *base, const struct conf *conf, gossip_listen
                 gossiper_free(g);
                 return r;
         }
+        warn_if_unencrypted(g);
         make_core(g);
         gossiper_members_changed(g);
         find_seeds(g);

@@ -23,10 +23,10 @@ typedef void gossip_listener(void *userdata, const struct gossip_effect *effect)
 
 /*
  * Joins the pool. @all hears each effect that is not an answer. Returns 0 or a negative errno, of a
- * socket for example: failoverd goes on without gossip then.
+ * socket for example: failoverd goes on without gossip then. @is_new: this member has never been part of a cluster.
  */
-int gossiper_new(struct event_base *base, const struct conf *conf, gossip_listener *all,
-                 void *userdata, struct gossiper **ret);
+int gossiper_new(struct event_base *base, const struct conf *conf, bool is_new,
+                 gossip_listener *all, void *userdata, struct gossiper **ret);
 void gossiper_free(struct gossiper *g);
 
 /* The members of the cluster have changed: where they are is where we look for the pool. */
@@ -61,6 +61,13 @@ void gossiper_tell(struct gossiper *g, struct gossip_event *event);
 /* Orders the keys of all members, as a query. @key is as in the configuration, NULL for a list. */
 uint64_t gossiper_order_keys(struct gossiper *g, enum gossip_key_order order, const char *key,
                              gossip_listener *answered, void *userdata, const char **ret_problem);
+
+/* The talk with another member of the cluster: see keyring.h. The second returns whether both are undecided. */
+void gossiper_greet(const struct gossiper *g, bool has_tls, struct buffer *b);
+bool gossiper_hear_keys(struct gossiper *g, bool has_tls, struct raw message, struct buffer *reply);
+/* A new member with TLS stays alone until it hears of the cluster's key, or decides. */
+bool gossiper_is_undecided(const struct gossiper *g);
+void gossiper_decide_keys(struct gossiper *g, bool encrypts);
 
 /* Hears what @all hears, and the log, until it is removed. */
 void gossiper_listen(struct gossiper *g, gossip_listener *listener, void *userdata);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <event2/event.h>
+#include <jansson.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -71,6 +72,10 @@ int seal_open(const struct seal_keyring *keys, struct raw sealed, struct raw lab
  * Carries out an order for the keyring. Returns NULL, or why it cannot be done, as serf says it.
  */
 const char *seal_order(struct seal_keyring *keys, enum gossip_key_order order, struct raw key);
+
+/* The keys as a list of texts. After a failure, @keys is of no use. */
+json_t *seal_keys_json(const struct seal_keyring *keys);
+bool seal_keys_parse(const json_t *list, struct seal_keyring *keys);
 
 /*
  * The keyring in a file: a list of keys as JSON, as serf has it. Reading returns 0, -ENOENT if there

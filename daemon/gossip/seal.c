@@ -221,6 +221,32 @@ const char *seal_order(struct seal_keyring *keys, enum gossip_key_order order, s
         return NULL;
 }
 
+json_t *seal_keys_json(const struct seal_keyring *keys)
+{
+        json_t *list = json_array();
+
+        for (size_t i = 0; i < keys->n; i++) {
+                char key[SEAL_KEY_TEXT_SIZE];
+
+                seal_key_print(&keys->keys[i], key);
+                (void)json_array_append_new(list, json_string(key)); /* it is ASCII */
+        }
+        return list;
+}
+
+bool seal_keys_parse(const json_t *list, struct seal_keyring *keys)
+{
+        for (keys->n = 0; keys->n < json_array_size(list); keys->n++) {
+                const json_t *text = json_array_get(list, keys->n);
+
+                if (keys->n == GOSSIP_KEYS_MAX ||
+                    !seal_key_parse((struct raw){ (const uint8_t *)json_string_value(text), json_string_length(text) },
+                                    &keys->keys[keys->n]))
+                        return false;
+        }
+        return json_is_array(list);
+}
+
 /* Files. */
 
 static void json_freep(json_t **json)
@@ -258,18 +284,8 @@ int seal_read_file(const char *path, struct seal_keyring *ret)
         if (r < 0)
                 return r;
         list = json_loadb((const char *)file.bytes, file.n, 0, NULL);
-        if (!json_is_array(list) || json_array_size(list) == 0 ||
-            json_array_size(list) > GOSSIP_KEYS_MAX)
+        if (!seal_keys_parse(list, &keys) || keys.n == 0)
                 return -EINVAL;
-        for (size_t i = 0; i < json_array_size(list); i++) {
-                const json_t *text = json_array_get(list, i);
-
-                if (!json_is_string(text) ||
-                    !seal_key_parse((struct raw){ (const uint8_t *)json_string_value(text),
-                                                  json_string_length(text) },
-                                    &keys.keys[keys.n++]))
-                        return -EINVAL;
-        }
         *ret = keys;
         return 0;
 }
@@ -277,19 +293,12 @@ int seal_read_file(const char *path, struct seal_keyring *ret)
 int seal_write_file(const char *path, const struct seal_keyring *keys)
 {
         _cleanup_(json_freep)
-        json_t *list = json_array();
+        json_t *list = seal_keys_json(keys);
         _cleanup_(freep)
         char *text = NULL;
         char aside[PATH_MAX];
         int fd, r;
 
-        for (size_t i = 0; i < keys->n; i++) {
-                char key[SEAL_KEY_TEXT_SIZE];
-
-                seal_key_print(&keys->keys[i], key);
-                if (json_array_append_new(list, json_string(key)) < 0)
-                        return -ENOMEM;
-        }
         text = json_dumps(list, JSON_INDENT(2));
         if (!text)
                 return -ENOMEM;

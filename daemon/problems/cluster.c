@@ -91,6 +91,9 @@ static void judge_member(json_t *list, const char *here, const json_t *member)
         problems_of_members_store(&s, here, member);
         problems_of_fence_device(&s, member);
         judge_watchdog(&s, json_object_get(member, "watchdog"));
+        if (has_text(member, "address_conflict"))
+                problem_add(&s, PROBLEM_ADDRESS_CONFLICT, "another host has a virtual IP of %s: %s",
+                            s.node, text_at(member, "address_conflict"));
         if (bool_at(member, "config_invalid"))
                 problems_add_invalid_config(list, s.node, "its configuration files");
         if (bool_at(member, "members_differ"))

@@ -70,6 +70,7 @@ static const struct {
 
         [PROBLEM_ADDRESS]             = { "address",             BY_ROLE,  "check the network interface on that node" },
         [PROBLEM_ADDRESS_STRAY]       = { "address_stray",       CRITICAL, "if this lasts, disconnect that machine from its clients" },
+        [PROBLEM_ADDRESS_CONFLICT]    = { "address_conflict",    WARNING,  "remove the address from the host with that hardware address" },
         [PROBLEM_ADDRESSES_DIFFER]    = { "addresses_differ",    WARNING,  "give all members the same vip addresses, and reload them" },
         [PROBLEM_GATE]                = { "gate",                WARNING,  "read the journal on that node" },
         [PROBLEM_ELASTIC_IP]          = { "elastic_ip",          BY_ROLE,  "check the cloud credentials on that node" },

@@ -68,6 +68,7 @@ enum problem_code {
 
         PROBLEM_ADDRESS,
         PROBLEM_ADDRESS_STRAY,
+        PROBLEM_ADDRESS_CONFLICT,
         PROBLEM_ADDRESSES_DIFFER,
         PROBLEM_GATE,
         PROBLEM_ELASTIC_IP,

@@ -349,6 +349,7 @@ void api_add_vitals(struct api *a, json_t *status, struct instant now)
         add_to_raft(a, json_object_get(status, "raft"));
         json_array_foreach(json_object_get(status, "members"), i, o) {
                 node_id id = a->conf->cluster.members[i]->id;
+                const char *conflict = node_faults_of(engine_node(a->engine), id)->address_conflict;
                 bool is_up = engine_is_up(a->engine, id);
 
                 set(o, "up", json_boolean(is_up));
@@ -356,6 +357,8 @@ void api_add_vitals(struct api *a, json_t *status, struct instant now)
                         set(o, "maintenance", json_true());
                 if (has_key(a, SERVICE_KEY_RESTARTING, id))
                         set(o, "restarting", json_true());
+                if (is_up && conflict[0])
+                        set(o, "address_conflict", api_json_string(conflict));
                 if (node_uses_other_store(engine_node(a->engine), id))
                         set(o, "other_store", json_true());
                 else if (is_up && conf_uses_etcd(a->conf))

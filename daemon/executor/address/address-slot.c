@@ -51,6 +51,7 @@ void slot_announce_anew(struct address_slot *a)
 {
         a->n_announced = 0;
         announce(a);
+        conflicts_look_soon(a->service->executor);
 }
 
 static void on_announce(void *userdata)

@@ -33,6 +33,7 @@ struct address_slot {
         /* set by us under this hold: whatever others make of it, it goes with the lease */
         bool is_ours;
         bool is_foreign; /* added to this host outside failoverd, as last seen */
+        bool is_asked_for; /* in the last search for conflicts */
         bool is_lent; /* here only while its clients are reset */
         bool is_reached; /* by its clients, as far as this host can know */
         bool has_route; /* to its network, by us; also if an earlier life may have made one */

@@ -387,6 +387,7 @@ void addresses_close(struct executor *x)
 {
         if (x->monitor_readable)
                 event_free(x->monitor_readable);
+        conflicts_done(&x->conflicts);
         announcer_free(x->announcer);
         netlink_monitor_free(x->monitor);
         netlink_free(x->netlink);

@@ -6,6 +6,7 @@
 
 #include "conf/conf.h"
 #include "daemon/executor/holding.h"
+#include "system/loop.h"
 
 struct executor;
 struct gate_addresses;
@@ -96,3 +97,18 @@ void addresses_change_end(struct service *s, bool is_taken);
 
 /* On a witness, tells the engine which services have a virtual IP on this host. */
 void addresses_tell_strays(struct executor *x);
+
+/* address-conflict.c: other hosts that have our addresses. */
+
+/* Starts zeroed. */
+struct conflicts {
+        struct loop_timer timer;
+        int fds[2]; /* for IPv4 and IPv6 */
+        bool has_asked;
+        char text[REASON_SIZE]; /* the first conflict of the last round, or "" */
+};
+
+/* An address has come to this host. */
+void conflicts_look_soon(struct executor *x);
+void conflicts_tell(struct executor *x);
+void conflicts_done(struct conflicts *c);

@@ -237,7 +237,8 @@ static void judge_address(struct plugin *p, const json_t *service)
                 plugin_find(p, PLUGIN_OK, "no virtual or elastic IP is configured");
                 return;
         }
-        report_only(p, ONLY(PROBLEM_NO_MASTER, PROBLEM_ADDRESS_STRAY, PROBLEM_ADDRESSES_DIFFER));
+        report_only(p, ONLY(PROBLEM_NO_MASTER, PROBLEM_ADDRESS_STRAY, PROBLEM_ADDRESS_CONFLICT,
+                            PROBLEM_ADDRESSES_DIFFER));
         state = plugin_measure(p, "troubled", n_troubled);
         json_array_foreach(json_object_get(service, "nodes"), i, node) {
                 const json_t *problem = problem_of(p, node, codes);

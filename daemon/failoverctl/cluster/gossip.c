@@ -486,7 +486,7 @@ enum ctl_exit ctl_keys(struct ctl *c)
         if (a.status == 200 && !is_list && integer_at(a.body, "away") > 0)
                 fprintf(stderr,
                         "failoverctl: %" PRId64
-                        " failed members have missed this change, and cannot rejoin with an old key\n",
+                        " failed members have missed this change; members of the cluster get it when they return, other hosts do not\n",
                         integer_at(a.body, "away"));
         ctl_answer_done(&a);
         return exit_status;

@@ -1,5 +1,6 @@
 /* Whether failoverd could start with the files of TLS: the engine's code reads them, as its user. */
 #include <errno.h>
+#include <limits.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -97,6 +98,23 @@ static void look_at_contents(struct machine *m)
                              user);
 }
 
+static bool is_in_data_dir(const struct conf *conf, const char *name)
+{
+        char path[PATH_MAX];
+
+        (void)snprintf(path, sizeof(path), "%s/%s", conf->node.data_dir, name); /* fits */
+        return file_exists(path);
+}
+
+static void look_at_gossip(struct machine *m)
+{
+        const struct conf_gossip *g = &m->conf->gossip;
+
+        if (g->enabled && !g->key[0] && !file_exists(g->keyring_file) &&
+            is_in_data_dir(m->conf, "raft/meta") && !is_in_data_dir(m->conf, CONF_GOSSIP_KEYS_FILE))
+                machine_find(m, MACHINE_WRONG, CONF_GOSSIP_UNENCRYPTED);
+}
+
 void machine_look_at_tls(struct machine *m)
 {
         const struct conf *conf = m->conf;
@@ -111,6 +129,7 @@ void machine_look_at_tls(struct machine *m)
                              "then run the commands that it prints on the others");
                 return;
         }
+        look_at_gossip(m);
         look_at_contents(m);
         if (stat(key.s, &st) == 0 && (st.st_mode & S_IROTH))
                 machine_find(m, MACHINE_WRONG, "TLS: everybody can read the key; run: chmod o-r %s",

@@ -327,3 +327,23 @@ def test_member_without_its_own_address_gives_no_advice_on_services(lab):
     finally:
         node.ip("addr", "add", node.address + "/24", "dev", "eth0")
     wait_for("it to know the master", lambda: "Service front: master " in node.ctl("status", check_status=False))
+
+
+@pytest.mark.parametrize("address", [FRONT, pytest.param(SIX, marks=pytest.mark.long)])
+def test_another_host_with_the_address_is_named(lab, address):
+    """The master's second interface on that network answers too, and is no conflict."""
+    old = lab.holder()
+    master = next(n for n in lab.stores if n is not old)
+    run("ip", "link", "add", "eth2", "netns", master.name, "type", "veth", "peer", "name", "second")
+    run("ip", "link", "set", "second", "master", "br1", "up")
+    master.ip("link", "set", "eth2", "up")
+    stranger = lab.add(Node, "stranger", 60)
+    stranger.ip("link", "set", "eth1", "address", "02:00:00:00:00:60")
+    stranger.ip("addr", "add", address, "dev", "eth1", *(["nodad"] if address == SIX else []))
+    lab.move("front", master, FRONT)
+    for node in master, old:
+        wait_for("the problem", lambda: "of %s: %s is also at 02:00:00:00:00:60" % (master.name, address)
+                 in node.ctl("status", check_status=False), poll=0.2)
+    equal(lab.holder(), master)
+    stranger.ip("link", "del", "eth1")
+    wait_for("its end", lambda: "[address_conflict]" not in old.ctl("status", check_status=False), poll=0.5)

@@ -1,6 +1,7 @@
 """The keys of an encrypted pool."""
 
-import os
+import json
+import pathlib
 
 import pytest
 
@@ -27,32 +28,44 @@ def test_keys_are_changed_while_all_goes_on(lab):
     equal(statuses(node), {m.name: "alive" for m in lab.everybody()})
 
 
-def test_whoever_missed_a_change_of_keys_is_told_why(lab):
-    """And is back with the new key in its configuration, once its old keyring is gone."""
+def restart(machine, old="", new=""):
+    machine.kill()
+    conf = pathlib.Path(machine.conf)
+    conf.write_text(conf.read_text().replace(old, new))
+    machine.start()
+
+
+def has_only(node, key):
+    listed = node.ctl("keys", "list", check_status=False)
+    return key in listed and listed.count("[") == 1 and "[5/5]" in listed
+
+
+@pytest.mark.parametrize("clustered", [True])
+def test_a_change_survives_restarts_and_reaches_a_member_that_was_away(lab):
     node, away = lab.stores[0], lab.stores[2]
-    keyring = os.path.join(away.dir, "lib/keyring")
-    with open(away.conf, encoding="ascii") as file:
-        before = file.read()
-
-    def restart(key):
-        away.kill()
-        with open(away.conf, "w", encoding="ascii") as file:
-            file.write(before.replace(KEY, key).replace("  key =", '  keyring_file = "%s"  key =' % keyring))
-        away.start()
-
-    restart(KEY)
+    keyring = pathlib.Path(away.dir, "lib/keyring")
+    restart(away, "  key =", '  keyring_file = "%s"  key =' % keyring)
     lab.wait_pool()
     away.kill()
     agree([node], {**{m.name: "alive" for m in lab.everybody()}, away.name: "failed"})
     for order, key in (("install", KEY_NEW), ("use", KEY_NEW), ("remove", KEY)):
-        check("1 failed members have missed this change" in node.ctl("keys", order, key), order)
-    restart(KEY_NEW)
-    for machine in node, away:
-        wait_for("%s to say why" % machine.name, lambda m=machine: "cannot decrypt messages from" in m.log(), poll=0.1)
-    check("the one in the configuration is not among them" in away.log(), "whose keys are used")
-    os.unlink(keyring)
-    restart(KEY_NEW)
-    lab.wait_pool()
+        # A member that stalls counts as failed for a moment.
+        said = wait_for(order, lambda: "All 4" in (s := node.ctl("keys", order, key, check_status=False)) and s)
+        check("failed members have missed this change" in said, said)
+    for machine in lab.stores:
+        machine.kill()
+    for machine in lab.stores:
+        machine.start()
+    wait_for("the new key everywhere", lambda: has_only(away, KEY_NEW), poll=0.2)
+    wait_for("the keyring file", lambda: json.loads(keyring.read_text()) == [KEY_NEW])
+    check("the one in the configuration is not among them" in node.log(), "whose keys are used")
+
+    # A key that is newly configured overrides the saved ones, and gets none of them.
+    other, known = node.ctl("keygen").strip(), len(node.log())
+    restart(node, KEY, other)
+    wait_for("the reason", lambda: "cannot decrypt messages from" in node.log()[known:], poll=0.1)
+    listed = node.ctl("keys", "list", check_status=False)
+    check(other in listed and KEY_NEW not in listed, listed)
 
 
 def test_whoever_has_no_key_stays_outside(lab):

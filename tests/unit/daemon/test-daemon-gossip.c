@@ -154,7 +154,7 @@ static bool b_is_missed(struct world *w)
 static void start(struct world *w, unsigned i)
 {
         assert_int_equal(
-                gossiper_new(w->base, &w->sides[i].conf, hear, &w->sides[i], &w->sides[i].gossiper),
+                gossiper_new(w->base, &w->sides[i].conf, false, hear, &w->sides[i], &w->sides[i].gossiper),
                 0);
 }
 

@@ -107,6 +107,7 @@ static const struct example {
         { "member_duplicated@w!",    .witness = "'duplicated': true" },
         { "config_invalid@a",        .status = "'files': {'error': 'x'}" },
         { "members_differ@a",        .status = "'files': {'error': null, 'differences': [{'text': 'x', 'command': 'y'}]}" },
+        { "address_conflict@w",      .witness = "'address_conflict': 'x'" },
         { "config_invalid@w",        .witness = "'config_invalid': true" },
         { "members_differ@w",        .witness = "'members_differ': true" },
         { "certificate@a",           .status = "'tls': {'problems': ['x']}" },
