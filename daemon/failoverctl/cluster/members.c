@@ -115,6 +115,8 @@ static enum ctl_exit change(struct ctl *c, const struct ctl_question *q, const c
                 struct plan plan = { .c = c };
 
                 plan_step(&plan, "ask the leader, which may still refuse, to %s member %s", c->options.arguments[0], who);
+                if (q->method == CTL_DELETE && !c->options.keep_certificate)
+                        plan_step(&plan, "revoke its certificate, if it has one");
                 return plan_judge(&plan);
         }
         ctl_ask(c, q, &a);
@@ -329,7 +331,7 @@ static enum ctl_exit remove_member(struct ctl *c)
         ask_members(c, "/v1/tls", &tls);
         exit_status = change(c, &(struct ctl_question){ .method = CTL_DELETE, .path = path, .timeout = c->options.timeout },
                              "removed member", c->options.arguments[1]);
-        if (exit_status == CTL_YES && !c->options.keep_certificate && tls.status != 404)
+        if (exit_status == CTL_YES && !c->options.dry_run && !c->options.keep_certificate && tls.status != 404)
                 ctl_revoke_member(c, tls.body, name_of(members.body, id));
         return exit_status;
 }
