@@ -22,6 +22,7 @@ TROFF = ["packaging/manual/*.[158].in"]
 
 # Options of other programs: systemctl, useradd, the simulator, and the command in an example of "lock".
 FOREIGN = {"--now", "--system", "--seconds", "--full",
+           "--load", "--follow-symlinks",  # augenrules and sed
            # etcd and etcdctl
            "--auto-compaction-retention", "--client-cert-auth", "--max-request-bytes", "--prefix",
            "--quota-backend-bytes"}
