@@ -8,7 +8,7 @@ import pytest
 
 from agents import BIN, USER, VERSION, ask, missing
 from expect import run, wait_for
-from postgres.situations import own_folder
+from postgres.situations import own_folder, own_settings
 
 TOKEN = "it's \\ a\ntoken"
 
@@ -113,14 +113,22 @@ def test_settings_are_overridden_only_while_needed(w):
     expect("wal_retrieve_retry_interval", "100ms")
 
     node.sql("CREATE SUBSCRIPTION s CONNECTION 'host=%s' PUBLICATION p WITH (connect = false)" % w.dir)
-    own("max_slot_wal_keep_size = 77MB")
-    expect("max_slot_wal_keep_size", "77MB")
+    own("max_slot_wal_keep_size = 77TB")
+    expect("max_slot_wal_keep_size", "77TB")
     expect("wal_retrieve_retry_interval", "5s")
-    own("wal_level = logical")
+    own("wal_level = logical\nmax_slot_wal_keep_size = 999999kB")
     agent.run("demote", 1, mode="fast")
     agent.run("start", 1)
     assert [node.sql("SHOW " + name) for name in (
         "wal_level", "max_slot_wal_keep_size", "wal_retrieve_retry_interval")] == ["logical", limit, "100ms"]
+
+
+def test_no_setting_yields_to_less_than_may_be_in_use(w):
+    node, agent, _ = w.primary()
+    node.sql("SELECT pg_create_physical_replication_slot('own' || n) FROM generate_series(1, 6) n")
+    own_settings(node, "max_replication_slots = 4")
+    restart(agent)
+    assert node.sql("SHOW max_replication_slots") == "10"
 
 
 def findings(node, words, **hello):

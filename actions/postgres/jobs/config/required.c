@@ -193,6 +193,26 @@ int work_admit_members_once(struct work *w)
 
 /* --- Yielding */
 
+/* A count, or a size in MB. A word is 0. */
+static double parse_amount(const char *value)
+{
+        static const char units[] = "BkMGT";
+        char *end;
+        double n = strtod(value, &end);
+        const char *unit = strchr(units, end[strspn(end, " ")]);
+
+        return unit && *unit ? n * (double)(1ULL << 10 * (unit - units)) / (1 << 20) : n;
+}
+
+/* Slots and standbys may have come to depend on our amount: with less they are lost, or no server starts. */
+static bool is_less(const char *value, const char *line, const char *name)
+{
+        _cleanup_(freep) char *ours = text_setting_value(
+                work_text("%.*s\n", (int)strcspn(line, "\n"), line), name);
+
+        return ours && parse_amount(value) < parse_amount(ours);
+}
+
 static bool yields(const struct work *w, const char *line, const char *theirs)
 {
         static const char *const preferences[] = { "password_encryption",
@@ -206,7 +226,8 @@ static bool yields(const struct work *w, const char *line, const char *theirs)
                         return true;
         for (const struct demand *d = demands; value && d < demands + DEMANDS; d++)
                 if (strcmp(name, d->name) == 0) /* a switch has no other value that will do */
-                        return !(d->value && is_on(w, d->value)) && d->is_met(w, value);
+                        return !(d->value && is_on(w, d->value)) && d->is_met(w, value) &&
+                               !is_less(value, line, name);
         return false;
 }
 
