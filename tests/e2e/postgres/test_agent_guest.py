@@ -64,10 +64,14 @@ def test_the_server_keeps_its_environment(w):
     assert not {"REMOVED", "NOTIFY_SOCKET"} & set(found)
 
 
-def test_commands_get_the_environment_and_replication_does_not(w):
+@pytest.mark.parametrize("more", ["PGSSLMODE=verify-full\nPGCHANNELBINDING=require\nPGTARGETSESSIONATTRS=standby",
+                                  pytest.param("PGSERVICE=backup", marks=pytest.mark.long)], ids=["options", "service"])
+def test_commands_get_the_environment_and_replication_does_not(w, more):
     one, two = w.nodes
     w.primary()
     append(two.state + "/environment", "PGPASSWORD=for-backups\nPGHOSTADDR=127.0.0.9")
+    append(two.state + "/environment", "PGSERVICEFILE=%s/services\n%s" % (w.dir, more))
+    append(w.dir + "/services", "[backup]\nsslmode=verify-full")
     agent = two.start_agent(clone_command="echo $PGPASSWORD >%s/seen; false" % two.state)
     agent.run("clone", 1, primary=one.member())
     agent.wait_status(streaming=True)

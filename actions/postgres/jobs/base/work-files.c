@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "actions/agent/jobs/environment.h"
 #include "actions/agent/jobs/place.h"
 #include "actions/agent/passwords.h"
 #include "actions/postgres/formats/formats.h"
@@ -304,6 +305,39 @@ static char *find_dbname(struct work *w, const char *dir)
         return dbname;
 }
 
+/* For some options libpq lists no default, and refuses an empty value. */
+static const char *default_of(const PQconninfoOption *o, const char *conninfo)
+{
+        if (strcmp(o->keyword, "sslmode") == 0 && strstr(conninfo, "sslrootcert=system"))
+                return "verify-full";
+        if (strcmp(o->keyword, "sslcertmode") == 0)
+                return "allow";
+        if (strcmp(o->keyword, "min_protocol_version") == 0 || strcmp(o->keyword, "max_protocol_version") == 0)
+                return "3.0";
+        return o->compiled ? o->compiled : "";
+}
+
+/*
+ * The server may have libpq's variables for its archive_command, but its WAL receiver must log in as our probes do.
+ * PGSERVICE can set any option, and cannot be turned off itself.
+ */
+static void put_defaults(const struct work *w, struct buffer *b, const char *conninfo)
+{
+        PQconninfoOption *options = PQconninfoParse(conninfo, NULL);
+        _cleanup_(environment_done) struct environment e = { 0 };
+        bool has_service;
+
+        environment_init(&e, w);
+        has_service = environment_find(&e, "PGSERVICE") < e.n;
+        if (environment_find(&e, "PGREQUIRESSL") < e.n)
+                environment_set(&e, "PGSSLMODE", "require");
+        for (const PQconninfoOption *o = options; o && o->keyword; o++)
+                if (!o->val && o->envvar && !strstr(o->envvar, "PGSERVICE") &&
+                    (has_service || environment_find(&e, o->envvar) < e.n))
+                        text_conninfo_put(b, o->keyword, default_of(o, conninfo));
+        PQconninfoFree(options);
+}
+
 /*
  * A WAL sender that is stuck on a vanished standby keeps its slot, and a checkpoint may wait for that. The timeout is
  * set for this connection alone, because clients must outlast a suspension.
@@ -313,9 +347,10 @@ static void put_primary_conninfo(struct work *w, struct buffer *b, const struct 
         _cleanup_(freep) char *plain = make_conninfo(w, primary, dbname, SILENCE_SECONDS, true);
         struct buffer whole = { 0 };
 
-        /* The server may have PGPASSWORD and PGHOSTADDR for its archive_command. */
+        /* Also for a server whose variables we do not know. */
         buffer_put_text(&whole, "password='' hostaddr='' ");
         buffer_put_text(&whole, plain);
+        put_defaults(w, &whole, plain);
         text_conninfo_put(&whole, "options", "-c tcp_user_timeout=10s");
         buffer_put_u8(&whole, '\0');
         text_setting_put(b, "primary_conninfo", (const char *)whole.bytes);
