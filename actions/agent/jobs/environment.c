@@ -135,7 +135,8 @@ void environment_compose(struct environment *e, const struct work *w, const char
 {
         *e = (struct environment){ 0 };
         for (char **variable = environ; *variable; variable++)
-                environment_add(e, *variable);
+                if (strcmp(*variable, "SSL_CERT_FILE=/dev/null") != 0) /* see MySQL's tls_apply() */
+                        environment_add(e, *variable);
         if (noted)
                 environment_add_file(e, noted);
         if (w->database->add_variables)

@@ -5,6 +5,7 @@ import re
 import socket
 import subprocess
 import threading
+from pathlib import Path
 
 from agents import ask
 from expect import wait_for
@@ -122,3 +123,8 @@ def test_full_server_that_insists_on_tls_is_checked_on_its_admin_port(w):
     agent.hold(1)
     wait_for("the admin port", lambda: has_told(agent, "on the admin port"))
     agent.wait_status(role="primary", healthy=True)
+
+    agent.run("demote", 1, mode="immediate")
+    agent.run("start", 1)
+    variables = Path("/proc/%d/environ" % one.server()).read_bytes()
+    assert b"SSL_CERT_FILE=/dev/null" not in variables and b"RES_OPTIONS=" in variables
