@@ -13,6 +13,7 @@
 #include "actions/agent/work.h"
 #include "election/base/buffer.h"
 #include "election/base/memory.h"
+#include "system/files.h"
 #include "system/fork.h"
 #include "system/program.h"
 
@@ -196,6 +197,9 @@ int work_launch(struct work *w, const char *const *argv, int fd_output, pid_t *r
         _cleanup_(environment_done) struct environment e = { 0 };
         pid_t pid;
 
+        /* This is its environment from now on, even if the next start is from somebody's shell. */
+        if (!file_exists(work_state_file(w, ENVIRONMENT_NOTED)))
+                (void)file_touch(work_state_file(w, ENVIRONMENT_NOTED)); /* it starts anyway */
         environment_init(&e, w);
         pid = fork();
         if (pid == 0)

@@ -64,6 +64,16 @@ def test_the_server_keeps_its_environment(w):
     assert not {"REMOVED", "NOTIFY_SOCKET"} & set(found)
 
 
+def test_a_later_start_from_a_shell_leaves_no_variables(w):
+    node, agent, _ = w.primary()
+    agent.run("demote", 1, mode="fast")
+    start_by_hand(node, TOKEN=TOKEN)
+    agent.wait_status(state="running", role="standby")
+    agent.wait_reports(5)
+    restart(agent)
+    assert "TOKEN" not in variables(node)
+
+
 @pytest.mark.parametrize("more", ["PGSSLMODE=verify-full\nPGCHANNELBINDING=require\nPGTARGETSESSIONATTRS=standby",
                                   pytest.param("PGSERVICE=backup", marks=pytest.mark.long)], ids=["options", "service"])
 def test_commands_get_the_environment_and_replication_does_not(w, more):
