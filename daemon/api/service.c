@@ -283,9 +283,12 @@ void api_order(struct api *a, struct http_request *r, enum node_order_type verb,
 {
         struct node_order order = { .type = variant_of(verb, form), .service = t->service,
                                     .is_dry_run = r->method != HTTP_POST };
+        const char *master = form_value(form, "master"), *force = form_value(form, "force");
 
-        if (form_value(form, "master") && order.type == verb) {
-                api_reply_error(r, HTTP_BADREQUEST, "use pause?master=keep, pause?master=alone or resume?master=off");
+        order.is_forced = force && strcmp(force, "true") == 0;
+        order.master_is_off = verb == NODE_ORDER_BOOTSTRAP && master && strcmp(master, "off") == 0;
+        if (master && order.type == verb && !order.master_is_off) {
+                api_reply_error(r, HTTP_BADREQUEST, "use pause?master=keep, pause?master=alone, resume?master=off or bootstrap?master=off");
                 return;
         }
         if (take_target(a, r, t, form_value(form, "to"), &order) &&

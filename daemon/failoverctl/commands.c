@@ -99,11 +99,12 @@ static const struct ctl_command commands[] = {
           0, 1, 0, false, true, ctl_lost,
           "They are known once the old master is back. Run this as root on that node to list each transaction." },
         { "bootstrap", "SERVICE --initdb|--adopt|--standby", "make this node the first master",
-          1, 1, CTL_OPTION_BOOTSTRAP | CTL_OPTION_YES | CTL_OPTION_DRY_RUN | CTL_OPTION_IF_NEEDED, false, true, ctl_bootstrap,
+          1, 1, CTL_OPTION_BOOTSTRAP | CTL_OPTION_MASTER_OFF | CTL_OPTION_YES | CTL_OPTION_DRY_RUN | CTL_OPTION_IF_NEEDED, false, true, ctl_bootstrap,
           "--initdb creates a new database, --adopt uses the one in the data directory. If new settings\n"
           "require a restart of its server, --restart allows that; without it, the command reports what is\n"
           "missing. If another node's database has seen more writes, it asks first; --yes skips the question.\n"
           "In a paused PostgreSQL service, --adopt replaces the service's database, as after pg_upgrade.\n"
+          "A removed service returns on its last master, or with --master-is-off on another node.\n"
           "--standby makes the service a standby cluster, from a clone of its upstream or, with --adopt, from the\n"
           "database that is here. Waits until this node is the master, or prints what failed." },
         { "remove", "SERVICE", "remove a service, and leave its database running by itself",

@@ -27,6 +27,7 @@ void problems_of_links(json_t *list, const json_t *status);
 void problems_of_etcd(const struct subject *s, const json_t *etcd);
 void problems_of_members_store(const struct subject *s, const char *here, const json_t *member);
 void problems_of_service(json_t *list, const json_t *status, const json_t *service);
+void problems_of_removed_service(json_t *list, const json_t *service);
 void problems_of_node(const struct subject *s, const json_t *status, const json_t *service,
                       const json_t *node);
 /* @whose is a phrase such as "failoverd's". */

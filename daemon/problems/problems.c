@@ -203,5 +203,7 @@ json_t *problems_find(const json_t *status)
                 problems_of_service(list, status, service);
         problems_excuse_kept(list, status);
         problems_of_maintenance(list, status);
+        json_array_foreach(json_object_get(status, "removed_services"), i, service)
+                problems_of_removed_service(list, service);
         return list;
 }

@@ -295,3 +295,28 @@ void problems_of_service(json_t *list, const json_t *status, const json_t *servi
         problems_of_replication(&s, json_object_get(service, "replication"));
         problems_excuse_planned_work(&s, service);
 }
+
+/* A last master that is silent may just have lost the block, which is the end of a removal. */
+void problems_of_removed_service(json_t *list, const json_t *service)
+{
+        const struct subject s = { .list = list,
+                                   .service = text_at(service, "name"),
+                                   .node = text_at(service, "last_master"),
+                                   .is_master = true };
+        const json_t *node;
+        size_t i;
+
+        if (!bool_at(service, "database") ||
+            problems_node_is_silent(service, problems_node_named(service, s.node)))
+                return;
+        json_array_foreach(json_object_get(service, "nodes"), i, node)
+                if (!problems_node_is_silent(service, node) && is_at(node, "database", "running") &&
+                    is_at(node, "role", "primary"))
+                        return;
+        problem_advise(
+                problem_add(&s, PROBLEM_DATABASE_DOWN,
+                            "service %s is removed, and its last master %s runs no primary",
+                            s.service, s.node),
+                "repeat \"failoverctl remove %s\" there, and start the database; if it is not needed, delete the block",
+                s.service);
+}

@@ -68,6 +68,8 @@ enum node_order_type {
 struct node_order {
         enum node_order_type type;
         bool is_dry_run; /* only answer whether it would be accepted */
+        bool is_forced; /* MASTER_IS_OFF: although a standby says that it streams */
+        bool master_is_off; /* BOOTSTRAP: the last one of a removed service, says the operator */
         size_t service;
         node_id target;
         enum failover_bootstrap bootstrap;

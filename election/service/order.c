@@ -491,14 +491,18 @@ static const char *objection_to(struct service_node *n, const struct node_event 
                 objection = move_objection(n, event);
                 return objection || !order->is_dry_run ? objection : foresee_move(s, order);
         case NODE_ORDER_RESUME:
-        case NODE_ORDER_MASTER_IS_OFF:
                 return resume_objection(s);
+        case NODE_ORDER_MASTER_IS_OFF:
+                objection = resume_objection(s);
+                return objection || order->is_forced ? objection : service_pause_doubts_death(n, s);
         case NODE_ORDER_KEEP_MASTER:
         case NODE_ORDER_KEEP_ALONE:
                 return service_pause_objection(n, order);
         case NODE_ORDER_PROMOTE:
                 return promote_objection(n, order->service);
         case NODE_ORDER_BOOTSTRAP:
+                objection = local_objection(n, event);
+                return objection || !s->removal.is_removed ? objection : service_removal_objection(n, order);
         case NODE_ORDER_CLONE:
                 return local_objection(n, event);
         case NODE_ORDER_RESTART:

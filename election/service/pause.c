@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "election/base/words.h"
 #include "election/service/service-internal.h"
 
 #define RETRY_INTERVAL USEC_PER_SEC
@@ -46,6 +47,30 @@ const char *service_pause_objection(const struct service_node *n, const struct n
                        "started: it might replace the master";
         if (order->type == NODE_ORDER_KEEP_ALONE && !s->view.reports[l->holder].can_leave)
                 return "the master runs an earlier version, or has not reported to this node";
+        return NULL;
+}
+
+/* Rule K4. After a reboot, the master's database may feed a standby without being a primary. */
+const char *service_pause_doubts_death(const struct service_node *n, struct node_service *s)
+{
+        const struct failover_report *master = service_recent_report(n, s, s->view.holder);
+        const struct failover_config *c = &s->config.failover;
+
+        if (s->view.lease == FAILOVER_LEASE_FREE ||
+            !service_pause_spares(n, s->config.name, s->view.epoch) ||
+            (master && master->role == FAILOVER_ROLE_STANDBY))
+                return NULL;
+        for (unsigned i = 0; i < c->n_members; i++) {
+                const struct failover_report *r = service_recent_report(n, s, c->members[i]);
+
+                if (!r || !r->streaming || r->upstream != s->view.holder)
+                        continue;
+                words_print(
+                        s->objection, sizeof(s->objection),
+                        "%s still streams from the master; if that really is off, wait for the replication to time out, or add --force",
+                        service_member_name(n, c->members[i]));
+                return s->objection;
+        }
         return NULL;
 }
 

@@ -1,7 +1,7 @@
 /*
  * A removed service is one that has never had a master, until the operator brings it back: no node
  * takes its lease, closes its database or fences for it. So its block can leave the nodes' files at
- * any time. The rules R1 to R3 are in docs/leases.md.
+ * any time. The rules R1 to R4 are in docs/leases.md.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -60,12 +60,34 @@ static const char *objection_to_removal(const struct service_node *n, struct nod
         return NULL;
 }
 
+/* Rule R4. The last master serves without a lease, and maybe without failoverd. */
+static const char *objection_to_return(const struct service_node *n, const struct node_service *s,
+                                       bool master_is_off)
+{
+        const struct failover_config *c = &s->config.failover;
+
+        if (s->view.reports[n->config.self].streaming)
+                return "the database here still streams from a primary; run this on that node";
+        for (unsigned i = 0; i < c->n_members; i++) {
+                const struct failover_report *r = service_recent_report(n, s, c->members[i]);
+
+                if (r && c->members[i] != c->self && r->database == FAILOVER_DATABASE_RUNNING &&
+                    r->role == FAILOVER_ROLE_PRIMARY)
+                        return "another node still runs a primary; stop that, or run this there";
+        }
+        if (s->removal.master != n->config.self && !master_is_off)
+                return "the last master may still accept writes; run this there, or make sure that it is off and add --master-is-off";
+        return NULL;
+}
+
 const char *service_removal_objection(struct service_node *n, const struct node_order *order)
 {
         struct node_service *s = &n->services[order->service];
 
         if (!s->removal.is_removed)
                 return objection_to_removal(n, s, order->is_dry_run);
+        if (order->type == NODE_ORDER_BOOTSTRAP)
+                return objection_to_return(n, s, order->master_is_off);
         if (s->config.failover.has_database)
                 return "the service is removed; failoverctl bootstrap --adopt brings it back";
         return order->type == NODE_ORDER_RESUME

@@ -385,3 +385,9 @@ void service_order_history(struct service_node *n, const struct node_service *s,
 void service_deposed_read(const struct service_node *n, struct node_service *s);
 void service_deposed_look(struct service_node *n, struct node_service *s);
 bool service_is_deposed(const struct service_node *n, const struct node_service *s);
+
+/* The report of @node, or NULL if that has been silent for a TTL. */
+const struct failover_report *service_recent_report(const struct service_node *n,
+                                                    const struct node_service *s, node_id node);
+/* Why the operator's word that the master is off cannot be true, or NULL. */
+const char *service_pause_doubts_death(const struct service_node *n, struct node_service *s);

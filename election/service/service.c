@@ -72,7 +72,9 @@ void service_refresh(struct service_node *n, size_t service)
                 v->has_recorded = service_lease_position(n, l, &v->recorded);
                 v->recorded_at = l->noted;
                 v->closed_by = closed_by(n, s, l);
+                /* A kept master may serve in silence, and its standbys must go on receiving. */
                 v->doubted = v->lease == FAILOVER_LEASE_THEIRS &&
+                             !service_pause_spares(n, s->config.name, l->epoch) &&
                              (service_hint_doubts(n, l) || service_hint_misses(n, service));
                 if (l->state != STORE_LEASE_FREE)
                         s->over_at = instant_after(l->noted, l->ttl);

@@ -117,3 +117,12 @@ void service_foresee(const struct service_node *n, size_t service, struct instan
 
         failover_foresee(&config, &view, voters, ret);
 }
+
+const struct failover_report *service_recent_report(const struct service_node *n,
+                                                    const struct node_service *s, node_id node)
+{
+        const struct failover_report *r = &s->view.reports[node];
+        bool is_old = instant_reached(instant_after(r->heard, s->config.ttl), n->now);
+
+        return r->known && (node == n->config.self || !is_old) ? r : NULL;
+}

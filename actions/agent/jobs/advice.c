@@ -69,6 +69,10 @@ static int stop_server(struct work *w)
         pid_t pids[CLUSTER_PROCESSES_MAX];
         int n = dir ? cluster_processes(signs, dir, pids) : -errno;
 
+        (void)signal(SIGHUP, SIG_IGN);
+        (void)signal(SIGINT, SIG_IGN);
+        (void)signal(SIGPIPE, SIG_IGN);
+        (void)signal(SIGALRM, SIG_IGN); /* of failoverctl's --timeout */
         for (int i = 0; i < n; i++)
                 if (!signs->is_child || !signs->is_child(pids[i]))
                         (void)kill(pids[i], w->database->signals[CLOSE_FAST]); /* or it has ended */

@@ -25,7 +25,7 @@ static bool is_public(const char *name)
                 "to",       "method",      "stop", "name",      "order",      "address", "set",
                 "delete",   "prune",       "role", "peerURLs",  "clientURLs", "roles",   "grant",
                 "revoke",   "permissions", "ttl",  "enabled",   "anonymous",  "member",  "serial",
-                "services", "master",      "at",   "confirmed",
+                "services", "master",      "at",   "confirmed", "force",
         };
 
         for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {

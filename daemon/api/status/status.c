@@ -319,7 +319,7 @@ static json_t *raft_json(const struct api *a)
                          api_json_u64(raft_index_committed(raft)), "current", node_is_current(n));
 }
 
-/* Nobody is to judge or monitor them. */
+/* The rules and metrics of a managed service do not apply to them. */
 static void set_removed_apart(json_t *status)
 {
         json_t *services = json_object_get(status, "services");

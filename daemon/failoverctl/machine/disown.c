@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <glob.h>
 #include <limits.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -65,7 +66,7 @@ static int rewrite(const char *path, const char *text)
 
         if (!real || stat(real, &before) < 0)
                 return -errno;
-        TRY(file_write(real, text, 0644));
+        TRY(file_write(real, text, before.st_mode & 07777));
         return lchown(real, before.st_uid, before.st_gid) < 0 ? -errno : 0;
 }
 
@@ -125,16 +126,47 @@ static void complain_of_start(const struct program *p, int r)
         (void)dprintf(STDERR_FILENO, "failoverctl: cannot run %s: %s\n", p->path, strerror(-r));
 }
 
-static bool systemctl(const char *verb, const char *unit)
+static bool systemctl_says(const char *const *argv, const char *text)
 {
-        const char *const argv[] = { "systemctl", verb, unit, NULL };
         const struct program p = { .path = "/bin/systemctl",
                                    .argv = argv,
                                    .complain = complain_of_start };
         _cleanup_(buffer_done) struct buffer output = { 0 };
 
         return program_run(&p, &(struct program_io){ .output = &output, .merges_errors = true }) ==
-               0;
+                       0 &&
+               (!text || strstr((const char *)output.bytes, text));
+}
+
+static bool systemctl(const char *verb, const char *unit)
+{
+        return systemctl_says((const char *[]){ "systemctl", verb, unit, NULL }, NULL);
+}
+
+/* A terminal or a login that ends must not leave the database stopped. */
+static enum ctl_exit restart_under(struct ctl *c, const char *unit, bool is_primary)
+{
+        const char *const show[] = { "systemctl", "show", "--property=LoadState", unit, NULL };
+        json_auto_t *lines = json_array();
+        enum ctl_exit exit_status;
+        sighandler_t on_interrupt;
+
+        if (!systemctl_says(show, "LoadState=loaded"))
+                return ctl_fail(
+                        c, CTL_NO,
+                        "%s is masked, missing or invalid, so the database is left as it is; repair the unit, and repeat this command",
+                        unit);
+        (void)signal(SIGHUP, SIG_IGN);
+        (void)signal(SIGPIPE, SIG_IGN);
+        on_interrupt = signal(SIGINT, SIG_IGN);
+        exit_status = ctl_run_agent_job(c, "stop", is_primary, lines);
+        if (exit_status == CTL_YES && !systemctl("start", unit))
+                exit_status = ctl_fail(
+                        c, CTL_NO,
+                        "the database is down, because its unit does not start; see \"journalctl -u %s\"",
+                        unit);
+        (void)signal(SIGINT, on_interrupt);
+        return exit_status;
 }
 
 static enum ctl_exit disown_mysql(struct ctl *c, const struct conf_mysql *m, bool is_primary,
@@ -180,7 +212,6 @@ static enum ctl_exit disown_postgres(struct ctl *c, bool is_primary, char *ret_u
 enum ctl_exit disown_database(struct ctl *c, const struct conf_service *s, bool is_primary,
                               char ret_unit[static CTL_URL_SIZE])
 {
-        json_auto_t *lines = json_array();
         enum ctl_exit exit_status;
 
         ret_unit[0] = '\0';
@@ -192,11 +223,5 @@ enum ctl_exit disown_database(struct ctl *c, const struct conf_service *s, bool 
                                              ret_unit);
         if (exit_status != CTL_YES || !ret_unit[0] || systemctl("is-active", ret_unit))
                 return exit_status;
-        exit_status = ctl_run_agent_job(c, "stop", is_primary, lines);
-        if (exit_status == CTL_YES && !systemctl("start", ret_unit))
-                return ctl_fail(
-                        c, CTL_NO,
-                        "the database is down, because its unit does not start; see \"journalctl -u %s\"",
-                        ret_unit);
-        return exit_status;
+        return restart_under(c, ret_unit, is_primary);
 }

@@ -48,6 +48,8 @@ void order_url_by_options(char url[static CTL_URL_SIZE], const struct ctl *c, co
         }
         if (c->options.master_is_off)
                 ctl_url_add(url, "master", "off");
+        if (c->options.master_is_off && c->options.force)
+                ctl_url_add(url, "force", "true");
 }
 
 enum ctl_exit order_send(struct ctl *c, const char *verb, const char *done)

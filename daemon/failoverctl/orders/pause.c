@@ -79,15 +79,24 @@ static void describe_master_is_off(struct plan *p)
         p->question = "Is the master's machine off, and do you accept that loss?";
 }
 
-/* A kept master whose failoverd is stopped looks just like a dead one. */
+static bool has_stepped_down(const json_t *service, const char *master)
+{
+        const json_t *node = ctl_node_in(service, master);
+
+        return !problems_node_is_silent(service, node) && is_at(node, "role", "standby");
+}
+
+/*
+ * A kept master whose failoverd is stopped looks just like a dead one. The member objects too, but a
+ * hazard gives the standby time to notice a death.
+ */
 static void find_live_master(struct plan *p, const json_t *service)
 {
         const char *master = text_at(service, "holder");
         const json_t *node;
         size_t i;
 
-        if (!bool_at(service, "master_kept") ||
-            !problems_node_is_silent(service, ctl_node_in(service, master)))
+        if (!bool_at(service, "master_kept") || has_stepped_down(service, master))
                 return;
         json_array_foreach(value_at(service, "nodes"), i, node)
                 if (problems_streams_from_master(service, node))

@@ -283,7 +283,7 @@ static enum ctl_exit set_up(struct ctl *c, const struct set_up_kind *kind, const
         w.step = kind == &cloning ? "clone" : NULL;
         w.command = kind == &recovery || c->options.open ? "restore" : NULL;
         w.needs_positions = method != NULL;
-        order_url(url, w.service, kind->verb);
+        order_url_by_options(url, c, kind->verb);
         if (method)
                 ctl_url_add(url, "method", method);
         if (c->options.yes)

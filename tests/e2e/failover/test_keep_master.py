@@ -98,9 +98,10 @@ def test_kept_master_serves_without_failoverd_and_without_its_synchronous_standb
     since, server = now(), primary.postmaster()
     assert "safe on the master only" in standby.ctl("pause", SERVICE, "--keep-master")
     primary.stop()
-    wait_for_planned(standby, "node_silent")
     status, said = exit_of(standby, "resume", SERVICE, "--master-is-off", "--timeout", "6s")
     assert status == 4 and "still streams from" in said
+    wait_for_planned(standby, "node_silent")
+    assert "nothing has changed" in standby.ctl("resume", SERVICE, "--master-is-off", "--force", "--dry-run")
     standby.die()
     lab.witness.die()
     wait_for_writes(writer, 1)

@@ -1,7 +1,11 @@
 """failoverctl remove leaves a database that needs no failoverd. tests/machines has the part of systemd."""
 
+import os
 import pathlib
+import re
+import shutil
 import signal
+import subprocess
 
 import pytest
 
@@ -39,6 +43,11 @@ def wait_current(node):
     wait_for(node.name + " to catch up", is_current, poll=0.2)
 
 
+def wait_for_no_problem(node):
+    wait_for("the service to have no problem", poll=0.2,
+             condition=lambda: not [p for p in node.ctl_json("status")["problem_details"] if p["service"]])
+
+
 def restart(node, configuration):
     node.stop()
     pathlib.Path(node.conf).write_text(configuration)
@@ -71,10 +80,17 @@ def test_database_serves_through_the_removal_and_the_end_of_all_else(lab):
     assert "nothing has changed" in primary.ctl("remove", SERVICE, "--dry-run")
     assert not service(primary)["paused"]
 
+    options = pathlib.Path(primary.dir, "my.cnf")
+    if options.exists():
+        shutil.chown(options, group="mysql")
+        options.chmod(0o640)
     primary.ctl("remove", SERVICE, "--yes")
+    if options.exists():
+        assert "until failoverctl remove" in options.read_text()
+        assert (options.stat().st_mode & 0o777, options.group()) == (0o640, "mysql")
     assert "failoverd" not in run(*primary.inside("nft", "list", "tables"))
     wait_until_told(standby, "is removed", "status")
-    assert not [p for p in standby.ctl_json("status")["problem_details"] if p["service"]]
+    wait_for_no_problem(standby)
     assert "is removed" in standby.ctl("failover", SERVICE, "--to", standby.name, "--yes", check=False)
     restart(primary, without_service(primary))
     wait_for("the expiry of the lease", lambda: "expired" in standby.log().partition("service is removed")[2], poll=0.2)
@@ -129,3 +145,66 @@ def test_removed_service_comes_back_and_fails_over(lab):
     primary.die()
     wait_for("the standby to take over", standby.is_primary, poll=0.1)
     assert not lab.missing(writer.acks())
+
+
+@pytest.mark.long
+@databases("postgres", "mariadb")
+def test_standby_brings_a_removed_service_back_only_when_the_last_master_is_off(lab):
+    primary, standby, _ = begin(lab)
+    adopt = "bootstrap", SERVICE, "--adopt", "--yes"
+    primary.ctl("remove", SERVICE, "--yes")
+    wait_until_told(standby, "is removed", "status")
+    restart(primary, without_service(primary))
+    wait_for("the expiry of the lease", lambda: "expired" in standby.log().partition("service is removed")[2], poll=0.2)
+    for more in [], ["--master-is-off"]:
+        status, said = exit_of(standby, *adopt, *more)
+        assert status == 4 and "still streams" in said, said
+    stop_by_hand(primary)
+    wait_until_told(standby, "add --master-is-off", *adopt)
+    assert not standby.is_primary()
+    standby.ctl(*adopt, "--master-is-off")
+    assert standby.is_primary()
+
+
+# In a mount namespace: a machine with systemd, where the database is one of Debian's clusters.
+WITH_UNIT = """
+mount -t tmpfs none /run/systemd; mkdir /run/systemd/system
+mount -t tmpfs none /etc/postgresql; cluster=/etc/postgresql/$(cat "$1/PG_VERSION")/main; mkdir -p $cluster
+echo "data_directory = '$1'" >$cluster/postgresql.conf; chown -R postgres /etc/postgresql
+mount --bind "$2" /bin/systemctl; shift 2; exec "$@"
+"""
+
+
+def remove_with_unit(node, on_show):
+    """The unit never starts."""
+    systemctl = pathlib.Path(node.dir, "systemctl")
+    systemctl.write_text("#!/bin/sh\ncase $1 in enable) ;; show) %s;; *) exit 3;; esac\n" % on_show)
+    systemctl.chmod(0o755)
+    return subprocess.Popen(node.inside("unshare", "-m", "sh", "-ec", WITH_UNIT, "sh", node.data_dir, str(systemctl),
+                                        node.build + "/failoverctl", "-c", node.conf, "remove", SERVICE, "--yes"),
+                            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, start_new_session=True)
+
+
+def is_pending(pid, number):
+    mask = re.findall(r"ShdPnd:\s*(\w+)", pathlib.Path("/proc/%d/status" % pid).read_text())[0]
+    return int(mask, 16) >> (number - 1) & 1
+
+
+@pytest.mark.long
+@databases("postgres")
+def test_removal_spares_a_server_with_a_masked_unit_outlasts_its_login_and_reports_an_outage(lab):
+    primary, standby, writer = begin(lab)
+    server = primary.postmaster()
+    assert "is masked" in remove_with_unit(primary, "echo LoadState=masked").communicate()[0]
+    wait_for_writes(writer)
+    assert primary.postmaster() == server
+
+    removal = remove_with_unit(primary, "kill -STOP %d; echo LoadState=loaded" % server)
+    wait_for("the order to shut down", lambda: is_pending(server, signal.SIGINT), poll=0.1)
+    for number in signal.SIGHUP, signal.SIGINT, signal.SIGPIPE:
+        os.killpg(removal.pid, number)
+    os.kill(server, signal.SIGCONT)
+    assert "its unit does not start" in removal.communicate()[0]
+    wait_until_told(standby, "runs no primary", "status")
+    start_by_hand(primary)
+    wait_for_no_problem(standby)

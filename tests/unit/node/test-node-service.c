@@ -491,6 +491,10 @@ static void kept_master_is_replaced_when_it_is_said_to_be_off(void **state)
         keep_master_and_cut_it_off(&b);
         assert_non_null(strstr(bench_answer(&b, bench_order(&b, 3, NODE_ORDER_FAILOVER, 2))->text,
                                "--master-is-off"));
+        assert_non_null(strstr(refusal(&b, 3, NODE_ORDER_MASTER_IS_OFF, NODE_NOBODY), "still streams"));
+        b.machines[2].status.streaming = false;
+        say_status(&b, 2);
+        bench_wait(&b, BENCH_TTL);
         (void)bench_order(&b, 3, NODE_ORDER_MASTER_IS_OFF, NODE_NOBODY);
         bench_wait(&b, 2 * BENCH_TTL);
         assert_int_equal(bench_lease(&b, 3)->holder, 2);
@@ -570,8 +574,10 @@ static void lasting_hold_of_a_lease_that_is_gone_is_ended(void **state)
         (void)state;
         keep_master(&b);
         bench_stop(&b, 1);
+        assert_non_null(strstr(refusal(&b, 3, NODE_ORDER_MASTER_IS_OFF, NODE_NOBODY), "still streams"));
         bench_wait(&b, BENCH_TTL);
-        (void)bench_order(&b, 3, NODE_ORDER_MASTER_IS_OFF, NODE_NOBODY);
+        bench_feed(&b, 3, (struct node_event){ .type = NODE_ORDER, .request = ++b.request,
+                                               .order = { .type = NODE_ORDER_MASTER_IS_OFF, .is_forced = true } });
         bench_wait(&b, 3 * BENCH_TTL);
         assert_int_equal(bench_lease(&b, 3)->holder, 2);
         bench_run(&b, 1, true);
