@@ -221,13 +221,15 @@ static bool is_one_kept_out(struct conn *conn, const struct peers_greeting *gree
         return conn->twin != TWIN_NONE || greeting->is_kept_out || is_kept_out(conn->p);
 }
 
-static void dismiss(struct conn *conn, const struct peers_greeting *greeting)
+static bool dismiss(struct conn *conn, const struct peers_greeting *greeting)
 {
         const struct peers_callbacks *c = &conn->p->callbacks;
 
-        if (conn->is_unlisted && c->dismisses &&
-            c->dismisses(c->userdata, greeting->from, &conn->from, &conn->standing))
-                conn->seal = tls_seal(conn->p->config.incarnation, greeting->incarnation);
+        if (!conn->is_unlisted || !c->dismisses ||
+            !c->dismisses(c->userdata, greeting->from, &conn->from, &conn->standing))
+                return false;
+        conn->seal = tls_seal(conn->p->config.incarnation, greeting->incarnation);
+        return true;
 }
 
 /* It stops a master, so it counts only from the very member that we have called. */
@@ -250,7 +252,7 @@ static void hear_greeting(struct conn *conn, const struct peers_greeting *greeti
         if (!conn_tls_check(conn, peer))
                 return;
         if (!peer) {
-                dismiss(conn, greeting);
+                (void)dismiss(conn, greeting); /* or it is only refused */
                 (void)refuse(reason, "there is no other member %u: it was removed, or not added yet", greeting->from);
                 conn_refuse(conn, greeting, reason);
         } else if (!is_listed && !names_disk(peer, greeting)) {
@@ -368,6 +370,13 @@ void conn_greeted(struct conn *conn, const uint8_t *bytes, size_t n)
 
         r = peers_greeting_parse(bytes, n, &greeting, &version);
         conn->is_unlisted = r == 0 && !conn->is_ours && is_unlisted(conn->p, &greeting);
+        if (conn->session && tls_session_is_revoked(conn->session)) {
+                if (dismiss(conn, &greeting))
+                        conn_refuse(conn, &greeting, "the member was removed, and its certificate revoked");
+                else
+                        (void)conn_tls_check(conn, NULL); /* which ends it */
+                return;
+        }
         if (!conn->is_ours && !conn->is_unlisted && !peers_is_known_address(conn->p, &conn->from) &&
             (r < 0 || !names_disk(peers_find(conn->p, greeting.from), &greeting))) {
                 conn_lose(conn, "a stranger"); /* who is told nothing */

@@ -71,6 +71,7 @@ struct trust_question {
         X509 *certificate;
         STACK_OF(X509) * intermediates;
         bool ignores_dates;
+        bool ignores_revocation;
 };
 
 /* Returns X509_V_OK and when the chain expires, or one of X509_V_ERR_…. */

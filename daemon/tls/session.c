@@ -30,6 +30,7 @@ struct tls_session {
         char name[COMMON_NAME_SIZE];
         char serial[TLS_SERIAL_SIZE];
         bool is_member;
+        bool is_revoked; /* see tls_session_is_revoked() */
         size_t n_known; /* of the roll, when the certificate was last added to it */
 };
 
@@ -101,6 +102,15 @@ static bool is_of_member(const struct tls_session *s, const char *name)
                                      s->certificate, name);
 }
 
+/* OpenSSL stops at a revocation, before it has checked the signatures. */
+static bool is_only_revoked(struct trust_question q)
+{
+        struct tls_dates dates;
+
+        q.ignores_revocation = true;
+        return trust_verify(&q, &dates) == X509_V_OK && certificate_is_for_members(q.certificate);
+}
+
 static int verify(struct tls_session *s, X509 *certificate, STACK_OF(X509) * intermediates)
 {
         const struct tls *t = s->tls;
@@ -119,7 +129,12 @@ static int verify(struct tls_session *s, X509 *certificate, STACK_OF(X509) * int
                 error = X509_V_ERR_INVALID_PURPOSE;
         if (error != X509_V_OK)
                 refuse_certificate(s, error);
-        return error;
+        if (error != X509_V_ERR_CERT_REVOKED || s->side != TLS_FROM_MEMBER || s->is_open ||
+            !is_only_revoked(q))
+                return error;
+        s->is_revoked = true;
+        s->problem[0] = '\0';
+        return X509_V_OK;
 }
 
 int session_verify(X509_STORE_CTX *shown, void *userdata)
@@ -149,7 +164,7 @@ static bool remember(struct tls_session *s)
         return is_new;
 }
 
-bool tls_session_check(struct tls_session *s)
+static bool carries_bytes(struct tls_session *s)
 {
         if (s->is_member && s->n_known != s->tls->known.n_words)
                 (void)remember(s); /* or the renewals of other members would push it out */
@@ -159,6 +174,18 @@ bool tls_session_check(struct tls_session *s)
         if (s->certificate && s->side == TLS_FROM_CLIENT && s->dates.expires < s->tls->now)
                 refuse_certificate(s, X509_V_ERR_CERT_HAS_EXPIRED);
         return !s->problem[0];
+}
+
+bool tls_session_check(struct tls_session *s)
+{
+        if (s->is_revoked)
+                (void)problem_set(s->problem, 0, "certificate revoked");
+        return carries_bytes(s);
+}
+
+bool tls_session_is_revoked(const struct tls_session *s)
+{
+        return s->is_revoked;
 }
 
 bool tls_session_check_member(struct tls_session *s, const char *name)
@@ -294,7 +321,7 @@ void tls_output_done(struct tls_output *o)
 /* Before each call of OpenSSL. Returns whether the session may go on. */
 static bool prepare(struct tls_session *s, struct reader in, struct buffer *out)
 {
-        bool is_good = tls_session_check(s);
+        bool is_good = carries_bytes(s);
 
         s->in = in;
         s->out = out;

@@ -162,6 +162,11 @@ void tls_session_end(struct tls_session *s, struct buffer *wire);
 bool tls_session_is_open(const struct tls_session *s);
 /* Whether it may go on: it has not failed, and the other side's certificate is still trusted. */
 bool tls_session_check(struct tls_session *s);
+/*
+ * Whether a member has called with a certificate that is revoked, but otherwise valid. That counts as
+ * refused, and fails tls_session_check(). Until then the session can tell it that it was removed.
+ */
+bool tls_session_is_revoked(const struct tls_session *s);
 /* Whether the other side of an open session is the member @name. If not, the session has failed. */
 bool tls_session_check_member(struct tls_session *s, const char *name);
 /* Why it has failed. */

@@ -12,6 +12,11 @@ static int excuse(int ok, X509_STORE_CTX *ctx)
                error == X509_V_ERR_CRL_NOT_YET_VALID;
 }
 
+static int excuse_revoked(int ok, X509_STORE_CTX *ctx)
+{
+        return excuse(ok, ctx) || X509_STORE_CTX_get_error(ctx) == X509_V_ERR_CERT_REVOKED;
+}
+
 int trust_verify(const struct trust_question *q, struct tls_dates *ret_dates)
 {
         _cleanup_(X509_STORE_CTX_freep) X509_STORE_CTX *ctx = X509_STORE_CTX_new();
@@ -19,7 +24,7 @@ int trust_verify(const struct trust_question *q, struct tls_dates *ret_dates)
 
         must_succeed(ctx && X509_STORE_CTX_init(ctx, SSL_CTX_get_cert_store(q->context),
                                                 q->certificate, q->intermediates));
-        X509_STORE_CTX_set_verify_cb(ctx, excuse);
+        X509_STORE_CTX_set_verify_cb(ctx, q->ignores_revocation ? excuse_revoked : excuse);
         X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(ctx), SECURITY_LEVEL);
         /* Members are clients, too. */
         must_succeed(X509_STORE_CTX_set_purpose(ctx, X509_PURPOSE_SSL_CLIENT));
@@ -33,7 +38,7 @@ int trust_verify(const struct trust_question *q, struct tls_dates *ret_dates)
                 return error == X509_V_OK ? X509_V_ERR_UNSPECIFIED : error;
         }
         certificate_serial(q->certificate, serial);
-        if (q->revoked && roll_has(q->revoked, serial))
+        if (!q->ignores_revocation && q->revoked && roll_has(q->revoked, serial))
                 return X509_V_ERR_CERT_REVOKED;
         *ret_dates = certificates_dates(X509_STORE_CTX_get0_chain(ctx));
         return X509_V_OK;

@@ -56,16 +56,19 @@ def test_certificates_go_by_the_list_of_the_cluster(lab):
 
 @pytest.mark.own_lab
 def test_removal_revokes_the_certificate_even_of_a_member_that_is_long_gone(lab):
-    n1, n2, _ = lab.stores
+    n1 = lab.stores[0]
     n4 = add_observer(lab)
+    n4.wait_said("has caught up with the cluster")
     n4.kill()
     n1.restart()
     serial = serial_of(n4.identity).removeprefix("serial=").lstrip("0")
     check("revoked" not in n1.ctl("member", "remove", "n4", "--dry-run"), "a dry run revokes")
     said = n1.ctl("member", "remove", "n4")
     check("revoked its certificate " + serial in said, said)
-    n2.wait_said(serial + " is revoked")
-    with n2.refusing("revoked", 'certificate revoked ("n4"'):
-        n4.start()
+    for member in lab.stores[:3]:
+        member.wait_said(serial + " is revoked")
+    n4.start()
+    wait_for("a refusal", lambda: any('certificate revoked ("n4"' in m.log() for m in lab.stores[:3]), poll=0.1)
+    n4.wait_said("has gone on without this member")
     said = n1.ctl("member", "remove", "n2" if lab.mastership()[0] == "n3" else "n3", "--keep-certificate")
     check("revoked" not in said, said)
