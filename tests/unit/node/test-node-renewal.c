@@ -453,7 +453,8 @@ static void malformed_extensions_are_noted_and_unknown_ones_ignored(void **state
                 bench_message(b, 2, 1, m.bytes, m.n);
                 buffer_done(&m);
                 assert_int_equal(bench_count_notes(b, 1, NODE_NOTE_BAD_MESSAGE),
-                                 extension < NODE_EXTENSIONS);
+                                 extension < NODE_EXTENSIONS &&
+                                         extension != NODE_EXTENSION_GOSSIP_KEYS);
         }
 }
 
