@@ -140,13 +140,22 @@ static const char *text_option(MYSQL *m, const char *name, const char *value)
         return work_text("%s_%s = %s", sql_dialect(m)->source, name, quoted);
 }
 
-static const char *tls_options(const struct tls_files *tls, MYSQL *m, bool is_on)
+/* From 11.4 on, MariaDB verifies a certificate by the password, and does so by default. */
+static bool verifies_by_password(MYSQL *m, MYSQL *login)
+{
+        return sql_dialect(m)->family == FAMILY_MARIADB && login->passwd[0] != '\0' &&
+               mysql_get_server_version(m) >= 110400 && mysql_get_server_version(login) >= 110400;
+}
+
+static const char *tls_options(const struct tls_files *tls, MYSQL *m, MYSQL *login)
 {
         const char *source = sql_dialect(m)->source;
-        bool verifies = tls->mode == TLS_VERIFY;
+        bool is_on = mysql_get_ssl_cipher(login), has_ca = tls->mode == TLS_VERIFY;
+        bool verifies = has_ca ||
+                        (is_on && tls->mode == TLS_PREFER && verifies_by_password(m, login));
 
         return work_text("%s_ssl = %d, %s_ssl_verify_server_cert = %d, %s, %s, %s", source, is_on,
-                         source, verifies, text_option(m, "ssl_ca", verifies ? tls->rootcert : ""),
+                         source, verifies, text_option(m, "ssl_ca", has_ca ? tls->rootcert : ""),
                          text_option(m, "ssl_cert", tls->cert),
                          text_option(m, "ssl_key", tls->key));
 }
@@ -161,8 +170,7 @@ static int change_source(struct work *w, MYSQL *m, MYSQL *source, const char *op
                 d->change_source, text_option(m, "host", source->host), d->source, source->port,
                 text_option(m, "user", source->user), text_option(m, "password", source->passwd),
                 d->source, d->source, HEARTBEAT_PERIOD_SECONDS,
-                tls_options(&w->settings->own->tls, m, mysql_get_ssl_cipher(source)), options,
-                d->our_channel));
+                tls_options(&w->settings->own->tls, m, source), options, d->our_channel));
         return sync_source_file(w);
 }
 
