@@ -190,9 +190,7 @@ static int rewind_server(struct work *w, void *userdata)
         if (is_history)
                 archive_save_some(w, source);
         else
-                r = archive_save(w, source);
-        if (r < 0)
-                return r;
+                TRY(archive_save(w, source));
         kept = keep_evidence(w, source, evidence);
         work_path(w, "global/pg_control", control);
         work_state_path(w, "pg_control.before-rewind", copy);
