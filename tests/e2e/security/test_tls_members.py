@@ -59,6 +59,7 @@ def test_removal_revokes_the_certificate_even_of_a_member_that_is_long_gone(lab)
     n1 = lab.stores[0]
     n4 = add_observer(lab)
     n4.wait_said("has caught up with the cluster")
+    wait_for("n4's disk in its own member list", lambda: "[unstarted]" not in n4.ctl("member", "list"), poll=0.1)
     n4.kill()
     n1.restart()
     serial = serial_of(n4.identity).removeprefix("serial=").lstrip("0")
