@@ -39,7 +39,9 @@ const struct question slots_of_members = {
                   " FROM unnest",
         .put = work_put_slot_names,
         .after = " AS n LEFT JOIN pg_replication_slots s ON s.slot_name = n"
-                 " WHERE s.slot_name IS NULL OR (NOT s.active AND s.slot_type = 'physical'"
+                 /* In the database of a removed service, nobody would move it for long. */
+                 " WHERE (s.slot_name IS NULL AND (pg_stat_file('" WORK_REPLICATION_CONF "', true)).size IS NOT NULL)"
+                 " OR (NOT s.active AND s.slot_type = 'physical'"
                  " AND s.restart_lsn < pg_last_wal_replay_lsn())",
         .trouble = "cannot update the slots of the members",
         .is_for_standby = true,

@@ -166,6 +166,32 @@ def test_standby_brings_a_removed_service_back_only_when_the_last_master_is_off(
     assert standby.is_primary()
 
 
+@pytest.mark.long
+@databases("postgres")
+def test_removed_standby_keeps_no_slot_and_comes_back_without_a_restart(lab):
+    primary, standby, writer = begin(lab)
+    server = standby.postmaster()
+    primary.ctl("remove", SERVICE, "--yes")
+    wait_until_told(standby, "is removed", "status")
+    standby.ctl("remove", SERVICE, "--yes")
+    for slot in "failoverd_first", "failoverd_second":  # a whole round of the agent lies between their ends
+        standby.sql("SELECT pg_create_physical_replication_slot('%s')" % slot)
+        wait_for("the agent's round", lambda: "dropped slot " + slot in standby.log(), poll=0.2)
+    assert standby.sql("SELECT count(*) FROM pg_replication_slots") == "0"
+    wait_for_no_problem(standby)
+
+    run("ip", "-n", primary.namespace, "addr", "del", VIP + "/32", "dev", "eth0")
+    primary.ctl("bootstrap", SERVICE, "--adopt", "--yes")
+    wait_for("the standby's settings", pathlib.Path(standby.data_dir, "failoverd.replication.conf").exists, poll=0.2)
+    fit_pair(lab)
+    wait_protected(primary)
+    wait_for("the end of the warning", lambda: "sync_bypassed" not in str(standby.ctl_json("status")), poll=0.2)
+    assert standby.postmaster() == server
+    primary.die()
+    wait_for("the standby to take over", standby.is_primary, poll=0.1)
+    assert not lab.missing(writer.acks())
+
+
 # In a mount namespace: a machine with systemd, where the database is one of Debian's clusters.
 WITH_UNIT = """
 mount -t tmpfs none /run/systemd; mkdir /run/systemd/system
