@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "actions/agent/jobs/advice.h"
+#include "actions/agent/passwords.h"
 #include "actions/postgres/jobs/base/base.h"
 
 #define OUR_SLOTS                                                                                  \
@@ -56,6 +57,21 @@ static int tidy_server(struct work *w, PGconn *conn)
         return 0;
 }
 
+/* Without failoverd, a standby does not fall back on the earlier password. */
+static int check_password(struct work *w)
+{
+        char path[PATH_SIZE];
+        struct member primary;
+
+        if (w->order.has_primary || work_read_upstream(w, &primary) < 0 ||
+            passwords_find(w, &primary, path) <= 0)
+                return 0;
+        return work_fail(
+                w,
+                "%s refuses the new password in passfile; put the old one back, and repeat this command",
+                primary.name);
+}
+
 int work_disown(struct work *w)
 {
         _cleanup_(PQfinishp) PGconn *conn = NULL;
@@ -63,6 +79,7 @@ int work_disown(struct work *w)
         if (work_finds_server(w))
                 TRY(work_connect_locally(w, NULL, NULL, &conn));
         if (work_has_file(w, WORK_REPLICATION_CONF)) {
+                TRY(check_password(w));
                 TRY(work_touch(w, work_state_file(w, WORK_DISOWNED_MARK)));
                 TRY(move_settings(w));
                 TRY(w->order.has_primary ? remove_guard(w, conn)

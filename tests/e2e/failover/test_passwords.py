@@ -166,3 +166,21 @@ def test_no_log_of_a_life_cycle_has_a_password(lab, database):
     assert len(logs) >= {"postgres": 1, "mariadb": 3, "mysql": 2}[database], logs
     assert not having(files, OLD, NEW)
     assert OLD not in said and NEW not in said
+
+
+@databases(long=["postgres"])
+def test_removal_is_refused_during_a_change(lab):
+    one, two = lab.start_pair().wait_whole()
+    remove = "remove", SERVICE, "--yes"
+    wait_for("the copy", Path(two.dir, "lib/agents", SERVICE, "passfile.accepted").exists, LIMIT, 0.5)
+    set_password(two, NEW)
+    wait_for("the warning", lambda: "has a new password" in one.ctl("status", check=False), LIMIT, 0.5)
+    assert "is not in force yet" in one.ctl(*remove, check=False)
+    one.ctl(*remove, "--force")
+    wait_for("the removal", lambda: "is removed" in two.ctl("status", check=False), LIMIT, 0.5)
+    assert "refuses the new password" in two.ctl(*remove, check=False)
+    set_password(two, OLD)
+    two.ctl(*remove)
+    reconnect(two)
+    lab.write_by_address(patience_msec=5000)
+    replicates(one, two)
