@@ -37,6 +37,8 @@ static step_stage rejoin_check, rejoin_start, compare_copy, rejoin_wait;
 static enum progress rejoin_known(struct agent *a, struct step *s)
 {
         if (a->watch.state == WATCH_ALIVE && !a->watch.foreign && !a->server->view.known) {
+                if (s->type == FAILOVER_STEP_CLONE && watch_sees_other_port(a))
+                        return step_fail(s, PIDFILE_OTHER_PORT "; stop that server first", a->watch.port, a->settings.port);
                 if (s->fresh)
                         view_hurry(a);
                 recovery_look(a);

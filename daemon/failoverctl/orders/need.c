@@ -25,6 +25,10 @@ struct need need_of_bootstrap(const struct ctl *c, const json_t *service)
         return (struct need){ .text = why_uninformed(c) };
 }
 
+/* Waiting does not help against this one. */
+static const char other_port[] =
+        "the server here listens on another port than the service's; stop that server first";
+
 /* A clone destroys what only this node has, so it takes proof that these are not the service's data. */
 static struct need need_of_data(const json_t *service, const json_t *own)
 {
@@ -40,6 +44,8 @@ static struct need need_of_data(const json_t *service, const json_t *own)
                                       .text = "this node has the service's database" };
         if (!is_at(master, "state", "master"))
                 return (struct need){ .text = "the service has no master" };
+        if (strstr(text_at(own, "reason"), "the server listens on port"))
+                return (struct need){ .text = other_port };
         if (is_new || bool_at(own, "other_database") || is_at(own, "database", "absent"))
                 return (struct need){ 0 };
         return (struct need){
@@ -89,7 +95,7 @@ bool need_await(struct waiting *w, struct need (*judge)(const struct ctl *c, con
                         *ret = ctl_complain(w->c, a);
                 } else if (a->status != 0 && !service) {
                         *ret = ctl_fail(w->c, CTL_USAGE, "unknown service \"%s\"", w->service);
-                } else if (is_late) {
+                } else if (is_late || need.text == other_port) {
                         *ret = waiting_end(w, CTL_REFUSED, need.text);
                 } else {
                         if (strcmp(said, need.text) != 0)

@@ -115,6 +115,26 @@ def test_a_clone_that_a_restart_has_interrupted_ends_and_can_be_repeated(lab):
     assert lab.missing(client.acks()) == []
 
 
+@databases("postgres")
+@pytest.mark.long
+def test_clone_names_a_server_on_another_port(build, lab_class, sandbox):
+    with lab_class(build=build, extra="  ttl = 8s\n") as lab:
+        _, new = lab.start_pair().wait_whole()
+        new.die()
+        shutil.rmtree(new.data_dir)
+        install_database(lab, new)
+        pg_ctl = new.inside("setpriv", "--reuid", "postgres", "--regid", "postgres", "--clear-groups",
+                            lab.bin + "/pg_ctl", "-D", new.data_dir, "-l", new.data_dir + "/start.log")
+        run(*pg_ctl, "-o", "-p 5544 -k " + new.data_dir, "start", cwd="/")
+        new.boot()
+        for more in ["--if-needed"], []:
+            status, said = exit_of(new, "clone", SERVICE, *more)
+            assert status != 0 and "stop that server first" in said, said
+        run(*pg_ctl, "stop", cwd="/")
+        wait_for("the server's end", lambda: "listens on port" not in new.ctl("status", check=False), poll=0.2)
+        assert changes(new, "clone", SERVICE) and new.streams()
+
+
 def default_of(node):
     wait_for("the API", lambda: (node.ctl_json("--endpoint", "127.0.0.1:4001", "status") or {}).get("node"), poll=0.1)
     return get(node, "/primary")[1]["service"]
