@@ -99,6 +99,29 @@ def test_configuration_outside_comes_with_the_copy(w):
     assert not os.path.exists(two.data), "it was copied before that was known"
 
 
+@pytest.mark.long
+def test_environment_comes_with_the_copy(w):
+    one, two = w.nodes
+    subprocess.run([BIN + "/initdb", "-D", one.data, "-k", "--auth=peer"], user=USER, group=USER,
+                   extra_groups=[], check=True, cwd="/", stdout=subprocess.DEVNULL)
+    one.etc, two.etc = (os.path.dirname(move_configuration(node)) for node in w.nodes)
+    for node, text in (one, "ARCHIVE = 'there'\nSITE = 'one'"), (two, "SITE = 'two'\n"):
+        Path(node.etc, "environment").write_text(text)
+        shutil.chown(node.etc + "/environment", USER, USER)
+    conf = "/etc/postgresql/postgresql.conf"
+    a1 = one.start_agent(config_file=conf)
+    a1.run("bootstrap", 1, method="adopt")
+    a1.hold(1)
+    a1.run("promote", 1)
+    # Real machines have the same data directory.
+    os.unlink(two.etc + "/postgresql.conf")
+    theirs = Path(one.etc, "postgresql.conf")
+    theirs.write_text(theirs.read_text().replace(one.data, two.data))
+    two.start_agent(config_file=conf).run("clone", 1, primary=one.member())
+    two.sql("""COPY (SELECT) TO PROGRAM 'cat >/dev/null; test "$ARCHIVE $SITE" = "there two"'""")
+    assert os.stat(two.etc + "/environment").st_mode & 0o777 == 0o600
+
+
 def test_configuration_elsewhere_and_own_commands_work(w):
     one, two = w.nodes
     subprocess.run([BIN + "/initdb", "-D", one.data, "-k", "--auth=peer"], user=USER, group=USER,

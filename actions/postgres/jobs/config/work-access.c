@@ -51,6 +51,7 @@ void work_put_access_question(struct buffer *b, const struct settings *s)
                 b,
                 " AND NOT (coalesce("
                 "has_schema_privilege(r.oid, to_regnamespace('failoverd')::oid, 'USAGE') AND "
+                "has_function_privilege(r.oid, to_regprocedure('failoverd.environment()')::oid, 'EXECUTE') AND "
                 "has_function_privilege(r.oid, to_regprocedure('failoverd.configuration()')::oid, 'EXECUTE'), false)"
                 " AND EXISTS (SELECT FROM pg_proc p JOIN pg_namespace n ON n.oid = pronamespace"
                 " WHERE nspname = 'failoverd' AND proname = 'settings'"
@@ -77,8 +78,9 @@ static void put_schema_rights(struct buffer *b, const char *role)
         buffer_put_text(b, "GRANT USAGE ON SCHEMA failoverd TO ");
         buffer_put_text(b, role);
         buffer_put_text(
-                b, ";\nGRANT EXECUTE ON FUNCTION failoverd.configuration(), " DIFFERENCES_FUNCTION
-                   " TO ");
+                b,
+                ";\nGRANT EXECUTE ON FUNCTION failoverd.configuration(), failoverd.environment(), " DIFFERENCES_FUNCTION
+                " TO ");
         buffer_put_text(b, role);
         buffer_put_text(b, ";\n");
 }

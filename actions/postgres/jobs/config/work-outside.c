@@ -14,6 +14,7 @@
 #include "system/files.h"
 
 #define FUNCTION "failoverd.configuration()"
+#define ENVIRONMENT "failoverd.environment()"
 
 /* Each one line, as a single-user server wants it. Only files that the server itself reads as configuration. */
 const char *const work_outside_sql[] = {
@@ -26,6 +27,12 @@ const char *const work_outside_sql[] = {
         "UNION SELECT sourcefile FROM pg_file_settings) AS files "
         "WHERE NOT starts_with(f, current_setting('data_directory') || '/') ORDER BY f $f$;\n",
         "REVOKE ALL ON FUNCTION " FUNCTION " FROM PUBLIC;\n",
+        "CREATE OR REPLACE FUNCTION " ENVIRONMENT
+        " RETURNS TABLE (path text, content bytea) LANGUAGE sql "
+        "SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $f$ "
+        "SELECT f, pg_read_binary_file(f, 0, (pg_stat_file(f, true)).size, true) "
+        "FROM regexp_replace(current_setting('config_file'), '[^/]+$', 'environment') AS f $f$;\n",
+        "REVOKE ALL ON FUNCTION " ENVIRONMENT " FROM PUBLIC;\n",
         NULL,
 };
 
@@ -171,6 +178,26 @@ static void make_include_dir(const char *path, const char *text)
                 (void)make_directories(inside); /* the server complains about it */
 }
 
+/* Debian's file, which may hold secrets. This node's own lines come last, so they win. */
+static int bring_environment(struct work *w)
+{
+        _cleanup_(freep) char *theirs = NULL, *own = NULL;
+        _cleanup_(PQclearp) PGresult *file = NULL;
+        const char *path;
+
+        TRY(source_ask(w, "SELECT path, content FROM " ENVIRONMENT, 2, &file));
+        path = PQgetvalue(file, 0, 0);
+        theirs = content_of(file, 0);
+        TRY(work_read_or_empty(w, path, &own));
+        if (strncmp(own, theirs, strlen(theirs)) == 0)
+                return 0;
+        if (chmod(path, 0600) < 0 && errno != ENOENT)
+                return work_fail_errno(w, -errno, "cannot change the mode of %s", path);
+        TRY(work_write(w, path, work_text("%s\n%s", theirs, own)));
+        work_log("info", "copied %s from %s", path, w->order.primary.name);
+        return 0;
+}
+
 int work_outside_bring(struct work *w, const struct outside *o)
 {
         _cleanup_(PQclearp) PGresult *files = NULL;
@@ -188,6 +215,13 @@ int work_outside_bring(struct work *w, const struct outside *o)
                 r = write_one(w, path, text);
                 if (r == 0)
                         make_include_dir(path, text);
+        }
+        /* An earlier version has no such function, and the file may be root's. */
+        if (r == 0 && bring_environment(w) < 0) {
+                work_log("warning",
+                         "copy the file \"environment\" beside postgresql.conf yourself: %s",
+                         w->error);
+                w->error[0] = '\0';
         }
         outside_find(w->settings);
         return r;
