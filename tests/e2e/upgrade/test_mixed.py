@@ -131,8 +131,8 @@ def masters(lab):
 
 
 def nobody_complains(lab, *expected):
-    """Except about the agents that we have ended."""
-    allowed = "|".join(["the agent of orders has ended", *expected])
+    """Except about the agents that we have ended, and the trust that the earlier version has set up unasked."""
+    allowed = "|".join(["the agent of orders has ended", "has no password: anyone who can connect", *expected])
     for node in lab.nodes.values():
         for line in node.log().splitlines():
             if re.search(r"\] (warning|error|ALARM):", line) and not re.search(allowed, line):
