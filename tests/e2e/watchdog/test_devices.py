@@ -85,6 +85,7 @@ def test_restarts_switchovers_and_losses_of_quorum_reset_nothing_but_a_failing_s
     check("is available" in lab.db2.ctl("preflight", SERVICE), "preflight does not know our own device")
     keep_master(lab)
     survive(lab, ROUNDS)
+    lab.db2.shell("rm /run/failoverd/fallback")  # or it would start with the previous configuration
     lab.db2.send("echo nonsense >>/etc/failoverd/failoverd.conf; systemctl kill --kill-who=main -s KILL failoverd")
     wait_for("the address on the standby", lab.db1.has_address, PATIENCE, 0.1)
     check(lab.db2.reset_at, "the standby has taken over before the reset")
