@@ -172,7 +172,7 @@ def test_gateway_switched_off_or_nobody_there(build, etcd):
 def test_a_member_reconnects_without_dns(build, etcd):
     """Only the engine's own mount namespace knows the name, until the test takes it away."""
     etcd.start()
-    daemon = Daemon(build, MEMBER + 'etcd { endpoints = "http://etcd.invalid:2379" }\n')
+    daemon = Daemon(build, singlelab.MEMBER + 'etcd { endpoints = "http://etcd.invalid:2379" }\n')
     hosts = pathlib.Path(daemon.dir, "hosts")
     hosts.write_text("127.0.0.1 etcd.invalid\n")
     pathlib.Path(daemon.dir, "nsswitch.conf").write_text("passwd: files\ngroup: files\nhosts: files\n")
