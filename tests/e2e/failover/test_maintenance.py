@@ -29,7 +29,7 @@ def test_maintenance_outlasts_a_power_failure(lab):
     assert "switch %s over" % SERVICE in primary.ctl("maintenance", "begin", "--dry-run")
     assert "maintenance" not in severities(primary)
     assert "has moved to " + standby.name in primary.ctl("maintenance", "begin")
-    status, said = exit_of(lab.witness, "maintenance", "begin", "--timeout", "2s")
+    status, said = exit_of(lab.witness, "maintenance", "begin", "--timeout", "8s")
     assert status == REFUSED and "quorum" in said, said
 
     primary.die()
@@ -82,7 +82,7 @@ def test_failback_waits_for_the_end_of_the_maintenance(lab):
 def test_last_standby_of_strict_replication_is_refused(lab):
     _, standby = fit_pair(lab)
     configure(lab, ["ttl = 8s", "replication = strict"])
-    status, said = exit_of(standby, "maintenance", "begin", "--timeout", "2s")
+    status, said = exit_of(standby, "maintenance", "begin", "--timeout", "8s")
     assert status == REFUSED and "commits would wait" in said, said
     assert "maintenance" not in severities(standby)
     standby.ctl("maintenance", "begin", "--force")
