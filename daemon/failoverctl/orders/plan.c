@@ -8,7 +8,7 @@
 #include "daemon/failoverctl/orders/orders.h"
 #include "election/base/words.h"
 
-#define HAZARD_PATIENCE (10 * USEC_PER_SEC) /* each probe has run again by then */
+#define HAZARD_PATIENCE (10 * USEC_PER_SEC) /* a failed probe has run again by then */
 #define HAZARD_INTERVAL (250 * USEC_PER_MSEC)
 
 void plan_step(struct plan *p, const char *format, ...)

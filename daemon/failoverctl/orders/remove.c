@@ -52,7 +52,7 @@ static void find_password_change(struct plan *p, const json_t *service)
                         plan_hazard(
                                 p,
                                 "the new password in the passfile of %s is not in force yet; give it to all members, or put the old one back",
-                                text_at(node, "name"));
+                                text_at(node, "node"));
 }
 
 static void describe(struct plan *p, const json_t *service)
