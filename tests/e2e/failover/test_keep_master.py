@@ -109,7 +109,7 @@ def test_kept_master_serves_without_failoverd_and_without_its_synchronous_standb
     primary.start()
     wait_for_planned(primary, "no_quorum")
     assert lab.nodes[primary.ctl("who-is-master").split()[0]] is primary
-    assert get(primary, "/primary")[0] == 200
+    wait_for("the load balancer's check to pass", lambda: get(primary, "/primary")[0] == 200, poll=0.1)
     for mode in "cluster", "service":
         assert exit_of(primary, "check", mode)[0] == 1
     kill_pids(primary.processes("executor") + primary.processes("engine") + primary.processes("agent"))
