@@ -67,7 +67,7 @@ static int stop_server(struct work *w)
         const struct cluster_signs *signs = w->database->signs;
         _cleanup_(freep) char *dir = realpath(w->settings->data_dir, NULL);
         pid_t pids[CLUSTER_PROCESSES_MAX];
-        int n = dir ? cluster_processes(signs, dir, pids) : -errno;
+        int n = dir ? cluster_processes(signs, dir, pids) : -ENOENT;
 
         (void)signal(SIGHUP, SIG_IGN);
         (void)signal(SIGINT, SIG_IGN);

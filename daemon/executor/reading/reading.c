@@ -97,7 +97,8 @@ static void complete_users(struct reading *r)
         char path[PATH_MAX];
 
         words_print(path, sizeof(path), "%s/" USERS_NOTE, conf->node.run_dir);
-        c.noted = noted = json_load_file(path, 0, NULL);
+        noted = json_load_file(path, 0, NULL);
+        c.noted = noted;
         complete_user(USERS_SELF, &c);
         conf_each_user(r->conf, complete_user, &c);
         if (c.unknown)
