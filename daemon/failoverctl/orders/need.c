@@ -4,6 +4,7 @@
 #include "daemon/failoverctl/orders/orders.h"
 
 #define START_PATIENCE (15 * USEC_PER_SEC) /* for a member that does not answer */
+#define TROUBLE_PATIENCE (30 * USEC_PER_SEC)
 #define JOIN_PATIENCE (300 * USEC_PER_SEC)
 #define JOIN_INTERVAL (200 * USEC_PER_MSEC)
 
@@ -25,10 +26,6 @@ struct need need_of_bootstrap(const struct ctl *c, const json_t *service)
         return (struct need){ .text = why_uninformed(c) };
 }
 
-/* Waiting does not help against this one. */
-static const char other_port[] =
-        "the server here listens on another port than the service's; stop that server first";
-
 /* A clone destroys what only this node has, so it takes proof that these are not the service's data. */
 static struct need need_of_data(const json_t *service, const json_t *own)
 {
@@ -44,12 +41,11 @@ static struct need need_of_data(const json_t *service, const json_t *own)
                                       .text = "this node has the service's database" };
         if (!is_at(master, "state", "master"))
                 return (struct need){ .text = "the service has no master" };
-        if (strstr(text_at(own, "reason"), "the server listens on port"))
-                return (struct need){ .text = other_port };
         if (is_new || bool_at(own, "other_database") || is_at(own, "database", "absent"))
                 return (struct need){ 0 };
         return (struct need){
-                .text = "it is not known whose data the database here has; to replace it in any case, leave out --if-needed"
+                .may_last = has_text(own, "reason"),
+                .text = "it is not known whose data the database here has; see \"failoverctl status\", or, to replace it in any case, leave out --if-needed"
         };
 }
 
@@ -81,8 +77,9 @@ bool need_await(struct waiting *w, struct need (*judge)(const struct ctl *c, con
         for (;; ctl_pause(JOIN_INTERVAL)) {
                 const json_t *service = waiting_fetch(w);
                 struct need need = judge(w->c, service);
+                usec_t patience = need.may_last ? TROUBLE_PATIENCE : JOIN_PATIENCE;
                 bool is_late = w->c->options.timeout ? waiting_is_late(w)
-                                                     : waiting_elapsed(w) >= JOIN_PATIENCE;
+                                                     : waiting_elapsed(w) >= patience;
 
                 if (a->status != 0)
                         heard = ctl_now();
@@ -95,7 +92,7 @@ bool need_await(struct waiting *w, struct need (*judge)(const struct ctl *c, con
                         *ret = ctl_complain(w->c, a);
                 } else if (a->status != 0 && !service) {
                         *ret = ctl_fail(w->c, CTL_USAGE, "unknown service \"%s\"", w->service);
-                } else if (is_late || need.text == other_port) {
+                } else if (is_late) {
                         *ret = waiting_end(w, CTL_REFUSED, need.text);
                 } else {
                         if (strcmp(said, need.text) != 0)

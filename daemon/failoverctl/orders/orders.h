@@ -62,6 +62,7 @@ enum ctl_exit waiting_end_late(struct waiting *w);
 
 struct need {
         bool is_met;
+        bool may_last; /* the node reports trouble, so a long wait is unlikely to help */
         const char *text; /* why it is met, or else what to wait for; NULL: go ahead */
 };
 struct need need_of_bootstrap(const struct ctl *c, const json_t *service);

@@ -41,20 +41,6 @@ static void find_hazards(struct plan *p, const struct conf_service *s)
         }
 }
 
-/* Nobody would complete the change. The words are those of actions/agent/passwords.c. */
-static void find_password_change(struct plan *p, const json_t *service)
-{
-        const json_t *node;
-        size_t i;
-
-        json_array_foreach(value_at(service, "nodes"), i, node)
-                if (strstr(text_at(node, "reason"), "new password"))
-                        plan_hazard(
-                                p,
-                                "the new password in the passfile of %s is not in force yet; give it to all members, or put the old one back",
-                                text_at(node, "node"));
-}
-
 static void describe(struct plan *p, const json_t *service)
 {
         const struct conf_service *s = conf_service_by_name(p->c->conf, text_at(service, "name"));
@@ -66,7 +52,6 @@ static void describe(struct plan *p, const json_t *service)
         }
         if (!bool_at(service, "removed")) {
                 find_hazards(p, s);
-                find_password_change(p, service);
                 plan_step(p, "keep the master, and let its commits wait for no standby");
                 plan_step(p, "end failover, fencing and the gate for %s; its addresses stay here",
                           s->name);

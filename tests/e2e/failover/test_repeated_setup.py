@@ -127,9 +127,9 @@ def test_clone_names_a_server_on_another_port(build, lab_class, sandbox):
                             lab.bin + "/pg_ctl", "-D", new.data_dir, "-l", new.data_dir + "/start.log")
         run(*pg_ctl, "-o", "-p 5544 -k " + new.data_dir, "start", cwd="/")
         new.boot()
-        for more in ["--if-needed"], []:
+        for more, advice in (["--if-needed"], "leave out --if-needed"), ([], "stop that server first"):
             status, said = exit_of(new, "clone", SERVICE, *more)
-            assert status != 0 and "stop that server first" in said, said
+            assert status != 0 and advice in said, said
         run(*pg_ctl, "stop", cwd="/")
         wait_for("the server's end", lambda: "listens on port" not in new.ctl("status", check=False), poll=0.2)
         assert changes(new, "clone", SERVICE) and new.streams()
