@@ -228,11 +228,7 @@ install: all
 	install -D -m 644 packaging/failoverd-postgresql-reload.conf $(DESTDIR)/lib/systemd/system/postgresql.service.d/failoverd.conf
 	install -D -m 644 packaging/failoverd.sysusers $(DESTDIR)/usr/lib/sysusers.d/failoverd.conf
 	install -D -m 644 packaging/failoverd.catalog $(DESTDIR)/usr/lib/systemd/catalog/failoverd.catalog
-	install -D -m 640 conf/failoverd.conf $(DESTDIR)/usr/share/doc/failoverd/failoverd.conf.sample
-	install -m 644 README.md docs/*.md docs/*.png $(DESTDIR)/usr/share/doc/failoverd/
-	sed -i -f packaging/installed-links.sed $(DESTDIR)/usr/share/doc/failoverd/*.md
-	install -D -m 644 -t $(DESTDIR)/usr/share/doc/failoverd/examples docs/examples/*.conf docs/examples/*.cnf docs/examples/agent.py
-	install -m 755 docs/examples/cloud-command.sh docs/examples/redis-guard.py docs/examples/pgbouncer-hook $(DESTDIR)/usr/share/doc/failoverd/examples/
+	packaging/copy-manual.sh $(DESTDIR)/usr/share/doc/failoverd
 
 help:
 	@echo 'make demo        show a failover live (root); STAY=1 keeps it up'
@@ -254,7 +250,7 @@ help:
 	@echo 'make bench       outages as a client sees them (root)'
 	@echo
 	@echo 'Variables: V=1 prints commands; SAN=1, CC=clang, WERROR=1, BUILD=FOLDER'
-	@echo 'More: docs/contributing.md (tests), docs/measurements.md (benchmarks)'
+	@echo 'More: CONTRIBUTING.md (tests), docs/design/measurements.md (benchmarks)'
 
 clean:
 	rm -rf $(BUILD)

@@ -1,4 +1,4 @@
-/* The words in docs/configuration.md and in the manual page. */
+/* The words in docs/reference/configuration.md and in the manual page. */
 #include "conf/reference.h"
 
 #include <string.h>

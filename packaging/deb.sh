@@ -47,7 +47,7 @@ failoverd ($version) unstable; urgency=medium
 
   * CHANGELOG.md says what is new.
 
- -- $(sed -n 's/^Maintainer: //p' packaging/debian/control)  $(date -R -r packaging/CHANGELOG.md)
+ -- $(sed -n 's/^Maintainer: //p' packaging/debian/control)  $(date -R -r CHANGELOG.md)
 EOF
 
 cd "$tree"

@@ -1,7 +1,7 @@
 # The version, manual pages and completion, and the Debian package.
 
 # The newest heading of the changes is the version of all that is built.
-VERSION := $(shell sed -n 's/^\#\# \([0-9][^ ]*\).*/\1/p' packaging/CHANGELOG.md | head -n 1)
+VERSION := $(shell sed -n 's/^\#\# \([0-9][^ ]*\).*/\1/p' CHANGELOG.md | head -n 1)
 
 $(BUILD)/election/base/version.o: override CFLAGS += -DFAILOVERD_VERSION='"$(VERSION)"'
 $(BUILD)/election/base/version.o: $(BUILD)/version

@@ -1,6 +1,6 @@
 /*
  * A conversation in JSON: each message is one object on one line and has a string "type". Executor
- * and engine talk so, and the executor with its agents (docs/agent-protocol.md). Sending never
+ * and engine talk so, and the executor with its agents (docs/design/agent-protocol.md). Sending never
  * waits; what the other side does not read piles up to a limit.
  */
 #pragma once

@@ -1,4 +1,4 @@
-/* The program of an agent (docs/agent-protocol.md). */
+/* The program of an agent (docs/design/agent-protocol.md). */
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
@@ -62,7 +62,7 @@ int agent_main(const struct database *d, int argc, char **argv)
                 if (r == 2)
                         fprintf(stderr,
                                 "%s accepts only --version: failoverd starts this program itself; "
-                                "see docs/agent-protocol.md\n",
+                                "see docs/design/agent-protocol.md\n",
                                 argv[0]);
                 _exit(r); /* as any job does, whose strings are never freed */
         }

@@ -1,5 +1,5 @@
 /*
- * failoverd-cloud makes a cloud agree with the lease about one address (docs/cloud.md). It works in rounds: look, move
+ * failoverd-cloud makes a cloud agree with the lease about one address (docs/integrate/clouds.md). It works in rounds: look, move
  * if need be, look again. A round is straight code; wherever it waits the event loop runs, so the executor is heard.
  *
  * What can fail returns one of these, with words in `why`:
@@ -221,7 +221,7 @@ int errors_judge(struct cloud *c, struct call *call);
 
 /* The two things that the program does. Both speak on standard input and output, and return its exit status. */
 
-/* Works for the executor until that is gone; the messages are in docs/executor.md. */
+/* Works for the executor until that is gone; the messages are in docs/design/executor.md. */
 int reconcile(struct cloud *c);
 
 /* Reads one hello, and prints findings for "failoverctl preflight". */

@@ -1,4 +1,4 @@
-/* Any other cloud, by an executable that is run for status, claim, release and preflight (docs/cloud-reference.md). */
+/* Any other cloud, by an executable that is run for status, claim, release and preflight (docs/integrate/clouds.md). */
 #include <spawn.h>
 #include <sys/wait.h>
 #include <unistd.h>

@@ -1,4 +1,4 @@
-/* failoverd-mysql: the agent of one MariaDB or MySQL server (docs/agent-protocol.md). */
+/* failoverd-mysql: the agent of one MariaDB or MySQL server (docs/design/agent-protocol.md). */
 #include <string.h>
 
 #include "actions/mysql/observer.h"

@@ -1,4 +1,4 @@
-/* failoverd-postgres: the agent of one PostgreSQL server (docs/agent-protocol.md). */
+/* failoverd-postgres: the agent of one PostgreSQL server (docs/design/agent-protocol.md). */
 #include "actions/postgres/server.h"
 
 int main(int argc, char **argv)

@@ -124,7 +124,7 @@ static void begin(struct agent *a)
             !a->settings.own->trusts_members)
                 agent_log(a, "warning",
                           PASSFILE_MISSING
-                          " as in replication-password.md, or trust_members = true",
+                          " as in databases/replication.md, or trust_members = true",
                           a->settings.replication_user);
         a->server->access.is_wanted = true; /* the agent before us may have wanted less */
 }

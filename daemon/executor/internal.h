@@ -174,7 +174,7 @@ void control_mark(struct control *c);
 /* Tells them @message, which it takes over; with the last one they have their answer. */
 void control_tell(struct control *c, json_t *message, bool is_last);
 
-/* engine-messages.c: the conversation with the engine, by docs/executor.md. */
+/* engine-messages.c: the conversation with the engine, by docs/design/executor.md. */
 
 /* Tells a new one all that it must know. */
 void engine_greet(struct executor *x);

@@ -86,7 +86,7 @@ void problems_of_members_store(const struct subject *s, const char *here, const 
                                       s->node);
                 problem_advise(problem,
                                "give all members the same etcd block, or none, in the order of "
-                               "docs/etcd.md; if %s is gone for good, restart failoverd on %s",
+                               "docs/integrate/etcd.md; if %s is gone for good, restart failoverd on %s",
                                s->node, here);
         } else if (is_false_at(member, "etcd_writable") && strcmp(s->node, here) != 0) {
                 problem = problem_add(s, PROBLEM_ETCD,

@@ -12,7 +12,7 @@
 
 #include "election/base/status/conditions.h"
 
-/* The names are an interface, and each has a heading in docs/runbook.md. */
+/* The names are an interface, and each has a heading in docs/recover/runbook.md. */
 enum problem_code {
         PROBLEM_REMOVED,
         PROBLEM_FORMER_MEMBER,

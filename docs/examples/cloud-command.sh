@@ -1,5 +1,5 @@
 #!/bin/sh
-# An executable for "provider = command" (cloud-reference.md), for an in-house API with three calls:
+# An executable for "provider = command" (integrate/clouds.md), for an in-house API with three calls:
 #
 #     GET /addresses/ADDRESS    answers with the name of the node that has it
 #     PUT and DELETE /addresses/ADDRESS/NODE

@@ -1,6 +1,6 @@
 /*
  * The steps that can be done to a service. The engine orders them, and the executor or the agent of
- * the database does them; see docs/agent-protocol.md. They travel by name.
+ * the database does them; see docs/design/agent-protocol.md. They travel by name.
  */
 #pragma once
 

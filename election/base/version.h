@@ -1,5 +1,5 @@
 /* The version of all programs. */
 #pragma once
 
-/* The newest heading of packaging/CHANGELOG.md. */
+/* The newest heading of CHANGELOG.md. */
 extern const char failoverd_version[];

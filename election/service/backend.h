@@ -1,6 +1,6 @@
 /*
  * Between the services and the replica that keeps their leases and keys. The first half is what they
- * ask of it, in election/node-backend.c; the second is what it tells them. docs/leases.md says what
+ * ask of it, in election/node-backend.c; the second is what it tells them. docs/design/leases.md says what
  * it must guarantee.
  */
 #pragma once

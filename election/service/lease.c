@@ -1,7 +1,7 @@
 /*
  * This process as the holder of leases: stamps before it asks, validity that counts from the stamp
  * of an accepted request, and nothing after its end. The rules L1 to L13 are named where they are
- * kept; the argument for them is in docs/leases.md.
+ * kept; the argument for them is in docs/design/leases.md.
  */
 #include <assert.h>
 #include <string.h>

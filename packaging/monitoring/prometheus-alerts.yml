@@ -1,4 +1,4 @@
-# Alert rules for Prometheus; metrics.md lists them. Scrape every member, witnesses included.
+# Alert rules for Prometheus; reference/metrics.md lists them. Scrape every member, witnesses included.
 # The rules select from failoverd_problem, the list that "failoverctl status" prints.
 # A join with failoverd_build_info keeps only what a member says about its own node.
 # A clause that ends in "unless on (...) failoverd_problems" is for earlier versions, which lack that metric.

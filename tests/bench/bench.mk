@@ -1,4 +1,4 @@
-# The benchmarks; docs/measurements.md describes them. Most need root.
+# The benchmarks; docs/design/measurements.md describes them. Most need root.
 
 BENCH_TOOLS := $(BUILD)/bench/kv-load $(BUILD)/bench/kv-watch $(BUILD)/bench/kv-probe \
                $(BUILD)/bench/kv-pulse

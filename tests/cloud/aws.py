@@ -63,7 +63,7 @@ def policy(actions, **more):
 class Aws(Counterpart):
     timeout = 2
     is_remapping = False  # EC2 lists a private address already, but the metadata do not
-    rights = []  # as docs/cloud-reference.md lists them
+    rights = []  # as docs/integrate/clouds.md lists them
 
     def create(self):
         self.answers, self.name = {}, "failoverd%d" % self.number

@@ -1,4 +1,4 @@
-"""Follows each chapter of docs/extending.md word for word, in a copy of the sources."""
+"""Follows each chapter of docs/design/extending.md word for word, in a copy of the sources."""
 
 import os
 import re
@@ -11,7 +11,7 @@ from expect import run
 from harness.trees import copy_with_objects
 from package.deb import ROOT, plain_environment
 
-PAGE = "docs/extending.md"
+PAGE = "docs/design/extending.md"
 
 # An instruction, up to the block that it is about; code that contains a backtick stands between two of them.
 CODE = r"(?:`` ?(.+?) ?``|`([^`\n]+)`)"

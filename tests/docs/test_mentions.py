@@ -31,8 +31,8 @@ FOREIGN = {"--now", "--system", "--seconds", "--full",
 PROSE = {"itself", "on", "shows"}
 
 # Allowed on one page: the command that its reader adds, and pytest's options.
-EXCEPTIONS = {"docs/extending.md": {"leader"},
-              "docs/contributing.md": {"--collect-only", "--own-labs"}}
+EXCEPTIONS = {"docs/design/extending.md": {"leader"},
+              "CONTRIBUTING.md": {"--collect-only", "--own-labs"}}
 
 OPTION = re.compile(r"(?<![\w-])--[a-z][a-z0-9-]*[a-z0-9]")
 PROGRAM = re.compile(r"(?<!-u )(?:^|(?<=[\s\"'(`])|(?<=bin/)|(?<=build/))(failoverctl|failoverd) +(?=([^\n]*))", re.M)

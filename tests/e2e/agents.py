@@ -1,4 +1,4 @@
-"""PostgreSQL agents, each with a server of its own, and the protocol that they speak (docs/agent-protocol.md).
+"""PostgreSQL agents, each with a server of its own, and the protocol that they speak (docs/design/agent-protocol.md).
 
 As root: the agents run as user postgres, in a temporary directory, on loopback ports."""
 import collections

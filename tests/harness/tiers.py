@@ -48,7 +48,7 @@ SUITES = {
     "election/store/": "unit/store/ sim/ e2e/store/ e2e/upgrade/ bench/",
     "netlink/": "unit/netlink/ e2e/addresses/ e2e/executor/",
     "packaging/": "package/ machines/",
-    "packaging/CHANGELOG.md": "package/test_package",
+    "CHANGELOG.md": "package/test_package",
     "system/": "unit/system/ e2e/executor/",
     "tests/fixtures/": "e2e/upgrade/",
 }

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Builds and runs a tier of the tests; docs/contributing.md describes the tiers. Ends with "N passed, N failed".
+# Builds and runs a tier of the tests; CONTRIBUTING.md describes the tiers. Ends with "N passed, N failed".
 #
 #     check.sh quick|rest|changed|release
 #

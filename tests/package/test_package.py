@@ -28,7 +28,7 @@ ELSEWHERE = ["lib/systemd/system/failoverd.service", "lib/systemd/system/failove
              "lib/systemd/system/postgresql-failoverd@.service",
              "usr/lib/systemd/catalog/failoverd.catalog",
              "usr/share/doc/failoverd/failoverd.conf.sample",
-             "usr/share/doc/failoverd/operations.md",
+             "usr/share/doc/failoverd/operate/daily.md",
              "usr/share/doc/failoverd/examples/redis-guard.py", "usr/share/doc/failoverd/examples/agent.py"]
 ONLY_PACKAGED = ["etc/failoverd/failoverd.conf.sample",
                  "etc/needrestart/restart.d/failoverd.service", "usr/share/doc/failoverd/README.md",
@@ -99,8 +99,10 @@ def test_package_has_all_files(package):
 
 def test_links_of_the_installed_manual_work(package):
     folder = package.root + "/usr/share/doc/failoverd"
-    links = set(run("grep", "-hoP", r"\]\(\K(?!https?:)[^)#]+", *glob.glob(folder + "/*.md")).split())
-    check({"README.md", "runbook.md"} <= links, "the links were not found")
+    links = {os.path.normpath(os.path.join(os.path.dirname(page), link))
+             for page in glob.glob("**/*.md", root_dir=folder, recursive=True)
+             for link in run("grep", "-oP", r"\]\(\K(?!https?:)[^)#]+", folder + "/" + page, check=False).split()}
+    check({"README.md", "recover/runbook.md"} <= links, "the links were not found")
     equal([link for link in links if not os.path.exists(os.path.join(folder, link))], [], "dead links")
 
 

@@ -1,4 +1,4 @@
-/* Freezing the server and letting it go on. docs/leases.md has the rules, S1 to S6. */
+/* Freezing the server and letting it go on. docs/design/leases.md has the rules, S1 to S6. */
 #include <assert.h>
 #include <errno.h>
 #include <signal.h>

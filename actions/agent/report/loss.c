@@ -1,4 +1,4 @@
-/* A list has one JSON object a line; docs/agent-protocol.md describes it, and the message. */
+/* A list has one JSON object a line; docs/design/agent-protocol.md describes it, and the message. */
 #include "actions/agent/report/loss.h"
 
 #include <glob.h>

@@ -18,7 +18,7 @@
 
 enum { STATUS_LISTENERS_MAX = 8 };
 
-/* See docs/agent-protocol.md. */
+/* See docs/design/agent-protocol.md. */
 struct status {
         const char *state;
         const char *role;

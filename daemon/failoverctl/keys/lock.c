@@ -1,7 +1,7 @@
 /*
  * Locks and elections: wait for the turn, run a command during it, and end the command before the
- * turn can be anybody else's. The argument stands in docs/failoverctl.md; the rules L1 to L12 are those
- * of docs/leases.md.
+ * turn can be anybody else's. The argument stands in docs/reference/commands.md; the rules L1 to L12 are those
+ * of docs/design/leases.md.
  */
 #include <errno.h>
 #include <inttypes.h>

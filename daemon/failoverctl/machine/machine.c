@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 
 #define CLOCK_SOURCE "/sys/devices/system/clocksource/clocksource0/current_clocksource"
-/* beside six snapshots; docs/data-directory.md has the rule */
+/* beside six snapshots; docs/recover/disaster.md has the rule */
 #define STORE_SPARE (UINT64_C(64) << 20)
 
 static void look_at_user(struct machine *m)

@@ -214,7 +214,7 @@ enum ctl_exit ctl_secede(struct ctl *c)
         if (c->conf && conf_uses_etcd(c->conf))
                 return waiting_end(
                         &w, CTL_REFUSED,
-                        "this cluster uses etcd, so its last node needs no secession; see docs/etcd.md");
+                        "this cluster uses etcd, so its last node needs no secession; see docs/integrate/etcd.md");
         waiting_for_cluster(&w);
         exit_status = describe_secession(&w, &plan);
         if (exit_status != CTL_YES)

@@ -86,7 +86,7 @@ static void print_report(const struct ctl *c, const json_t *report)
         if (passed)
                 print_drill("Last good drill", passed);
         else
-                puts("No drill has passed yet; see drill.md");
+                puts("No drill has passed yet; see operate/rehearse.md");
         if (integer_at(failed, "index") > integer_at(passed, "index"))
                 print_drill("The last drill FAILED", failed);
         puts(label_of(report, "verdict"));

@@ -1,4 +1,4 @@
-"""docs/keepalived.md, word for word but for addresses, folders and the length of a delay."""
+"""docs/migrate/keepalived.md, word for word but for addresses, folders and the length of a delay."""
 
 import contextlib
 import json
@@ -22,7 +22,7 @@ from storelab import NETWORK, Store, StoreLab
 
 pytestmark = pytest.mark.own_lab
 
-PAGE = (ROOT / "docs/keepalived.md").read_text()
+PAGE = (ROOT / "docs/migrate/keepalived.md").read_text()
 TAG = "251"  # the protocol of our routes and rules
 
 # Enough of the service manager for the page's commands.

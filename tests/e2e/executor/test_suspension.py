@@ -1,4 +1,4 @@
-"""When the executor refuses to begin or to continue a suspension: rules S1 and S3 of docs/leases.md."""
+"""When the executor refuses to begin or to continue a suspension: rules S1 and S3 of docs/design/leases.md."""
 import pytest
 
 from agents import clock

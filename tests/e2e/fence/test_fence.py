@@ -1,4 +1,4 @@
-"""A successor powers the old master off, and each kind of broken device ends as docs/fencing.md says."""
+"""A successor powers the old master off, and each kind of broken device ends as docs/protect/fencing.md says."""
 
 import os
 import signal

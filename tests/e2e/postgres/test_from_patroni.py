@@ -1,4 +1,4 @@
-"""The commands of "Take over a running Patroni cluster" in docs/patroni.md, while a client writes."""
+"""The commands of "Take over a running Patroni cluster" in docs/migrate/patroni.md, while a client writes."""
 import json
 import os
 import re
@@ -16,7 +16,7 @@ pytestmark = [pytest.mark.long, pytest.mark.needs("postgresql-common", "patroni"
 
 
 def commands_of_the_page():
-    page = (Path(__file__).parents[3] / "docs/patroni.md").read_text()
+    page = (Path(__file__).parents[3] / "docs/migrate/patroni.md").read_text()
     return re.findall(r"^ {7}(\S.*)", page.split("## Take over a running")[1], re.M)
 
 

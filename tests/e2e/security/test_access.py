@@ -23,7 +23,7 @@ with contextlib.suppress(ImportError):
 
 pytestmark = pytest.mark.own_lab  # each test changes the policy
 
-PAGE = ROOT / "docs/access.md"
+PAGE = ROOT / "docs/protect/access.md"
 RIGHTS = ["none", "health", "read", "operate", "admin"]
 ALICE, BOB = 61001, 61002  # she is in the group failoverd
 PAUSE, RESUME = "/v1/services/web/pause", "/v1/services/web/resume"

@@ -1,4 +1,4 @@
-"""The examples of docs/access.md on three members that require TLS and credentials."""
+"""The examples of docs/protect/access.md on three members that require TLS and credentials."""
 
 import re
 
@@ -27,7 +27,7 @@ class ClosedLab(TlsLab):
             member.ctl("ls")  # by quorum: it has applied the policy
 
     def example(self, client):
-        section = (ROOT / "docs/access.md").read_text().split("### %s\n" % client)[1].split("\n#")[0]
+        section = (ROOT / "docs/protect/access.md").read_text().split("### %s\n" % client)[1].split("\n#")[0]
         text = "".join(line[4:] for line in section.splitlines(True) if line.startswith("    "))
         return re.sub(r"/etc/\w+", self.first.dir, text).replace("10.0.0.", NETWORK + "1")
 

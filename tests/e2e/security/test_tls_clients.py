@@ -1,4 +1,4 @@
-"""The examples of docs/security.md, word for word but for addresses and the folder, on three members that require
+"""The examples of docs/protect/tls.md, word for word but for addresses and the folder, on three members that require
 TLS: failoverctl, curl, etcdctl, HAProxy and Patroni."""
 
 import os
@@ -20,7 +20,7 @@ def example(lab, client):
     n1 = lab.stores[0]
     if not os.path.exists(n1.dir + "/app.key"):
         shutil.chown(n1.issue("app") + ".key", "postgres")
-    section = (ROOT / "docs/security.md").read_text().split("### %s\n" % client)[1].split("\n#")[0]
+    section = (ROOT / "docs/protect/tls.md").read_text().split("### %s\n" % client)[1].split("\n#")[0]
     text = "".join(line[4:] for line in section.splitlines(True) if line.startswith("    "))
     return re.sub(r"\bdb(\d)", r"n\1", text).replace("10.0.0.", NETWORK + "1").replace("/etc/app", n1.dir)
 

@@ -528,7 +528,7 @@ def survives(call):
 @needs_etcdctl
 def test_etcdctl_changes_the_members(lab):
     """One that never starts: it is listed without a name, changed and taken away again. Members are
-    changed from the machine of a member, as docs/http.md says."""
+    changed from the machine of a member, as docs/reference/http.md says."""
     leader, follower = lab.leader(), lab.follower()
     # All members must have been connected for a while.
     wait_for("the cluster to take a member", lambda: adds_member(follower), poll=0.5)

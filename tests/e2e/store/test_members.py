@@ -133,7 +133,7 @@ def test_wiped_member_is_refused_until_it_is_added_again(lab):
 
 
 def replace(lab, store):
-    """As docs/members.md says."""
+    """As docs/operate/members.md says."""
     helper = lab.leader()
     store.kill()
     store.wipe()

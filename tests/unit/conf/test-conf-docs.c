@@ -1,5 +1,5 @@
 /*
- * docs/configuration.md and the samples say what the table of options says. Run from the
+ * docs/reference/configuration.md and the samples say what the table of options says. Run from the
  * root of the sources; with --print this writes the tables that the document must contain.
  */
 #include <glob.h>
@@ -19,7 +19,7 @@
 #include "election/base/cleanup.h"
 #include "tests/lib/tempdir.h"
 
-#define REFERENCE "docs/configuration.md"
+#define REFERENCE "docs/reference/configuration.md"
 #define SAMPLE "conf/failoverd.conf"
 #define MORE_SAMPLES "docs/examples/*.conf" /* a service has one database: others have a sample of their own */
 

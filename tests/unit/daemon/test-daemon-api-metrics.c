@@ -25,15 +25,15 @@ static char *read_all(const char *path)
 
 static void the_manual_has_every_metric(void **state)
 {
-        char *page = read_all("docs/metrics.md");
+        char *page = read_all("docs/reference/metrics.md");
 
         (void)state;
         for (const struct metric *m = metrics_own; m->name; m++)
                 if (!strstr(page, m->name) || !strstr(page, m->help))
-                        fail_msg("docs/metrics.md lacks %s: %s", m->name, m->help);
+                        fail_msg("docs/reference/metrics.md lacks %s: %s", m->name, m->help);
         for (const struct metric *m = metrics_patroni; m->name; m++)
                 if (!strstr(page, m->name))
-                        fail_msg("docs/metrics.md lacks %s", m->name);
+                        fail_msg("docs/reference/metrics.md lacks %s", m->name);
         free(page);
 }
 

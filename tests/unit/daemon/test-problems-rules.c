@@ -508,13 +508,13 @@ static char *read_all(const char *path)
 
 static void each_code_has_a_heading_in_the_runbook(void **state)
 {
-        char *page = read_all("docs/runbook.md"), heading[TEXT_SIZE];
+        char *page = read_all("docs/recover/runbook.md"), heading[TEXT_SIZE];
 
         (void)state;
         for (enum problem_code code = 0; code < PROBLEM_CODES; code++) {
                 (void)snprintf(heading, sizeof(heading), "\n### `%s`\n", problem_code_name(code));
                 if (!strstr(page, heading))
-                        fail_msg("docs/runbook.md lacks %s", problem_code_name(code));
+                        fail_msg("docs/recover/runbook.md lacks %s", problem_code_name(code));
         }
         free(page);
 }

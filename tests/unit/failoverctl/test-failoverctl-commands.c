@@ -16,7 +16,7 @@
 #include "daemon/failoverctl/base/https.h"
 #include "daemon/failoverctl/ctl.h"
 
-#define PAGE "docs/failoverctl.md"
+#define PAGE "docs/reference/commands.md"
 
 enum { WORDS_MAX = 12, ROW_SIZE = 512 };
 
