@@ -51,6 +51,7 @@ check ccache curl etcd-client git mariadb-backup mariadb-server nftables openssl
 all   clang libclang-rt-dev valgrind
 all   busybox-static cpio qemu-system-x86 ipmitool openipmi
 all   bash-completion debhelper lintian man-db
+all   ansible-core ansible-lint
 all   debootstrap dbus-daemon e2fsprogs systemd systemd-container
 all   etcd-server fence-agents haproxy keepalived patroni pgbackrest pgbouncer redis-server
 all   libfaketime monitoring-plugins-basic nagios4-core prometheus

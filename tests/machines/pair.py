@@ -32,7 +32,7 @@ POSTGRESQL = debian.RELEASE.postgresql if debian.RELEASE else ""
 # the host's settings turn it off, or each machine would build its own.
 PACKAGES = """
 apt-get update -q
-apt-get satisfy -y -q --no-install-recommends '{depends}, sudo'
+apt-get satisfy -y -q --no-install-recommends '{depends}, sudo, python3-apt'
 apt-cache show postgresql-{version} | sed -n '/^$/q; s/^\\(Depends\\|Recommends\\): //p' | while read -r needed; do
         apt-get satisfy -y -q --no-install-recommends "$needed" </dev/null
 done
