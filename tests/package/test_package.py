@@ -7,6 +7,7 @@ import os
 import pty
 import re
 import subprocess
+from pathlib import Path
 
 import pytest
 
@@ -25,6 +26,9 @@ SHARED = ["share/man/man8/failoverd.8", "share/man/man1/failoverctl.1",
 ELSEWHERE = ["lib/systemd/system/failoverd.service", "lib/systemd/system/failoverd-handover.service",
              "lib/systemd/system/postgresql@.service.d/failoverd.conf", "usr/lib/sysusers.d/failoverd.conf",
              "lib/systemd/system/postgresql.service.d/failoverd.conf",
+             "lib/systemd/system/postgresql.service.d/failoverd-guard.conf",
+             *("lib/systemd/system/postgresql-%s.service.d/failoverd-guard.conf" % version for version in re.findall(
+                 r"^ +\{ (\d+),", Path(ROOT, "actions/postgres/version.c").read_text(), re.M)),
              "lib/systemd/system/postgresql-failoverd@.service",
              "usr/lib/systemd/catalog/failoverd.catalog",
              "usr/share/doc/failoverd/failoverd.conf.sample",
