@@ -127,6 +127,7 @@ def main():
     number = 100
     for database, profile, kinds in plans:
         with (etcdlab.LABS if options.etcd else LABS)[database](build=options.build, profile=profile) as lab:
+            lab.pace = 1
             lab.start()
             lab.make_pair()
             for kind in kinds:

@@ -87,6 +87,7 @@ class Lab(lab.Lab):
     make_node = Node
     server = "/usr/sbin/mariadbd"
     programs = ""  # the folder of MySQL's
+    pace = 1  # multiplies the pause between a client's writes
 
     def database(self, node):
         return """  mysql {
@@ -118,19 +119,21 @@ class Lab(lab.Lab):
         wait_for("the table on db2", lambda: "test" in self.db2.sql("SHOW GRANTS FOR app@localhost", check=False),
                  poll=POLL)
 
+    def _write(self, namespace, first, interval_msec, *words):
+        return self._follow(Writer, namespace, "writer-mysql", "-f", str(first), "-i", str(interval_msec * self.pace),
+                            *words)
+
     def write_by_address(self, first=1, patience_msec=150):
-        return self._follow(Writer, self.client, "writer-mysql", "-f", str(first), "-t", str(patience_msec), VIP,
-                            str(PORT))
+        return self._write(self.client, first, 5, "-t", str(patience_msec), VIP, str(PORT))
 
     def write_to(self, node, first):
-        return self._follow(Writer, self.client, "writer-mysql", "-f", str(first), "-t", "1000", node.address,
-                            str(PORT))
+        return self._write(self.client, first, 5, "-t", "1000", node.address, str(PORT))
 
     def write_on(self, node, first):
-        return self._follow(Writer, node.namespace, "writer-mysql", "-i", "2", "-f", str(first), node.socket)
+        return self._write(node.namespace, first, 2, node.socket)
 
     def write_past(self, node, first):
-        return self._follow(Writer, self.client, "writer-mysql", "-i", "3", "-t", "300", "-f", str(first), node.socket)
+        return self._write(self.client, first, 3, "-t", "300", node.socket)
 
     def missing(self, acks):
         primary = next(n for n in self.databases() if n.is_primary())

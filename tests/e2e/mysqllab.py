@@ -28,6 +28,7 @@ class Node(marialab.Node):
 
 class Lab(marialab.Lab):
     make_node = Node
+    pace = 4  # beside five other labs, a standby applies fewer than 300 transactions a second
 
     def __init__(self, *args, **kwargs):
         self.programs = mysqls.programs()
