@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from expect import check, equal, run
-from package.deb import BUILD_LIMIT, build_package, make
+from package.deb import BUILD_LIMIT, ROOT, build_package, make
 
 pytestmark = [pytest.mark.needs("debhelper"), pytest.mark.timeout(BUILD_LIMIT)]
 
