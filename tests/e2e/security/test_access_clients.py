@@ -28,7 +28,7 @@ class ClosedLab(TlsLab):
 
     def example(self, client):
         section = (ROOT / "docs/protect/access.md").read_text().split("### %s\n" % client)[1].split("\n#")[0]
-        text = "".join(line[4:] for line in section.splitlines(True) if line.startswith("    "))
+        text = "".join(re.findall(r"^```\w+\n(.*?)^```", section, re.M | re.S))
         return re.sub(r"/etc/\w+", self.first.dir, text).replace("10.0.0.", NETWORK + "1")
 
     def shell(self, script):

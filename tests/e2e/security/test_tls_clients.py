@@ -21,7 +21,7 @@ def example(lab, client):
     if not os.path.exists(n1.dir + "/app.key"):
         shutil.chown(n1.issue("app") + ".key", "postgres")
     section = (ROOT / "docs/protect/tls.md").read_text().split("### %s\n" % client)[1].split("\n#")[0]
-    text = "".join(line[4:] for line in section.splitlines(True) if line.startswith("    "))
+    text = "".join(re.findall(r"^```\w+\n(.*?)^```", section, re.M | re.S))
     return re.sub(r"\bdb(\d)", r"n\1", text).replace("10.0.0.", NETWORK + "1").replace("/etc/app", n1.dir)
 
 
