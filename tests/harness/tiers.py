@@ -16,7 +16,7 @@ SHARES = "0123456789abcdef"
 # The suites that belong to a path, as beginnings of paths below tests/. The row with the longest match counts.
 SUITES = {
     "": "package/ docs/test_extending",
-    "README.md": "docs/ machines/test_readme",
+    "README.md": "docs/",
     "actions/agent/": "unit/agents/ e2e/postgres/test_agent e2e/mysql/test_agent e2e/executor/test_real_database",
     "actions/cloud/": "unit/agents/ cloud/",
     "actions/fence/": "unit/agents/ e2e/fence/",
@@ -39,6 +39,7 @@ SUITES = {
     "daemon/problems/": "unit/daemon/ e2e/monitoring/ package/test_alerts",
     "daemon/tls/": "unit/daemon/ e2e/security/test_tls e2e/upgrade/test_tls",
     "docs/": "docs/",
+    "docs/start/": "docs/ machines/test_tutorials",
     "election/": "unit/node/ unit/sim/ scenarios/ sim/ e2e/etcd/ e2e/network/ e2e/upgrade/",
     "election/base/": "unit/base/ scenarios/ sim/ e2e/mysql/test_gtids",
     "election/failover/": "unit/failover/ scenarios/ sim/ e2e/failover/",

@@ -1,8 +1,9 @@
-"""Three machines on which the README was followed: a database of Debian's own, adopted on db1 and cloned to db2, and a
-witness. Clients write to it all the time, so that each step can be judged by what they were told."""
+"""Three machines on which the tutorial was followed: a database of Debian's own, adopted on db1 and cloned to db2, and
+a witness. Clients write to it all the time, so each step can be judged by what they were told."""
 
 import contextlib
 import copy
+import fnmatch
 import glob
 import os
 import re
@@ -42,17 +43,17 @@ apt-cache -o Dir::Cache::pkgcache=pkgcache.bin -o Dir::Cache::srcpkgcache=srcpkg
 """
 
 
-def read_steps(page, heading):
-    """The commands of a section of the manual, by the number of their step."""
-    with open(os.path.join(ROOT, page), encoding="utf-8") as file:
-        text = file.read().split("## %s\n" % heading)[1].split("\n## ")[0]
+def read_steps(tutorial):
+    """The commands of a page in docs/start/, by the number of their step."""
+    with open(os.path.join(ROOT, "docs/start", tutorial), encoding="utf-8") as file:
+        text = file.read().split("## Three machines\n")[1].split("\n## ")[0]
     steps = {}
     for number, step in re.findall(r"^\*\*(\d)\. (.*?)(?=^\*\*|\Z)", text, re.M | re.S):
-        steps[int(number)] = "".join(line[4:] for line in step.splitlines(True) if line.startswith("    "))
+        steps[int(number)] = "".join(re.findall(r"^```sh\n(.*?)^```", step, re.M | re.S))
     return steps
 
 
-README = read_steps("README.md", "Three real machines in five minutes")
+TUTORIAL = read_steps("postgresql.md")
 
 
 class Image:
@@ -83,7 +84,7 @@ class Pair(Network):
         self.ttl = ttl
         self.build = os.path.abspath(build)
         self.package = image.package
-        self.configurations = {}  # by machine, as the README has them
+        self.configurations = {}  # by machine, as the tutorial has them
         self.clients = []
         self.seen = ""  # when it was not whole yet
         self.unprotected = []  # (from, until) around each power failure: what was acknowledged then may be lost
@@ -101,7 +102,7 @@ class Pair(Network):
     def databases(self):
         return [self.db1, self.db2]
 
-    # By the README.
+    # By the tutorial.
 
     def on_each(self, machines, *words):
         """Runs a command on all of them at a time. Returns what each has said."""
@@ -111,19 +112,20 @@ class Pair(Network):
     def do_as_said(self, step, *machines: Machine):
         """The commands of that step, with our TTL if that is not the default; what they said."""
         ttl = "" if self.ttl == DEFAULT_TTL else "ttl = %ds\n        " % self.ttl
-        return "".join(self.on_each(machines, "bash", "-euc", README[step].replace("postgres {", ttl + "postgres {")))
+        return "".join(self.on_each(machines, "bash", "-euc", TUTORIAL[step].replace("postgres {", ttl + "postgres {")))
 
-    def install_by_the_readme(self):
+    def install_by_the_tutorial(self):
         """Returns what the installation of the package said on each machine."""
-        package, database = README[2].splitlines()
-        check(os.path.basename(self.package) in package, "the README has another package: " + package)
+        package, database = TUTORIAL[2].splitlines()
+        check(fnmatch.fnmatch("/tmp/" + os.path.basename(self.package), package.split()[-1]),
+              "the tutorial has another package: " + package)
         for machine in self.machines.values():
             machine.copy(self.package, "/tmp")
         said = self.on_each(self.machines.values(), "sh", "-c", package)
         self.on_each(self.databases(), "sh", "-c", database)
         return said
 
-    def set_up_by_the_readme(self):
+    def set_up_by_the_tutorial(self):
         self.do_as_said(3, *self.databases())
         self.do_as_said(4, *self.machines.values())
         self.configurations = {machine: machine.read(CONFIGURATION) for machine in self.machines.values()}
@@ -134,7 +136,7 @@ class Pair(Network):
         self.begin_writing()
 
     def restore(self):
-        """Every test ends with the proof that nothing acknowledged is lost, and with the README's configuration."""
+        """Every test ends with the proof that nothing acknowledged is lost, and with the tutorial's configuration."""
         if self.clients:
             self.check_nothing_lost()
         for machine, text in self.configurations.items():

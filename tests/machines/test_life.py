@@ -22,7 +22,7 @@ def newer(image):
     return image.build_package(NEWER)
 
 
-def test_pair_by_the_readme(pair):
+def test_pair_by_the_tutorial(pair):
     """The fixture has followed the steps before the last."""
     _, standby = pair.wait_whole()
     since = now()

@@ -24,7 +24,7 @@ MARIADB = "apt-get update -q\napt-get install -y -q --no-install-recommends mari
 
 def read_loop():
     with open(os.path.join(ROOT, "docs/operate/daily.md"), encoding="utf-8") as file:
-        loop = re.search(r"^    for node in .*?^    done$", file.read(), re.M | re.S)[0]
+        loop = re.search(r"^for node in .*?^done$", file.read(), re.M | re.S)[0]
     assert len(loop.splitlines()) <= 10
     return loop
 
@@ -97,7 +97,7 @@ def test_restart_of_failoverd_raises_no_alarm(pair):
 @contextlib.contextmanager
 def mariadb_pair(build, image, ttl):
     """Yields the machines, set up by the manual, and a client that writes."""
-    steps = read_steps("docs/databases/mariadb.md", "Three machines")
+    steps = read_steps("mariadb.md")
     with Pair(build, image.with_packages(MARIADB), ttl) as lab:
         lab.boot()
         for machine in lab.machines.values():

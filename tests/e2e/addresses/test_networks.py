@@ -16,7 +16,7 @@ pytestmark = pytest.mark.own_lab
 SHORT_LEASE = pytest.mark.parametrize("profile", ["lan"])
 
 FRONT, BACK, SIX = "10.88.0.100", "10.88.0.101", "fd88::100"
-MEMBERS = "10.79.0.100"  # as README's example: beside the members' own addresses
+MEMBERS = "10.79.0.100"  # as in the tutorial: beside the members' own addresses
 ANYCAST = "192.0.2.1"
 
 SERVICES = """

@@ -1,13 +1,11 @@
-"""The README, word for word, on bare machines: the installation, and the example of an address without a database."""
+"""The tutorials, word for word, on bare machines: the installation, and an address without a database."""
 
 import re
-import textwrap
 
 import pytest
 
 from expect import check, run, wait_for
-from machines.pair import ADDRESS, MARKS
-from package.deb import ROOT
+from machines.pair import ADDRESS, MARKS, read_steps
 
 pytestmark = [*MARKS, pytest.mark.own_lab]
 
@@ -16,12 +14,6 @@ PROXY = """[Service]
 RemainAfterExit=yes
 ExecStop=/bin/sh -c 'ip address >/root/addresses'
 """
-
-
-def example():
-    with open(ROOT + "/README.md", encoding="utf-8") as file:
-        part = file.read().split("\n## An address without a database\n")[1].split("\n## ")[0]
-    return textwrap.dedent("\n".join(line for line in part.split("\n") if line.startswith("    ")))
 
 
 def holders(pair):
@@ -33,15 +25,15 @@ def pair(machines):
     """Machines on which the example of an address was followed."""
     for machine in machines.machines.values():
         machines.install(machine)
-    for said in machines.on_each(machines.machines.values(), "bash", "-euc", example()):
+    for said in machines.on_each(machines.machines.values(), "bash", "-euc", read_steps("address.md")[2]):
         check("is valid: " in said and not re.search(r"^  [!?] |warning", said, re.M), said)
     wait_for("all to be well", lambda: "All is well" in machines.witness.run("failoverctl", "status", check=False),
              poll=0.2)
     return machines
 
 
-def test_installation_by_the_readme(machines):
-    for said in machines.install_by_the_readme():
+def test_installation_by_the_tutorial(machines):
+    for said in machines.install_by_the_tutorial():
         check("failoverd waits for /etc/failoverd/failoverd.conf" in said, said)
 
 
