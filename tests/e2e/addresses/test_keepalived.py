@@ -36,10 +36,10 @@ esac
 
 
 def examples(heading):
-    """The indented blocks of a section, each with the text before it."""
+    """The code blocks of a section, each with the text before it."""
     section = PAGE.split("\n## " + heading)[1].split("\n## ")[0]
     section = re.sub(r"10\.0\.0\.(\d)\b", NETWORK + r"1\1", section).replace("10.0.0.", NETWORK)
-    return [(m[1], textwrap.dedent(m[2])) for m in re.finditer(r"(.*)\n\n((?:    .*\n|\n(?=    ))+)", section)]
+    return [(m[1], textwrap.dedent(m[2])) for m in re.finditer(r"(.*?)```\w+\n(.*?) *```", section, re.S)]
 
 
 def program(path, text):

@@ -17,7 +17,8 @@ pytestmark = [pytest.mark.long, pytest.mark.needs("postgresql-common", "patroni"
 
 def commands_of_the_page():
     page = (Path(__file__).parents[3] / "docs/migrate/patroni.md").read_text()
-    return re.findall(r"^ {7}(\S.*)", page.split("## Take over a running")[1], re.M)
+    blocks = re.findall(r"```sh\n(.*?)\n *```", page.split("## Take over a running")[1], re.S)
+    return [line.strip() for block in blocks for line in block.splitlines()]
 
 
 def type_in(node, command):
