@@ -33,7 +33,7 @@ def test_each_proof_exists():
 
 
 def test_the_manual_has_each_code_and_each_page():
-    manual = (ROOT / "docs/operate/rehearse.md").read_text()
+    manual = (ROOT / "docs/design/rehearsals.md").read_text()
     for _, code, page in RULES:
         assert "`%s`" % code in manual
         if page:

@@ -24,7 +24,7 @@ void ctl_explain_replication(const json_t *service);
  * --- safety.c: What each kind of failure would do to a service, judged by a member's status alone.
  */
 
-/* Returns a new object: the report on @service of @status, as docs/operate/rehearse.md describes it. */
+/* Returns a new object: the report on @service of @status, as docs/design/rehearsals.md describes it. */
 json_t *ctl_safety_report(const json_t *status, const json_t *service);
 
 /* --- settings-change.c: Carries a change of a service's settings through the cluster. */
