@@ -110,7 +110,7 @@ static const struct rule rules[] = {
           "for a takeover, which begins at once" },
         { CUT_OFF, WAIT, KEPT, "kept_serves", NULL, NULL,
           "only if they cannot reach {master}; no other node takes over" },
-        { SILENT, WAIT, NO_SUCCESSOR, "no_takeover", NULL, "recover/runbook.md#cannot_fail_over",
+        { SILENT, WAIT, NO_SUCCESSOR, "no_takeover", NULL, "reference/problems.md#cannot_fail_over",
           "until {master} is back or you step in: {obstacle}" },
         { SILENT, WAIT, 0, "lease", NULL, NULL,
           "up to {ttl} for the lease to end, then for a takeover by {successor}" },
@@ -129,7 +129,7 @@ static const struct rule rules[] = {
 
         { CRASH | SILENT, LOSS, DATABASE | PROMISED, "no_commit", NULL, NULL,
           "no acknowledged commit" },
-        { CRASH | SILENT, LOSS, DATABASE | IN_FORCE | NO_SUCCESSOR, "unreplicated", NULL, "recover/runbook.md#cannot_fail_over",
+        { CRASH | SILENT, LOSS, DATABASE | IN_FORCE | NO_SUCCESSOR, "unreplicated", NULL, "reference/problems.md#cannot_fail_over",
           "commits that a standby lacks, but only if you force a failover to it" },
         { CRASH | SILENT, LOSS, DATABASE | SYNC, "unreplicated", NULL, "databases/replication.md#check-that-you-are-protected",
           "commits that no standby has, because synchronous replication does not protect them now ({lag})" },
