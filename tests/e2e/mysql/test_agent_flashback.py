@@ -51,7 +51,7 @@ def test_flashback_spares_the_old_master_a_copy(w):
 
 @on_both
 def test_rows_that_are_given_back_reach_the_standby(w):
-    """By the command of docs/databases/mariadb.md. The standby is the server that has written them first."""
+    """By the command of docs/databases/lost-transactions.md. The standby is the server that wrote them first."""
     one, a1, two, a2 = w.pair()
     fail_over(one, a1, two, a2, 2, 3)
     a1.send(one.hello(rejoin="clone" if w.is_mysql else "flashback"))
