@@ -444,7 +444,7 @@ struct conf_watchdog {
 #define CONF_GOSSIP_KEYS_FILE "gossip-keys"
 #define CONF_GOSSIP_UNENCRYPTED                                                                     \
         "gossip is not encrypted, so anyone who reaches its port can run handlers; write the same " \
-        "gossip { key = \"KEY\" } from \"failoverctl keygen\" on every member, and restart them"
+        "gossip { key = \"KEY\" } from \"failoverctl gossip keygen\" on every member, and restart them"
 
 struct conf {
         struct conf_node node;

@@ -27,8 +27,11 @@ static enum ctl_exit run(struct ctl *c, const struct ctl_command *command)
                 return CTL_USAGE;
         if (command->needs_cluster)
                 exit_status = ctl_find_endpoints(c);
-        if (exit_status == CTL_YES)
+        if (exit_status == CTL_YES) {
                 exit_status = command->run(c);
+                if (exit_status == CTL_USAGE && command->needs_cluster)
+                        ctl_offer_services(c, command);
+        }
         ctl_client_done(c);
         conf_free(c->conf);
         return exit_status;
@@ -51,7 +54,7 @@ enum ctl_exit ctl_main(int argc, char **argv)
                 return CTL_YES;
         }
         if (!command) {
-                ctl_print_help(c.options.help ? stdout : stderr);
+                ctl_print_help(c.options.help ? stdout : stderr, c.options.group);
                 return c.options.help ? CTL_YES : CTL_USAGE;
         }
         if (curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK) {

@@ -268,6 +268,7 @@ static const struct ctl_option_row rows[] = {
         { "endpoint",        0,   0,                    TAKE(take_endpoint), "HOST:PORT",      "ask only this member, without a configuration; separate several with commas" },
         { "endpoints",       0,   0,                    TAKE(take_endpoint), NULL,             NULL },
         { "output",          'o', 0,                    TAKE(take_output),   "json|table",     "format of the output; default: table; for keys, also extended" },
+        { "json",            0,   0,                    FLAG(json),          NULL,             "the same as -o json" },
         { "cacert",          0,   0,                    TAKE(take_cacert),   "FILE",           "use TLS, and trust this CA; or FAILOVERCTL_CACERT" },
         { "cert",            0,   0,                    TAKE(take_cert),     "FILE",           "use TLS, and present this certificate; or FAILOVERCTL_CERT" },
         { "key",             0,   0,                    TAKE(take_key),      "FILE",           "the key of that certificate; or FAILOVERCTL_KEY" },
@@ -298,7 +299,7 @@ static const struct ctl_option_row rows[] = {
         { "port",            0,   CTL_OPTION_PLUGIN,    TAKE(take_port),     "PORT",           "or -p: the member's port for clients" },
         { "timeout-result",  0,   CTL_OPTION_PLUGIN,    TAKE(take_timeout_result), "STATE",          "the state after a timeout: ok, warning, critical or unknown (the default)" },
         { "verbose",         0,   CTL_OPTION_VERBOSE,   FLAG(verbose),       NULL,             "status: also print the evidence; check, or -v: the member and the thresholds" },
-        { "ttl",             0,   CTL_OPTION_TTL,       TAKE(take_ttl),      "SECONDS",        "expire after this time unless renewed" },
+        { "ttl",             0,   CTL_OPTION_TTL,       TAKE(take_ttl),      "SECONDS",        "expire after this time, which may have a unit, as in 24h" },
         { "recursive",       'r', CTL_OPTION_RECURSIVE, FLAG(recursive),     NULL,             "include everything below" },
         { "dir",             0,   CTL_OPTION_DIR,       FLAG(dir),           NULL,             "also remove an empty directory" },
         { "sort",            0,   CTL_OPTION_READ,      FLAG(sort),          NULL,             "sort by name" },
@@ -423,19 +424,35 @@ static int check_arguments(const struct ctl_options *o, const struct ctl_command
         return -EINVAL;
 }
 
-static int take_command(const char *name, const struct ctl_command **ret)
+static int refuse_command(const struct ctl_chapter *group, const char *word)
 {
-        const char *suggestion;
+        const char *suggestion = ctl_command_suggest(group, word);
+        const char *prefix = group ? group->group : "", *blank = group ? " " : "";
 
-        *ret = ctl_command_by_name(name);
-        if (*ret)
-                return 0;
-        suggestion = ctl_command_suggest(name);
-        fprintf(stderr, "failoverctl: unknown command \"%s\"", name);
+        fprintf(stderr, "failoverctl: unknown command \"%s%s%s\"", prefix, blank, word);
         if (suggestion)
                 fprintf(stderr, "; did you mean \"%s\"?", suggestion);
-        fputs("\n\"failoverctl --help\" lists all commands.\n", stderr);
+        fprintf(stderr, "\n\"failoverctl help%s%s\" lists the commands.\n", blank, prefix);
         return -EINVAL;
+}
+
+/* A word up to the command's name. @ret stays NULL for those before it. */
+static int take_command(const char *word, struct ctl_options *o, const struct ctl_command **ret)
+{
+        if (strcmp(word, "help") == 0) {
+                o->help = true;
+        } else if (!o->group && strcmp(word, "version") == 0) {
+                o->version = true;
+        } else if (!o->group && ctl_group_find(word)) {
+                o->group = ctl_group_find(word);
+        } else if (!(*ret = ctl_command_find(o->group, word))) {
+                /* As in "auth enable", a group can be a command too. */
+                *ret = o->group ? ctl_command_find(o->group, o->group->group) : NULL;
+                if (!*ret)
+                        return refuse_command(o->group, word);
+                o->arguments[o->n_arguments++] = word;
+        }
+        return 0;
 }
 
 /* One word that is no option. What a command shall run is left as it is, with its own options. */
@@ -443,7 +460,7 @@ static int take_word(int argc, char **argv, struct ctl_options *o,
                      const struct ctl_command **command)
 {
         if (!*command)
-                return take_command(argv[optind++], command);
+                return take_command(argv[optind++], o, command);
         if ((*command)->takes_program && o->n_arguments == (*command)->arguments_max) {
                 o->program = argv + optind;
                 optind = argc;
@@ -481,7 +498,7 @@ int ctl_parse(int argc, char **argv, struct ctl_options *ret,
 {
         struct ctl_options o = { .config = CTL_CONFIG_DEFAULT };
         bool is_plugin = argc > 0 && strcmp(basename(argv[0]), "check_failoverd") == 0;
-        const struct ctl_command *command = is_plugin ? ctl_command_by_name("check") : NULL;
+        const struct ctl_command *command = is_plugin ? ctl_command_find(NULL, "check") : NULL;
         bool ended = false;
         int r = take_options(argc, argv, command, &o, &ended);
 

@@ -69,7 +69,7 @@ static int read_configured(const struct conf_gossip *c, struct seal_keyring *key
         if (r == -EINVAL)
                 return log_error(r,
                                  "%s is not a keyring; write [ \"KEY\", \"KEY\" ] with keys from "
-                                 "\"failoverctl keygen\", or remove the file",
+                                 "\"failoverctl gossip keygen\", or remove the file",
                                  c->keyring_file);
         if (r != -ENOENT)
                 return r < 0 ? log_error(r, "cannot use the keyring in %s", c->keyring_file) : 0;

@@ -35,7 +35,7 @@ void completion_ctl_options(FILE *file)
         write_ctl_options(file, "-", 0);
         for (size_t i = 0; (command = ctl_command_at(i)); i++) {
                 if (command->options)
-                        write_ctl_options(file, command->name, command->options);
+                        write_ctl_options(file, ctl_command_word(command), command->options);
         }
 }
 
@@ -97,9 +97,21 @@ void completion_ctl_arguments(FILE *file)
         const struct ctl_command *command;
 
         for (size_t i = 0; (command = ctl_command_at(i)); i++) {
-                fprintf(file, "                [%s]=\"", command->name);
+                fprintf(file, "                [%s]=\"", ctl_command_word(command));
                 if (command->arguments_max > 0)
                         write_arguments(file, command->arguments);
                 fputs("\"\n", file);
+        }
+}
+
+/* Each name without a group, and "GROUP:WORD" for the others. */
+void completion_ctl_names(FILE *file)
+{
+        const struct ctl_command *command;
+
+        for (size_t i = 0; (command = ctl_command_at(i)); i++) {
+                for (const char *s = command->name; *s; s++)
+                        fputc(*s == ' ' ? ':' : *s, file);
+                fputc(' ', file);
         }
 }

@@ -24,6 +24,7 @@ static const struct {
         { "complete-daemon-values", completion_daemon_values },
         { "complete-ctl-options", completion_ctl_options },
         { "complete-ctl-arguments", completion_ctl_arguments },
+        { "complete-ctl-names", completion_ctl_names },
         { "complete-ctl-values", completion_ctl_values },
 };
 

@@ -22,4 +22,5 @@ void completion_daemon_options(FILE *file);
 void completion_daemon_values(FILE *file);
 void completion_ctl_options(FILE *file);
 void completion_ctl_arguments(FILE *file);
+void completion_ctl_names(FILE *file);
 void completion_ctl_values(FILE *file);

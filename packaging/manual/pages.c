@@ -4,6 +4,7 @@
 #include "conf/reference.h"
 #include "daemon/arguments.h"
 #include "daemon/failoverctl/ctl.h"
+#include "election/base/memory.h"
 #include "packaging/manual/manual.h"
 
 static void write_line(FILE *file, const char *markdown)
@@ -52,46 +53,48 @@ void manual_ctl_options(FILE *file)
         write_ctl_options(file, 0);
 }
 
-/* Lines that begin with the command or a blank are a list of its forms, and stay lines. */
-static void write_details(FILE *file, const struct ctl_command *command)
+static void write_details(FILE *file, const char *details)
 {
-        char text[1024], *rest = text;
-        size_t n_name = strlen(command->name);
-        bool was_form = false;
+        _cleanup_(freep) char *text = must_copy(details, strlen(details));
 
-        (void)snprintf(text, sizeof(text), "%s", command->details);
-        fputs(".IP\n", file);
-        for (char *line = strsep(&rest, "\n"); line; line = strsep(&rest, "\n")) {
-                bool is_form = *line == ' ' ||
-                               (strncmp(line, command->name, n_name) == 0 && line[n_name] == ' ');
+        for (char *rest = text, *line; (line = strsep(&rest, "\n"));) {
+                bool is_term = strchr(line, '\t') != NULL;
 
-                if (is_form || was_form)
-                        fputs(".br\n", file);
-                write_line(file, line + strspn(line, " "));
-                was_form = is_form;
+                fputs(is_term ? ".TP\n" : ".PP\n", file);
+                if (is_term) {
+                        troff_usage(file, strsep(&line, "\t"));
+                        fputc('\n', file);
+                }
+                write_line(file, line);
         }
+}
+
+static void write_command(FILE *file, const struct ctl_command *command)
+{
+        fputs(".TP\n", file);
+        troff_usage(file, command->name);
+        if (*command->arguments) {
+                fputc(' ', file);
+                troff_usage(file, command->arguments);
+        }
+        fputc('\n', file);
+        write_line(file, command->meaning);
+        fputs(".RS\n", file);
+        if (command->details)
+                write_details(file, command->details);
+        if (command->options)
+                write_ctl_options(file, command->options);
+        fputs(".PP\nExample:\n.EX\nfailoverctl ", file);
+        write_line(file, command->example);
+        fputs(".EE\n.RE\n", file);
 }
 
 void manual_ctl_commands(FILE *file)
 {
-        const struct ctl_command *command;
-
-        for (size_t i = 0; (command = ctl_command_at(i)); i++) {
-                fputs(".TP\n", file);
-                troff_usage(file, command->name);
-                if (*command->arguments) {
-                        fputc(' ', file);
-                        troff_usage(file, command->arguments);
-                }
-                fputc('\n', file);
-                write_line(file, command->meaning);
-                if (command->details)
-                        write_details(file, command);
-                if (command->options) {
-                        fputs(".RS\n", file);
-                        write_ctl_options(file, command->options);
-                        fputs(".RE\n", file);
-                }
+        for (const struct ctl_chapter *h = ctl_chapters; h->title; h++) {
+                fprintf(file, ".SS %s\n", h->title);
+                for (size_t i = 0; i < h->n_commands; i++)
+                        write_command(file, &h->commands[i]);
         }
 }
 

@@ -2,7 +2,8 @@
 
 What exists is what the programs' --help lists. Two rules apply:
 
-- A command line that begins with failoverctl or failoverd has only that program's commands and options.
+- A command line that begins with failoverctl or failoverd has only that program's commands and options. A command
+  of a group is spelled with its group.
 - An option that is mentioned without its program is one of ours, or is listed in FOREIGN."""
 
 import collections
@@ -64,9 +65,16 @@ class Interface:
         self.daemon, self.common = options_in(help_of("failoverd")), options_in(overview)
         self.daemon["--guard"], self.common["--endpoints"] = False, True  # --help omits this mode and this synonym
         self.commands = {}
-        for name, choices in re.findall(r"^  ([a-z][\w-]*) +([a-z]+(?:\|[a-z]+)+)?", overview, re.M):
-            self.commands[name] = Command({**self.common, **options_in(help_of("failoverctl", name))},
-                                          choices.split("|") if choices else [])
+        self.helps = {"": overview}
+        names = re.findall(r"^  ([a-z][\w-]*)  ", overview, re.M)
+        for name in names:  # a group appends its commands
+            text = self.helps[name] = help_of("failoverctl", *name.split())
+            inner = re.findall(r"^  %s ([a-z-]+)  " % name, text, re.M)
+            names += [name + " " + word for word in inner]
+            choices = re.match(r"usage: failoverctl %s ([a-z]+(?:\|[a-z]+)+)" % name, text)
+            self.commands[name] = Command({**self.common, **options_in(text)},
+                                          inner + (choices[1].split("|") if choices else []))
+        self.grouped = {name.split()[1]: name for name in names if " " in name}
         self.options = set(self.daemon).union(*(command.options for command in self.commands.values()))
 
     def unknown_to_failoverd(self, words):
@@ -78,6 +86,8 @@ class Interface:
             words = words[2 if self.common.get(words[0]) else 1:]
         if not words or not re.fullmatch(r"(--)?[a-z][a-z-]*", words[0]):
             return []
+        if " ".join(words[:2]) in self.commands:
+            words = [" ".join(words[:2]), *words[2:]]
         command = self.commands.get(words[0])
         if not command:
             return words[:1]
@@ -94,8 +104,9 @@ class Interface:
             judge = self.unknown_to_failoverd if program == "failoverd" else self.unknown_to_failoverctl
             found += [word for word in judge(words) if is_code or word not in PROSE]
         first, _, rest = text.partition(" ")
+        first = self.grouped.get(first, first)
         if is_code and first in self.commands and OPTION.search(rest):
-            found += self.unknown_to_failoverctl(END_OF_COMMAND.split(text)[0].split())
+            found += self.unknown_to_failoverctl(END_OF_COMMAND.split(first + " " + rest)[0].split())
         elif not is_code or text.startswith("--"):
             found += [option for option in OPTION.findall(text) if option not in self.options | FOREIGN]
         return sorted(set(found))
@@ -161,8 +172,19 @@ def test_what_is_mentioned_exists(interface, patterns, parts_of):
     (markdown, "Run `pause orders --to db2`.", ["--to"]),
     (markdown, "Run:\n\n    $ sudo failoverctl switchover orders --yes\n", ["--yes"]),
     (markdown, "Run `failoverctl -o json switchover orders --to db2 --timeout 5s`.", []),
+    (markdown, "Run `failoverctl keygen`, `failoverctl kv members`.", ["keygen", "members"]),
+    (markdown, "Run `failoverctl auth token passwd`, `failoverctl kv get /a --ttl 5`.", ["passwd", "--ttl"]),
     (plain, "# See failoverd --initdb.", ["--initdb"]),
     (troff, r"\fBfailoverd \-\-init\-db\fR", ["--init-db"]),
 ])
 def test_mistakes_are_found(interface, parts_of, text, wanted):
     assert [word for part in parts_of(text) for word in interface.mistakes(*part)] == wanted
+
+
+def test_each_help_fits_80_columns_and_has_a_valid_example(interface):
+    assert {"status", "kv get", "gossip keys", "auth token"} < set(interface.helps)
+    for name, text in interface.helps.items():
+        assert [line for line in text.splitlines() if len(line) > 80] == []
+        if name not in ("", "help", "version", "kv", "gossip"):
+            example = re.search(r"^Example:\n  (failoverctl %s\b.*)" % name, text, re.M)
+            assert example and interface.mistakes(example[1], True) == [], name

@@ -187,6 +187,12 @@ def type_into_bash(package, text):
 def test_completion_knows_commands_options_and_names(package):
     for text, wanted, unwanted in (
             ("failoverctl sw", "switchover", "status"),
+            ("failoverctl g", "gossip grants", "get"),
+            ("failoverctl help kv m", "mk mkdir", "member"),
+            ("failoverctl auth ", "enable token", "switchover"),
+            ("failoverctl auth token ", "add revoke", "enable"),
+            ("failoverctl gossip members --", "--tag --json", "--to"),
+            ("failoverctl keys ", "install use", "add"),
             ("failoverctl config ", "check dump", "orders"),
             ("failoverctl -c failoverd.conf switchover ", "billing orders", "db1"),
             ("failoverctl -c failoverd.conf switchover orders --to=d", "db1 db2", "witness"),

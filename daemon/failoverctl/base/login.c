@@ -69,7 +69,7 @@ static bool take_token(const char *text, const char *source, struct ctl_login *r
         if (strncmp(token, "fod.", 4) != 0 || n >= sizeof(ret->secret) ||
             token[n + strspn(token + n, BLANKS)]) {
                 fprintf(stderr,
-                        "failoverctl: %s: expected one token, as \"failoverctl token add\" prints it\n",
+                        "failoverctl: %s: expected one token, as \"failoverctl auth token add\" prints it\n",
                         source);
                 return false;
         }

@@ -439,7 +439,8 @@ void plugin_judge(struct plugin *p, const char *only)
                 n++;
         }
         if (n == 0 && only)
-                plugin_find(p, PLUGIN_UNKNOWN, "unknown service \"%s\"", only);
+                plugin_find(p, PLUGIN_UNKNOWN, "unknown service \"%s\"; %s", only,
+                            ctl_list_services(NULL, p->status, (char[CTL_SERVICES_SIZE]){ 0 }));
         else if (n == 0 && !p->mode->judge_member)
                 plugin_find(p, PLUGIN_UNKNOWN, "no service is configured");
         json_decref(TAKE_PTR(p->problems));

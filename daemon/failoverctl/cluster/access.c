@@ -14,11 +14,11 @@ struct subject {
 };
 
 static const struct subject settings = { "auth", "/v1/auth", NULL, NULL };
-static const struct subject users = { "user", "/v2/auth/users", "user", "users" };
-static const struct subject roles = { "role", "/v2/auth/roles", "role", "roles" };
-static const struct subject tokens = { "token", "/v1/auth/tokens", "token", "tokens" };
-static const struct subject certificates = { "client-cert", "/v1/auth/certificates", "certificate",
-                                             "certificates" };
+static const struct subject users = { "auth user", "/v2/auth/users", "user", "users" };
+static const struct subject roles = { "auth role", "/v2/auth/roles", "role", "roles" };
+static const struct subject tokens = { "auth token", "/v1/auth/tokens", "token", "tokens" };
+static const struct subject certificates = { "auth client-cert", "/v1/auth/certificates",
+                                             "certificate", "certificates" };
 
 typedef void printer(const struct ctl *c, const struct subject *s, const json_t *answer);
 
@@ -333,7 +333,7 @@ static enum ctl_exit run(struct ctl *c, const struct subject *s)
         if (!v || n < v->n_min || n > v->n_max || (n > 0 && !c->options.arguments[1][0]))
                 return print_usage(s);
         if (c->options.ttl && v->run != add) {
-                fputs("failoverctl: --ttl is for \"token add\"\n", stderr);
+                fputs("failoverctl: --ttl is for \"auth token add\"\n", stderr);
                 return CTL_USAGE;
         }
         if (c->options.if_needed && strcmp(v->name, "add") != 0)

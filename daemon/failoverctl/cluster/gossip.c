@@ -460,7 +460,7 @@ enum ctl_exit ctl_keys(struct ctl *c)
         struct ctl_answer a;
 
         if (c->options.n_arguments + (file != NULL) != (is_list ? 1 : 2)) {
-                fputs("usage: failoverctl keys list | install KEY | use KEY | remove KEY\n",
+                fputs("usage: failoverctl gossip keys list | install KEY | use KEY | remove KEY\n",
                       stderr);
                 return CTL_USAGE;
         }

@@ -251,8 +251,6 @@ static bool is_here(const struct question *q)
 
 static enum ctl_exit begin(struct ctl *c, const char *word, struct question *ret)
 {
-        const char *name = c->options.arguments[0];
-
         *ret = (struct question){ .c = c, .word = word };
         if (!c->conf) {
                 fprintf(stderr,
@@ -261,9 +259,11 @@ static enum ctl_exit begin(struct ctl *c, const char *word, struct question *ret
                         word);
                 return CTL_USAGE;
         }
-        ret->service = conf_service_by_name(c->conf, name);
+        if (!ctl_choose_service(c, NULL))
+                return CTL_USAGE;
+        ret->service = conf_service_by_name(c->conf, c->options.arguments[0]);
         if (!ret->service) {
-                fprintf(stderr, "failoverctl: unknown service \"%s\"\n", name);
+                fprintf(stderr, "failoverctl: unknown service \"%s\"\n", c->options.arguments[0]);
                 return CTL_USAGE;
         }
         ret->lines = json_array();

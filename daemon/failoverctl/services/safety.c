@@ -108,13 +108,15 @@ static enum ctl_exit tell(const struct ctl *c, const json_t *status, const json_
 
 enum ctl_exit ctl_safety(struct ctl *c)
 {
-        const char *name = c->options.arguments[0];
-        const json_t *status = ctl_fetch_status(c), *service = ctl_service_in(status, name);
+        const json_t *status = ctl_fetch_status(c), *service;
 
         if (!ctl_is_good(&c->status))
                 return ctl_complain(c, &c->status);
+        if (!ctl_choose_service(c, status))
+                return CTL_USAGE;
+        service = ctl_service_in(status, c->options.arguments[0]);
         if (service)
                 return tell(c, status, service);
-        fprintf(stderr, "failoverctl: unknown service \"%s\"\n", name);
+        fprintf(stderr, "failoverctl: unknown service \"%s\"\n", c->options.arguments[0]);
         return CTL_USAGE;
 }

@@ -269,7 +269,9 @@ enum ctl_exit ctl_settings(struct ctl *c)
                       stderr);
                 return CTL_USAGE;
         }
-        exit_status = settings_ask(c, &settings);
+        exit_status = ctl_ask_for_service(c);
+        if (exit_status == CTL_YES)
+                exit_status = settings_ask(c, &settings);
         if (exit_status != CTL_YES || !verb)
                 return exit_status == CTL_YES ? show(c, settings) : exit_status;
         e.current = json_object_get(settings, "current");

@@ -8,7 +8,7 @@ import socket
 
 import pytest
 
-from expect import check, equal
+from expect import check, equal, wait_for
 from harness.labs import shared_lab
 from singlelab import MEMBER, NODE, running, wait_for_master
 
@@ -29,6 +29,33 @@ def test_who_is_master_is_one_line_for_scripts(d):
     check("unknown service" in err, err)
     status, answer = d.ctl_json("who-is-master")
     equal((status, answer["master"], answer["address"], answer["state"]), (0, "a", NODE, "master"))
+
+
+@pytest.mark.quick
+def test_the_only_service_needs_no_name(d):
+    for command in ("why-not", "safety", "settings", "preflight", "grants", "history", "lost", "can-failover"):
+        wait_for(command + " to choose x", lambda: d.ctl(command, "--json") == d.ctl(command, "x", "-o", "json"))
+    equal(d.ctl("pause")[0], 2)
+
+
+@pytest.mark.quick
+def test_an_unknown_service_is_answered_with_the_list(d):
+    for line in ("who-is-master y", "why-not y", "history y", "safety y", "preflight y", "switchover y", "pause y",
+                 "cancel y", "clone y", "settings y", "wait master y", "drill y crash", "can-failover y"):
+        status, _, err = d.ctl(*line.split())
+        check(status == 2 and err.count("the only service is x") == 1, line + ": " + err)
+    check("the only service is x" in d.ctl("check", "lag", "y")[1], "the plugin")
+    check("service is" not in d.ctl("wait", "nothing", "x")[2], "a list for another mistake")
+
+
+@pytest.mark.quick
+def test_groups_and_words_are_other_spellings(d):
+    equal(d.ctl("kv", "set", "/spelling", "new")[0], 0)
+    for new, old in (("kv get /spelling", "get /spelling"), ("auth token list", "token list"), ("help", "--help"),
+                     ("help gossip rtt", "rtt --help"), ("version", "--version")):
+        equal(d.ctl(*new.split()), (0, d.ctl(*old.split())[1], ""))
+    equal(d.ctl("kv", "rm", "/spelling")[0], 0)
+    equal(d.ctl("kv"), (2, "", d.ctl("help", "kv")[1]))
 
 
 def test_status_is_a_table_and_json(d):

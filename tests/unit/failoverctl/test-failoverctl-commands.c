@@ -1,4 +1,4 @@
-/* The command line of failoverctl, and its page of documentation. Run from the root of the sources. */
+/* The command line of failoverctl. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -16,9 +16,7 @@
 #include "daemon/failoverctl/base/https.h"
 #include "daemon/failoverctl/ctl.h"
 
-#define PAGE "docs/reference/commands.md"
-
-enum { WORDS_MAX = 12, ROW_SIZE = 512 };
+enum { WORDS_MAX = 12 };
 
 /*
  * Parses "who-is-master -o json x" with the program's name in front; complaints are dropped. What is
@@ -99,6 +97,12 @@ static void wrong_lines_are_refused(void **state)
                 "member add a b c d",
                 "backup",
                 "backup a b",
+                "kv status",
+                "kv kv get k",
+                "gossip get k",
+                "auth token",
+                "help nonsense",
+                "clone a --keep-certificate",
         };
         const struct ctl_command *command;
         struct ctl_options o;
@@ -207,13 +211,15 @@ static void slips_get_a_suggestion(void **state)
                 { "boot", "bootstrap" },
                 { "why", "why-not" },
                 { "histroy", "history" },
+                { "gosip", "gossip" },
+                { "keygne", "gossip keygen" },
                 { "zebra", NULL },
                 { "s", NULL },
         };
 
         (void)state;
         for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-                const char *suggestion = ctl_command_suggest(cases[i].word);
+                const char *suggestion = ctl_command_suggest(NULL, cases[i].word);
 
                 if (cases[i].command)
                         assert_string_equal(suggestion, cases[i].command);
@@ -263,99 +269,36 @@ static void urls_are_escaped(void **state)
         free(text);
 }
 
-static char *read_page(void)
+static void each_example_is_a_line_of_its_command(void **state)
 {
-        FILE *file = fopen(PAGE, "r");
-        char *text = calloc(1, 64 * 1024);
-
-        assert_non_null(file);
-        assert_non_null(text);
-        assert_true(fread(text, 1, 64 * 1024 - 1, file) > 0);
-        assert_int_equal(fclose(file), 0);
-        return text;
-}
-
-/* As the page must list a command; a bar inside a cell is escaped. */
-static void print_row(const struct ctl_command *c, char ret[static ROW_SIZE])
-{
-        size_t n = (size_t)snprintf(ret, ROW_SIZE, "| `%s%s", c->name, c->arguments[0] ? " " : "");
-
-        for (const char *s = c->arguments; *s; s++) {
-                if (*s == '|')
-                        ret[n++] = '\\';
-                ret[n++] = *s;
-        }
-        (void)snprintf(ret + n, ROW_SIZE - n, "` | %s |\n", c->meaning);
-}
-
-static void the_page_lists_every_command(void **state)
-{
-        char *page = read_page();
-        size_t rows = 0, commands = 0;
+        const struct ctl_command *c, *parsed;
+        struct ctl_options o;
+        char line[256];
 
         (void)state;
-        for (const struct ctl_command *c; (c = ctl_command_at(commands)); commands++) {
-                char row[ROW_SIZE];
+        for (size_t i = 0; (c = ctl_command_at(i)); i++) {
+                const char *without_group = line + (ctl_command_word(c) - c->name);
 
-                print_row(c, row);
-                if (!strstr(page, row))
-                        fail_msg("%s lacks: %s", PAGE, row);
+                (void)snprintf(line, sizeof(line), "%.*s", (int)strcspn(c->example, "|"), c->example);
+                if (parse(line, &o, &parsed) < 0 || parsed != c || parse(without_group, &o, &parsed) < 0 || parsed != c)
+                        fail_msg("%s", line);
         }
-        for (const char *s = page; (s = strstr(s, "\n| `")); s++)
-                rows++;
-        assert_true(commands > 0);
-        assert_int_equal(rows, commands);
-        free(page);
 }
 
-static void the_page_names_every_option_and_exit_status(void **state)
+static void words_before_the_command_are_ordinary_behind_it(void **state)
 {
-        static const char *const words[] = {
-                "`--config FILE`",
-                "`--endpoint HOST:PORT`",
-                "`--output json`",
-                "`--timeout DURATION`",
-                "`--no-color`",
-                "`NO_COLOR`",
-                "`--help`",
-                "`--to NODE`",
-                "`--yes`",
-                "`--initdb`",
-                "`--adopt`",
-                "`--ttl SECONDS`",
-                "`--recursive`",
-                "`--dir`",
-                "`--sort`",
-                "`--quorum`",
-                "`--local`",
-                "`--slash`",
-                "`--in-order`",
-                "`--swap-with-value OLD`",
-                "`--forever`",
-                "`--swap-with-index N`",
-                "`--listen`",
-                "`--with-value OLD`",
-                "`--with-index N`",
-                "`--after-index N`",
-                "`--grace DURATION`",
-                "- **0** ",
-                "- **1** ",
-                "- **2** ",
-                "- **3** ",
-                "- **4** ",
-                "- **5** ",
-        };
-        char *page = read_page();
+        const struct ctl_command *command;
+        struct ctl_options o;
 
         (void)state;
-        for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
-                if (!strstr(page, words[i]))
-                        fail_msg("%s lacks %s", PAGE, words[i]);
-        }
-        free(page);
+        assert_int_equal(parse("kv --json set help version", &o, &command), 0);
+        assert_true(o.json && !o.help && !o.version && o.n_arguments == 2);
+        assert_int_equal(parse("auth status", &o, &command), 0);
+        assert_string_equal(command->name, "auth");
+        assert_string_equal(o.arguments[0], "status");
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(options_stand_anywhere),
@@ -368,17 +311,9 @@ int main(int argc, char **argv)
                 cmocka_unit_test(sizes_and_times_are_printed_for_people),
                 cmocka_unit_test(a_member_is_verified_without_a_configuration),
                 cmocka_unit_test(urls_are_escaped),
-                cmocka_unit_test(the_page_lists_every_command),
-                cmocka_unit_test(the_page_names_every_option_and_exit_status),
+                cmocka_unit_test(each_example_is_a_line_of_its_command),
+                cmocka_unit_test(words_before_the_command_are_ordinary_behind_it),
         };
-        char row[ROW_SIZE];
 
-        if (argc > 1 && strcmp(argv[1], "--print") == 0) {
-                for (size_t i = 0; ctl_command_at(i); i++) {
-                        print_row(ctl_command_at(i), row);
-                        fputs(row, stdout);
-                }
-                return EXIT_SUCCESS;
-        }
         return cmocka_run_group_tests(tests, NULL, NULL);
 }

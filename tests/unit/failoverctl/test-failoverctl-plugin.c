@@ -205,7 +205,7 @@ static void alerts_name_only_commands_that_exist(void **state)
         assert_non_null(rules);
         while (fscanf(rules, "%63s", word) == 1)
                 if (strcmp(word, "failoverctl") == 0 && fscanf(rules, " %63[a-z-]", word) == 1 &&
-                    !ctl_command_by_name(word))
+                    !ctl_command_find(NULL, word))
                         fail_msg("there is no failoverctl %s", word);
         (void)fclose(rules);
 }

@@ -44,7 +44,7 @@ export function closeLogin() {
 
 export const loginDialog = () => login && h("form", { "data-key": "login", onsubmit: signIn },
   h("h2", { id: "dialog-title" }, "Sign in"),
-  h("p", { class: "quiet" }, "To create a token, run ", h("code", {}, "failoverctl token add NAME operate"), " on a member."),
+  h("p", { class: "quiet" }, "To create a token, run ", h("code", {}, "failoverctl auth token add NAME operate"), " on a member."),
   h("label", {}, "Token or password",
     h("input", { name: "secret", type: "password", required: true, autofocus: true, autocomplete: "current-password" })),
   h("label", {}, "User (only with a password)", h("input", { name: "user", autocomplete: "username" })),
