@@ -21,53 +21,54 @@
 #include "election/store/store.h"
 #include "tests/lib/tempdir.h"
 
+#define PAGE "docs/reference/files-and-limits.md"
+
 enum unit { PLAIN, BYTES, SECONDS };
 
 /* A row of a table that begins with @row and must have the number. */
 static const struct {
-        const char *file;
         const char *row;
         uint64_t limit;
         enum unit unit;
 } limits[] = {
-        { "reference/configuration.md", "a file", CONF_FILE_MAX, BYTES },
-        { "reference/configuration.md", "files", CONF_FILES_MAX, PLAIN },
-        { "reference/configuration.md", "the path of a file", CONF_PATH_SIZE - 1, BYTES },
-        { "reference/configuration.md", "a value", CONF_VALUE_MAX, PLAIN },
-        { "reference/configuration.md", "a name", NAME_SIZE - 1, PLAIN },
-        { "reference/configuration.md", "members of a cluster", MEMBERS_MAX, PLAIN },
-        { "reference/configuration.md", "services", SERVICES_MAX, PLAIN },
-        { "reference/configuration.md", "virtual IPs (`vip`) in a service", CONF_VIPS_MAX, PLAIN },
-        { "reference/configuration.md", "elastic IPs", CONF_ELASTIC_IPS_MAX, PLAIN },
-        { "reference/configuration.md", "checks in a service", CONF_CHECKS_MAX, PLAIN },
-        { "reference/configuration.md", "hooks in a service", CONF_HOOKS_MAX, PLAIN },
-        { "reference/configuration.md", "handlers", CONF_HANDLERS_MAX, PLAIN },
-        { "reference/configuration.md", "values in a list", CONF_TEXTS_MAX, PLAIN },
-        { "reference/configuration.md", "all `tags` together", CONF_TAGS_BYTES_MAX, BYTES },
-        { "reference/configuration.md", "the `label` of a pool", CONF_GOSSIP_LABEL_MAX, BYTES },
-        { "reference/http.md", "request line and headers", HTTP_HEAD_MAX, BYTES },
-        { "reference/http.md", "body", HTTP_BODY_MAX, BYTES },
-        { "reference/http.md", "body", STORE_VALUE_BYTES_MAX, BYTES },
-        { "reference/http.md", "key", STORE_KEY_BYTES_MAX, PLAIN },
-        { "reference/http.md", "key", STORE_KEY_DEPTH_MAX, PLAIN },
-        { "reference/http.md", "parameters of one request", FORM_FIELDS_MAX, PLAIN },
-        { "reference/http.md", "connections of one member", HTTP_CONNECTIONS_MAX, PLAIN },
-        { "reference/http.md", "requests that wait for a majority", NODE_REQUESTS_MAX, PLAIN },
-        { "reference/http.md", "clients that wait for a change", STORE_WATCHERS_MAX - API_OWN_ROOM, PLAIN },
-        { "reference/http.md", "partly received requests", HTTP_INPUT_MAX, BYTES },
-        { "reference/http.md", "time from the first byte", HTTP_RECEIVE_MAX_SEC, SECONDS },
-        { "reference/http.md", "a response that is not read", HTTP_SEND_MAX_SEC, SECONDS },
-        { "reference/http.md", "a response that is not read", HTTP_STREAM_MAX, BYTES },
-        { "reference/http.md", "a response that is not read", HTTP_OUTPUT_MAX, BYTES },
-        { "integrate/gossip.md", "members of a pool", GOSSIP_MEMBERS_MAX, PLAIN },
-        { "integrate/gossip.md", "tags of a member", GOSSIP_TAGS_BYTES_MAX, BYTES },
-        { "integrate/gossip.md", "name and payload of an event", GOSSIP_USER_EVENT_MAX, PLAIN },
-        { "integrate/gossip.md", "a query, an answer", GOSSIP_QUERY_MAX, PLAIN },
-        { "integrate/gossip.md", "open queries of one node", GOSSIP_QUERIES_MAX, PLAIN },
-        { "integrate/gossip.md", "keys in a keyring", GOSSIP_KEYS_MAX, PLAIN },
-        { "integrate/gossip.md", "a datagram", GOSSIP_PACKET_MAX, PLAIN },
-        { "integrate/gossip.md", "a state exchange", GOSSIP_STREAM_MAX, BYTES },
-        { "integrate/gossip.md", "connections from others", GOSSIP_STREAMS_MAX, PLAIN },
+        { "a file", CONF_FILE_MAX, BYTES },
+        { "files", CONF_FILES_MAX, PLAIN },
+        { "the path of a file", CONF_PATH_SIZE - 1, BYTES },
+        { "a value", CONF_VALUE_MAX, PLAIN },
+        { "a name", NAME_SIZE - 1, PLAIN },
+        { "members of a cluster", MEMBERS_MAX, PLAIN },
+        { "services", SERVICES_MAX, PLAIN },
+        { "virtual IPs (`vip`) in a service", CONF_VIPS_MAX, PLAIN },
+        { "elastic IPs", CONF_ELASTIC_IPS_MAX, PLAIN },
+        { "checks in a service", CONF_CHECKS_MAX, PLAIN },
+        { "hooks in a service", CONF_HOOKS_MAX, PLAIN },
+        { "handlers", CONF_HANDLERS_MAX, PLAIN },
+        { "values in a list", CONF_TEXTS_MAX, PLAIN },
+        { "all `tags` together", CONF_TAGS_BYTES_MAX, BYTES },
+        { "the `label` of a pool", CONF_GOSSIP_LABEL_MAX, BYTES },
+        { "request line and headers", HTTP_HEAD_MAX, BYTES },
+        { "body", HTTP_BODY_MAX, BYTES },
+        { "body", STORE_VALUE_BYTES_MAX, BYTES },
+        { "key", STORE_KEY_BYTES_MAX, PLAIN },
+        { "key", STORE_KEY_DEPTH_MAX, PLAIN },
+        { "parameters of one request", FORM_FIELDS_MAX, PLAIN },
+        { "connections of one member", HTTP_CONNECTIONS_MAX, PLAIN },
+        { "requests that wait for a majority", NODE_REQUESTS_MAX, PLAIN },
+        { "clients that wait for a change", STORE_WATCHERS_MAX - API_OWN_ROOM, PLAIN },
+        { "partly received requests", HTTP_INPUT_MAX, BYTES },
+        { "time from the first byte", HTTP_RECEIVE_MAX_SEC, SECONDS },
+        { "a response that is not read", HTTP_SEND_MAX_SEC, SECONDS },
+        { "a response that is not read", HTTP_STREAM_MAX, BYTES },
+        { "a response that is not read", HTTP_OUTPUT_MAX, BYTES },
+        { "members of a pool", GOSSIP_MEMBERS_MAX, PLAIN },
+        { "tags of a member", GOSSIP_TAGS_BYTES_MAX, BYTES },
+        { "name and payload of an event", GOSSIP_USER_EVENT_MAX, PLAIN },
+        { "a query, an answer", GOSSIP_QUERY_MAX, PLAIN },
+        { "open queries of one node", GOSSIP_QUERIES_MAX, PLAIN },
+        { "keys in a keyring", GOSSIP_KEYS_MAX, PLAIN },
+        { "a datagram", GOSSIP_PACKET_MAX, PLAIN },
+        { "a state exchange", GOSSIP_STREAM_MAX, BYTES },
+        { "connections from others", GOSSIP_STREAMS_MAX, PLAIN },
 };
 
 /* As the documents write it, without the commas of large numbers. */
@@ -116,23 +117,22 @@ static void the_documents_have_the_limits_of_the_code(void **state)
 {
         (void)state;
         for (size_t i = 0; i < sizeof(limits) / sizeof(limits[0]); i++) {
-                char path[64], row[128], number[32], *line;
+                char row[128], number[32], *line;
                 _cleanup_(freep) char *text = NULL;
 
-                (void)snprintf(path, sizeof(path), "docs/%s", limits[i].file);
                 (void)snprintf(row, sizeof(row), "\n| %s", limits[i].row);
                 print_limit(limits[i].limit, limits[i].unit, number);
-                text = read_whole_file(path);
+                text = read_whole_file(PAGE);
                 line = strstr(text, row);
                 if (!line) {
-                        fail_msg("%s should have a row \"| %s …\" with %s", path, limits[i].row,
+                        fail_msg("%s should have a row \"| %s …\" with %s", PAGE, limits[i].row,
                                  number);
                         return;
                 }
                 line[1 + strcspn(line + 1, "\n")] = '\0';
                 remove_commas_in_numbers(line);
                 if (!contains(line, number))
-                        fail_msg("%s should say %s, and has:%s", path, number, line);
+                        fail_msg("%s should say %s, and has:%s", PAGE, number, line);
         }
 }
 
