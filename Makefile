@@ -89,7 +89,7 @@ NEEDS_problems    := problems system base
 NEEDS_daemon      := daemon api problems access engine checks executor peers pool http disk etcd tls ground conf netlink system gossip \
                      $(NEEDS_node)
 NEEDS_failoverctl := failoverctl problems executor etcd tls ground conf netlink system base
-NEEDS_manual      := manual daemon $(NEEDS_failoverctl)
+NEEDS_manual      := manual failoverctl $(NEEDS_daemon)
 NEEDS_sim         := sim $(NEEDS_node)
 NEEDS_hello       := $(DATABASES) agent executor ground netlink $(NEEDS_conf) # a test of both ends of the agent protocol
 
@@ -247,6 +247,7 @@ help:
 	@echo 'make check-release  all tests; goes on where it was interrupted (root)'
 	@echo "make test           chosen tests; ONLY='tests/e2e/failover -k switchover'"
 	@echo
+	@echo 'make docs        write the generated parts of docs/reference/'
 	@echo 'make lint        layers, formatting and static checkers'
 	@echo 'make sim         the simulator; SEEDS=1-2000, or SEED=7 for one story'
 	@echo 'make fuzz        the fuzzers; FUZZ=wal FUZZ_SECONDS=60'

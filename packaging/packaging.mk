@@ -21,7 +21,11 @@ $(BUILD)/manual/%: packaging/manual/%.in $(BUILD)/write-manual
 
 $(BUILD)/write-manual: $(BUILD)/$(ROOM_manual)/main.o $(call archives,$(NEEDS_manual))
 	@echo "  LD   $@"
-	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(call pkg_libs,$(LINK_failoverctl))
+	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(call pkg_libs,$(LINK_failoverctl) $(LINK_failoverd)) -lm
+
+.PHONY: docs
+docs: $(BUILD)/write-manual
+	$(Q)$(PYTHON) packaging/manual/reference.py $(BUILD)
 
 .PHONY: deb FORCE
 deb:

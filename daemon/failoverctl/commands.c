@@ -3,9 +3,6 @@
 
 #include "daemon/failoverctl/ctl.h"
 
-#define READ_DETAILS                                                                             \
-        "A majority of the members confirms the answer. --local asks one member alone, which may " \
-        "answer with an older state."
 #define VALUE_DETAILS "Without VALUE, the value is read from standard input."
 #define ROLE_DETAILS                                                                               \
         "add, grant and revoke take NAME ROLE..., remove takes NAME. A ROLE is read, operate, admin, " \
@@ -232,7 +229,7 @@ static const struct ctl_command locks[] = {
 
 static const struct ctl_command kv[] = {
         { "kv get", "KEY", "print the value of a key",
-          1, 1, CTL_OPTION_READ, false, true, ctl_get, "kv get /app/mode", READ_DETAILS },
+          1, 1, CTL_OPTION_READ, false, true, ctl_get, "kv get /app/mode", NULL },
         { "kv set", "KEY [VALUE]", "set a key",
           1, 2, CTL_OPTION_TTL | CTL_OPTION_SWAP, false, true, ctl_set,
           "kv set /app/mode live --swap-with-value test", VALUE_DETAILS },
@@ -247,7 +244,7 @@ static const struct ctl_command kv[] = {
           "With --with-value or --with-index, only if the key has not changed." },
         { "kv ls", "[KEY]", "list the keys of a directory",
           0, 1, CTL_OPTION_RECURSIVE | CTL_OPTION_SLASH | CTL_OPTION_READ, false, true, ctl_ls,
-          "kv ls -r /app", READ_DETAILS },
+          "kv ls -r /app", NULL },
         { "kv mkdir", "KEY", "create a directory that does not exist yet",
           1, 1, CTL_OPTION_TTL, false, true, ctl_mkdir, "kv mkdir /app", NULL },
         { "kv setdir", "KEY", "create a directory, replacing a key of that name",

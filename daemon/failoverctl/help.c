@@ -4,7 +4,7 @@
 
 #include "daemon/failoverctl/ctl.h"
 
-enum { WIDTH = 80, COMMAND_COLUMN = 17, TERM_COLUMN = 22, OPTION_COLUMN = 30 };
+enum { WIDTH = 80, COMMAND_COLUMN = 17, TERM_COLUMN = 23, OPTION_COLUMN = 30 };
 
 /*
  * Prints the first line of @text, wrapped, from the column @indent on. The cursor is at @column.

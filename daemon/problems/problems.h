@@ -12,7 +12,7 @@
 
 #include "election/base/status/conditions.h"
 
-/* The names are an interface, and each has a heading in docs/recover/runbook.md. */
+/* The names are an interface. */
 enum problem_code {
         PROBLEM_REMOVED,
         PROBLEM_FORMER_MEMBER,
@@ -99,6 +99,15 @@ enum problem_severity {
         PROBLEM_CRITICAL,
         PROBLEM_SEVERITIES,
 };
+
+/* "make docs" writes docs/reference/problems.md from these. */
+struct problem_kind {
+        const char *name;
+        enum problem_severity severity, severity_on_master;
+        const char *advice, *meaning;
+};
+
+extern const struct problem_kind problem_kinds[PROBLEM_CODES];
 
 /*
  * Returns a new array of { code, severity, service, node, text, advice }. Service and node can be

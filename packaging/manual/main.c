@@ -20,6 +20,7 @@ static const struct {
         { "ctl-options", manual_ctl_options },
         { "ctl-commands", manual_ctl_commands },
         { "conf-options", manual_conf_options },
+        { "tables", manual_tables },
         { "complete-daemon-options", completion_daemon_options },
         { "complete-daemon-values", completion_daemon_values },
         { "complete-ctl-options", completion_ctl_options },

@@ -18,6 +18,7 @@ void manual_daemon_options(FILE *file);
 void manual_ctl_options(FILE *file);
 void manual_ctl_commands(FILE *file);
 void manual_conf_options(FILE *file);
+void manual_tables(FILE *file);
 void completion_daemon_options(FILE *file);
 void completion_daemon_values(FILE *file);
 void completion_ctl_options(FILE *file);

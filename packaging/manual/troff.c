@@ -26,7 +26,7 @@ static const char *put_link(FILE *file, const char *s)
         if (!end)
                 return NULL;
         fputs(DOCUMENTS, file);
-        for (const char *c = middle + 2; c < end; c++)
+        for (const char *c = middle + 2 + strspn(middle + 2, "./"); c < end; c++)
                 put(file, *c, false);
         return end + 1;
 }

@@ -25,7 +25,7 @@ def case(code):
 
 
 def test_a_critical_problem_raises_one_critical_alert(tmp_path):
-    codes = re.findall(r"^### `([a-z_]+)`$", (ROOT / "docs/recover/runbook.md").read_text(), re.MULTILINE)
+    codes = re.findall(r"^## `([a-z_]+)`$", (ROOT / "docs/reference/problems.md").read_text(), re.MULTILINE)
     assert "commit_fails" in codes
     path = tmp_path / "cases.yml"
     path.write_text(json.dumps({"rule_files": [str(ROOT / "packaging/monitoring/prometheus-alerts.yml")],

@@ -1,4 +1,4 @@
-/* The metrics of failoverd. docs/reference/metrics.md is tested against this table. */
+/* The metrics of failoverd. "make docs" writes docs/reference/metrics.md from this table. */
 #include <string.h>
 
 #include "daemon/api/monitoring/metrics.h"

@@ -1,7 +1,6 @@
 /*
  * Locks and elections: wait for the turn, run a command during it, and end the command before the
- * turn can be anybody else's. The argument stands in docs/reference/commands.md; the rules L1 to L12 are those
- * of docs/design/leases.md.
+ * turn can be anybody else's. The argument stands in docs/design/leases.md, as do the rules L1 to L12.
  */
 #include <errno.h>
 #include <inttypes.h>

@@ -49,6 +49,15 @@ def test_an_unknown_service_is_answered_with_the_list(d):
 
 
 @pytest.mark.quick
+def test_one_of_several_services_must_be_named(d, tmp_path):
+    path = tmp_path / "two.conf"
+    path.write_text('node "a" { }\ncluster "c" { member "a" { address = "127.0.0.1" } }\n' + "".join(
+        'service "s%d" { vip { address = "10.9.0.%d/24" } }\n' % (i, i) for i in (1, 2)))
+    status, _, err = d.ctl("-c", str(path), "grants")
+    check(status == 2 and "name one" in err and "the services are s1, s2" in err, err)
+
+
+@pytest.mark.quick
 def test_groups_and_words_are_other_spellings(d):
     equal(d.ctl("kv", "set", "/spelling", "new")[0], 0)
     for new, old in (("kv get /spelling", "get /spelling"), ("auth token list", "token list"), ("help", "--help"),

@@ -1,7 +1,4 @@
-/*
- * docs/reference/configuration.md and the samples say what the table of options says. Run from the
- * root of the sources; with --print this writes the tables that the document must contain.
- */
+/* The samples say what the table of options says. Run from the root of the sources. */
 #include <glob.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -15,82 +12,11 @@
 
 #include "conf/conf.h"
 #include "conf/options.h"
-#include "conf/reference.h"
 #include "election/base/cleanup.h"
 #include "tests/lib/tempdir.h"
 
-#define REFERENCE "docs/reference/configuration.md"
 #define SAMPLE "conf/failoverd.conf"
 #define MORE_SAMPLES "docs/examples/*.conf" /* a service has one database: others have a sample of their own */
-
-enum { LINE_SIZE = 1024 };
-
-/* The row of the reference for one option. */
-static const char *row_of(const struct conf_option *o, char ret[static LINE_SIZE * 4])
-{
-        char value[REFERENCE_SIZE], standard[REFERENCE_SIZE];
-
-        reference_value(o, value);
-        reference_default(o, standard);
-        (void)snprintf(ret, LINE_SIZE * 4, "| `%s` | %s | %s | %s | %s |\n", o->key, value,
-                       standard, conf_effects[o->effect], o->meaning);
-        return ret;
-}
-
-/* The heading, the meaning and the rows of one block. */
-static char *chapter_of(const struct conf_section *section)
-{
-        char row[LINE_SIZE * 4];
-        char *text = NULL;
-        size_t n = 0;
-        FILE *file = open_memstream(&text, &n);
-
-        assert_non_null(file);
-        fprintf(file, "### %s%s\n\n", section->name, section->is_titled ? " \"NAME\"" : "");
-        if (section->parent)
-                fprintf(file, "Inside a %s block. ", section->parent);
-        fprintf(file,
-                "%s\n\n| option | value | default | change | meaning |\n|---|---|---|---|---|\n",
-                section->meaning);
-        for (const struct conf_option *o = NULL; (o = conf_option_next(section, o));)
-                fputs(row_of(o, row), file);
-        assert_int_equal(fclose(file), 0);
-        return text;
-}
-
-static void the_reference_has_each_block_and_option_as_in_the_table(void **state)
-{
-        _cleanup_(freep)
-        char *text = read_whole_file(REFERENCE);
-
-        (void)state;
-        for (size_t i = 0; i < conf_n_sections; i++) {
-                _cleanup_(freep)
-                char *chapter = chapter_of(&conf_sections[i]);
-
-                if (!strstr(text, chapter))
-                        fail_msg("%s should contain:\n%s", REFERENCE, chapter);
-        }
-}
-
-static size_t count(const char *text, const char *word)
-{
-        size_t n = 0;
-
-        for (text = strstr(text, word); text; text = strstr(text + 1, word))
-                n++;
-        return n;
-}
-
-static void the_reference_has_no_other_options(void **state)
-{
-        _cleanup_(freep)
-        char *text = read_whole_file(REFERENCE);
-
-        (void)state;
-        assert_int_equal(count(text, "\n| `"), conf_n_options);
-        assert_int_equal(count(text, "\n### "), conf_n_sections);
-}
 
 /* An option of the sample: its key, and whether it is commented out. */
 struct line {
@@ -271,29 +197,14 @@ static void each_option_has_one_row_with_a_meaning(void **state)
         }
 }
 
-static int print_reference(void)
-{
-        for (size_t i = 0; i < conf_n_sections; i++) {
-                _cleanup_(freep)
-                char *chapter = chapter_of(&conf_sections[i]);
-
-                printf("%s%s", i > 0 ? "\n" : "", chapter);
-        }
-        return 0;
-}
-
-int main(int argc, char **argv)
+int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(the_reference_has_each_block_and_option_as_in_the_table),
-                cmocka_unit_test(the_reference_has_no_other_options),
                 cmocka_unit_test(the_samples_show_each_option_in_its_block),
                 cmocka_unit_test(what_the_sample_leaves_out_is_the_default),
                 cmocka_unit_test(the_table_accepts_its_own_defaults),
                 cmocka_unit_test(each_option_has_one_row_with_a_meaning),
         };
 
-        if (argc == 2 && strcmp(argv[1], "--print") == 0)
-                return print_reference();
         return cmocka_run_group_tests(tests, NULL, NULL);
 }

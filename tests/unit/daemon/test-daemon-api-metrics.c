@@ -23,20 +23,6 @@ static char *read_all(const char *path)
         return text;
 }
 
-static void the_manual_has_every_metric(void **state)
-{
-        char *page = read_all("docs/reference/metrics.md");
-
-        (void)state;
-        for (const struct metric *m = metrics_own; m->name; m++)
-                if (!strstr(page, m->name) || !strstr(page, m->help))
-                        fail_msg("docs/reference/metrics.md lacks %s: %s", m->name, m->help);
-        for (const struct metric *m = metrics_patroni; m->name; m++)
-                if (!strstr(page, m->name))
-                        fail_msg("docs/reference/metrics.md lacks %s", m->name);
-        free(page);
-}
-
 static void alerts_name_only_metrics_that_exist(void **state)
 {
         char *rules = read_all("packaging/monitoring/prometheus-alerts.yml");
@@ -104,7 +90,6 @@ static void an_idle_master_and_a_lost_history_are_no_lag(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(the_manual_has_every_metric),
                 cmocka_unit_test(alerts_name_only_metrics_that_exist),
                 cmocka_unit_test(labels_are_escaped_and_the_unknown_is_left_out),
                 cmocka_unit_test(lag_is_never_overstated_nor_far_off),

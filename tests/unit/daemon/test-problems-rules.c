@@ -506,19 +506,6 @@ static char *read_all(const char *path)
         return text;
 }
 
-static void each_code_has_a_heading_in_the_runbook(void **state)
-{
-        char *page = read_all("docs/recover/runbook.md"), heading[TEXT_SIZE];
-
-        (void)state;
-        for (enum problem_code code = 0; code < PROBLEM_CODES; code++) {
-                (void)snprintf(heading, sizeof(heading), "\n### `%s`\n", problem_code_name(code));
-                if (!strstr(page, heading))
-                        fail_msg("docs/recover/runbook.md lacks %s", problem_code_name(code));
-        }
-        free(page);
-}
-
 static bool is_code(const char *word, size_t n)
 {
         for (enum problem_code code = 0; code < PROBLEM_CODES; code++)
@@ -687,7 +674,6 @@ int main(void)
                 cmocka_unit_test(a_replaced_master_that_is_silent_may_still_write),
                 cmocka_unit_test(a_kept_master_that_is_off_must_be_brought_back),
                 cmocka_unit_test(an_empty_status_is_not_well),
-                cmocka_unit_test(each_code_has_a_heading_in_the_runbook),
                 cmocka_unit_test(alerts_name_only_codes_that_exist),
                 cmocka_unit_test(alerts_about_the_present_select_from_the_list),
                 cmocka_unit_test(can_failover_follows_the_list),
