@@ -37,6 +37,21 @@ def node_command(node, program, *args):
     return node.inside(BIN + "/" + program, *args)
 
 
+def test_preflight_leaves_a_restart_to_patroni(w):
+    def advice():
+        return next(line for line in ask(one, "preflight") if "standbys need:" in line["text"])
+
+    one = w.nodes[0]
+    subprocess.run(node_command(one, "initdb", "--no-sync", "-D", one.data), check=True, stdout=subprocess.DEVNULL)
+    with open(one.data + "/postgresql.conf", "a", encoding="ascii") as file:
+        file.write("port = %d\nunix_socket_directories = '%s'\nmax_wal_senders = 0\n" % (one.port, w.dir))
+    assert "--restart" in advice()["run"]
+    with open(one.data + "/patroni.dynamic.json", "w", encoding="ascii") as file:
+        file.write("{}")
+    found = advice()
+    assert "patronictl" in found["text"] and not found["run"], found
+
+
 def test_preflight_finds_what_a_pair_lacks(w):
     """And changes nothing, on the primary as well as on the standby."""
     assert not missing(w.nodes[0]), missing(w.nodes[0])

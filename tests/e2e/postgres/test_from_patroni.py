@@ -48,7 +48,7 @@ def test_failoverd_takes_over_without_a_restart(sandbox, build):
         writer = lab.write_to(primary, 1)
 
         for node in lab.databases():
-            assert "--restart" not in type_in(node, "failoverctl preflight " + SERVICE)
+            assert "settings that standbys need" not in type_in(node, "failoverctl preflight " + SERVICE)
         type_in(primary, end_sync)
         wait_for("no synchronous standby", lambda: roles() == ["Leader", "Replica"], poll=1)
         type_in(primary, pause)

@@ -70,6 +70,14 @@ static void look_at_settings(struct work *w, PGconn *conn)
                             "the settings allow streaming replication and pg_rewind");
                 return;
         }
+        /* Patroni would take our restart for a crash. Its file stays after it has gone. */
+        if (!work_has_file(w, WORK_REPLICATION_CONF) && work_has_file(w, "patroni.dynamic.json")) {
+                advice_find(VERDICT_WARNING, NULL,
+                            "settings that standbys need: %s; while Patroni manages this server, "
+                            "change them and restart it with patronictl",
+                            missing);
+                return;
+        }
         if (work_has_file(w, WORK_REPLICATION_CONF))
                 snprintf(command, sizeof(command), "failoverctl restart %s", service);
         else
