@@ -7,7 +7,7 @@ import signal
 import subprocess
 from pathlib import Path
 
-from agents import missing
+from agents import ask, missing
 from expect import wait_for
 from harness.selection import databases
 from mysql.servers import POLL, has_told, on_both, on_mariadb, on_mysql
@@ -115,6 +115,18 @@ def test_encrypted_tables_are_cloned_between_servers_with_their_own_keyrings(w):
     w.caught_up(one, two)
     assert has_told(a2, "new copy") and numbers_in(two) == [1, 100]
     assert "ENCRYPTION='Y'" in two.sql("SHOW CREATE TABLE test.t")
+
+
+@on_mysql
+def test_preflight_warns_of_an_encrypted_log_with_own_commands(w):
+    def warns(node, **config):
+        return "binlog_encryption is on" in str(ask(node, "preflight", config=node.hello(**config)["config"]))
+
+    give_keyrings(w)
+    one, _, two, _ = w.pair()
+    one.sql("SET GLOBAL binlog_encryption = ON")
+    assert warns(one, start_command=["/bin/true"]) and warns(one, stop_command=["/bin/true"])
+    assert not warns(one) and not warns(two, stop_command=["/bin/true"])
 
 
 @on_mariadb_long

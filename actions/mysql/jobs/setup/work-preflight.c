@@ -162,6 +162,23 @@ static void look_at_log_age(struct work *w, MYSQL *m)
                         seconds);
 }
 
+/* With these commands, the last position of the old master is read from its binary log. */
+static void look_at_log_encryption(struct work *w, MYSQL *m)
+{
+        char name[NAME_SIZE];
+
+        if (w->settings->start_command.n == 0 && w->settings->stop_command.n == 0)
+                return;
+        if (sql_get(w, m,
+                    "SHOW GLOBAL VARIABLES WHERE variable_name = 'binlog_encryption' AND value = 'ON'",
+                    name, sizeof(name)) < 0)
+                advice_find_failure(w, VERDICT_WARNING, NULL);
+        else if (name[0] != '\0')
+                advice_find(VERDICT_WARNING, NULL,
+                            "binlog_encryption is on, so switchovers fail with start_command or "
+                            "stop_command: remove these two options");
+}
+
 static void look_at_channel(struct work *w, MYSQL *m)
 {
         struct replica here;
@@ -207,6 +224,7 @@ static void look_at_running(struct work *w, MYSQL *m, bool runs_events)
                 advice_find_failure(w, w->found->needs_restart ? VERDICT_WARNING : VERDICT_MISSING,
                                     NULL);
         look_at_log_age(w, m);
+        look_at_log_encryption(w, m);
         look_at_channel(w, m);
         look_at_hazard(w, m, hazards_describe_accounts);
         look_at_hazard(w, m, hazards_describe_memory);
