@@ -4,10 +4,12 @@
  */
 #include <assert.h>
 #include <errno.h>
+#include <glob.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/wait.h>
+#include <systemd/sd-daemon.h>
 #include <unistd.h>
 
 #include "daemon/executor/agent/agent-hello.h"
@@ -380,6 +382,25 @@ static void check_watchdog(const struct question *q)
                 find(q, ctl_check_watchdog(q->c->conf, text, sizeof(text)), text);
 }
 
+static bool matches_a_file(const char *pattern)
+{
+        glob_t found = { 0 };
+        int r = glob(pattern, GLOB_BRACE, NULL, &found);
+
+        globfree(&found);
+        return r == 0;
+}
+
+#define UNIT_DIRS "/{etc,lib,usr/lib,usr/local/lib}/systemd/system/"
+
+static void check_unit(const struct question *q)
+{
+        if (sd_booted() > 0 && matches_a_file(UNIT_DIRS "failoverd.service") &&
+            !matches_a_file(UNIT_DIRS "*.{wants,requires}/failoverd.service"))
+                find(q, "warn",
+                     "failoverd does not start at boot; run: systemctl enable failoverd");
+}
+
 enum ctl_exit ctl_preflight(struct ctl *c)
 {
         enum ctl_exit exit_status;
@@ -414,6 +435,7 @@ enum ctl_exit ctl_preflight(struct ctl *c)
                 check_watchdog(&q);
         for (size_t i = 0; is_here(&q) && i < c->conf->n_fences; i++)
                 check_fence(&q, c->conf->fences[i]);
+        check_unit(&q);
         if (conf_uses_etcd(c->conf))
                 ctl_check_etcd(c->conf, q.lines);
         if (exit_status == CTL_YES)
