@@ -6,6 +6,7 @@
 
 #include "daemon/base/journal.h"
 #include "daemon/executor/internal.h"
+#include "system/json.h"
 
 #define SETTLE (300 * USEC_PER_MSEC) /* an editor saves a file in several steps */
 #define DROPIN_DIR "conf.d"
@@ -49,8 +50,19 @@ void conf_watch_tell(struct executor *x)
                                           kept ? json_incref(kept) : report_on(x, x->conf, NULL)));
 }
 
+static bool is_in_force(const struct executor *x, const struct conf *files)
+{
+        struct conf_changes changes = { 0 };
+        bool is_same = files && conf_compare(x->conf, files, &changes) == 0 && changes.n == 0;
+
+        conf_changes_done(&changes);
+        return is_same;
+}
+
 void conf_watch_take(struct executor *x, const struct reading *r)
 {
+        /* A refusal is reported until the next reload, or until the change is undone. */
+        bool is_refused = bool_at(x->conf_watch.report, "refused") && !is_in_force(x, r->conf);
         json_t *error = NULL;
 
         if (r->conf && conf_is_renamed(x->conf, r->conf))
@@ -59,6 +71,8 @@ void conf_watch_take(struct executor *x, const struct reading *r)
                 error = place_of(&r->complaint);
         json_decref(x->conf_watch.report);
         x->conf_watch.report = report_on(x, error || !r->conf ? x->conf : r->conf, error);
+        (void)json_object_set_new(x->conf_watch.report, "refused", /* or it is only logged */
+                                  json_boolean(is_refused));
         conf_watch_tell(x);
 }
 

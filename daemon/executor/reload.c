@@ -15,6 +15,7 @@
 #include "daemon/executor/internal.h"
 #include "daemon/executor/scripts/handler.h"
 #include "daemon/executor/scripts/hooks.h"
+#include "system/json.h"
 
 enum { WHY_SIZE = CONF_PATH_SIZE + CONF_TEXT_SIZE + 16 };
 
@@ -129,6 +130,18 @@ static void refuse(struct executor *x, const char *why)
         conf_changes_done(&x->reload.changes);
 }
 
+/* An error in the files is reported as such, and only until it is corrected. */
+static void report_refusal(struct executor *x, bool is_refused)
+{
+        json_t *report = x->conf_watch.report;
+
+        if (has_text(report, "error") || bool_at(report, "refused") == is_refused)
+                return;
+        (void)json_object_set_new(report, "refused", /* or it is only logged */
+                                  json_boolean(is_refused));
+        conf_watch_tell(x);
+}
+
 static void on_read(void *userdata)
 {
         struct executor *x = userdata;
@@ -138,8 +151,10 @@ static void on_read(void *userdata)
         conf_watch_take(x, reading);
         if (x->is_stopping || judge(x, reading, why, sizeof(why)) < 0 ||
             change_addresses(x, reading->conf, why, sizeof(why)) < 0) {
+                report_refusal(x, !x->is_stopping);
                 refuse(x, why);
         } else {
+                report_refusal(x, false);
                 tell_warnings(x, reading->conf);
                 take(x, reading);
         }

@@ -140,6 +140,12 @@ static void judge_files(const struct subject *s, const json_t *files)
 
         if (has_text(files, "error"))
                 problems_add_invalid_config(s->list, s->node, text_at(files, "error"));
+        else if (bool_at(files, "refused"))
+                problem_advise(
+                        problem_add(s, PROBLEM_CONFIG_INVALID,
+                                    "%s has refused a reload, and still uses its old configuration",
+                                    s->node),
+                        "run \"failoverctl reload\" there to see why");
         json_array_foreach(json_object_get(files, "differences"), i, difference)
                 problem_advise(problem_add(s, PROBLEM_MEMBERS_DIFFER, "%s (on %s)",
                                            text_at(difference, "text"), s->node),

@@ -168,6 +168,32 @@ def test_address_that_cannot_be_set_changes_nothing(lab):
         write(lab.db1, before)
 
 
+def test_refused_reload_is_a_problem_until_it_is_undone_or_corrected(lab):
+    def expect(what, code, shown):
+        wait_for(what, lambda: (code in node.ctl("status", check=False)) == shown, poll=0.1)
+
+    def refuse():
+        change(node, "  vip {", '  vip { address = "%s"  interface = "eth9" }\n  vip {' % VIP_NEW)
+        equal(ask_reload(node)[0], 1)
+        expect("the problem", "[config_invalid]", True)
+
+    node, before = lab.db1, read(lab.db1)
+    try:
+        refuse()
+        change(node, 'member "db1" {', 'member "db1" { api_port = 4002 ')
+        expect("another reading of the files", "[members_differ]", True)
+        expect("the problem to stay", "[config_invalid]", True)
+        write(node, before)
+        expect("its end without a reload", "[config_invalid]", False)
+        refuse()
+        change(node, "eth9", "eth0")
+        reload(node)
+        expect("its end after a reload", "[config_invalid]", False)
+    finally:
+        write(node, before)
+        reload(node)
+
+
 def test_handler_is_run_as_configured_last(lab):
     before, path = read(lab.db1), os.path.join(lab.db1.dir, "heard")
     with open(path, "w", encoding="ascii"):

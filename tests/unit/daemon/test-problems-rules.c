@@ -108,6 +108,7 @@ static const struct example {
         { "config_invalid@a",        .status = "'files': {'error': 'x'}" },
         { "members_differ@a",        .status = "'files': {'error': null, 'differences': [{'text': 'x', 'command': 'y'}]}" },
         { "address_conflict@w",      .witness = "'address_conflict': 'x'" },
+        { "config_invalid@a",        .status = "'files': {'refused': true}" },
         { "config_invalid@w",        .witness = "'config_invalid': true" },
         { "members_differ@w",        .witness = "'members_differ': true" },
         { "certificate@a",           .status = "'tls': {'problems': ['x']}" },
