@@ -56,7 +56,7 @@ all   debootstrap dbus-daemon e2fsprogs systemd systemd-container
 all   etcd-server fence-agents haproxy keepalived patroni pgbackrest pgbouncer redis-server
 all   libfaketime monitoring-plugins-basic nagios4-core prometheus
 all   chromium chromium-driver python3-selenium tmux
-all   ca-certificates python3-etcd python3-idna python3-jeepney python3-venv
+all   ca-certificates python3-etcd python3-idna python3-jeepney python3-jsonschema python3-venv
 '
 
 # The rows of a table that belong to the chosen tiers, without their first column.

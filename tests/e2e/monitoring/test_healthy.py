@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from expect import check, equal, run
+from expect import check, equal, run, wait_for
 from lab import SERVICE
-from monitoring.watched import MODES, can_failover, configured
+from monitoring.watched import MODES, ROOT, can_failover, configured
 
 pytestmark = pytest.mark.needs("curl", "prometheus", "nagios4-core")
 
@@ -56,6 +56,35 @@ def test_metrics_are_well_formed_and_true(lab):
                          % (version, started, lsn))
     with configured(lab, """check "web" { plugin = "echo 'OK|time=0.25s;1;2'" }"""):
         lab.prometheus.shows('failoverd_check_value{check="web", label="time", unit="s"} == 0.25')
+
+
+def test_answers_match_the_openapi_file(lab):
+    """Also fails for a field that the file does not describe."""
+    jsonschema = pytest.importorskip("jsonschema", reason="needs the package python3-jsonschema")
+    api = json.loads((ROOT / "docs/reference/openapi.json").read_text(),
+                     object_hook=lambda o: {"additionalProperties": False, **o} if "properties" in o else o)
+
+    def answers(node, path, responses):
+        body, status = run(*node.inside("curl", "-s", "--noproxy", "*", "-w", "\n%{http_code}",
+                                        "http://127.0.0.1:4001" + path)).rsplit("\n", 1)
+        schema = content(responses.get(status, responses["default"]))["application/json"]["schema"]
+        validator = jsonschema.Draft202012Validator({**schema, "components": api["components"]})
+        equal([(e.json_path, e.message) for e in validator.iter_errors(json.loads(body))], [], path)
+        return status in responses
+
+    def content(response):
+        name = response.get("$ref", "").split("/")[-1]
+        return api["components"]["responses"].get(name, response).get("content", {})
+
+    asked = []
+    for template, item in api["paths"].items():
+        path = template.replace("{service}", SERVICE).replace("{check}", "replica").replace("{key}", "_failoverd")
+        responses = item.get("get", {}).get("responses", {})
+        if "{" in path or "202" in responses or "application/json" not in content(responses.get("200", {})):
+            continue
+        wait_for(path, lambda: any([answers(node, path, responses) for node in lab.nodes.values()]))
+        asked.append(path)
+    check(len(asked) > 30, "too few routes: %s" % asked)
 
 
 def test_with_access_control_the_plugin_needs_a_token(lab):
