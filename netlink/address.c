@@ -6,12 +6,14 @@
 #include <linux/rtnetlink.h>
 #include <string.h>
 
+#include "election/base/compat.h"
+
 static const struct attribute_rule address_rules[] = {
         { .type = IFA_ADDRESS, .size_min = sizeof(struct in_addr) },
         { .type = IFA_LOCAL, .size_min = sizeof(struct in_addr) },
         { .type = IFA_FLAGS, .size_min = sizeof(uint32_t) },
         { .type = IFA_CACHEINFO, .size_min = sizeof(struct ifa_cacheinfo) },
-        { .type = IFA_PROTO, .size_min = sizeof(uint8_t) },
+        { .type = COMPAT_IFA_PROTO, .size_min = sizeof(uint8_t) },
 };
 
 #define N(array) (sizeof(array) / sizeof((array)[0]))
@@ -64,7 +66,7 @@ int netlink_address_parse(const struct nlmsghdr *header, struct host_address *re
         have.prefix_len = info->ifa_prefixlen;
         have.ifindex = info->ifa_index;
         have.flags = a.of[IFA_FLAGS] ? mnl_attr_get_u32(a.of[IFA_FLAGS]) : info->ifa_flags;
-        have.tag = a.of[IFA_PROTO] ? mnl_attr_get_u8(a.of[IFA_PROTO]) : 0;
+        have.tag = a.of[COMPAT_IFA_PROTO] ? mnl_attr_get_u8(a.of[COMPAT_IFA_PROTO]) : 0;
         have.tentative = have.flags & IFA_F_TENTATIVE;
         have.duplicate = have.flags & IFA_F_DADFAILED;
         if (a.of[IFA_CACHEINFO]) {

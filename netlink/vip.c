@@ -4,6 +4,7 @@
 #include <linux/rtnetlink.h>
 #include <string.h>
 
+#include "election/base/compat.h"
 #include "election/base/try.h"
 #include "netlink/internal.h"
 
@@ -166,7 +167,7 @@ static int add_or_renew(struct netlink *nl, const struct vip *vip, unsigned ifin
                 put_ipv4(&m, vip);
         netlink_message_put_u32(&m, IFA_FLAGS, flags);
         put_lifetime(&m, vip, valid_sec);
-        netlink_message_put_u8(&m, IFA_PROTO, VIP_TAG);
+        netlink_message_put_u8(&m, COMPAT_IFA_PROTO, VIP_TAG);
         return netlink_request(nl, &m, NULL, NULL);
 }
 

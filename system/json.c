@@ -4,6 +4,26 @@
 #include <stdlib.h>
 #include <string.h>
 
+enum { SHORT_KEY_SIZE = 128 };
+
+json_t *value_of_key(const json_t *object, const char *key, size_t n)
+{
+        char copy[SHORT_KEY_SIZE];
+        const char *name;
+        json_t *value;
+
+        if (n < sizeof(copy)) {
+                memcpy(copy, key, n);
+                copy[n] = '\0';
+                return json_object_get(object, copy);
+        }
+        json_object_foreach((json_t *)(uintptr_t)object, name, value) {
+                if (strlen(name) == n && memcmp(name, key, n) == 0)
+                        return value;
+        }
+        return NULL;
+}
+
 json_t *value_at(const json_t *tree, const char *path)
 {
         json_t *found = *path ? json_object_get(tree, path) : NULL;
@@ -17,7 +37,7 @@ json_t *value_at(const json_t *tree, const char *path)
                 if (json_is_array(found) && strspn(path, "0123456789") == n)
                         found = json_array_get(found, strtoul(path, NULL, 10));
                 else
-                        found = json_object_getn(found, path, n);
+                        found = value_of_key(found, path, n);
                 path += n + (path[n] == '.');
         }
         return found;

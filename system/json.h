@@ -15,6 +15,9 @@ const char *text_at(const json_t *tree, const char *path);
 int64_t integer_at(const json_t *tree, const char *path);
 bool bool_at(const json_t *tree, const char *path);
 
+/* By the first @n bytes of @key, which is no path. jansson can do this only from 2.14 on. */
+json_t *value_of_key(const json_t *object, const char *key, size_t n);
+
 bool has_value(const json_t *tree, const char *path); /* other than null */
 bool has_text(const json_t *tree, const char *path); /* other than "" */
 bool is_false_at(const json_t *tree, const char *path); /* and not just missing or null */

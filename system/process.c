@@ -8,11 +8,11 @@
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/pidfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "election/base/buffer.h"
+#include "election/base/compat.h"
 #include "election/base/memory.h"
 #include "system/fork.h"
 #include "system/loop.h"

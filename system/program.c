@@ -7,10 +7,10 @@
 #include <poll.h>
 #include <signal.h>
 #include <sys/mman.h>
-#include <sys/pidfd.h>
 #include <sys/wait.h>
 
 #include "election/base/cleanup.h"
+#include "election/base/compat.h"
 #include "election/base/try.h"
 #include "system/io.h"
 

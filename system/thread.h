@@ -16,3 +16,14 @@ static inline int thread_start(void *(*run)(void *), void *userdata, pthread_t *
         (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
         return -r;
 }
+
+/* Runs a function in a thread that nobody waits for, or here if there can be no thread. */
+static inline void thread_run_detached(void *(*run)(void *), void *userdata)
+{
+        pthread_t thread;
+
+        if (thread_start(run, userdata, &thread) < 0)
+                run(userdata);
+        else
+                (void)pthread_detach(thread); /* cannot fail for a new one */
+}

@@ -8,10 +8,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/pidfd.h>
 #include <unistd.h>
 
 #include "actions/agent/agent.h"
+#include "election/base/compat.h"
 #include "system/proc.h"
 
 #define REAP_INTERVAL (5 * USEC_PER_MSEC)

@@ -6,9 +6,11 @@
 #include "actions/cloud/provider.h"
 #include "election/base/buffer.h"
 #include "election/base/cleanup.h"
+#include "election/base/compat.h"
 #include "election/base/memory.h"
 #include "election/base/version.h"
 #include "system/clock.h"
+#include "system/thread.h"
 
 #define TURN_MAX (100 * USEC_PER_MSEC) /* timers of the event loop are served that often */
 
@@ -21,38 +23,85 @@ struct transfer {
         struct cloud *cloud;
         struct call *call;
         bool writes;
+        bool is_resolving;
         int veto; /* why it was not sent */
         CURL *easy;
         struct curl_slist *headers;
+        struct buffer received_headers;
         struct buffer received;
         char error[CURL_ERROR_SIZE];
 };
 
+#define SET(option, value) (curl_easy_setopt(t->easy, CURLOPT_##option, value) == CURLE_OK)
+
+static void *end_lookup(void *easy)
+{
+        char *multi = NULL;
+
+        (void)curl_easy_getinfo(easy, CURLINFO_PRIVATE, &multi); /* none of these can fail */
+        (void)curl_multi_remove_handle(multi, easy);
+        curl_easy_cleanup(easy);
+        (void)curl_multi_cleanup(multi);
+        return NULL;
+}
+
+/* Whoever ends a transfer waits for its name lookup, so a thread gets both handles. */
+static void abandon_lookup(struct transfer *t)
+{
+        (void)(SET(PRIVATE, t->cloud->curl) && SET(ERRORBUFFER, NULL) && SET(HTTPHEADER, NULL) &&
+               SET(NOPROGRESS, 1L)); /* these only store a value */
+        thread_run_detached(end_lookup, TAKE_PTR(t->easy));
+        t->cloud->curl = curl_multi_init();
+        if (!t->cloud->curl)
+                memory_end(0);
+}
+
 static void transfer_done(struct transfer *t)
 {
+        if (t->is_resolving)
+                abandon_lookup(t);
         (void)curl_multi_remove_handle(t->cloud->curl, t->easy); /* fails if it was not added */
         curl_easy_cleanup(t->easy);
         curl_slist_free_all(t->headers);
+        buffer_done(&t->received_headers);
         buffer_done(&t->received);
 }
 
 static size_t on_bytes(char *bytes, size_t size, size_t n, void *userdata)
 {
+        struct buffer *received = userdata;
+
+        if (received->n + size * n > ANSWER_MAX)
+                return 0;
+        buffer_put(received, bytes, size * n);
+        return n;
+}
+
+/* Only the last answer counts: that of a proxy, or one with a status of 1xx, may come first. */
+static size_t on_header(char *line, size_t size, size_t n, void *userdata)
+{
+        if (n > strlen("HTTP/") && strncmp(line, "HTTP/", strlen("HTTP/")) == 0)
+                buffer_clear(userdata);
+        return on_bytes(line, size, n, userdata);
+}
+
+static int on_lookup(void *resolver, void *reserved, void *userdata)
+{
         struct transfer *t = userdata;
 
-        if (t->received.n + size * n > ANSWER_MAX)
-                return 0;
-        buffer_put(&t->received, bytes, size * n);
-        return n;
+        (void)resolver, (void)reserved;
+        t->is_resolving = true;
+        return 0;
 }
 
 /* After an ordinary close the kernel goes on sending for minutes, and delivers the request when a partition heals. */
 static int on_socket(void *userdata, curl_socket_t fd, curlsocktype purpose)
 {
-        const struct transfer *t = userdata;
+        struct transfer *t = userdata;
         const struct linger discard = { .l_onoff = 1 };
 
         (void)purpose;
+        t->is_resolving = false;
         if (!t->call->is_metadata &&
             setsockopt(fd, SOL_SOCKET, SO_LINGER, &discard, sizeof(discard)) < 0)
                 return CURL_SOCKOPT_ERROR;
@@ -66,7 +115,27 @@ static int on_connected(void *userdata, char *peer, char *own, int peer_port, in
 
         (void)peer, (void)own, (void)peer_port, (void)own_port;
         t->veto = cloud_check(t->cloud, t->writes);
-        return t->veto < 0 ? CURL_PREREQFUNC_ABORT : CURL_PREREQFUNC_OK;
+        return t->veto < 0; /* 1 aborts */
+}
+
+static bool has_reached(const struct transfer *t, CURLINFO stage)
+{
+        curl_off_t usec = 0;
+
+        return curl_easy_getinfo(t->easy, stage, &usec) == CURLE_OK && usec > 0;
+}
+
+/* Before 7.80, libcurl has no call for that moment. But it calls this between any two of its steps. */
+static int on_progress(void *userdata, curl_off_t to_get, curl_off_t got, curl_off_t to_send,
+                       curl_off_t sent)
+{
+        struct transfer *t = userdata;
+
+        (void)to_get, (void)got, (void)to_send, (void)sent;
+        if (t->veto == 0 && has_reached(t, CURLINFO_CONNECT_TIME_T) &&
+            !has_reached(t, CURLINFO_PRETRANSFER_TIME_T))
+                t->veto = cloud_check(t->cloud, t->writes);
+        return t->veto < 0;
 }
 
 static void add_header(struct transfer *t, const char *header)
@@ -77,8 +146,6 @@ static void add_header(struct transfer *t, const char *header)
         if (!t->headers)
                 memory_end(0);
 }
-
-#define SET(option, value) (curl_easy_setopt(t->easy, CURLOPT_##option, value) == CURLE_OK)
 
 static bool set_request(struct transfer *t)
 {
@@ -102,45 +169,59 @@ static bool set_connection(struct transfer *t)
 
         /* Left to itself, libcurl takes http for a URL without a scheme. Only metadata services need that. */
         return SET(DEFAULT_PROTOCOL, t->call->is_metadata ? "http" : "https") &&
-               SET(PROTOCOLS_STR, "http,https") && SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) &&
+               SET(COMPAT_PROTOCOLS, (long)(CURLPROTO_HTTP | CURLPROTO_HTTPS)) &&
+               SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) &&
                SET(PROXY, t->call->is_metadata ? "" : credential(t->cloud, "HTTPS_PROXY")) &&
                SET(NOPROXY, credential(t->cloud, "NO_PROXY")) && SET(FORBID_REUSE, 1L) &&
-               SET(TIMEOUT_MS, (long)(s->timeout / USEC_PER_MSEC)) && SET(NOSIGNAL, 1L) &&
-               SET(QUICK_EXIT, 1L) && /* or giving up waits for the resolver */
+               SET(NOSIGNAL, 1L) &&
+               /* It shares this among the addresses of a name. perform() gives up first. */
+               SET(CONNECTTIMEOUT_MS, (long)((s->timeout + TURN_MAX) / USEC_PER_MSEC)) &&
                (!s->ca_file[0] || (SET(CAINFO, s->ca_file) && SET(CAPATH, NULL)));
 }
 
 static bool set_callbacks(struct transfer *t)
 {
-        return SET(WRITEFUNCTION, on_bytes) && SET(WRITEDATA, t) &&
+        return SET(WRITEFUNCTION, on_bytes) && SET(WRITEDATA, &t->received) &&
+               SET(HEADERFUNCTION, on_header) && SET(HEADERDATA, &t->received_headers) &&
+               SET(RESOLVER_START_FUNCTION, on_lookup) && SET(RESOLVER_START_DATA, t) &&
                SET(SOCKOPTFUNCTION, on_socket) && SET(SOCKOPTDATA, t) &&
-               SET(PREREQFUNCTION, on_connected) && SET(PREREQDATA, t) &&
+               ((SET(COMPAT_PREREQFUNCTION, on_connected) && SET(COMPAT_PREREQDATA, t)) ||
+                (SET(XFERINFOFUNCTION, on_progress) && SET(XFERINFODATA, t) &&
+                 SET(NOPROGRESS, 0L))) &&
                SET(ERRORBUFFER, t->error);
 }
 
-static bool wait_for_news(struct cloud *c)
+static bool wait_for_news(struct cloud *c, struct instant late)
 {
         struct curl_waitfd link = { .fd = c->link_fd, .events = CURL_WAIT_POLLIN };
-        usec_t left = instant_until(cloud_deadline(c), clock_now());
+        usec_t left = instant_until(instant_earlier(late, cloud_deadline(c)), clock_now());
         int msec = (int)((left < TURN_MAX ? left : TURN_MAX) / USEC_PER_MSEC);
 
         return curl_multi_poll(c->curl, &link, c->link_fd >= 0, msec, NULL) == CURLM_OK &&
                event_base_loop(c->base, EVLOOP_NONBLOCK) >= 0;
 }
 
+/* The timeout is not left to libcurl, which would wait for a name lookup before it reports it. */
 static int perform(struct transfer *t)
 {
         struct cloud *c = t->cloud;
+        struct instant late = instant_after(clock_now(), c->settings.timeout);
         const CURLMsg *end;
         int n;
 
         while (!(end = curl_multi_info_read(c->curl, &n))) {
-                if (!wait_for_news(c))
+                if (!wait_for_news(c, late))
                         return cloud_say(c, -EAGAIN, "cannot wait for an answer");
                 TRY(cloud_check(c, false));
+                if (instant_reached(late, clock_now()))
+                        return cloud_say(c, -EAGAIN,
+                                         "no answer: %s timed out after %u milliseconds",
+                                         t->is_resolving ? "Resolving" : "Operation",
+                                         (unsigned)(c->settings.timeout / USEC_PER_MSEC));
                 if (curl_multi_perform(c->curl, &n) != CURLM_OK)
                         return cloud_say(c, -EAGAIN, "libcurl has failed");
         }
+        t->is_resolving = false;
         if (t->veto < 0)
                 return t->veto;
         if (end->data.result == CURLE_SSL_CACERT_BADFILE)
@@ -156,11 +237,18 @@ static int perform(struct transfer *t)
 
 static const char *header_of(const struct transfer *t, const char *name)
 {
-        struct curl_header *h;
+        const char *start = cloud_text(t->cloud, "\n%s:", name);
+        const char *value = strcasestr((const char *)t->received_headers.bytes, start);
+        size_t n;
 
-        if (curl_easy_header(t->easy, name, 0, CURLH_HEADER, -1, &h) != CURLHE_OK)
+        if (!value)
                 return "";
-        return cloud_text(t->cloud, "%s", h->value);
+        value += strlen(start);
+        value += strspn(value, " \t");
+        n = strcspn(value, "\r\n");
+        while (n > 0 && strchr(" \t", value[n - 1]))
+                n--;
+        return cloud_text(t->cloud, "%.*s", (int)n, value);
 }
 
 static void read_answer(struct transfer *t)
@@ -219,6 +307,7 @@ int call_run(struct cloud *c, struct call *call)
             curl_multi_add_handle(c->curl, t.easy) != CURLM_OK)
                 return cloud_say(c, -EAGAIN, "libcurl cannot make the request");
         TRY(perform(&t));
+        buffer_put_u8(&t.received_headers, 0);
         read_answer(&t);
         return call->status / 100 == 2 ? 0 : errors_judge(c, call);
 }

@@ -110,9 +110,8 @@ static int start_connect(int fd, const struct address *from, const struct endpoi
         int r;
 
         /* From our own member address: the others know us by it. The port is chosen late. */
-        r = set(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, 1);
-        if (r == 0)
-                r = bind_address(fd, from);
+        (void)set(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, 1); /* or early, as under qemu-user */
+        r = bind_address(fd, from);
         if (r < 0)
                 return r;
         n = sockaddr_put(to, &address);

@@ -9,13 +9,13 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/pidfd.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "daemon/disk/snapshots-thread.h"
+#include "election/base/compat.h"
 #include "election/base/memory.h"
 #include "system/fork.h"
 #include "system/loop.h"

@@ -14,9 +14,11 @@
 #include <sys/param.h>
 
 #include "election/base/charset.h"
+#include "election/base/compat.h"
 #include "election/base/memory.h"
 #include "election/base/words.h"
 #include "system/clock.h"
+#include "system/thread.h"
 
 #define LIBRARY "libcurl.so.4"
 
@@ -94,6 +96,16 @@ static size_t on_bytes(char *bytes, size_t size, size_t n, void *userdata)
         return n;
 }
 
+static int on_lookup(void *resolver, void *reserved, void *userdata)
+{
+        struct etcd_connection *c = userdata;
+
+        (void)resolver;
+        (void)reserved;
+        c->is_resolving = true;
+        return 0;
+}
+
 /* libcurl also comes here when it repeats a request because the old connection has gone. */
 static int on_socket(void *userdata, curl_socket_t fd, curlsocktype purpose)
 {
@@ -101,6 +113,7 @@ static int on_socket(void *userdata, curl_socket_t fd, curlsocktype purpose)
 
         (void)fd;
         (void)purpose;
+        c->is_resolving = false;
         c->has_connected = true;
         return c->may_connect ? CURL_SOCKOPT_OK : CURL_SOCKOPT_ERROR;
 }
@@ -113,14 +126,17 @@ static bool set_up(struct etcd_connection *c)
 
         c->curl = library.init();
         c->multi = library.multi_init();
-        return c->curl && c->multi && SET(PROTOCOLS_STR, "http,https") &&
+        if (!c->curl || !c->multi)
+                return false;
+        /* A libcurl that refuses these has neither the cache nor the limit. */
+        (void)SET(COMPAT_CA_CACHE_TIMEOUT, 0L);
+        (void)SET(COMPAT_MAXLIFETIME_CONN, 0L); /* a day by default, from libcurl 8.17 on */
+        return SET(COMPAT_PROTOCOLS, (long)(CURLPROTO_HTTP | CURLPROTO_HTTPS)) &&
                SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) && SET(PROXY, "") &&
                SET(NOSIGNAL, 1L) && SET(WRITEFUNCTION, on_bytes) && SET(WRITEDATA, c) &&
                SET(SOCKOPTFUNCTION, on_socket) && SET(SOCKOPTDATA, c) &&
-               SET(CA_CACHE_TIMEOUT, 0L) &&
-               SET(MAXLIFETIME_CONN, 0L) && /* a day by default, from libcurl 8.17 on */
+               SET(RESOLVER_START_FUNCTION, on_lookup) && SET(RESOLVER_START_DATA, c) &&
                SET(SSL_SESSIONID_CACHE, 0L) && /* a resumed session keeps its old certificate */
-               SET(QUICK_EXIT, 1L) && /* or a name lookup that hangs outlasts the timeout */
                (!conf->ca_file[0] || (SET(CAINFO, conf->ca_file) && SET(CAPATH, NULL))) &&
                (!conf->cert_file[0] ||
                 (SET(SSLCERT, conf->cert_file) && SET(SSLKEY, conf->key_file)));
@@ -149,11 +165,9 @@ static void measure_round_trip(struct etcd_connection *c)
 static CURLcode time_out(const struct etcd_connection *c, usec_t silence,
                          char error[static CURL_ERROR_SIZE])
 {
-        bool is_resolved = time_until(c, CURLINFO_NAMELOOKUP_TIME_T) > 0 ||
-                           time_until(c, CURLINFO_PRETRANSFER_TIME_T) > 0;
-
         words_print(error, CURL_ERROR_SIZE, "%s timed out after %u milliseconds",
-                    is_resolved ? "Operation" : "Resolving", (unsigned)(silence / USEC_PER_MSEC));
+                    c->is_resolving ? "Resolving" : "Operation",
+                    (unsigned)(silence / USEC_PER_MSEC));
         return CURLE_OPERATION_TIMEDOUT;
 }
 
@@ -166,6 +180,7 @@ static CURLcode transfer(struct etcd_connection *c, usec_t timeout,
 {
         usec_t silence = timeout + MIN(2 * c->round_trip, timeout);
         struct instant late = INSTANT_FOREVER;
+        struct instant end = instant_after(clock_now(), TIMEOUTS_MAX * timeout);
         int n_running, n_ready = 1, n_left;
 
         while (library.perform(c->multi, &n_running) == CURLM_OK) {
@@ -175,8 +190,10 @@ static CURLcode transfer(struct etcd_connection *c, usec_t timeout,
 
                 if (done)
                         return done->data.result;
+                if (instant_reached(end, now))
+                        return time_out(c, TIMEOUTS_MAX * timeout, error);
                 if (n_ready > 0)
-                        late = instant_after(now, silence);
+                        late = instant_earlier(end, instant_after(now, silence));
                 if (instant_reached(late, now))
                         return time_out(c, silence, error);
                 msec = (int)(instant_until(late, now) / USEC_PER_MSEC) + 1;
@@ -184,6 +201,29 @@ static CURLcode transfer(struct etcd_connection *c, usec_t timeout,
                         break;
         }
         return CURLE_FAILED_INIT;
+}
+
+static void *end_lookup(void *curl)
+{
+        char *multi = NULL;
+
+        (void)library.get(curl, CURLINFO_PRIVATE, &multi); /* none of these can fail */
+        (void)library.remove(multi, curl);
+        library.cleanup(curl);
+        (void)library.multi_cleanup(multi);
+        return NULL;
+}
+
+/*
+ * Whoever ends a transfer waits for its name lookup, so a thread gets both handles. For the same reason,
+ * no timeout is left to libcurl.
+ */
+static void abandon_lookup(struct etcd_connection *c)
+{
+        (void)SET(PRIVATE, c->multi); /* only stores it */
+        thread_run_detached(end_lookup, c->curl);
+        if (!set_up(c))
+                memory_end(0); /* it has worked before */
 }
 
 static CURLcode perform(struct etcd_connection *c, const struct etcd_request *r,
@@ -202,16 +242,19 @@ static CURLcode perform(struct etcd_connection *c, const struct etcd_request *r,
         (void)snprintf(token, sizeof(token), "Authorization: %s", r->token ? r->token : "");
         if (SET(URL, url) && SET(HTTPHEADER, headers) && SET(ERRORBUFFER, error) &&
             SET(CONNECT_TO, c->detour[0] ? &detour : NULL) &&
-            SET(TIMEOUT_MS, (long)(TIMEOUTS_MAX * r->timeout / USEC_PER_MSEC)) &&
             (r->body ? SET(POSTFIELDS, r->body) : SET(HTTPGET, 1L)) &&
             library.add(c->multi, c->curl) == CURLM_OK) {
                 code = transfer(c, r->timeout, error);
                 measure_round_trip(c);
-                (void)library.remove(c->multi, c->curl); /* was added */
         }
         (void)SET(CONNECT_TO, NULL);
         (void)SET(HTTPHEADER, NULL);
         (void)SET(ERRORBUFFER, NULL);
+        if (c->is_resolving && code == CURLE_OPERATION_TIMEDOUT)
+                abandon_lookup(c);
+        else
+                (void)library.remove(c->multi, c->curl); /* fails if it was not added */
+        c->is_resolving = false;
         return code;
 }
 
@@ -283,7 +326,7 @@ int etcd_connection_ask(struct etcd_connection *c, const struct etcd_request *r,
         if (!library.is_loaded || (!c->curl && !set_up(c))) {
                 etcd_connection_done(c);
                 etcd_trouble_set(ret_trouble,
-                                 "install libcurl 7.87 or later, and restart failoverd",
+                                 "install libcurl 7.76 or later, and restart failoverd",
                                  "cannot use " LIBRARY);
                 return -EIO;
         }

@@ -15,6 +15,7 @@ struct etcd_connection {
                     8]; /* for CURLOPT_CONNECT_TO, until the connection is given up; or "" */
         bool may_connect; /* otherwise a request fails if the connection has gone */
         bool has_connected; /* set by each new connection; the owner clears it */
+        bool is_resolving;
         long status; /* of the last answer, */
         struct buffer body; /* and its text, with a NUL behind it */
 };

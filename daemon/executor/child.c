@@ -9,11 +9,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/pidfd.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "election/base/compat.h"
 #include "election/base/memory.h"
 #include "system/clock.h"
 #include "system/fork.h"

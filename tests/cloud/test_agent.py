@@ -1,15 +1,19 @@
 """failoverd-cloud alone, one property at a time."""
 
 import datetime
+import fcntl
+import json
 import os
+import pathlib
 import signal
 import socket
 import ssl
+import termios
 import time
 
 import pytest
 
-from cloud.rig import KINDS, PATIENCE, QUICK
+from cloud.rig import KINDS, PATIENCE, QUICK, hello
 from expect import check, equal, run, wait_for
 from storelab import ask
 
@@ -325,14 +329,19 @@ def test_an_ipv6_address_moves_its_network(b, cloud):
     b.agent(address="2001:db8:0:7::1").take(1)
 
 
-@providers("hetzner")
-def test_certificates_are_verified(b, cloud):
+def serve_tls(b, cloud):
+    """Returns the certificate, and the options for an agent."""
     pem = b.folder + "/api.pem"
     run("openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=api", "-addext",
         "subjectAltName=IP:127.0.0.1", "-keyout", pem + ".key", "-out", pem)
     cloud.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     cloud.tls.load_cert_chain(pem, pem + ".key")
-    options = {"endpoint": cloud.urls[0].replace("http", "https") + "/v1", "instance": "4200000000"}
+    return pem, {"endpoint": cloud.urls[0].replace("http", "https") + "/v1", "instance": "4200000000"}
+
+
+@providers("hetzner")
+def test_certificates_are_verified(b, cloud):
+    pem, options = serve_tls(b, cloud)
     has(b.preflight(**options), "missing: ", "certificate")
     has(b.preflight(ca_file=pem + ".absent", **options), "missing: ", "cannot load the CAs; check ca_file")
     equal(cloud.requests, [])
@@ -366,6 +375,41 @@ def test_nothing_is_sent_near_the_end_of_a_lease_or_under_an_old_one(b, cloud):
     wait_for("some rounds", lambda: len(cloud.requests) > 6, PATIENCE)
     equal(cloud.writes(), [])
     agent.take(5)
+
+
+@providers("hetzner")
+def test_a_move_is_checked_against_the_lease_just_before_it_leaves(b, cloud):
+    """The lease is long enough whenever a call begins, and too short from the middle of its handshake on."""
+    pem, options = serve_tls(b, cloud)
+    agent = b.agent(ttl=600, interval=0.1, ca_file=pem, **options)
+
+    def renew(left):
+        agent.hold(1, left)
+        wait_for("the agent to read", lambda: not any(fcntl.ioctl(agent.process.stdin, termios.FIONREAD, bytes(4))),
+                 PATIENCE)
+
+    cloud.tls.sni_callback = lambda *hello: renew(290)
+    seen = len(cloud.requests)
+    wait_for("a lease", lambda: agent.lease, PATIENCE)
+    b.fail("", lambda request: renew(600))
+    wait_for("some rounds", lambda: len(cloud.requests) > seen + 8, PATIENCE)
+    equal(cloud.writes(), [])
+    cloud.tls.sni_callback = lambda *hello: None
+    wait_for("the move", agent.has_address, PATIENCE)
+    b.fail("")
+    cloud.settle()
+
+
+@providers("hetzner")
+def test_a_name_lookup_that_hangs_ends_with_the_timeout(b, cloud):
+    pathlib.Path(b.folder, "resolv.conf").write_text("nameserver 127.0.0.1\noptions timeout:30 attempts:5\n")
+    pathlib.Path(b.folder, "nsswitch.conf").write_text("hosts: dns\n")
+    script = 'for f in resolv.conf nsswitch.conf; do mount --bind "$0/$f" /etc/$f; done; exec "$@"'
+    with socket.socket(type=socket.SOCK_DGRAM) as silent:
+        silent.bind(("127.0.0.1", 53))
+        said = run("unshare", "-m", "sh", "-c", script, b.folder, b.build + "/failoverd-cloud", "preflight",
+                   input=json.dumps(hello(cloud, 0, timeout=0.3, endpoint="https://api.invalid", instance="1")))
+    has(said, "Resolving timed out")
 
 
 @pytest.mark.timing

@@ -9,11 +9,11 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
-#include <sys/pidfd.h>
 #include <unistd.h>
 
 #include "actions/agent/agent.h"
 #include "actions/agent/cluster.h"
+#include "election/base/compat.h"
 #include "system/proc.h"
 
 #define RETRY_INTERVAL (5 * USEC_PER_MSEC)

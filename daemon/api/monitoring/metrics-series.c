@@ -3,11 +3,12 @@
 #include <string.h>
 
 #include "daemon/api/monitoring/metrics.h"
+#include "system/json.h"
 
 double series_read(const json_t *object, const char *key)
 {
         size_t n = strcspn(key, ".=?");
-        const json_t *value = json_object_getn(object, key, n);
+        const json_t *value = value_of_key(object, key, n);
 
         if (!value)
                 return NAN;

@@ -8,6 +8,7 @@
 #include "daemon/executor/agent/agent-program.h"
 #include "daemon/executor/files.h"
 #include "daemon/executor/internal.h"
+#include "election/base/cleanup.h"
 
 /* Null for an empty command. */
 static json_t *words_of(const char *command)
@@ -163,10 +164,10 @@ json_t *agent_hello_elastic(const struct conf *conf, const struct conf_service *
         json_decref(tables);
         for (char **v = environ; *v; v++) {
                 const char *equals = strchr(*v, '=');
+                _cleanup_(freep) char *name = equals ? strndup(*v, (size_t)(equals - *v)) : NULL;
 
-                if (equals && is_for(e->provider, *v))
-                        (void)json_object_setn_new(environment, *v, (size_t)(equals - *v),
-                                                   json_string(equals + 1));
+                if (name && is_for(e->provider, *v))
+                        (void)json_object_set_new(environment, name, json_string(equals + 1));
         }
         return json_pack("{s:s, s:s, s:s, s:I, s:o, s:o}", "type", "hello", "service", s->name,
                          "node", conf->node.name, "ttl_usec", (json_int_t)s->ttl, "config", config,

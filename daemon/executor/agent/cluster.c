@@ -8,7 +8,6 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/pidfd.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -19,6 +18,7 @@
 #include "daemon/executor/agent/database.h"
 #include "daemon/executor/child.h"
 #include "daemon/executor/internal.h"
+#include "election/base/compat.h"
 #include "system/proc.h"
 
 #define KILL_ROUND_NSEC (2 * 1000 * 1000) /* between two looks at the processes */

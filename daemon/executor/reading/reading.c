@@ -6,12 +6,12 @@
 #include <signal.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/pidfd.h>
 #include <sys/wait.h>
 
 #include "daemon/base/message-bytes.h"
 #include "daemon/executor/reading/reader.h"
 #include "daemon/executor/reading/users.h"
+#include "election/base/compat.h"
 #include "election/base/memory.h"
 #include "election/base/words.h"
 #include "system/clock.h"
@@ -171,7 +171,7 @@ static void reap(evutil_socket_t fd, short what, void *userdata)
 
         (void)what;
         (void)userdata;
-        (void)waitid(P_PIDFD, (id_t)fd, &info, WEXITED | WNOHANG); /* or it stays a zombie */
+        (void)waitid(COMPAT_P_PIDFD, (id_t)fd, &info, WEXITED | WNOHANG); /* reaps the zombie */
         closep(&fd);
 }
 

@@ -10,11 +10,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/pidfd.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "election/base/compat.h"
 #include "election/base/time.h"
 
 enum { SIGNAL_STATUS = 128 }; /* of a shell, for who was ended by a signal */

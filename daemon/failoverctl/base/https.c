@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "election/base/compat.h"
 #include "election/base/memory.h"
 
 static bool complete(const char **path, const char *variable)
@@ -84,7 +85,7 @@ struct curl_slist *ctl_https_prepare(const struct ctl *c, const struct ctl_endpo
         if (!places)
                 memory_end(0);
         (void)curl_easy_setopt(curl, CURLOPT_URL, url);
-        (void)curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "https");
+        (void)curl_easy_setopt(curl, CURLOPT_COMPAT_PROTOCOLS, (long)CURLPROTO_HTTPS);
         (void)curl_easy_setopt(curl, CURLOPT_CONNECT_TO, places);
         name_files(c, curl);
         return places;

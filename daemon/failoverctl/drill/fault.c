@@ -4,10 +4,10 @@
 #include <pwd.h>
 #include <signal.h>
 #include <string.h>
-#include <sys/pidfd.h>
 #include <sys/stat.h>
 
 #include "daemon/failoverctl/drill/drill.h"
+#include "election/base/compat.h"
 #include "netlink/isolation.h"
 #include "system/clock.h"
 #include "system/io.h"

@@ -5,6 +5,7 @@
 #include "daemon/failoverctl/ctl.h"
 #include "daemon/failoverctl/services/services.h"
 #include "daemon/problems/problems.h"
+#include "system/json.h"
 
 enum failure {
         CRASH = 1 << 0,
@@ -282,7 +283,7 @@ static json_t *fill_in(const char *text, const json_t *words)
         while (*text) {
                 bool is_word = *text == '{';
                 size_t length = is_word ? strcspn(text, "}") + 1 : strcspn(text, "{");
-                const json_t *word = is_word ? json_object_getn(words, text + 1, length - 2) : NULL;
+                const json_t *word = is_word ? value_of_key(words, text + 1, length - 2) : NULL;
                 json_auto_t *before = done;
 
                 done = json_sprintf("%s%.*s%s", json_string_value(before),

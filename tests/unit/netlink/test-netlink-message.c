@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "election/base/compat.h"
 #include "netlink/internal.h"
 
 /* A message about 10.1.0.100/32 with what the caller puts behind it. */
@@ -45,7 +46,7 @@ static void request_that_grows_too_long_is_marked(void **state)
         /* Up to the very end there is room, and no further. */
         (void)begin_address(&m);
         while (!m.failed)
-                netlink_message_put_u8(&m, IFA_PROTO, 1);
+                netlink_message_put_u8(&m, COMPAT_IFA_PROTO, 1);
         assert_in_range(netlink_message_header(&m)->nlmsg_len, MESSAGE_SIZE - 16, MESSAGE_SIZE);
         assert_null(netlink_message_nest(&m, IFLA_AF_SPEC));
         netlink_message_nest_end(&m, NULL);
@@ -63,7 +64,7 @@ static void address_is_read(void **state)
         netlink_message_put(&m, IFA_CACHEINFO, &times, sizeof(times));
         netlink_message_put_u32(&m, IFA_FLAGS,
                                 IFA_F_TENTATIVE | IFA_F_DADFAILED | IFA_F_NOPREFIXROUTE);
-        netlink_message_put_u8(&m, IFA_PROTO, VIP_TAG);
+        netlink_message_put_u8(&m, COMPAT_IFA_PROTO, VIP_TAG);
         assert_int_equal(netlink_address_parse(netlink_message_header(&m), &have), 0);
         assert_memory_equal(&have.address.v4, ten, sizeof(ten));
         assert_int_equal(have.prefix_len, 32);
