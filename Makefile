@@ -27,14 +27,14 @@ WARNINGS := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wstrict-prototypes -
 SANITIZERS := -fsanitize=address,undefined -fno-sanitize-recover=undefined -fno-omit-frame-pointer
 SANITIZE := $(if $(SAN),$(SANITIZERS))
 # As Debian builds the package, so that the tests run what is shipped.
-HARDENING := -fstack-protector-strong -D_FORTIFY_SOURCE=2
+HARDENING := -fstack-protector-strong -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2
 CFLAGS   ?= $(if $(SAN),-O1 -g1,-O2 -g $(HARDENING))
 override CFLAGS += -std=c17 -D_GNU_SOURCE -I. $(WARNINGS) $(if $(WERROR),-Werror) $(SANITIZE)
 
 # Trying make's own rules on every source and header would take seconds.
 MAKEFLAGS += --no-builtin-rules
 .DEFAULT_GOAL := all
-include packaging/make/paths.mk packaging/make/libraries.mk packaging/make/jobs.mk
+include packaging/make/paths.mk packaging/make/cross.mk packaging/make/libraries.mk packaging/make/jobs.mk
 
 # A room is a folder, with those of its subfolders that are not rooms themselves; it becomes an archive.
 # Programs are made of archives, innermost last.
@@ -204,7 +204,7 @@ test: everything
 everything: all $(UNIT) $(E2E_TOOLS) $(BUILD)/sim $(BUILD)/pool
 
 unit: $(UNIT)
-	$(Q)$(PYTEST) -q tests/unit -m quick
+	$(Q)UNIT_EMULATOR='$(emulator)' $(PYTEST) -q tests/unit -m quick $(ONLY)
 
 lint: $(call archives,base raft store gossip failover service node api failoverctl) $(patsubst %.c,$(BUILD)/%.o,$(wildcard actions/*/formats/*.c))
 	$(Q)python3 tests/lint/lint.py $(BUILD)
@@ -237,7 +237,8 @@ help:
 	@echo 'make demo        show a failover live (root); STAY=1 keeps it up'
 	@echo 'make demo-cloud  the same with an elastic IP (root)'
 	@echo 'make             build the programs into build/'
-	@echo 'make deb         build the package for this release of Debian'
+	@echo 'make deb         build the package for this release of Debian or Ubuntu'
+	@echo 'make rpm         build the package for this release of the RHEL family'
 	@echo 'make install     install; DESTDIR= PREFIX=/usr/local'
 	@echo 'make deps        install what tests need (root); TIER=build|demo|check|all'
 	@echo

@@ -1,18 +1,19 @@
 #!/bin/sh
 # deb.sh VERSION BUILD [JOBS]: makes BUILD/failoverd_VERSION_ARCH.deb of the sources around this file. What
-# building needs and this machine lacks is installed, or named if that takes root.
+# building needs and this machine lacks is installed, or named if that takes root. CROSS is the GNU name of another
+# architecture to build for.
 set -eu
 umask 022
 
 version=$1
 build=$2
 jobs=${3:-auto}
-tree=$build/deb/failoverd
-objects=${OBJECTS:-$build}
+work=$build/deb${CROSS:+-$CROSS}
+tree=$work/failoverd
 cd "$(dirname "$0")/.."
 
 if ! command -v apt-get >/dev/null; then
-        echo 'This system has no apt, and the package can only be built on Debian. Use "make install" here.' >&2
+        echo 'This system has no apt, and the package can only be built on Debian. Use "make rpm" or "make install" here.' >&2
         exit 1
 fi
 if [ "$(id -u)" -ne 0 ] && ! command -v dpkg-checkbuilddeps >/dev/null; then
@@ -20,27 +21,7 @@ if [ "$(id -u)" -ne 0 ] && ! command -v dpkg-checkbuilddeps >/dev/null; then
         exit 1
 fi
 
-# The package has objects and flags of its own: the variables of a make that runs this must not reach it.
-unset MAKEFLAGS MFLAGS MAKELEVEL
-
-# Tests ask for the package at the same time.
-mkdir -p "$build"
-exec 9>"$build/deb.lock"
-flock 9
-
-# Objects stay from one time to the next, outside of the tree, as long as they are made in the same way.
-if [ -n "$(find Makefile packaging/make packaging/debian/rules -newer "$build/deb/log" 2>&1)" ]; then
-        rm -rf "$build/deb"
-fi
-# The tests set OBJECTS to the folder of their build, so that nothing is compiled twice.
-if [ -n "${OBJECTS:-}" ]; then
-        mkdir -p "$build/deb/objects"
-        (cd "$OBJECTS" && find actions conf daemon election netlink packaging system -name '*.o' ! -name version.o \
-                -exec cp -p --parents -t "$build/deb/objects" {} +)
-fi
-rm -rf "$tree"
-mkdir -p "$tree"
-tar --exclude=./build --exclude=./.git --exclude="./${build##*/}" --exclude="./${objects##*/}" -cf - . | tar -xf - -C "$tree"
+. packaging/stage.sh
 cp -r packaging/debian "$tree/debian"
 cat >"$tree/debian/changelog" <<EOF
 failoverd ($version) unstable; urgency=medium
@@ -51,7 +32,13 @@ failoverd ($version) unstable; urgency=medium
 EOF
 
 cd "$tree"
-if ! missing=$(dpkg-checkbuilddeps 2>&1); then
+architecture=$(dpkg --print-architecture)
+[ -z "${CROSS:-}" ] || architecture=$(dpkg-architecture -t"$CROSS" -qDEB_HOST_ARCH)
+if ! missing=$(dpkg-checkbuilddeps -a"$architecture" ${CROSS:+-Pcross} 2>&1); then
+        if [ -n "${CROSS:-}" ]; then
+                printf '%s\nInstall them for %s, best in a container: some replace the native ones.\n' "$missing" "$architecture" >&2
+                exit 1
+        fi
         if [ "$(id -u)" -ne 0 ]; then
                 printf '%s\nAs root, "make deb" installs them.\n' "$missing" >&2
                 exit 1
@@ -59,10 +46,11 @@ if ! missing=$(dpkg-checkbuilddeps 2>&1); then
         apt-get update -q
         packaging/apt-get.sh build-dep ./
 fi
-BUILD=$build/deb/objects dpkg-buildpackage -b -us -uc -nc --jobs-try="$jobs" >"$build/deb/log" 2>&1 || {
-        tail -n 40 "$build/deb/log"
+BUILD=$work/objects dpkg-buildpackage -b -us -uc -nc -a"$architecture" ${CROSS:+-Pcross} --jobs-try="$jobs" \
+        >"$work/log" 2>&1 || {
+        tail -n 40 "$work/log"
         exit 1
 }
 rm -rf "$tree"
-mv "$build/deb/failoverd_${version}_"*.deb "$build/"
-ls "$build/failoverd_${version}_"*.deb
+mv "$work/failoverd_${version}_$architecture.deb" "$build/"
+ls "$build/failoverd_${version}_$architecture.deb"

@@ -17,7 +17,7 @@ all: $(MANUAL)
 
 $(BUILD)/manual/%: packaging/manual/%.in $(BUILD)/write-manual
 	$(Q)mkdir -p $(@D)
-	$(Q)$(BUILD)/write-manual <$< >$@.part && mv $@.part $@
+	$(Q)$(emulator) $(BUILD)/write-manual <$< >$@.part && mv $@.part $@
 
 $(BUILD)/write-manual: $(BUILD)/$(ROOM_manual)/main.o $(call archives,$(NEEDS_manual))
 	@echo "  LD   $@"
@@ -27,6 +27,10 @@ $(BUILD)/write-manual: $(BUILD)/$(ROOM_manual)/main.o $(call archives,$(NEEDS_ma
 docs: $(BUILD)/write-manual
 	$(Q)$(PYTHON) packaging/manual/reference.py $(BUILD)
 
-.PHONY: deb FORCE
+.PHONY: deb rpm FORCE
 deb:
-	$(Q)packaging/deb.sh $(VERSION) $(ABSOLUTE_BUILD) $(patsubst -j%,%,$(filter -j%,$(MAKEFLAGS)))
+	$(Q)CROSS=$(CROSS) packaging/deb.sh $(VERSION) $(ABSOLUTE_BUILD) $(patsubst -j%,%,$(filter -j%,$(MAKEFLAGS)))
+
+rpm:
+	$(if $(CROSS),$(error "make rpm" cannot cross-build. Run it on a machine of that architecture))
+	$(Q)packaging/rpm/build.sh $(VERSION) $(ABSOLUTE_BUILD) $(patsubst -j%,%,$(filter -j%,$(MAKEFLAGS)))

@@ -162,6 +162,14 @@ e2e-mysql-debian:
 e2e-etcd-newest:
 	$(Q)tests/lib/etcd.sh $(RUN_SUITE) $(suite.e2e-etcd)
 
+# Cross-builds the programs and the package, and runs the unit tests under qemu-user.
+ARM64 = tests/lib/arm64.sh make --no-print-directory CC=aarch64-linux-gnu-gcc
+.PHONY: unit-arm64
+unit-arm64:
+	$(Q)$(ARM64) BUILD=build/arm64 WERROR=1 all
+	$(Q)$(ARM64) BUILD=build/arm64 WERROR= OBJECTS=build/arm64 deb
+	$(Q)$(ARM64) BUILD=build/arm64 WERROR=1 unit
+
 .PHONY: emulators openstack-emulator redfish-emulator
 emulators: openstack-emulator redfish-emulator
 

@@ -120,6 +120,10 @@ compile_earlier_commits() {
         done
 }
 
+compile_floor() { # likewise
+        tests/lib/floor.sh BUILD="$(realpath "$build")/floor" all &>/dev/null || true
+}
+
 compile_all() {
         timed build compile "$build" everything || return
         [ "$tier" != quick ] || return 0
@@ -128,6 +132,7 @@ compile_all() {
         timed 'sanitized build' compile_sanitized || return
         ! command -v dh >/dev/null || timed package compile "$build/package" WERROR= OBJECTS="$build" deb || return
         timed 'earlier commits' compile_earlier_commits
+        timed 'oldest libraries' compile_floor
         wait
 }
 
@@ -155,7 +160,7 @@ phase() { # phase NAME WORKERS MARKERS [WRAPPER...]
                 "${options[@]}" -m "$markers and $3" --junitxml="$results/$1.xml" --journal="$(journal_of "$1")"
 }
 
-# The suites that depend on a server's version, with the versions that the other phases do not use.
+# The suites that depend on a server's version, with the versions that the other phases do not use; and another processor.
 other_versions() {
         while read -r name target; do
                 # shellcheck disable=SC2086 # a target and its variables
@@ -171,6 +176,7 @@ other_versions() {
 		postgres-17 e2e-agent-versions VERSIONS=17
 		postgres-18 e2e-agent-versions VERSIONS=18
 		etcd-newest e2e-etcd-newest
+		arm64 unit-arm64
 	END
 }
 

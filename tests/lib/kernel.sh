@@ -14,16 +14,12 @@ modules='crc32c_generic libcrc32c nfnetlink nf_tables nf_reject_ipv4 nf_reject_i
          failover net_failover virtio_net netfs fscache 9pnet 9pnet_virtio 9p'
 cache=/var/cache/failoverd-tests/kernel-6.1-$(echo "$modules" | cksum | cut -d ' ' -f 1)
 
-# From the mirror of this machine, whichever release it runs.
+. "$(dirname "$0")/suite.sh"
+
 fetch_kernel()
 {
-        mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' | head -n 1)
-        echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror bookworm main" >sources.list
-        mkdir -p lists/partial
-        set -- -o Dir::Etc::SourceList="$PWD/sources.list" -o Dir::Etc::SourceParts=- -o Dir::State::Lists="$PWD/lists" \
-                -o Dir::Cache="$PWD" -o Dir::State::Status=/dev/null -o APT::Sandbox::User=root
-        apt-get -qq "$@" update
-        apt-get -qq "$@" download "$(apt-cache "$@" depends linux-image-amd64 | sed -n 's/^ *Depends: //p')"
+        apt_of bookworm apt-get -qq update
+        apt_of bookworm apt-get -qq download "$(apt_of bookworm apt-cache depends linux-image-amd64 | sed -n 's/^ *Depends: //p')"
         dpkg -x linux-image-*.deb tree
         mkdir "$cache.part"
         cp tree/boot/vmlinuz-* "$cache.part/vmlinuz"

@@ -1,6 +1,6 @@
 # shellcheck shell=sh disable=SC2154
-# Another suite of Debian in a folder, for postgres.sh and mariadb.sh. They set $here, the top of this repository, $root,
-# the folder, $suite, and $also, a second suite or nothing.
+# Another suite of Debian in a folder, for postgres.sh and its like. They set $here, the top of this repository, $root,
+# the folder, $suite, and $also, a second suite or nothing. With $foreign, the libraries are of that architecture.
 
 make_root()
 {
@@ -23,15 +23,17 @@ make_root()
         echo 'create_main_cluster = false' >"$root.part/etc/postgresql-common/createcluster.conf"
         printf '#!/bin/sh\nexit 101\n' >"$root.part/usr/sbin/policy-rc.d" # no package starts its server
         chmod 755 "$root.part/usr/sbin/policy-rc.d"
+        [ -z "${foreign:-}" ] || chroot "$root.part" dpkg --add-architecture "$foreign" || return
         mv "$root.part" "$root"
 }
 
 # Installs what the build and the tests need, and the named packages, unless the folder has them already.
 install_packages()
 {
-        set -- libevent-dev libmnl-dev libcurl4-openssl-dev libjansson-dev libconfuse-dev libpq-dev libmariadb-dev \
-                libsystemd-dev libncurses-dev libpcre2-dev libssl-dev libexpat1-dev iproute2 nftables procps e2fsprogs \
-                python3 python3-pytest python3-pytest-xdist python3-pytest-timeout "$@"
+        # shellcheck disable=SC2046 # a list of words
+        set -- $(printf "%s${foreign:+:$foreign} " libevent-dev libmnl-dev libcurl4-openssl-dev libjansson-dev \
+                libconfuse-dev libpq-dev libmariadb-dev libsystemd-dev libncurses-dev libpcre2-dev libssl-dev libexpat1-dev) \
+                iproute2 nftables procps e2fsprogs python3 python3-pytest python3-pytest-xdist python3-pytest-timeout "$@"
         [ "$(cat "$root/etc/failoverd-test-packages" 2>/dev/null)" != "$*" ] || return 0
         export DEBIAN_FRONTEND=noninteractive LC_ALL=C
         inside "$root" sh -c 'apt-get update -o Acquire::Languages=none &&
@@ -82,4 +84,16 @@ need_root()
                 tail "$root.log"
                 exit 1
         fi
+)
+
+# apt_of SUITE apt-get|apt-cache ARGUMENT...: for a system without packages, whose state is in the current folder. It uses
+# the mirror of this machine, whichever release that runs.
+apt_of()
+(
+        mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' | head -n 1)
+        echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $1 main" >sources.list
+        mkdir -p lists/partial archives/partial
+        shift
+        "$@" -o Dir::Etc::SourceList="$PWD/sources.list" -o Dir::Etc::SourceParts=- -o Dir::State::Lists="$PWD/lists" \
+                -o Dir::Cache="$PWD" -o Dir::State::Status=/dev/null -o APT::Sandbox::User=root -o Debug::NoLocking=1
 )

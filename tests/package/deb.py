@@ -1,4 +1,4 @@
-"""Runs make from a test, and builds the Debian package."""
+"""Runs make from a test, and builds the packages."""
 
 import os
 from pathlib import Path
@@ -30,3 +30,9 @@ def build_package(build, version=None, wrapper=()):
     objects = [] if wrapper else ["OBJECTS=" + build]
     said = make("deb", "BUILD=%s" % folder, *objects, *(["VERSION=" + version] if version else []), wrapper=wrapper)
     return os.path.join(ROOT, folder, os.path.basename(said.split()[-1]))
+
+
+def build_rpm(build, version=None):
+    """Returns the path of an RPM that is made of the objects in @build."""
+    return make("rpm", "BUILD=%s/package" % build, "OBJECTS=" + build,
+                *(["VERSION=" + version] if version else [])).split()[-1]

@@ -56,7 +56,7 @@ def test_installation_spares_a_database_server(tmp_path, plan, is_refused):
 
 
 def test_missing_cmocka_is_in_the_tier_that_is_advised(tmp_path):
-    (tmp_path / "pkg-config").write_text('#!/bin/sh\ncase "$*" in *cmocka*) exit 1 ;; esac\n')
+    (tmp_path / "pkg-config").write_text('#!/bin/sh\ncase "$*" in *cmocka*) exit 1 ;; esac\npkg-config "$@"\n')
     done = attempt("make", "print-includes", "PKG_CONFIG=sh %s/pkg-config" % tmp_path)
     assert 'does not find: cmocka. Run "make deps TIER=check"' in done.stdout
 
@@ -80,3 +80,25 @@ def test_checkout_with_a_space_is_refused_where_its_path_is_used(tmp_path):
         (checkout / name).symlink_to("%s/%s" % (ROOT, name))
     done = attempt("make", "-n", "-C", str(checkout), "deb")
     assert done.returncode != 0 and "Set BUILD to an absolute path without one" in done.stdout
+
+
+@pytest.mark.parametrize("name, found, oldest", [("libcurl", "7.61.1", "7.76"), ("jansson", "2.9", "2.13"),
+                                                 ("libssl", "1.1.1k", "3.0")])
+def test_old_library_is_named_before_anything_is_compiled(tmp_path, name, found, oldest):
+    (tmp_path / (name + ".pc")).write_text("Name: x\nDescription: x\nVersion: %s\n" % found)
+    done = attempt("make", "BUILD=%s" % tmp_path, PKG_CONFIG_PATH=str(tmp_path))
+    assert done.returncode != 0 and "needs %s %s or later, and found %s." % (name, oldest, found) in done.stdout
+    assert not list(tmp_path.rglob("*.o"))
+
+
+def test_old_glibc_and_kernel_headers_are_named(tmp_path):
+    (tmp_path / "linux").mkdir()
+    (tmp_path / "linux/version.h").write_text("#define LINUX_VERSION_CODE %d\n" % (4 << 16 | 18 << 8))
+    (tmp_path / "features.h").write_text("#include_next <features.h>\n#define __GLIBC_MINOR__ 28\n")
+    said = attempt("make", "print-includes", "CPPFLAGS=-I%s" % tmp_path).stdout
+    assert "glibc 2.34 or later, and found 2.28." in said and "linux-headers 5.14 or later, and found 4.18." in said
+
+
+def test_cross_compiler_chooses_its_own_libraries(tmp_path):
+    done = attempt("make", "BUILD=%s" % tmp_path, "CC=ccache /opt/cross-tools/other-linux-gnu-gcc-12")
+    assert "other-linux-gnu-pkg-config does not find" in done.stdout

@@ -3,6 +3,7 @@ tests/unit/raft/test-raft-vote.c::vote_is_durable. Each runs in a process of its
 program under the sanitizers. Valgrind adds only uninitialized reads to that, so its runs are among the long tests."""
 
 import contextlib
+import fnmatch
 import os
 import re
 import subprocess
@@ -13,6 +14,7 @@ from harness import init, isolation
 from harness.labs import build_folder
 from harness.selection import skip_if_not_built
 
+EMULATOR = os.environ.get("UNIT_EMULATOR", "").split()  # runs the programs of a cross build
 VALGRIND = ["valgrind", "-q", "--error-exitcode=9", "--leak-check=full", "--errors-for-leak-kinds=definite",
             "--read-inline-info=no"]
 # Valgrind is thirty times slower: random tests get fewer seeds, and those that move many megabytes are left out.
@@ -29,6 +31,19 @@ TIMING = {
     "test-system-timer": ["timer_fires_at_its_instant_and_not_before"],
 }
 
+# What qemu-user cannot do, and patterns for the tests that need it.
+NOT_EMULATED = {
+    "execute a foreign program": ["daemon-executor-handler:*"],
+    "hide itself in /proc": ["agent-database:*_closes_*_server", "agent-database:server_that_does_not_end_is_killed",
+                             "agent-database:server_that_fails_most_*"],
+    "make a subreaper": ["daemon-snapshots:child_dies_with_the_engine_*"],
+}
+
+
+def skips_of_emulator(program, test):
+    return [pytest.mark.skip("qemu-user cannot " + what) for what, patterns in NOT_EMULATED.items()
+            if EMULATOR and any(fnmatch.fnmatch("%s:%s" % (program, test), "test-" + one) for one in patterns)]
+
 
 def pytest_collect_file(file_path, parent):
     if file_path.match("test-*.c"):
@@ -42,7 +57,8 @@ class Program(pytest.File):
         plain, sanitized = (os.path.join(build_folder(self.config), kind, name) for kind in ("unit", "sanitized/unit"))
         timing = TIMING.get(name, [])
         for test in self.list_tests(plain):
-            yield self.item(test, [plain], {"UNIT_TEST": test}, "quick", *["timing"] * (test in timing))
+            yield self.item(test, [*EMULATOR, plain], {"UNIT_TEST": test}, "quick", *["timing"] * (test in timing),
+                            *skips_of_emulator(name, test))
         whole = ["timing"] if timing else []
         yield self.item("all[sanitized]", [sanitized], {}, *whole)
         yield self.item("all[valgrind]", [*VALGRIND, plain], VALGRIND_SIZES, *whole, "long",
@@ -51,8 +67,8 @@ class Program(pytest.File):
     def list_tests(self, program):
         if not os.path.exists(program):
             raise self.CollectError('%s is missing: run "make everything"' % program)
-        done = subprocess.run([program], env={**os.environ, "UNIT_LIST": "1"}, capture_output=True, text=True,
-                              check=False)
+        done = subprocess.run([*EMULATOR, program], env={**os.environ, "UNIT_LIST": "1"}, capture_output=True,
+                              text=True, check=False)
         if done.returncode != 0 or not done.stdout:
             raise self.CollectError("%s cannot list its tests:\n%s" % (program, done.stdout + done.stderr))
         return done.stdout.split()
