@@ -28,6 +28,8 @@ enum {
         WATCHDOG_SOFTDOG = 1 << 3,
 };
 
+enum { KERNEL_LACKS_ADDRESS_TAGS = 1 << 0 };
+
 void node_presence_write_begun(struct node *n, uint64_t generation)
 {
         struct node_writes *w = &n->writes;
@@ -219,8 +221,10 @@ void node_presence_tell(struct node *n, node_id to)
                 put_watchdog(b, &n->watchdog);
         node_link_put(n, to, b);
         node_twin_put(n, b);
-        if (faults->address_conflict[0])
+        if (faults->address_conflict[0] || faults->lacks_address_tags)
                 buffer_put_string(b, faults->address_conflict);
+        if (faults->lacks_address_tags)
+                buffer_put_u8(b, KERNEL_LACKS_ADDRESS_TAGS);
         node_send_end(n);
 }
 
@@ -258,6 +262,8 @@ void node_presence_told(struct node *n, node_id from, struct reader *r)
                 node_twin_get(n, from, r);
         if (r->n > 0)
                 reader_get_string(r, faults.address_conflict, sizeof(faults.address_conflict));
+        if (r->n > 0)
+                faults.lacks_address_tags = reader_get_u8(r) & KERNEL_LACKS_ADDRESS_TAGS;
         if (r->failed)
                 return;
         n->presences[from].is_told = true;

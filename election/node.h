@@ -237,6 +237,7 @@ struct node_device {
 struct node_faults {
         bool is_config_invalid;
         bool do_members_differ;
+        bool lacks_address_tags; /* its kernel does */
         bool has_stray_vips[SERVICES_MAX];
         char address_conflict
                 [FAILOVER_REASON_SIZE]; /* who else has one of its virtual IPs; or "" */

@@ -126,6 +126,13 @@ int netlink_vip_remove_all(struct netlink *nl, const struct vip *vip);
 /* What the host has of @vip. A missing interface is not an error: it has nothing there. */
 int netlink_vip_get(struct netlink *nl, const struct vip *vip, struct vip_state *ret);
 
+/* Whether @have is @vip as we set it at the interface @ifindex, also on a kernel without tags. */
+bool netlink_vip_is(const struct netlink *nl, const struct vip *vip, unsigned ifindex,
+                    const struct host_address *have);
+
+/* Whether the kernel is known to keep VIP_TAG. */
+bool netlink_keeps_tags(struct netlink *nl);
+
 /*
  * All addresses with our tag, as an array for free(). Finds what an earlier life has left behind;
  * on kernels before 5.18 nothing. -E2BIG: more than VIPS_OURS_MAX.

@@ -111,6 +111,25 @@ int netlink_vip_get(struct netlink *nl, const struct vip *vip, struct vip_state 
         return 0;
 }
 
+bool netlink_vip_is(const struct netlink *nl, const struct vip *vip, unsigned ifindex,
+                    const struct host_address *have)
+{
+        return vip_match(vip, ifindex, have, nl->kernel_keeps_tags) == VIP_HELD;
+}
+
+/* An older kernel with a backport shows itself by the tags on its own IPv6 addresses. */
+bool netlink_keeps_tags(struct netlink *nl)
+{
+        const struct host_address *have;
+        size_t n;
+
+        if (!nl->kernel_keeps_tags && netlink_host_addresses(nl, &have, &n) == 0)
+                for (size_t i = 0; i < n; i++)
+                        if (have[i].tag != 0)
+                                return true;
+        return nl->kernel_keeps_tags;
+}
+
 /* Changing. */
 
 /* The part that adding and deleting have in common: which address, where. */
@@ -378,6 +397,16 @@ int netlink_vip_list_ours(struct netlink *nl, struct vip **ret, size_t *ret_n)
         return 0;
 }
 
+/*
+ * Whether the network of @have has @address. Kernels before 5.18 keep no tag, and the address itself says nothing about
+ * its place.
+ */
+static bool is_neighbour(const struct host_address *have, const struct address *address)
+{
+        return have->tag != VIP_TAG && !address_equal(&have->address, address) &&
+               address_in_prefix(address, &have->address, have->prefix_len);
+}
+
 int netlink_address_is_connected(struct netlink *nl, const char *interface,
                                  const struct address *address, bool *ret)
 {
@@ -393,20 +422,9 @@ int netlink_address_is_connected(struct netlink *nl, const char *interface,
         if (r < 0)
                 return r;
         for (size_t i = 0; i < n && !is_connected; i++)
-                is_connected = have[i].ifindex == ifindex && have[i].tag != VIP_TAG &&
-                               address_in_prefix(address, &have[i].address, have[i].prefix_len);
+                is_connected = have[i].ifindex == ifindex && is_neighbour(&have[i], address);
         *ret = is_connected;
         return 0;
-}
-
-/*
- * Whether the network of @have has @address. Kernels before 5.18 keep no tag, and the address itself says nothing about
- * its place.
- */
-static bool is_neighbour(const struct host_address *have, const struct address *address)
-{
-        return have->tag != VIP_TAG && !address_equal(&have->address, address) &&
-               address_in_prefix(address, &have->address, have->prefix_len);
 }
 
 int netlink_interface_of(struct netlink *nl, const struct address *address,

@@ -49,6 +49,7 @@ struct engine_vitals {
         json_t *statuses[SERVICES_MAX];
         json_t *files, *strays, *conflict,
                 *fences; /* from the last messages of these types, or NULL */
+        bool lacks_address_tags;
         struct instant timer_due;
         usec_t stalls[ENGINE_STALL_SECONDS]; /* the longest of each second: a ring */
         size_t second;

@@ -70,6 +70,7 @@ void engine_vitals_greeted(struct engine *e, const json_t *hello)
                 (void)message_get_u64(json_object_get(hello, "found_serving"),
                                       e->conf->services[i]->name,
                                       &e->vitals.found_serving[i].usec); /* or it was not */
+        e->vitals.lacks_address_tags = json_is_true(json_object_get(hello, "lacks_address_tags"));
 }
 
 struct instant engine_found_serving(const struct engine *e, size_t service)
@@ -146,6 +147,7 @@ static void tell_faults(struct engine *e)
         struct node_faults faults = {
                 .is_config_invalid = json_string_length(json_object_get(files, "error")) > 0,
                 .do_members_differ = json_array_size(json_object_get(files, "differences")) > 0,
+                .lacks_address_tags = e->vitals.lacks_address_tags,
         };
 
         for (size_t i = 0; i < e->conf->n_services; i++)

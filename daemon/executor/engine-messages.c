@@ -56,9 +56,11 @@ static json_t *found_serving_of(const struct executor *x)
 /* All that a new engine must know. */
 void engine_greet(struct executor *x)
 {
-        executor_tell_engine(x, json_pack("{s:s, s:s, s:o, s:O, s:o}", "type", "hello", "boot_id",
-                                          x->boot_id, "holds", holds_of(x), "received", x->received,
-                                          "found_serving", found_serving_of(x)));
+        executor_tell_engine(x,
+                             json_pack("{s:s, s:s, s:o, s:O, s:o, s:b}", "type", "hello", "boot_id",
+                                       x->boot_id, "holds", holds_of(x), "received", x->received,
+                                       "found_serving", found_serving_of(x), "lacks_address_tags",
+                                       x->netlink && !netlink_keeps_tags(x->netlink)));
         watchdog_greet(x);
         for (size_t i = 0; i < x->n_services; i++) {
                 struct service *s = &x->services[i];

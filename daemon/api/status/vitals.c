@@ -359,6 +359,8 @@ void api_add_vitals(struct api *a, json_t *status, struct instant now)
                         set(o, "restarting", json_true());
                 if (is_up && conflict[0])
                         set(o, "address_conflict", api_json_string(conflict));
+                if (node_faults_of(engine_node(a->engine), id)->lacks_address_tags)
+                        set(o, "lacks_address_tags", json_true());
                 if (node_uses_other_store(engine_node(a->engine), id))
                         set(o, "other_store", json_true());
                 else if (is_up && conf_uses_etcd(a->conf))

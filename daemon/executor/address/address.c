@@ -321,12 +321,26 @@ static void address_event(struct address_slot *a, const struct netlink_event *ev
         }
 }
 
+/* Where the kernel keeps no tag, a renewal would otherwise have us look at every address of its interface. */
+static bool is_renewal(const struct executor *x, const struct host_address *have)
+{
+        for (size_t i = 0; have->tag == 0 && i < x->n_services; i++) {
+                for (size_t j = 0; j < x->services[i].addresses.n; j++) {
+                        const struct address_slot *a = x->services[i].addresses.list[j];
+
+                        if (a->is_here && netlink_vip_is(x->netlink, &a->vip, a->ifindex, have))
+                                return true;
+                }
+        }
+        return have->tag == VIP_TAG;
+}
+
 static void on_event(const struct netlink_event *event, void *userdata)
 {
         struct executor *x = userdata;
 
-        if (event->type == NETLINK_ADDRESS_ADDED && event->address.tag == VIP_TAG)
-                return; /* most are renewals of ours */
+        if (event->type == NETLINK_ADDRESS_ADDED && is_renewal(x, &event->address))
+                return;
         for (size_t i = 0; i < x->n_services; i++)
                 for (size_t j = 0; j < x->services[i].addresses.n; j++)
                         address_event(x->services[i].addresses.list[j], event);

@@ -409,6 +409,12 @@ enum ctl_exit ctl_preflight(struct ctl *c)
         exit_status = begin(c, "preflight", &q);
         if (exit_status != CTL_YES)
                 return exit_status;
+        ctl_check_kernel(is_here(&q) && q.service->n_vips > 0, q.lines);
+        if (find_by(q.lines, "verdict", "missing")) { /* no agent could run */
+                exit_status = print_findings(&q, true);
+                json_decref(q.lines);
+                return exit_status;
+        }
         if (q.service->observer)
                 find(&q, "warn",
                      "failoverd only monitors this database; run \"failoverctl status\" to see "

@@ -331,6 +331,34 @@ static json_t *judge_failure(size_t index, unsigned facts, const json_t *words)
                          find_rule(failure, STOP, facts)->stopped, "findings", findings);
 }
 
+static void add_lack(json_t *list, const char *node, const char *feature, const char *text)
+{
+        (void)json_array_append_new(
+                list, json_pack("{s:s, s:s, s:o}", "node", node, "feature", feature, "text",
+                                json_sprintf("The kernel of %s %s", node, text)));
+}
+
+/* Of all nodes, since each may be the next master. */
+static json_t *kernel_lacks(const json_t *status, const json_t *service)
+{
+        json_t *list = json_array();
+        const json_t *node;
+        size_t i;
+
+        json_array_foreach(json_object_get(service, "nodes"), i, node) {
+                const char *name = text_at(node, "node");
+                const json_t *member = find_by(json_object_get(status, "members"), "name", name);
+
+                if (is_at(node, "gate", "unavailable"))
+                        add_lack(list, name, "gate",
+                                 "does not allow the gate; see protect/gate.md");
+                if (bool_at(member, "lacks_address_tags") &&
+                    json_array_size(json_object_get(service, "vips")) > 0)
+                        add_lack(list, name, "address_tags", CTL_LACKS_ADDRESS_TAGS);
+        }
+        return list;
+}
+
 json_t *ctl_safety_report(const json_t *status, const json_t *service)
 {
         const json_t *member = master_member(status, service);
@@ -347,8 +375,9 @@ json_t *ctl_safety_report(const json_t *status, const json_t *service)
                         verdict = "gaps";
                 (void)json_array_append_new(failures, failure);
         }
-        return json_pack("{s:s, s:s, s:O?, s:s, s:s?, s:o, s:O?}", "service",
+        return json_pack("{s:s, s:s, s:O?, s:s, s:s?, s:o, s:O?, s:o}", "service",
                          text_at(service, "name"), "asked", text_at(status, "node"), "master",
                          json_object_get(service, "holder"), "verdict", verdict, "reason", doubt,
-                         "failures", failures, "drills", json_object_get(service, "drills"));
+                         "failures", failures, "drills", json_object_get(service, "drills"),
+                         "kernel_lacks", kernel_lacks(status, service));
 }

@@ -69,7 +69,7 @@ static void print_drill(const char *words, const json_t *drill)
 
 static void print_report(const struct ctl *c, const json_t *report)
 {
-        const json_t *drills = json_object_get(report, "drills"), *failure;
+        const json_t *drills = json_object_get(report, "drills"), *failure, *lack;
         const json_t *passed = json_object_get(drills, "passed");
         const json_t *failed = json_object_get(drills, "failed");
         size_t i;
@@ -83,6 +83,8 @@ static void print_report(const struct ctl *c, const json_t *report)
         json_array_foreach(json_object_get(report, "failures"), i, failure)
                 print_failure(c, failure);
         putchar('\n');
+        json_array_foreach(json_object_get(report, "kernel_lacks"), i, lack)
+                puts(text_at(lack, "text"));
         if (passed)
                 print_drill("Last good drill", passed);
         else
