@@ -8,7 +8,7 @@
 #include "conf/checks/check.h"
 #include "conf/options.h"
 #include "election/base/memory.h"
-#include "system/postgres-paths.h"
+#include "system/distribution.h"
 
 /* The renewal that fits every TTL; renew may be longer, up to a fifth. */
 enum { RENEW_PART_OF_TTL = 10 };
@@ -223,9 +223,25 @@ int complete_postgres(const struct loading *l, void *block)
         (void)l;
         if (pg->bin_dir[0] != '\0' || pg->version == 0)
                 return 0;
-        postgres_find_bin_dir("/usr", pg->version, path, sizeof(path));
+        distribution_find_postgres("", pg->version, path, sizeof(path));
         free(pg->bin_dir);
         pg->bin_dir = must_copy(path, strlen(path));
+        return 0;
+}
+
+void complete_mysql_socket(const struct loading *l, const void *block, char **socket)
+{
+        const char *usual = distribution_find("")->mysql_socket;
+
+        if (places_find(l->places, block, "socket"))
+                return;
+        free(*socket);
+        *socket = must_copy(usual, strlen(usual));
+}
+
+int complete_mysql(const struct loading *l, void *block)
+{
+        complete_mysql_socket(l, block, &((struct conf_mysql *)block)->socket);
         return 0;
 }
 

@@ -104,6 +104,9 @@ int complete_node(const struct loading *l, void *block);
 int complete_etcd(const struct loading *l, void *block); /* etcd.c */
 int complete_tls(const struct loading *l, void *block);
 int complete_service(const struct loading *l, void *block);
+int complete_mysql(const struct loading *l, void *block);
+/* Gives a block that names no socket the one of this machine's distribution. */
+void complete_mysql_socket(const struct loading *l, const void *block, char **socket);
 int complete_postgres(const struct loading *l, void *block);
 int complete_gossip(const struct loading *l, void *block);
 int complete_handler(const struct loading *l, void *block);

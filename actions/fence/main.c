@@ -17,6 +17,7 @@
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
 #include "election/base/version.h"
+#include "system/distribution.h"
 #include "system/io.h"
 
 enum { INPUT_MAX = 128 * 1024, PATH_SIZE = 1100 };
@@ -95,7 +96,10 @@ static int run(const char *action, const char *agent)
 
         (void)snprintf(path, sizeof(path), "%s%s", agent[0] == '/' ? "" : "/usr/sbin/", agent);
         if (access(path, X_OK) < 0) {
-                printf("cannot run %s: %s; is fence-agents installed?\n", path, strerror(errno));
+                const char *reason = strerror(errno);
+
+                printf("cannot run %s: %s; is %s installed?\n", path, reason,
+                       distribution_find("")->fence_agents);
                 return FAILED;
         }
         if (read_all(STDIN_FILENO, INPUT_MAX, &input) < 0)

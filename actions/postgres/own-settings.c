@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "election/base/memory.h"
-#include "system/postgres-paths.h"
+#include "system/distribution.h"
 
 /* The version of what is there, else of the newest programs that are installed; 0 if unknown. */
 static unsigned find_version(const struct settings *s)
@@ -26,7 +26,7 @@ static unsigned find_version(const struct settings *s)
                 return version;
         }
         for (version = VERSION_NEWEST; version_facts(version); version--) {
-                postgres_find_bin_dir("/usr", version, path, sizeof(path));
+                distribution_find_postgres("", version, path, sizeof(path));
                 if (s->bin_dir[0] == '\0' ? access(path, X_OK) == 0 : strcmp(path, s->bin_dir) == 0)
                         return version;
         }
@@ -73,7 +73,7 @@ static int read_own(const json_t *config, struct settings *s, char *why)
         own->trusts_members = json_is_true(json_object_get(config, "trust_members"));
         own->takes_service_settings = !json_is_false(json_object_get(config, "service_settings"));
         if (s->bin_dir[0] == '\0')
-                postgres_find_bin_dir("/usr", own->facts->major, s->bin_dir, sizeof(s->bin_dir));
+                distribution_find_postgres("", own->facts->major, s->bin_dir, sizeof(s->bin_dir));
         if (own->socket_dir[0] == '\0')
                 snprintf(own->socket_dir, sizeof(own->socket_dir), "/var/run/postgresql");
         snprintf(own->dbname, sizeof(own->dbname), "postgres");

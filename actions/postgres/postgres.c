@@ -272,6 +272,7 @@ const struct database postgres = {
         .grants = work_grants,
         .passwords = &postgres_passwords,
         .preflight = work_preflight,
+        .name_unit = work_name_unit,
         .disown = work_disown,
 
         .lend = lend,

@@ -7,6 +7,7 @@ int complete_observer(const struct loading *l, void *block)
 
         d->kind = "mysql_cluster";
         d->observed_by = "mysql";
+        complete_mysql_socket(l, block, &((struct conf_mysql_cluster *)block)->socket);
         for (size_t i = 0; i < l->conf->n_services; i++) {
                 const struct conf_service *s = l->conf->services[i];
 

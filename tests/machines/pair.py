@@ -243,11 +243,14 @@ class Pair(Network):
         return [line for line in self.by_service.lines
                 if line.startswith("error") and int(line.split()[1]) / 1e6 >= since]
 
+    def start_at_boot(self, machine: Machine):
+        machine.write("/etc/postgresql/%s/main/start.conf" % POSTGRESQL, "auto\n")
+
     def power_failure_of_the_master(self):
         """The distribution starts its database, too, when it is back. Returns how long the return took."""
         primary, standby = self.wait_whole()
         for machine in self.databases():
-            machine.write("/etc/postgresql/%s/main/start.conf" % POSTGRESQL, "auto\n")
+            self.start_at_boot(machine)
         since = now()
         received = "SELECT pg_last_wal_receive_lsn() >= '%s'" % wait_for(
             "the primary's position", lambda: self.ask(primary, "SELECT pg_current_wal_flush_lsn()"), poll=0.1)

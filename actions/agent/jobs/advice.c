@@ -56,9 +56,9 @@ void advice_state(const char *statement)
         print(json_pack("{s:s}", "statement", statement));
 }
 
-void advice_name_unit(const char *name)
+void advice_name_unit(const char *name, const char *starter)
 {
-        print(json_pack("{s:s}", "unit", name));
+        print(json_pack("{s:s+, s:s+}", "unit", name, ".service", "starter", starter, ".service"));
 }
 
 /* Without a deadline: whoever gives up in the middle leaves no server behind. */
@@ -116,6 +116,7 @@ int advice_main(const struct database *d, const char *word)
                         : strcmp(word, "preflight") == 0 ? d->preflight
                         : strcmp(word, "verify") == 0    ? d->verify
                         : strcmp(word, "disown") == 0    ? d->disown
+                        : strcmp(word, "unit") == 0      ? d->name_unit
                         : strcmp(word, "stop") == 0      ? stop_server
                                                          : NULL;
         char why[TEXT_SIZE] = "";

@@ -1,7 +1,7 @@
 /*
  * What people ask the program of an agent for, beside its work: "failoverctl grants", "preflight" and "verify" start it
  * with that word. It reads one hello, runs one job, and prints what that has to say, an object a line. No agent is disturbed, and
- * none has to run. "failoverctl remove" does the same with "disown" and "stop".
+ * none has to run. "failoverctl remove" does the same with "disown" and "stop", and "bootstrap" and "clone" with "unit".
  */
 #pragma once
 
@@ -33,8 +33,8 @@ void advice_find_failure(struct work *w, enum verdict verdict, const char *comma
 /* A line for the database's own client. */
 void advice_state(const char *statement);
 
-/* The instance of the distribution's systemd unit that runs this database. */
-void advice_name_unit(const char *name);
+/* The distribution's unit for this database, and the one to enable for it; without ".service". */
+void advice_name_unit(const char *name, const char *starter);
 
 /* --- What any database needs; advice-machine.c */
 

@@ -4,8 +4,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "actions/agent/database.h"
@@ -187,6 +189,10 @@ static _Noreturn void become_server(const char *data_dir, const char *const *arg
                 _exit(127);
         process_clean_child(fd_output, 0);
         umask(0077);
+        /* A capability, which Red Hat gives to mysqld, would hide that directory in /proc. */
+        if (getxattr(argv[0], "security.capability", NULL, 0) > 0 &&
+            prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) < 0)
+                _exit(127);
         execve(argv[0], (char *const *)(uintptr_t)argv, environment);
         dprintf(STDERR_FILENO, "cannot execute %s: %s\n", argv[0], strerror(errno));
         _exit(127);

@@ -6,6 +6,7 @@
 
 #include "actions/agent/jobs/swap.h"
 #include "actions/mysql/base/base.h"
+#include "system/distribution.h"
 
 #define OWNED "if(@@global.read_only, '', concat(@@global.server_uuid, ' ', @@global.gtid_owned))"
 
@@ -99,7 +100,6 @@ static const struct dialect dialects[] = {
                 .admin_port = "extra-port",
                 .admin_line = "extra_port = 33062",
                 .example = "mariadb.cnf",
-                .example_place = "/etc/mysql/mariadb.conf.d/",
                 .log_program = "mariadb-binlog",
 
                 .rights = &rights_mariadb,
@@ -193,7 +193,6 @@ static const struct dialect dialects[] = {
                 .admin_address = "admin-address",
                 .admin_line = "admin_address = 127.0.0.1",
                 .example = "mysql.cnf",
-                .example_place = "/etc/mysql/conf.d/",
                 .clones_only_innodb = true,
                 .clones_across_patches = 80037,
                 .log_program = "mysqlbinlog",
@@ -232,4 +231,11 @@ unsigned dialect_version_number(const char *version)
         return sscanf(version, "%4u.%2u.%2u", &major, &minor, &patch) >= 2
                        ? major * 10000 + minor * 100 + patch
                        : 0;
+}
+
+const char *dialect_options_folder(const struct dialect *d)
+{
+        const struct distribution *here = distribution_find("");
+
+        return d->family == FAMILY_MYSQL ? here->mysql_options : here->mariadb_options;
 }

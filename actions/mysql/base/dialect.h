@@ -142,7 +142,7 @@ struct dialect {
         /* The options for a port that has connections of its own, and a line that opens it. */
         /* without an address: where the others are */
         const char *admin_port, *admin_address, *admin_line;
-        const char *example, *example_place;
+        const char *example;
         bool clones_only_innodb;
         unsigned clones_across_patches; /* from this version on */
         const char *log_program; /* writes a binary log in words */
@@ -161,3 +161,6 @@ const char *dialect_log_filters_sql(const char *version);
 
 /* "10.11.6-MariaDB-1" is 101106. */
 unsigned dialect_version_number(const char *version);
+
+/* Where the example belongs on this machine. */
+const char *dialect_options_folder(const struct dialect *d);

@@ -8,6 +8,7 @@
 
 #include "election/base/memory.h"
 #include "election/base/try.h"
+#include "system/distribution.h"
 
 #define PORT_DEFAULT 3306
 #define COPY_PORT_DEFAULT 4444
@@ -57,7 +58,7 @@ static int read_own(const json_t *config, struct settings *s, char *why)
         uint64_t copy_port = COPY_PORT_DEFAULT;
         int r;
 
-        snprintf(own->socket, sizeof(own->socket), "/run/mysqld/mysqld.sock");
+        snprintf(own->socket, sizeof(own->socket), "%s", distribution_find("")->mysql_socket);
         s->own = own;
         TRY(read_tls(config, &own->tls, why));
         r = settings_path(config, "socket", own->socket, why);

@@ -87,7 +87,7 @@ struct findings {
         bool is_reloaded; /* the server has read the service's settings */
         struct logical_findings logical;
         struct idle_mark idle;
-        char unit[NAME_SIZE]; /* of Debian's service for it: VERSION-NAME, or empty */
+        char unit[2 * NAME_SIZE]; /* the distribution's for it, without ".service"; or empty */
         char dbname[DBNAME_SIZE]; /* that our connections are to use here, or empty */
         bool has_target; /* a restored backup is to be recovered to a point, not to the end */
         bool absent; /* there is no data directory */
@@ -143,7 +143,12 @@ work_job work_check_clone; /* whether a copy can work; changes nothing */
 work_job work_clone; /* the same by a copy */
 work_job work_compare_copy; /* whether the running copy has the databases of order.primary */
 work_job work_tidy; /* what is left of a clone, once the new server streams */
-work_job work_find_unit; /* Debian's service for a database that is ours */
+work_job work_find_any_unit; /* the distribution's unit for the database */
+work_job work_find_unit; /* the same, if the database is ours */
+work_job work_name_unit; /* tells that to failoverctl */
+/* The file that keeps @unit from starting; see tasks/unit.c. */
+void work_unit_mark(const struct settings *s, const char *unit, char *ret, size_t size);
+void work_preflight_starters(struct work *w);
 work_job work_keep_unarchived; /* takes WAL that the archive lacks away from a standby */
 work_job work_archive; /* archives it */
 /* keeps service managers from starting the server by themselves; never fails */

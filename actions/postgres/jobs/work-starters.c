@@ -12,10 +12,13 @@
 #include <unistd.h>
 
 #include "actions/agent/jobs/advice.h"
+#include "actions/agent/jobs/environment.h"
 #include "actions/postgres/formats/formats.h"
 #include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/jobs/config/config.h"
 #include "election/base/cleanup.h"
+#include "election/base/try.h"
+#include "election/base/words.h"
 #include "system/files.h"
 
 /* Replaces the file, so it must be ours: its owner would be another one then. */
@@ -75,23 +78,92 @@ static void find_clusters(struct work *w, void (*on_found)(struct work *w, const
         globfree(&found);
 }
 
-/* Elsewhere than on Debian each server has a unit, which only root can disable. */
-static void look_at_units(const struct work *w)
+static void name_debians_unit(struct work *w, const char *dir)
+{
+        words_print(w->found->unit, sizeof(w->found->unit), "postgresql@%u-%.50s",
+                    w->settings->own->facts->major, strrchr(dir, '/') + 1);
+}
+
+static int show(struct work *w, const char *unit, const char *properties, char **ret)
+{
+        const char *const args[] = { "show", "--value", "-p", properties, unit, NULL };
+
+        return work_run_path(w, "/bin/systemctl", args, NULL, ret);
+}
+
+static bool is_data_dir(const struct work *w, const char *path)
+{
+        _cleanup_(freep) char *ours = realpath(w->settings->data_dir, NULL);
+        _cleanup_(freep) char *other = realpath(path, NULL);
+
+        return ours && other && strcmp(ours, other) == 0;
+}
+
+/* 1 if @unit is for this database, else 0 or an error. Only systemd knows all of its drop-ins. */
+static int ask_unit(struct work *w, const char *unit)
+{
+        _cleanup_(environment_done) struct environment e = { 0 };
+        _cleanup_(freep) char *command = NULL;
+        _cleanup_(freep) char *variables = NULL;
+        size_t at;
+
+        TRY(show(w, unit, "ExecStart", &command));
+        if (!strstr(command, "PGDATA"))
+                return startconf_unit_starts(command, w->settings->data_dir);
+        TRY(show(w, unit, "Environment,EnvironmentFiles", &variables));
+        environment_add_unit(&e, variables);
+        at = environment_find(&e, "PGDATA");
+        return at < e.n && is_data_dir(w, e.list[at] + strlen("PGDATA="));
+}
+
+/* PGDG's unit, Red Hat's, or an instance of Red Hat's template, which has PGDATA in a drop-in. */
+static int find_rpm_unit(struct work *w)
+{
+        const char *pattern = work_text(
+                "/{etc,usr/lib}/systemd/system/postgresql{-%u.service,.service,@?*.service.d}",
+                w->settings->own->facts->major);
+        glob_t found = { 0 };
+        int r = 0;
+
+        /* Without the bus, only root can ask systemd. */
+        if (!file_exists("/run/systemd/system") || !file_exists("/run/dbus/system_bus_socket") ||
+            glob(pattern, GLOB_BRACE, NULL, &found) != 0)
+                return 0;
+        for (size_t i = 0; r == 0 && i < found.gl_pathc; i++) {
+                const char *file = strrchr(found.gl_pathv[i], '/') + 1;
+                const char *name = work_text("%.*s", (int)(strstr(file, ".service") - file), file);
+
+                r = ask_unit(w, name);
+                if (r > 0)
+                        words_print(w->found->unit, sizeof(w->found->unit), "%s", name);
+        }
+        globfree(&found);
+        return r < 0 ? r : 0;
+}
+
+int work_find_any_unit(struct work *w)
+{
+        find_clusters(w, name_debians_unit);
+        return w->found->unit[0] ? 0 : find_rpm_unit(w);
+}
+
+/* Calls @on_found for each enabled unit that starts this database. Only root can disable one. */
+static void find_enabled(struct work *w, void (*on_found)(const char *unit))
 {
         glob_t found = { 0 };
 
+        if (work_find_any_unit(w) < 0)
+                w->error[0] = '\0'; /* the files may still tell */
         if (glob("/etc/systemd/system/*.wants/*.service", 0, NULL, &found) != 0)
                 return;
         for (size_t i = 0; i < found.gl_pathc; i++) {
                 const char *name = strrchr(found.gl_pathv[i], '/') + 1;
                 _cleanup_(freep) char *text = NULL;
 
-                if (file_read(found.gl_pathv[i], &text) == 0 &&
-                    startconf_unit_starts(text, w->settings->data_dir))
-                        work_log(
-                                "warning",
-                                "%s also starts this database at each boot. As root, run: systemctl disable %s",
-                                name, name);
+                if (strcmp(name, work_text("%s.service", w->found->unit)) == 0 ||
+                    (file_read(found.gl_pathv[i], &text) == 0 &&
+                     startconf_unit_starts(text, w->settings->data_dir)))
+                        on_found(name);
         }
         globfree(&found);
 }
@@ -101,20 +173,33 @@ static bool is_ours(const struct work *w)
         return work_has_file(w, WORK_REPLICATION_CONF);
 }
 
-static void name_unit(struct work *w, const char *dir)
-{
-        const char *name = strrchr(dir, '/') + 1;
-
-        snprintf(w->found->unit, sizeof(w->found->unit), "%u-%.50s", w->settings->own->facts->major,
-                 name);
-}
-
 int work_find_unit(struct work *w)
 {
-        if (!is_ours(w))
-                return -ENOENT;
-        find_clusters(w, name_unit);
+        return is_ours(w) ? work_find_any_unit(w) : -ENOENT;
+}
+
+int work_name_unit(struct work *w)
+{
+        if (is_ours(w))
+                TRY(work_find_any_unit(w));
+        if (w->found->unit[0])
+                advice_name_unit(w->found->unit, w->found->unit);
         return 0;
+}
+
+void work_unit_mark(const struct settings *s, const char *unit, char *ret, size_t size)
+{
+        const char *at = strchr(unit, '@');
+
+        words_print(ret, size, "%s/%s.use-failoverctl-restart", s->own->socket_dir,
+                    at ? at + 1 : unit);
+}
+
+static void log_enabled(const char *unit)
+{
+        work_log("warning",
+                 "%s also starts this database at each boot. As root, run: systemctl disable %s",
+                 unit, unit);
 }
 
 int work_starters(struct work *w)
@@ -122,8 +207,20 @@ int work_starters(struct work *w)
         if (!is_ours(w))
                 return 0; /* somebody else's database, as yet */
         find_clusters(w, make_manual);
-        look_at_units(w);
+        find_enabled(w, log_enabled);
         return 0;
+}
+
+static void advise_on_enabled(const char *unit)
+{
+        advice_find(VERDICT_WARNING, work_text("systemctl disable %s", unit),
+                    "%s also starts this database at each boot", unit);
+}
+
+void work_preflight_starters(struct work *w)
+{
+        if (is_ours(w))
+                find_enabled(w, advise_on_enabled);
 }
 
 static void make_automatic(struct work *w, const char *dir)
@@ -134,15 +231,23 @@ static void make_automatic(struct work *w, const char *dir)
         if (write_as_owner(real ? real : path, "auto\n") < 0)
                 advice_find(VERDICT_WARNING, work_text("echo auto >%s", path),
                             "the database does not start at boot");
-        name_unit(w, dir);
-        advice_name_unit(w->found->unit);
-        /* The agent removes it too, but only when the server has ended. */
-        (void)unlink(
-                work_text("%s/%s" WORK_UNIT_MARK, w->settings->own->socket_dir, w->found->unit));
+        name_debians_unit(w, dir);
 }
 
 int work_return_to_starters(struct work *w)
 {
+        const char *unit = w->found->unit;
+        char mark[2 * PATH_SIZE];
+        bool is_debians;
+
         find_clusters(w, make_automatic);
+        is_debians = unit[0] != '\0';
+        if (!is_debians)
+                TRY(find_rpm_unit(w));
+        if (unit[0] == '\0')
+                return 0;
+        advice_name_unit(unit, is_debians ? "postgresql" : unit);
+        work_unit_mark(w->settings, unit, mark, sizeof(mark));
+        (void)unlink(mark); /* the agent removes it too, but only when the server has ended */
         return 0;
 }

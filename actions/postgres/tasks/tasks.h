@@ -218,10 +218,10 @@ extern const struct task_kind service_trial_task, service_apply_task;
 
 extern const struct question slots_of_members, slots_of_nobody, slots_unread;
 
-/* --- unit.c: Debian's service for this database. */
+/* --- unit.c: The distribution's unit for this database. */
 
 struct unit {
-        char name[NAME_SIZE]; /* VERSION-NAME, or empty */
+        char name[2 * NAME_SIZE]; /* without ".service"; or empty */
 };
 
 extern const struct task_kind unit_task; /* finds the name */

@@ -1,6 +1,6 @@
 /*
- * Debian's service for this database, postgresql@VERSION-NAME. It knows nothing of a server that we have started: a
- * restart by it fails, and takes the server's pid file with it. So a file says that this one runs, and what to use
+ * The distribution's unit for this database. It knows nothing of a server that we have started: a
+ * restart by it fails, and Debian's takes the server's pid file with it. So a file says that this one runs, and what to use
  * instead; the units and drop-ins in packaging/ look for it.
  */
 #include <fcntl.h>
@@ -17,13 +17,12 @@
 /* In a file system in memory, so that the loop may write there. */
 static void mark(const struct agent *a, bool runs)
 {
-        char path[PATH_SIZE + NAME_SIZE + 32];
+        char path[2 * PATH_SIZE];
         int fd;
 
         if (a->server->unit.name[0] == '\0')
                 return;
-        snprintf(path, sizeof(path), "%s/%s" WORK_UNIT_MARK, a->settings.own->socket_dir,
-                 a->server->unit.name);
+        work_unit_mark(&a->settings, a->server->unit.name, path, sizeof(path));
         if (!runs ||
             !work_has_file(&(struct work){ .settings = &a->settings }, WORK_REPLICATION_CONF)) {
                 (void)unlink(path); /* mostly it is not there */

@@ -11,6 +11,7 @@
 #include <systemd/sd-daemon.h>
 #include <unistd.h>
 
+#include "daemon/failoverctl/machine/manager.h"
 #include "election/base/try.h"
 #include "election/base/words.h"
 #include "system/files.h"
@@ -188,7 +189,7 @@ static enum ctl_exit disown_mysql(struct ctl *c, const struct conf_mysql *m, boo
             strcmp(m->database.data_dir, "/var/lib/mysql") != 0 || sd_booted() <= 0)
                 return CTL_YES;
         if (!systemctl("cat", unit))
-                unit = "mysql.service";
+                unit = systemctl("cat", "mysqld.service") ? "mysqld.service" : "mysql.service";
         if (systemctl("enable", unit))
                 words_print(ret_unit, CTL_URL_SIZE, "%s", unit);
         return CTL_YES;
@@ -203,10 +204,35 @@ static enum ctl_exit disown_postgres(struct ctl *c, bool is_primary, char *ret_u
 
         json_array_foreach(lines, i, line)
                 if (has_text(line, "unit") && sd_booted() > 0 &&
-                    systemctl("enable", "postgresql.service"))
-                        words_print(ret_unit, CTL_URL_SIZE, "postgresql@%s.service",
-                                    text_at(line, "unit"));
+                    systemctl("enable", text_at(line, "starter")))
+                        words_print(ret_unit, CTL_URL_SIZE, "%s", text_at(line, "unit"));
         return exit_status;
+}
+
+void disown_relieve_unit(struct ctl *c, bool disables)
+{
+        const struct conf_service *s = c->conf ? conf_service_by_name(c->conf,
+                                                                      c->options.arguments[0])
+                                               : NULL;
+        json_auto_t *lines = json_array();
+        const json_t *line;
+        size_t i;
+
+        if (!s || !conf_service_postgres(s) || geteuid() != 0 || sd_booted() <= 0)
+                return;
+        (void)ctl_run_agent_job(c, "unit", false, lines); /* it complains, and names none */
+        json_array_foreach(lines, i, line) {
+                const char *unit = text_at(line, "unit");
+                const char *const is_enabled[] = { "systemctl", "is-enabled", unit, NULL };
+
+                if (!unit[0])
+                        continue;
+                manager_forget_failure(unit);
+                /* Debian's is only "enabled-runtime", by its start.conf. */
+                if (disables && systemctl_says(is_enabled, "enabled\n") &&
+                    systemctl("disable", unit) && !c->options.json)
+                        printf("%s is now disabled: failoverd starts the database at boot\n", unit);
+        }
 }
 
 enum ctl_exit disown_database(struct ctl *c, const struct conf_service *s, bool is_primary,

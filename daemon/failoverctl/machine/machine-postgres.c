@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "daemon/failoverctl/machine/machine.h"
-#include "system/postgres-paths.h"
+#include "system/distribution.h"
 
 #define DATABASE_SPARE (UINT64_C(1) << 30) /* its log may grow by that while a standby is away */
 
@@ -70,14 +70,14 @@ static unsigned version_of_data(const char *data_dir)
 
 static void look_at_programs(struct machine *m, const struct database *d)
 {
-        char path[CONF_VALUE_MAX + 64], usual[64], install[64], said[128];
+        char path[CONF_VALUE_MAX + 64], usual[64], install[DISTRIBUTION_COMMAND_SIZE], said[128];
         unsigned version = 0;
         int r;
 
-        postgres_find_bin_dir("/usr", d->version, usual, sizeof(usual));
+        distribution_find_postgres("", d->version, usual, sizeof(usual));
         (void)snprintf(path, sizeof(path), "%s/postgres",
                        d->conf->bin_dir[0] ? d->conf->bin_dir : usual);
-        postgres_install_command("/usr", d->version, install, sizeof(install));
+        distribution_install_postgres("", d->version, install);
         r = ask_version(path, said, sizeof(said));
         if (r == -ENOENT)
                 machine_find(m, MACHINE_WRONG, "%s: %s is missing; run: %s", d->service, path,

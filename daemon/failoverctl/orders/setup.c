@@ -2,7 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "daemon/failoverctl/machine/manager.h"
+#include "daemon/failoverctl/machine/disown.h"
 #include "daemon/failoverctl/orders/orders.h"
 #include "daemon/problems/problems.h"
 
@@ -181,20 +181,6 @@ static enum ctl_exit follow_set_up(struct waiting *w, const char *url, is_set_up
         return waiting_end_late(w);
 }
 
-/* Debian's unit of the database saw its server end without having stopped it. */
-static void tidy_unit(const struct ctl *c, const char *service)
-{
-        const struct conf_service *s = c->conf ? conf_service_by_name(c->conf, service) : NULL;
-        char unit[NAME_SIZE + 64], name[NAME_SIZE];
-        unsigned version;
-
-        if (!s || !conf_service_postgres(s) ||
-            sscanf(s->database->data_dir, "/var/lib/postgresql/%u/%63[^/]", &version, name) != 2)
-                return;
-        (void)snprintf(unit, sizeof(unit), "postgresql@%u-%s.service", version, name);
-        manager_forget_failure(unit);
-}
-
 static void describe_first(struct plan *p, const json_t *service)
 {
         const struct ctl_options *o = &p->c->options;
@@ -304,7 +290,7 @@ static enum ctl_exit set_up(struct ctl *c, const struct set_up_kind *kind, const
         if (exit_status == CTL_YES)
                 exit_status = follow_set_up(&w, url, kind->is_done);
         if (exit_status == CTL_YES)
-                tidy_unit(c, w.service);
+                disown_relieve_unit(c, kind != &restart);
         return exit_status;
 }
 

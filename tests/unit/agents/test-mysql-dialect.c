@@ -80,7 +80,7 @@ static void dialects_have_all_words(void **state)
                         d->change_source,  d->source,
                         d->source_options, d->network_timeout,
                         d->start_args[0],  d->needed[0].line,
-                        d->example,        d->example_place,
+                        d->example,        dialect_options_folder(d),
                         d->log_program,
                 };
 

@@ -431,5 +431,5 @@ int options_check(struct work *w)
         if (!o.missing)
                 return 0;
         return work_fail(w, "%s is missing in the server's option files; copy " EXAMPLES "%s to %s",
-                         o.missing, o.dialect->example, o.dialect->example_place);
+                         o.missing, o.dialect->example, dialect_options_folder(o.dialect));
 }

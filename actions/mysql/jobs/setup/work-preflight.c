@@ -13,6 +13,7 @@
 #include "actions/mysql/jobs/rejoin/rejoin.h"
 #include "actions/mysql/jobs/setup/setup.h"
 #include "election/base/cleanup.h"
+#include "system/distribution.h"
 #include "system/files.h"
 
 enum {
@@ -31,7 +32,9 @@ static void look_at_copy_programs(const struct work *w, const struct dialect *d)
                 snprintf(path, sizeof(path), "%s/%s", w->settings->bin_dir, d->copy_programs[i]);
                 if (access(path, X_OK) == 0)
                         continue;
-                advice_find(VERDICT_MISSING, "apt install mariadb-backup", "%s is missing", path);
+                advice_find(VERDICT_MISSING,
+                            work_text("%s mariadb-backup", distribution_find("")->install),
+                            "%s is missing", path);
                 is_whole = false;
         }
         if (is_whole && d->copy_programs[0])
@@ -49,6 +52,8 @@ static void look_at_units(void)
                 { "mariadb.service", "systemctl disable mariadb.service",
                   "it starts the server at boot" },
                 { "mysql.service", "systemctl disable mysql.service",
+                  "it starts the server at boot" },
+                { "mysqld.service", "systemctl disable mysqld.service",
                   "it starts the server at boot" },
         };
         bool is_quiet = true;
@@ -120,7 +125,8 @@ static void look_at_options(struct work *w, const struct dialect *d, struct opti
                 advice_find_failure(w, VERDICT_MISSING, NULL);
                 return;
         }
-        snprintf(command, sizeof(command), "cp " EXAMPLES "%s %s", d->example, d->example_place);
+        snprintf(command, sizeof(command), "cp " EXAMPLES "%s %s", d->example,
+                 dialect_options_folder(d));
         if (options_check(w) < 0)
                 advice_find_failure(w, VERDICT_MISSING, command);
         else
@@ -282,7 +288,8 @@ int work_preflight(struct work *w)
 
         if (options_find_dialect(w, &d) < 0) {
                 advice_find_failure(w, VERDICT_MISSING,
-                                    "apt install mariadb-server mariadb-backup");
+                                    work_text("%s mariadb-server mariadb-backup",
+                                              distribution_find("")->install));
                 return 0;
         }
         look_at_copy_programs(w, d);

@@ -28,8 +28,6 @@ DEFINE_CLEANUP(PGresult *, PQclear)
 #define WORK_LEADER_SETTING "failoverd.standby_leader"
 /* By this slot a promoted standby cluster tells its former upstream to stop. */
 #define WORK_DEPOSED_SLOT "deposed_by_standby_cluster"
-/* After the name of Debian's unit, in socket_dir: see tasks/unit.c. */
-#define WORK_UNIT_MARK ".use-failoverctl-restart"
 /* How configuration begins that belongs to one node alone. */
 #define WORK_FILE_HEAD "# Written by failoverd"
 /* In the state directory: a rewind of the data directory has begun and has not ended. */

@@ -243,8 +243,10 @@ int work_probe_server(struct work *w)
                    "failoverd can log in, and the members could replicate from here");
         if (w->settings->may_clone)
                 check_program(w, "pg_basebackup");
-        if (w->settings->may_rewind)
+        if (w->settings->may_rewind) {
+                check_program(w, "pg_waldump"); /* Red Hat has it in another package */
                 check_program(w, "pg_rewind");
+        }
         return 0;
 }
 

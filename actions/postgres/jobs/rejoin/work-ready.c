@@ -13,20 +13,20 @@
 #include "actions/postgres/jobs/rejoin/rejoin.h"
 #include "election/base/cleanup.h"
 #include "election/base/units.h"
+#include "system/distribution.h"
 #include "system/files.h"
-#include "system/postgres-paths.h"
 
 #define SPACE_SPARE (UINT64_C(64) << 20) /* beside the database: its log while it is copied */
 
 static int check_programs(struct work *w)
 {
         unsigned version = w->settings->own->facts->major;
-        char path[PATH_SIZE + 32], command[64];
+        char path[PATH_SIZE + 32], command[DISTRIBUTION_COMMAND_SIZE];
 
         snprintf(path, sizeof(path), "%s/pg_basebackup", w->settings->bin_dir);
         if (access(path, X_OK) == 0)
                 return 0;
-        postgres_install_command("/usr", version, command, sizeof(command));
+        distribution_install_postgres("", version, command);
         return work_fail(w, "%s is missing: install PostgreSQL %u (%s)", path, version, command);
 }
 

@@ -178,8 +178,11 @@ static int ask_for_restart(struct work *w, const char *missing)
 
         if (sscanf(s->own->config_file, "/etc/postgresql/%u/%63[^/]/postgresql.conf", &version, name) == 2)
                 snprintf(command, sizeof(command), "pg_ctlcluster %u %s restart", version, name);
+        else if (work_find_any_unit(w) == 0 && w->found->unit[0])
+                snprintf(command, sizeof(command), "systemctl restart %s", w->found->unit);
         else
                 snprintf(command, sizeof(command), "pg_ctl -D %s restart", s->data_dir);
+        w->error[0] = '\0'; /* systemd may not have answered */
         w->found->needs_restart = true;
         return work_fail(w, "the server must be restarted once (%.120s): repeat with --restart, or first %s", missing,
                          command);

@@ -9,8 +9,8 @@
 #include "actions/postgres/jobs/config/config.h"
 #include "actions/postgres/jobs/setup/setup.h"
 #include "election/base/cleanup.h"
+#include "system/distribution.h"
 #include "system/files.h"
-#include "system/postgres-paths.h"
 
 enum {
         COMMAND_SIZE = 2 * PATH_SIZE,
@@ -18,12 +18,12 @@ enum {
 
 static bool look_at_programs(const struct work *w)
 {
-        static const char *const programs[] = { "postgres", "pg_ctl", "pg_basebackup",
-                                                "pg_verifybackup", "pg_rewind" };
+        static const char *const programs[] = { "postgres",        "pg_ctl",    "pg_basebackup",
+                                                "pg_verifybackup", "pg_rewind", "pg_waldump" };
         unsigned version = w->settings->own->facts->major;
-        char path[PATH_SIZE + 32], command[64];
+        char path[PATH_SIZE + 32], command[DISTRIBUTION_COMMAND_SIZE];
 
-        postgres_install_command("/usr", version, command, sizeof(command));
+        distribution_install_postgres("", version, command);
         for (size_t i = 0; i < sizeof(programs) / sizeof(programs[0]); i++) {
                 snprintf(path, sizeof(path), "%s/%s", w->settings->bin_dir, programs[i]);
                 if (access(path, X_OK) == 0)
@@ -191,6 +191,7 @@ int work_preflight(struct work *w)
         advice_look_at_data_dir(w);
         advice_look_at_room(w);
         look_at_password(w);
+        work_preflight_starters(w);
         preflight_members(w, look_at_server(w));
         return 0;
 }
