@@ -192,7 +192,7 @@ e2e-fence:
 # Pictures of the status page in $(BUILD)/screenshots, and the one in the README.
 .PHONY: screenshots
 screenshots: all $(BUILD)/e2e/writer
-	$(Q)tests/lib/deps.sh check chromium chromium-driver python3-selenium fonts-inter
+	$(Q)tests/lib/deps.sh check chromium chromium-driver python3-selenium fonts-inter tmux nftables
 	$(Q)$(SCRIPT) tests/harness/init.py $(PYTHON) tests/e2e/page/screenshots.py $(BUILD)
 	$(Q)cp $(BUILD)/screenshots/readme.png docs/status-page.png
 

@@ -79,8 +79,12 @@ static void api_close(struct api *a)
         gate_free(a->gate);
         api_live_free(a->live);
         buffer_done(&a->body);
-        for (size_t i = 0; i < SERVICES_MAX; i++)
+        for (size_t i = 0; i < SERVICES_MAX; i++) {
                 json_decref(a->sayings[i].lines);
+                json_decref(a->histories[i].json);
+                json_decref(a->histories[i].summary);
+        }
+        json_decref(a->cluster_history.json);
         free(a);
 }
 

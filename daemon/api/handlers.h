@@ -52,6 +52,7 @@ void api_order(struct api *a, struct http_request *r, enum node_order_type verb,
 
 /* drill.c */
 service_handler api_drill;
+service_handler api_acknowledge_lost;
 
 /* maintenance.c */
 form_handler api_maintenance_begin, api_maintenance_restart, api_maintenance_end;

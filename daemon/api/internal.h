@@ -54,6 +54,14 @@ struct api_past_members {
         size_t n_removed;
 };
 
+/* What the displays need of one history. All zero at first. */
+struct recent_history {
+        json_t *json; /* its newest entries: { "history", "events", "more" } */
+        json_t *summary; /* see problems_recent() */
+        uint64_t n_keys, newest; /* of the keys from which they were made */
+        uint64_t store_index; /* at which that was last checked */
+};
+
 struct api {
         struct engine *engine;
         const struct conf *conf;
@@ -71,6 +79,7 @@ struct api {
         struct tally tallies[SERVICES_MAX];
         struct api_sayings sayings[SERVICES_MAX];
         struct live *live; /* NULL until the first client watches /v1/live */
+        struct recent_history histories[SERVICES_MAX], cluster_history;
         struct steps change_steps[SERVICES_MAX];
         struct lag_series lags[SERVICES_MAX][MEMBERS_MAX + 1];
 };

@@ -107,6 +107,7 @@ const struct route routes[] = {
         { SERVICE "/resume",        POST,        ASK(READ),    ORDER(OPERATE), .order = DO(RESUME) },
         { SERVICE "/restart",       POST,        ASK(READ),    ORDER(OPERATE), .order = DO(RESTART) },
         { SERVICE "/clone",         POST,        ASK(READ),    ORDER(OPERATE), .order = DO(CLONE) },
+        { SERVICE "/lost/acknowledge", POST,     ASK(READ),    ORDER(OPERATE), .service = api_acknowledge_lost },
         { SERVICE "/promote",       POST,        ASK(READ),    ORDER(ADMIN),   .order = DO(PROMOTE) },
         { SERVICE "/remove",        POST,        ASK(READ),    ORDER(ADMIN),   .order = DO(REMOVE) },
         { SERVICE "/bootstrap",     POST,        ASK(READ),    ORDER(ADMIN),   .order = DO(BOOTSTRAP) },

@@ -10,6 +10,7 @@
 #include "daemon/base/journal.h"
 #include "daemon/base/message-bytes.h"
 #include "daemon/checks/internal.h"
+#include "election/base/charset.h"
 #include "election/base/memory.h"
 #include "system/clock.h"
 #include "system/loop.h"
@@ -91,7 +92,8 @@ static struct failover_checks sum_in(const struct checks *all, enum failover_sta
                         list[n++] = &all->list[i]->tally;
         sum = tally_sum(list, n);
         if (sum.color == FAILOVER_RED)
-                return sum;
+                charset_make_plain(sum.problem); /* reports and reasons cut it at any byte */
+        return sum;
         if (all->hook_programs.status != RESULT_OK) {
                 (void)snprintf(sum.problem, sizeof(sum.problem), "%s", all->hook_programs.text);
                 /* Members of earlier versions know only the first. */
@@ -102,6 +104,7 @@ static struct failover_checks sum_in(const struct checks *all, enum failover_sta
                 memcpy(sum.problem, hook_problem, sizeof(sum.problem));
                 sum.conditions = CONDITION_HOOK_FAILED;
         }
+        charset_make_plain(sum.problem); /* reports and reasons cut it at any byte */
         return sum;
 }
 

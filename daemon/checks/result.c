@@ -15,7 +15,7 @@ struct result result_of(enum result_status status, const char *format, ...)
         va_start(ap, format);
         (void)vsnprintf(r.text, sizeof(r.text), format, ap); /* may be cut */
         va_end(ap);
-        charset_make_plain(r.text);
+        charset_make_printable(r.text);
         return r;
 }
 

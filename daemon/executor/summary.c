@@ -55,9 +55,9 @@ void summary_tell(const struct executor *x)
 
                 /* As a standby it begins, which is no change. */
                 add(&s, "%s%s %s", i == 0 ? ": " : ", ", service->conf->name,
-                    service->role[0] ? service->role : "standby");
-                if (strcmp(service->role, "fenced") == 0)
-                        add(&s, " (release unverified)");
+                    strcmp(service->role, "fenced") == 0 ? "unverified"
+                    : service->role[0]                   ? service->role
+                                                         : "standby");
         }
         systemd_notify(s.text);
 }

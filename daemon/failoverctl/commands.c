@@ -10,10 +10,11 @@
 
 /* clang-format off */
 static const struct ctl_command daily[] = {
-        { "status", "", "show members, services and problems",
-          0, 0, CTL_OPTION_VERBOSE, false, true, ctl_status, "status",
-          "Shows the view of one member: the local one, or else the first one that answers.\n"
-          "Exit status: 0 all is well, 1 there are problems, 3 no majority or no answer." },
+        { "status", "[SERVICE]", "show who serves clients, and what is wrong",
+          0, 1, CTL_OPTION_VERBOSE, false, true, ctl_status, "status",
+          "Shows the view of one member: the local one, or else the first one that answers. "
+          "With a SERVICE, the other services and their problems are left out.\n"
+          "Exit status: 0 no warning or critical problem, 1 there are problems, 3 no majority or no answer." },
         { "top", "[SERVICE]", "watch the cluster live in a terminal",
           0, 1, 0, false, true, ctl_top, "top",
           "Uses another member while its own is gone or has no quorum. The last line lists the keys." },
@@ -31,7 +32,8 @@ static const struct ctl_command daily[] = {
           0, 2, 0, false, true, ctl_why_not, "why-not orders",
           "Exit status with NODE: 0 it could take over, 1 it could not." },
         { "history", "[SERVICE]", "list past changes of master and other events",
-          0, 1, 0, false, true, ctl_history, "history orders", NULL },
+          0, 1, CTL_OPTION_AUDIT, false, true, ctl_history, "history orders",
+          "OUTAGE is how long the service had no master. JSON always includes the audit lines." },
         { "maintenance", "begin|end [NODE]", "keep all services away from this node, or end that",
           1, 2, CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_maintenance, "maintenance begin",
           "begin drains this node, and keeps it from taking over, even after a reboot. It is refused if the cluster "
@@ -189,8 +191,9 @@ static const struct ctl_command setup[] = {
 
 static const struct ctl_command recovery[] = {
         { "lost", "[SERVICE]", "show the transactions that failovers have lost",
-          0, 1, 0, false, true, ctl_lost, "lost orders",
-          "They are known once the old master is back. Run this as root on that node to list each transaction." },
+          0, 1, CTL_OPTION_ACKNOWLEDGE, false, true, ctl_lost, "lost orders",
+          "They are known once the old master is back. Run this as root on that node to list each transaction. "
+          "A loss stays in the headline of status for a day, or until you acknowledge it." },
         { "promote", "SERVICE", "make a standby cluster accept writes",
           1, 1, CTL_OPTION_YES | CTL_OPTION_DRY_RUN, false, true, ctl_promote, "promote orders",
           "Refused while the leader streams from its upstream. Asks for confirmation.\n"

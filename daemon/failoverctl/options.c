@@ -298,6 +298,8 @@ static const struct ctl_option_row rows[] = {
         { "hostname",        0,   CTL_OPTION_PLUGIN,    TAKE(take_host),     "HOST",           "or -H: the member to check; default: this machine" },
         { "port",            0,   CTL_OPTION_PLUGIN,    TAKE(take_port),     "PORT",           "or -p: the member's port for clients" },
         { "timeout-result",  0,   CTL_OPTION_PLUGIN,    TAKE(take_timeout_result), "STATE",          "the state after a timeout: ok, warning, critical or unknown (the default)" },
+        { "audit",           0,   CTL_OPTION_AUDIT,     FLAG(audit),         NULL,             "also list who sent which command, and who was refused" },
+        { "acknowledge",     0,   CTL_OPTION_ACKNOWLEDGE, FLAG(acknowledge), NULL,             "take the losses on record out of the headline" },
         { "verbose",         0,   CTL_OPTION_VERBOSE,   FLAG(verbose),       NULL,             "status: also print the evidence; check, or -v: the member and the thresholds" },
         { "ttl",             0,   CTL_OPTION_TTL,       TAKE(take_ttl),      "SECONDS",        "expire after this time, which may have a unit, as in 24h" },
         { "recursive",       'r', CTL_OPTION_RECURSIVE, FLAG(recursive),     NULL,             "include everything below" },

@@ -75,15 +75,25 @@ static void judge_watchdog_times(json_t *list, const json_t *members)
         }
 }
 
-static void judge_member(json_t *list, const char *here, const json_t *member)
+static void add_unreachable(const struct subject *s, const json_t *status, const char *reason)
+{
+        json_t *problem = problem_add(s, PROBLEM_MEMBER_UNREACHABLE,
+                                      "%s cannot reach member %s%s%s", text_at(status, "node"),
+                                      s->node, colon_before(reason), reason);
+
+        if (has_text(status, "tls.peers") && !is_at(status, "tls.peers", "off"))
+                problem_advise(problem, "%s; also see \"failoverctl tls status\"",
+                               text_at(problem, "advice"));
+}
+
+static void judge_member(json_t *list, const json_t *status, const json_t *member)
 {
         const struct subject s = { .list = list, .node = text_at(member, "name") };
-        const char *reason = text_at(member, "reason");
+        const char *here = text_at(status, "node");
         json_int_t offset = integer_at(member, "clock_offset_ms");
 
         if (!bool_at(member, "connected"))
-                problem_add(&s, PROBLEM_MEMBER_UNREACHABLE, "%s cannot reach member %s%s%s", here,
-                            s.node, colon_before(reason), reason);
+                add_unreachable(&s, status, text_at(member, "reason"));
         else if (is_false_at(member, "up") && !bool_at(member, "other_store"))
                 problem_add(&s, PROBLEM_MEMBER_SILENT, "%s does not respond", s.node);
         if (is_at(member, "disk", "hangs") && strcmp(s.node, here) != 0)
@@ -236,7 +246,7 @@ void problems_of_cluster(json_t *list, const json_t *status)
         else if (!has_text(raft, "leader"))
                 add_no_quorum(&s, status);
         json_array_foreach(json_object_get(status, "members"), i, member)
-                judge_member(list, s.node, member);
+                judge_member(list, status, member);
         judge_watchdog_times(list, json_object_get(status, "members"));
         problems_of_links(list, status);
         if (is_at(disk, "state", "hangs"))

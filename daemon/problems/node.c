@@ -194,10 +194,11 @@ static void add_not_serving(const struct subject *s, const json_t *node, const c
         else
                 problem_add(s, PROBLEM_MASTER_NOT_SERVING,
                             "%s holds the lease of service %s, but its state is %s%s%s", s->node,
-                            s->service, text_at(node, "state"), colon_before(reason), reason);
+                            s->service, problems_state_words(text_at(node, "state")),
+                            colon_before(reason), reason);
 }
 
-static void add_suspension(const struct subject *s, const json_t *service)
+static void add_suspension(const struct subject *s, const json_t *status, const json_t *service)
 {
         if (!s->is_master && has_text(service, "holder")) {
                 problem_advise(
@@ -213,7 +214,10 @@ static void add_suspension(const struct subject *s, const json_t *service)
                         s, PROBLEM_MASTER_NOT_SERVING,
                         "%s is suspended: it cannot renew the lease of service %s, so clients wait",
                         s->node, s->service),
-                "it needs a majority of the members with working disks (with etcd: etcd or all nodes of the service; if they are all up and it stays suspended, only etcd will do), and then continues unless another node has taken over");
+                "it needs %s, and then continues unless another node has taken over",
+                has_value(status, "etcd")
+                        ? "etcd or all nodes of the service (if they are all up and it stays suspended, only etcd will do)"
+                        : "a majority of the members with working disks");
 }
 
 static bool holds_without_serving(const struct subject *s, const json_t *node)
@@ -341,7 +345,8 @@ void problems_of_node(const struct subject *s, const json_t *status, const json_
                 return;
         }
         if (is_at(node, "state", "suspended")) {
-                add_suspension(s, service); /* its frozen server would fail every other rule */
+                /* Its frozen server would fail every other rule. */
+                add_suspension(s, status, service);
                 return;
         }
         if (s->is_master && is_at(node, "state", "releasing") &&

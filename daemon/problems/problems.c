@@ -22,7 +22,7 @@ const struct problem_kind problem_kinds[PROBLEM_CODES] = {
                                           "This member has not caught up with the cluster, so it cannot judge the services." },
         [PROBLEM_NOT_VOTING]          = { "not_voting",          WARNING,  "ask a voting member",
                                           "This member is an observer or is still joining, so it receives no reports from the nodes." },
-        [PROBLEM_MEMBER_UNREACHABLE]  = { "member_unreachable",  WARNING,  "check the network, that machine, and failoverd on it; with TLS, also see \"failoverctl tls status\"",
+        [PROBLEM_MEMBER_UNREACHABLE]  = { "member_unreachable",  WARNING,  "check the network, that machine, and failoverd on it",
                                           "There is no connection to the named member's raft_port, 7001 by default." },
         [PROBLEM_MEMBER_SILENT]       = { "member_silent",       WARNING,  "check whether that machine is frozen or overloaded",
                                           "The named member is connected, but does not respond." },
@@ -181,15 +181,9 @@ bool problem_is(const json_t *problem, enum problem_code code)
         return is_at(problem, "code", problem_kinds[code].name);
 }
 
-bool problems_lack_only_proof(const json_t *list)
+const char *problems_state_words(const char *state)
 {
-        const json_t *p;
-        size_t i;
-
-        json_array_foreach(list, i, p)
-                if (!problem_is(p, PROBLEM_EVIDENCE_UNPROVED))
-                        return false;
-        return json_array_size(list) > 0;
+        return strcmp(state, "fenced") == 0 ? "unverified" : state;
 }
 
 enum problem_severity problem_severity(const json_t *problem)

@@ -145,8 +145,29 @@ bool problem_is_planned(const json_t *problem);
 /* A severity of a later version counts as a warning. */
 enum problem_severity problem_severity(const json_t *problem);
 
-/* Whether the verdict is "No fault is known": @list has evidence_unproved, and nothing else. */
-bool problems_lack_only_proof(const json_t *list);
+/*
+ * Sets "headline" in @status and in each of its services: { state, title, text, loss, verdict }. The
+ * state is "served", "not_served" or "unknown"; the others are sentences, and text and loss can be
+ * empty. Also sets "unreachable" in each node whose last report no longer proves anything.
+ */
+void problems_add_headlines(json_t *status, const json_t *problems);
+
+/* The details of such an event are a format: { "losses": [ the time_ms of each "lost" event ] }. */
+#define PROBLEMS_ACKNOWLEDGED_KIND "acknowledged"
+
+/*
+ * A new value for a service's "recent", from its whole @history: { change: { kind, node, from,
+ * time_ms, outage_ms }, losses: [ { time_ms, transactions, exact, acknowledged } ] }.
+ */
+json_t *problems_recent(const json_t *history);
+
+/* For a change of master in the history: a word such as "failover" or "switchover". */
+const char *problems_change_kind(const json_t *change);
+/* How long the service had no master before it; -1 if its steps do not tell. */
+json_int_t problems_outage_msec(const json_t *change);
+
+/* The state of a node for people, to whom "fenced" would mean the opposite. */
+const char *problems_state_words(const char *state);
 
 /* The first problem in @list that keeps the member from judging @service, or NULL. */
 const json_t *problems_blinding(const json_t *list, const json_t *service);

@@ -35,10 +35,9 @@ static void judge_second_masters(const struct subject *s, const json_t *status,
                 const char *reason = text_at(entry, "reason");
 
                 if (is_at(entry, "state", "fenced") && !problems_member_is_off(status, n.node))
-                        problem_add(
-                                &n, PROBLEM_FENCED,
-                                "%s is fenced: it could not verify that it has released service %s%s%s",
-                                n.node, s->service, colon_before(reason), reason);
+                        problem_add(&n, PROBLEM_FENCED,
+                                    "%s could not verify that it has released service %s%s%s",
+                                    n.node, s->service, colon_before(reason), reason);
         }
 }
 

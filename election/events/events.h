@@ -283,6 +283,7 @@ struct node_note {
         bool ok;
         bool is_unrelated; /* INTRUDER: its database never had the data of the service */
         bool is_kept_out; /* TWIN: this machine is the second one */
+        bool is_failback; /* MOVED: the master begins one */
         bool is_change; /* FAILOVER: it goes into the history, as a change of master */
         usec_t took;
         char text[FAILOVER_REASON_SIZE];

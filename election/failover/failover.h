@@ -351,6 +351,7 @@ struct failover_effect {
         enum failover_mode mode;
         enum failover_bootstrap bootstrap;
         bool for_restart; /* of a checkpoint: the server is to be closed and started next */
+        bool is_failback; /* of a move: it begins one */
         node_id peer;
         enum failover_state from;
         enum failover_state to;

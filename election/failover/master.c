@@ -424,6 +424,7 @@ static void move(struct failover *f, const struct failover_view *v, const struct
                  const char *detail)
 {
         struct failover_effect moved = { .type = FAILOVER_MOVED,
+                                         .is_failback = rule->event == MASTER_OUTRANKED,
                                          .from = f->state,
                                          .to = rule->next };
 

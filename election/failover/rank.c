@@ -132,7 +132,7 @@ static bool fit(const struct failover_config *c, const struct failover_view *v,
                 return reject(ret, "no report for %" PRIu64 " ms",
                               (v->now.usec - r->heard.usec) / USEC_PER_MSEC);
         if (r->state == FAILOVER_FENCED)
-                return reject(ret, "fenced: it could not verify that it has released the service");
+                return reject(ret, "it could not verify that it has released the service");
         if ((r->conditions & CONDITION_NEVER_PROMOTED) && !is_exempt(v, ret->node))
                 return reject(ret, "%s",
                               r->facts.delay > 0 ? "it is a delayed standby"

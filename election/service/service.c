@@ -191,7 +191,8 @@ static void note_move(struct service_node *n, size_t service, const struct failo
 {
         add_note(n, service,
                  (struct node_note){
-                         .type = NODE_NOTE_MOVED, .state_from = f->from, .state_to = f->to },
+                         .type = NODE_NOTE_MOVED, .state_from = f->from, .state_to = f->to,
+                         .is_failback = f->is_failback },
                  f->text);
 }
 

@@ -5,6 +5,7 @@ import contextlib
 import copy
 import fnmatch
 import glob
+import json
 import os
 import re
 import shutil
@@ -231,8 +232,8 @@ class Pair(Network):
 
     def changes(self, service=SERVICE):
         """The changes of the master, with their causes."""
-        lines = self.witness.run("failoverctl", "history", service).splitlines()
-        return [line for line in lines if line.split()[1:2] == ["epoch"]]
+        history = json.loads(self.witness.run("failoverctl", "-o", "json", "history", service))["history"]
+        return ["%(at)s %(node)s: %(text)s" % change for change in history]
 
     def check_handed_over(self, old: Machine, service=SERVICE):
         """The last change of the master had not to wait for a lease."""

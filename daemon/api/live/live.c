@@ -40,27 +40,17 @@ struct live {
         uint64_t number; /* of that view */
         struct buffer patch; /* the line that leads to it from the view before */
         struct buffer whole; /* the line that leads to it from nothing; empty until it is needed */
-        struct recent_history histories[SERVICES_MAX], cluster_history;
-        uint64_t store_index; /* at which they were last updated */
 };
 
-static json_t *histories_json(struct live *l)
+/* The status has brought those of the services up to date. */
+static json_t *histories_json(struct api *a)
 {
-        const struct conf *conf = l->api->conf;
-        uint64_t index = store_index(api_store(l->api));
-        bool may_differ = !l->view || index != l->store_index;
         json_t *services = json_object();
 
-        l->store_index = index;
-        if (may_differ)
-                api_update_recent_history(l->api, NULL, &l->cluster_history);
-        for (size_t i = 0; i < conf->n_services; i++) {
-                if (may_differ)
-                        api_update_recent_history(l->api, conf->services[i]->name,
-                                                  &l->histories[i]);
-                (void)json_object_set(services, conf->services[i]->name, l->histories[i].json);
-        }
-        return json_pack("{s:O, s:o}", "cluster", l->cluster_history.json, "services", services);
+        api_update_recent_history(a, NULL, &a->cluster_history);
+        for (size_t i = 0; i < a->conf->n_services; i++)
+                (void)json_object_set(services, a->conf->services[i]->name, a->histories[i].json);
+        return json_pack("{s:O, s:o}", "cluster", a->cluster_history.json, "services", services);
 }
 
 static json_t *view_json(struct live *l, struct instant now)
@@ -69,7 +59,7 @@ static json_t *view_json(struct live *l, struct instant now)
 
         return json_pack("{s:o, s:O?, s:o, s:o}", "clock_ms", api_json_msec(now.usec), "blind",
                          problems_blinding(json_object_get(status, "problems"), NULL), "status",
-                         status, "history", histories_json(l));
+                         status, "history", histories_json(l->api));
 }
 
 static int put_text(const char *text, size_t n, void *buffer)
@@ -166,9 +156,6 @@ void api_live_free(struct live *l)
                 return;
         timer_free(l->timer);
         forget_view(l);
-        json_decref(l->cluster_history.json);
-        for (size_t i = 0; i < SERVICES_MAX; i++)
-                json_decref(l->histories[i].json);
         free(l);
 }
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "daemon/api/handlers.h"
+#include "daemon/problems/problems.h"
 #include "election/base/memory.h"
 #include "election/service/history-keys.h"
 #include "election/service/keys.h"
@@ -44,6 +45,19 @@ static const struct store_node *first_change(struct api *a, const char *service)
                                                                      : NULL;
 }
 
+static void add_outages(json_t *changes)
+{
+        json_t *change;
+        size_t i;
+
+        json_array_foreach(changes, i, change) {
+                json_int_t outage = problems_outage_msec(change);
+
+                if (outage >= 0)
+                        (void)json_object_set_new(change, "outage_ms", json_integer(outage));
+        }
+}
+
 /* Those that were recorded from the index @since on, oldest first. */
 static json_t *changes_json(struct api *a, const char *service, uint64_t since)
 {
@@ -73,6 +87,7 @@ static json_t *changes_json(struct api *a, const char *service, uint64_t since)
                            (struct events_choice){ service, .only_steps = true, .since = earlier });
         steps_attach(list, steps);
         json_decref(steps);
+        add_outages(list);
         if (earlier > 0)
                 (void)json_array_remove(list, 0);
         return list;
@@ -103,13 +118,23 @@ static int compare_indexes(const void *a, const void *b)
         return (*x > *y) - (*x < *y);
 }
 
+static json_t *history_since(struct api *a, const char *service, uint64_t since)
+{
+        return json_pack("{s:o, s:o*, s:b}", "history", changes_json(a, service, since), "events",
+                         api_events(a, (struct events_choice){ service, .since = since }), "more",
+                         since > 0);
+}
+
 void api_update_recent_history(struct api *a, const char *service, struct recent_history *recent)
 {
         _cleanup_(buffer_done) struct buffer found = { 0 };
-        struct recent_history next = { 0 };
+        struct recent_history next = { .store_index = store_index(api_store(a)) };
         uint64_t *indexes, since = 0;
         size_t n_entries;
 
+        if (recent->json && recent->store_index == next.store_index)
+                return;
+        recent->store_index = next.store_index;
         for (const struct store_node *c = first_change(a, service); c; c = store_node_next(c)) {
                 const struct store_view key = store_node_view(c);
 
@@ -129,12 +154,46 @@ void api_update_recent_history(struct api *a, const char *service, struct recent
                 qsort(indexes, n_entries, sizeof(*indexes), compare_indexes);
                 since = indexes[n_entries - RECENT_MAX];
         }
-        next.json = json_pack("{s:o, s:o*, s:b}", "history", changes_json(a, service, since),
-                              "events",
-                              api_events(a, (struct events_choice){ service, .since = since }),
-                              "more", since > 0);
+        next.json = history_since(a, service, since);
+        if (service) {
+                json_auto_t *whole = since > 0 ? history_since(a, service, 0)
+                                               : json_incref(next.json);
+
+                next.summary = problems_recent(whole);
+        }
         json_decref(recent->json);
+        json_decref(recent->summary);
         *recent = next;
+}
+
+/* It names each loss, so that it never covers one that is recorded later. */
+void api_acknowledge_lost(struct api *a, struct http_request *r, const struct api_target *t)
+{
+        const char *uninformed = engine_why_uninformed(a->engine);
+        _cleanup_(freep) char *details = NULL;
+        json_t *times, *answer, *loss;
+        size_t i;
+
+        if (uninformed) {
+                api_reply_error(r, HTTP_SERVUNAVAIL, "%s %s", a->conf->node.name, uninformed);
+                return;
+        }
+        api_update_recent_history(a, t->conf->name, &a->histories[t->service]);
+        times = json_array();
+        json_array_foreach(json_object_get(a->histories[t->service].summary, "losses"), i, loss)
+                if (!json_is_true(json_object_get(loss, "acknowledged")))
+                        (void)json_array_append(times, json_object_get(loss, "time_ms"));
+        answer = json_pack("{s:o}", "losses", times);
+        details = json_dumps(answer, JSON_COMPACT);
+        if (json_array_size(times) > 0)
+                engine_history_add(
+                        a->engine,
+                        &(struct history_event){
+                                .service = t->conf->name,
+                                .kind = PROBLEMS_ACKNOWLEDGED_KIND,
+                                .text = "an operator has acknowledged the lost transactions",
+                                .details = details });
+        api_reply_json(r, json_array_size(times) > 0 ? 202 : HTTP_OK, answer);
 }
 
 void api_record_steps(struct api *a, const struct node_note *note)
@@ -145,6 +204,10 @@ void api_record_steps(struct api *a, const struct node_note *note)
         _cleanup_(freep) char *details = NULL;
         _cleanup_(freep) char *text = NULL;
 
+        if (note->is_failback)
+                engine_history_add(a->engine, &(struct history_event){ .service = conf->name,
+                                                                       .kind = "failback",
+                                                                       .text = note->text });
         if (!steps)
                 return;
         details = json_dumps(steps, JSON_COMPACT);

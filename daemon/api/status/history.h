@@ -17,14 +17,8 @@ json_t *api_events(struct api *a, struct events_choice choice);
 /* Appends to @indexes when each of these events was recorded, as uint64_t. */
 void api_events_indexes(struct api *a, struct events_choice choice, struct buffer *indexes);
 
-/* The newest entries of one history. All zero at first. */
-struct recent_history {
-        json_t *json; /* { "history", "events", "more" } */
-        uint64_t n_keys, newest; /* of the keys from which it was made */
-};
-
-/* Replaces @recent->json if the history of @service has changed. */
+/* Brings @recent up to date with the history of @service. */
 void api_update_recent_history(struct api *a, const char *service, struct recent_history *recent);
 
-/* Records the steps of a change of master when @note ends them. */
+/* Records the steps of a change of master when @note ends them, and the start of a failback. */
 void api_record_steps(struct api *a, const struct node_note *note);

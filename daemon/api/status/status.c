@@ -341,6 +341,7 @@ static void add_problems(json_t *status)
         json_array_foreach(json_object_get(status, "services"), i, service)
                 (void)json_object_set_new(service, "can_failover",
                                           problems_can_failover(problems, service));
+        problems_add_headlines(status, problems);
         (void)json_object_set_new(status, "problems", problems);
 }
 

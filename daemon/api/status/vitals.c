@@ -2,7 +2,7 @@
 #include <inttypes.h>
 #include <sys/statvfs.h>
 
-#include "daemon/api/internal.h"
+#include "daemon/api/status/history.h"
 #include "election/base/version.h"
 #include "election/service/keys.h"
 #include "system/clock.h"
@@ -198,6 +198,8 @@ static void add_to_service(struct api *a, size_t index, json_t *status, struct i
         api_put_fencing(a, conf, &v, service);
         set(service, "can_failover", prospect_json(a, index));
         set(service, "last_failover", last_failover_json(tally));
+        api_update_recent_history(a, conf->name, &a->histories[index]);
+        set(service, "recent", json_incref(a->histories[index].summary));
         set(service, "two_masters",
             splits_json(tally, engine_found_serving(a->engine, index), now));
         if (conf->database && agent)

@@ -46,9 +46,9 @@ const char *ctl_master_trouble(const json_t *service)
                 return "is suspended";
         if (is_at(node, "state", "releasing"))
                 return "has shut down";
-        return bool_at(service, "lease_stuck") && !bool_at(service, "master_kept")
-                       ? "is not serving"
-                       : NULL;
+        if (bool_at(service, "lease_stuck") && !bool_at(service, "master_kept"))
+                return "is not serving";
+        return bool_at(node, "unreachable") ? "does not answer" : NULL;
 }
 
 /* What was answered, or the same form of it where nobody did. */

@@ -57,6 +57,15 @@ void ctl_cell(struct ctl_cell *cell, enum ctl_color color, const char *format, .
         cell->color = color;
 }
 
+void ctl_table_headings(struct ctl_table *t, const char *const *headings, size_t n)
+{
+        struct ctl_cell *row = ctl_table_row(t);
+
+        t->n_columns = n;
+        for (size_t i = 0; i < n; i++)
+                ctl_cell(&row[i], CTL_DIM, "%s", headings[i]);
+}
+
 /* Characters, not bytes: those of UTF-8 that continue one are not counted. */
 static size_t width_of(const char *s)
 {
@@ -145,9 +154,4 @@ void ctl_print_json(const json_t *o)
         }
         puts(text);
         free(text);
-}
-
-const char *ctl_state_words(const char *state)
-{
-        return strcmp(state, "fenced") == 0 ? "fenced (release unverified)" : state;
 }

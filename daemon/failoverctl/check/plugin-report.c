@@ -91,6 +91,9 @@ static void print_json(const struct plugin *p, enum plugin_state state, FILE *fi
                               json_stringn(chars_of(text), text->n), "perfdata",
                               chars_of(&p->perfdata), p->perfdata.n);
 
+        if (p->headline.n > 0)
+                (void)json_object_set_new(o, "headline",
+                                          json_stringn(chars_of(&p->headline), p->headline.n));
         (void)json_dumpf(o, file, JSON_INDENT(2));
         fputc('\n', file);
         json_decref(o);
@@ -104,8 +107,10 @@ static void print_lines(const struct plugin *p, enum plugin_state worst, FILE *f
 
                 if (text->n == 0)
                         continue;
-                fprintf(file, "%s: %.*s", plugin_state_name(worst_first[i]), (int)text->n,
-                        chars_of(text));
+                fprintf(file, "%s: ", plugin_state_name(worst_first[i]));
+                if (worst_first[i] == worst && p->headline.n > 0)
+                        fprintf(file, "%.*s ", (int)p->headline.n, chars_of(&p->headline));
+                fprintf(file, "%.*s", (int)text->n, chars_of(text));
                 if (worst_first[i] == worst && p->perfdata.n > 0)
                         fprintf(file, " | %.*s", (int)p->perfdata.n, chars_of(&p->perfdata));
                 fputc('\n', file);
@@ -129,5 +134,6 @@ void plugin_done(struct plugin *p)
 {
         for (size_t i = 0; i < PLUGIN_STATES; i++)
                 buffer_done(&p->findings[i]);
+        buffer_done(&p->headline);
         buffer_done(&p->perfdata);
 }

@@ -8,7 +8,8 @@
 
 #include "daemon/failoverctl/base/https.h"
 #include "daemon/failoverctl/base/login.h"
-#include "daemon/failoverctl/ctl.h"
+#include "daemon/failoverctl/services/services.h"
+#include "daemon/problems/problems.h"
 
 #define TIMEOUT_DEFAULT (10 * USEC_PER_SEC)
 
@@ -98,6 +99,27 @@ static bool find_member(struct ctl *c, struct plugin *p)
         return is_found;
 }
 
+/* The modes for which silence is critical are about availability, so they say first whether clients are served. */
+static void judge(struct ctl *c, struct plugin *p, const struct ctl_answer *status)
+{
+        static const char *const parts[] = { "headline.title", "headline.loss", "headline.text" };
+        const char *only = c->options.n_arguments > 1 ? c->options.arguments[1] : NULL;
+        const json_t *subject = only ? ctl_service_in(status->body, only) : status->body;
+        json_auto_t *problems = NULL;
+
+        plugin_judge(p, only);
+        if (p->mode->without_quorum != PLUGIN_CRITICAL || !has_value(status->body, "services.0"))
+                return;
+        problems = ctl_problems(status->body);
+        ctl_fetch_recent(c, status);
+        problems_add_headlines(status->body, problems);
+        for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
+                if (i > 0 && has_text(subject, parts[i]))
+                        buffer_put_text(&p->headline, " ");
+                buffer_put_text(&p->headline, text_at(subject, parts[i]));
+        }
+}
+
 static void ask_and_judge(struct ctl *c, struct plugin *p, enum plugin_state when_late)
 {
         const struct ctl_options *o = &c->options;
@@ -125,7 +147,7 @@ static void ask_and_judge(struct ctl *c, struct plugin *p, enum plugin_state whe
                 plugin_find(p, PLUGIN_UNKNOWN,
                             "%s is not failoverd, or is too old for these checks", p->member);
         else
-                plugin_judge(p, o->n_arguments > 1 ? o->arguments[1] : NULL);
+                judge(c, p, &a);
         p->status = NULL;
         ctl_answer_done(&a);
 }

@@ -51,6 +51,7 @@ struct plugin {
         json_t *problems; /* of @status, while it is judged */
         const char *service; /* that findings are about now, or NULL */
         struct buffer findings[PLUGIN_STATES];
+        struct buffer headline; /* precedes the worst findings */
         struct buffer perfdata;
 };
 

@@ -133,8 +133,9 @@ static const char *state_of(const json_t *service, const json_t *node)
 {
         if (!bool_at(node, "known"))
                 return "unknown";
-        return problems_node_is_silent(service, node) ? "silent"
-                                                      : ctl_state_words(text_at(node, "state"));
+        return problems_node_is_silent(service, node)
+                       ? "silent"
+                       : problems_state_words(text_at(node, "state"));
 }
 
 void waiting_show_progress(struct waiting *w, const json_t *service)

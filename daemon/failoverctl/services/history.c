@@ -4,6 +4,7 @@
 
 #include "daemon/failoverctl/ctl.h"
 #include "daemon/failoverctl/services/services.h"
+#include "daemon/problems/problems.h"
 
 /* The only service of the cluster, when none is named; "" if it has none. Anything but CTL_YES comes after a complaint. */
 static enum ctl_exit only_service(struct ctl *c, char ret[static NAME_SIZE])
@@ -36,22 +37,67 @@ static void ask_service(struct ctl *c, const char *service, const char *verb,
         ctl_ask(c, &(struct ctl_question){ .path = url, .timeout = c->options.timeout }, ret);
 }
 
-/* A change of master, or an event of another kind. */
-static void print_entry(struct ctl_table *t, const json_t *entry)
+void ctl_fetch_recent(struct ctl *c, const struct ctl_answer *status)
 {
-        struct ctl_cell *row = ctl_table_row(t);
-        bool is_change = !json_object_get(entry, "kind");
-        int64_t took = integer_at(entry, "took_ms");
+        json_t *service;
+        size_t i;
+
+        json_array_foreach(value_at(status->body, "services"), i, service) {
+                _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+                char url[CTL_URL_SIZE] = "/v1/services/";
+
+                if (has_value(service, "recent"))
+                        continue;
+                ctl_url_append(url, text_at(service, "name"), false);
+                ctl_url_append(url, "/history", true);
+                ctl_ask_one(c, status->endpoint, &(struct ctl_question){ .path = url, .timeout = USEC_PER_SEC }, &a);
+                if (!ctl_is_good(&a))
+                        return; /* the headline says what it lacks */
+                (void)json_object_set_new(service, "recent", problems_recent(a.body));
+        }
+}
+
+bool ctl_is_audit(const json_t *event)
+{
+        return is_at(event, "kind", "order") || is_at(event, "kind", "gossip") || is_at(event, "kind", "refused") ||
+               is_at(event, "kind", "refused-tls");
+}
+
+const char *ctl_print_outage(const json_t *change, char ret[static 40])
+{
+        int64_t outage = problems_outage_msec(change);
         char length[32];
 
+        if (is_at(change, "cause", "first"))
+                return "";
+        (void)snprintf(ret, 40, "%s%s", outage < 0 ? "over " : "",
+                       ctl_print_msec(outage < 0 ? integer_at(change, "took_ms") : outage, length));
+        return ret;
+}
+
+/* A change of master, or an event of another kind. */
+static void print_entry(const struct ctl *c, struct ctl_table *t, const json_t *entry)
+{
+        bool is_change = !json_object_get(entry, "kind");
+        int64_t took = integer_at(entry, "took_ms");
+        struct ctl_cell *row;
+        char length[40];
+
+        if (ctl_is_audit(entry) && !c->options.audit)
+                return;
+        row = ctl_table_row(t);
         ctl_cell(&row[0], CTL_DIM, "%s", text_at(entry, "at"));
-        if (is_change)
-                ctl_cell(&row[1], CTL_PLAIN, "epoch %" PRId64, integer_at(entry, "epoch"));
-        else
-                ctl_cell(&row[1], CTL_PLAIN, "%s", text_at(entry, "kind"));
+        ctl_cell(&row[1], CTL_PLAIN, "%s", is_change ? problems_change_kind(entry) : text_at(entry, "kind"));
         ctl_cell(&row[2], CTL_BOLD, "%s", text_at(entry, "node"));
-        ctl_cell(&row[3], CTL_PLAIN, "%s", is_change || took > 0 ? ctl_print_msec(took, length) : "-");
-        ctl_cell(&row[4], CTL_PLAIN, "%s", text_at(entry, "text"));
+        ctl_cell(&row[5], CTL_PLAIN, "%s", text_at(entry, "text"));
+        if (is_change) {
+                ctl_cell(&row[3], CTL_PLAIN, "%" PRId64, integer_at(entry, "epoch"));
+                ctl_cell(&row[4], CTL_PLAIN, "%s", ctl_print_outage(entry, length));
+        } else if (took > 0 && is_at(entry, "kind", "suspended")) {
+                ctl_cell(&row[4], CTL_PLAIN, "%s", ctl_print_msec(took, length));
+        } else if (took > 0) {
+                ctl_cell(&row[5], CTL_PLAIN, "%s (%s)", text_at(entry, "text"), ctl_print_msec(took, length));
+        }
 }
 
 static bool is_earlier(const json_t *entry, const json_t *other)
@@ -62,23 +108,26 @@ static bool is_earlier(const json_t *entry, const json_t *other)
 static void print_history(const struct ctl *c, const json_t *body)
 {
         const json_t *events = json_object_get(body, "events"), *change;
-        struct ctl_table t = { .n_columns = 5 };
+        static const char *const headings[] = { "TIME", "EVENT", "NODE", "EPOCH", "OUTAGE", "DETAILS" };
+        struct ctl_table t = { 0 };
         size_t i, next = 0;
 
         if (c->options.json) {
                 ctl_print_json(body);
                 return;
         }
+        ctl_table_headings(&t, headings, 6);
         json_array_foreach(json_object_get(body, "history"), i, change) {
                 while (is_earlier(json_array_get(events, next), change))
-                        print_entry(&t, json_array_get(events, next++));
-                print_entry(&t, change);
+                        print_entry(c, &t, json_array_get(events, next++));
+                print_entry(c, &t, change);
         }
         while (next < json_array_size(events))
-                print_entry(&t, json_array_get(events, next++));
-        if (t.n_rows == 0)
+                print_entry(c, &t, json_array_get(events, next++));
+        if (t.n_rows == 1)
                 puts("no changes of master on record");
-        ctl_table_print(c, &t, 0, stdout);
+        else
+                ctl_table_print(c, &t, 0, stdout);
         ctl_table_done(&t);
 }
 

@@ -6,8 +6,12 @@
 #include <unistd.h>
 
 #include "daemon/failoverctl/ctl.h"
+#include "daemon/problems/problems.h"
 #include "election/base/charset.h"
 #include "system/clock.h"
+
+#define RECORD_PATIENCE (10 * USEC_PER_SEC)
+#define RECORD_POLL (50 * USEC_PER_MSEC)
 
 /* NULL if it is not here. It belongs to the database's user, and we may be root: only a plain file will do. */
 static FILE *open_list(const struct ctl *c, const json_t *event)
@@ -114,8 +118,21 @@ static json_t *read_list(FILE *list)
         return transactions;
 }
 
+/* Whether one of the losses in @recent up to the time @until_msec is not acknowledged. */
+static bool has_open_loss(const json_t *recent, int64_t until_msec)
+{
+        const json_t *loss;
+        size_t i;
+
+        json_array_foreach(value_at(recent, "losses"), i, loss)
+                if (!bool_at(loss, "acknowledged") && integer_at(loss, "time_ms") <= until_msec)
+                        return true;
+        return false;
+}
+
 static void show_losses(const struct ctl *c, const json_t *body)
 {
+        json_auto_t *recent = problems_recent(body);
         json_t *losses = json_array(), *event;
         json_t *answer = json_pack("{s:s, s:o}", "service", text_at(body, "service"), "lost",
                                    losses);
@@ -140,10 +157,61 @@ static void show_losses(const struct ctl *c, const json_t *body)
         else if (json_array_size(losses) == 0)
                 puts("no lost transactions on record; those of a former master are not known "
                      "until it returns");
+        else if (has_open_loss(recent, INT64_MAX))
+                printf("\nWhen you have dealt with this, run \"failoverctl lost %s --acknowledge\".\n",
+                       text_at(body, "service"));
         json_decref(answer);
+}
+
+/* The member writes to the history in the background. @times are those of the losses, oldest first. */
+static bool wait_until_recorded(struct ctl *c, const json_t *times)
+{
+        usec_t deadline = ctl_now() + (c->options.timeout ? c->options.timeout : RECORD_PATIENCE);
+        int64_t last = json_integer_value(json_array_get(times, json_array_size(times) - 1));
+
+        for (; ctl_time_until(deadline) > 0; ctl_pause(RECORD_POLL)) {
+                const json_t *service = ctl_service_in(ctl_fetch_status(c),
+                                                       c->options.arguments[0]);
+
+                if (has_value(service, "recent") &&
+                    !has_open_loss(value_at(service, "recent"), last))
+                        return true;
+        }
+        return false;
+}
+
+static enum ctl_exit acknowledge(struct ctl *c)
+{
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+        enum ctl_exit exit_status = ctl_ask_for_service(c);
+        char url[CTL_URL_SIZE] = "/v1/services/";
+
+        if (exit_status != CTL_YES)
+                return exit_status;
+        ctl_url_append(url, c->options.arguments[0], false);
+        ctl_url_append(url, "/lost/acknowledge", true);
+        ctl_ask(c,
+                &(struct ctl_question){
+                        .method = CTL_POST, .path = url, .timeout = c->options.timeout },
+                &a);
+        if (a.status == 404 && ctl_service_in(ctl_fetch_status(c), c->options.arguments[0]))
+                return ctl_fail(c, CTL_UNKNOWN,
+                                "this member runs an older version; ask an upgraded one");
+        if (a.status != 200 && a.status != 202)
+                return ctl_complain(c, &a);
+        if (a.status == 202 && !wait_until_recorded(c, value_at(a.body, "losses")))
+                return ctl_fail(c, CTL_TIMED_OUT,
+                                "the acknowledgement is not recorded yet; it needs a quorum");
+        if (c->options.json)
+                ctl_print_json(a.body);
+        else
+                puts(a.status == 202
+                             ? "the lost transactions are acknowledged; they stay in the history"
+                             : "there is nothing to acknowledge");
+        return CTL_YES;
 }
 
 enum ctl_exit ctl_lost(struct ctl *c)
 {
-        return ctl_show_history(c, show_losses);
+        return c->options.acknowledge ? acknowledge(c) : ctl_show_history(c, show_losses);
 }

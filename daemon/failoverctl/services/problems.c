@@ -1,7 +1,7 @@
 /* The list of problems in a member's status, and how it is printed. */
 #include "daemon/problems/problems.h"
 
-#include "daemon/failoverctl/ctl.h"
+#include "daemon/failoverctl/services/services.h"
 
 json_t *ctl_problems(const json_t *status)
 {
@@ -10,22 +10,37 @@ json_t *ctl_problems(const json_t *status)
         return json_is_array(served) ? json_deep_copy(served) : problems_find(status);
 }
 
+enum ctl_color ctl_severity_color(const json_t *problem)
+{
+        static const enum ctl_color colors[PROBLEM_SEVERITIES] = { CTL_PLAIN, CTL_YELLOW, CTL_RED };
+
+        return colors[problem_severity(problem)];
+}
+
+enum ctl_color ctl_headline_color(const json_t *headline)
+{
+        if (is_at(headline, "state", "served"))
+                return CTL_GREEN;
+        return is_at(headline, "state", "not_served") ? CTL_RED : CTL_YELLOW;
+}
+
+static void print_problem(const struct ctl *c, const json_t *p)
+{
+        ctl_print_colored(c, stdout, ctl_severity_color(p), "%s:", text_at(p, "severity"));
+        printf(" %s\n", text_at(p, "text"));
+        if (problem_severity(p) == PROBLEM_NOTICE)
+                return;
+        ctl_print_colored(c, stdout, CTL_DIM, "  [%s]", text_at(p, "code"));
+        printf(" %s\n", text_at(p, "advice"));
+}
+
 void ctl_print_problems(const struct ctl *c, const json_t *problems)
 {
         const json_t *p;
         size_t i;
 
-        json_array_foreach(problems, i, p) {
-                enum problem_severity severity = problem_severity(p);
-
-                if (severity == PROBLEM_NOTICE) {
-                        printf("%s.\n", text_at(p, "text"));
-                        continue;
-                }
-                ctl_print_colored(c, stdout, severity == PROBLEM_CRITICAL ? CTL_RED : CTL_YELLOW,
-                                  "!");
-                printf(" %s\n", text_at(p, "text"));
-                ctl_print_colored(c, stdout, CTL_DIM, "  [%s]", text_at(p, "code"));
-                printf(" %s\n", text_at(p, "advice"));
-        }
+        for (size_t severity = PROBLEM_SEVERITIES; severity-- > 0;)
+                json_array_foreach(problems, i, p)
+                        if (problem_severity(p) == severity)
+                                print_problem(c, p);
 }

@@ -44,15 +44,20 @@ void ctl_print_loss(FILE *file, const json_t *loss, const char *indent)
                 fprintf(file, "%s%s cannot take over now.\n", indent, text_at(loss, "node"));
                 return;
         }
-        if (is_unfit)
-                fprintf(file, "%s%s cannot take over now. It lacks ", indent,
-                        text_at(loss, "node"));
-        else
-                fprintf(file, "%sA failover to %s would lose ", indent, text_at(loss, "node"));
         if (bool_at(loss, "promised")) {
-                fprintf(file, "no acknowledged commit.\n");
+                fprintf(file, "%sA failover to %s would lose no acknowledged commit.\n", indent,
+                        text_at(loss, "node"));
                 return;
         }
+        fprintf(file,
+                is_unfit ? "%s%s cannot take over now."
+                         : "%sA failover to %s can lose the latest commits.",
+                indent, text_at(loss, "node"));
+        if (amount == 0) {
+                fputc('\n', file);
+                return;
+        }
+        fputs(" It lacks ", file);
         if (is_at(loss, "unit", "bytes"))
                 fprintf(file, "%s", ctl_print_bytes((uint64_t)amount, text));
         else

@@ -6,6 +6,22 @@
 
 #include "daemon/failoverctl/ctl.h"
 
+/* --- problems.c */
+
+enum ctl_color ctl_severity_color(const json_t *problem);
+enum ctl_color ctl_headline_color(const json_t *headline);
+
+/* --- history.c */
+
+/* Gives each service of the @status its "recent", if the member is too old to have done so. */
+void ctl_fetch_recent(struct ctl *c, const struct ctl_answer *status);
+
+/* Whether an event says who has sent a command or was refused, and not what has happened. */
+bool ctl_is_audit(const json_t *event);
+
+/* "3.4 s", or "over 314 ms" if only the takeover was timed, or "" for the first master. */
+const char *ctl_print_outage(const json_t *change, char ret[static 40]);
+
 /*
  * --- replication.c: What is promised of commits, in words. @service is one of the status, or the
  * answer of why-not.

@@ -23,15 +23,6 @@ static bool is_current(const json_t *status)
 
 /* For people. */
 
-static void put_headings(struct ctl_table *t, const char *const *headings, size_t n)
-{
-        struct ctl_cell *row = ctl_table_row(t);
-
-        t->n_columns = n;
-        for (size_t i = 0; i < n; i++)
-                ctl_cell(&row[i], CTL_DIM, "%s", headings[i]);
-}
-
 static bool has_problem(const json_t *problems, enum problem_code code, const char *member)
 {
         const json_t *p;
@@ -67,7 +58,7 @@ static void print_members(const struct ctl *c, const json_t *status, const json_
         const json_t *member;
         size_t i;
 
-        put_headings(&t, headings, 4);
+        ctl_table_headings(&t, headings, 4);
         json_array_foreach(json_object_get(status, "members"), i, member)
                 put_member(&t, status, member, problems);
         ctl_table_print(c, &t, 2, stdout);
@@ -116,20 +107,33 @@ static const char *print_lag(const json_t *node, char ret[static 32])
         return ret;
 }
 
+static bool is_unheard(const json_t *service, const json_t *node)
+{
+        return problems_node_is_silent(service, node) || bool_at(node, "unreachable");
+}
+
+/* The data of an old master are those of a primary until it has rejoined. */
+static bool is_role_past(const json_t *service, const json_t *node)
+{
+        return is_at(node, "role", "primary") &&
+               (is_unheard(service, node) || ctl_was_master(service, node) ||
+                (!ctl_is_holder(service, node) && !bool_at(node, "writable") && !bool_at(node, "may_write")));
+}
+
 static void put_database(struct ctl_cell *row, const json_t *service, const json_t *node)
 {
         char lag[32];
         bool healthy = bool_at(node, "healthy") || problems_node_has(node, CONDITION_REJOINING);
 
         ctl_cell(&row[2], healthy ? CTL_PLAIN : CTL_RED, "%s", text_at(node, "database"));
-        ctl_cell(&row[3], CTL_PLAIN, "%s", text_at(node, "role"));
+        ctl_cell(&row[3], CTL_PLAIN, "%s%s", is_role_past(service, node) ? "was " : "", text_at(node, "role"));
         if (integer_at(node, "timeline") > 0)
                 ctl_cell(&row[4], CTL_PLAIN, "%" PRId64, integer_at(node, "timeline"));
         ctl_cell(&row[5], CTL_PLAIN, "%s", text_at(node, "lsn"));
-        if (has_value(node, "lag") && !ctl_is_holder(service, node) &&
+        if (has_value(node, "lag") && !ctl_is_holder(service, node) && !is_unheard(service, node) &&
             strcmp(text_at(node, "database"), "running") == 0)
                 ctl_cell(&row[6], CTL_PLAIN, "%s", print_lag(node, lag));
-        if (problems_node_is_silent(service, node)) {
+        if (is_unheard(service, node)) {
                 ctl_cell(&row[2], CTL_RED, "unknown");
                 return;
         }
@@ -163,17 +167,18 @@ static void put_node(struct ctl_table *t, const json_t *service, const json_t *n
                 ctl_cell(&row[1], CTL_RED, "unknown");
                 return;
         }
-        if (problems_node_is_silent(service, node))
-                ctl_cell(&row[1], CTL_RED, "silent, was %s", ctl_state_words(state));
+        if (is_unheard(service, node))
+                ctl_cell(&row[1], CTL_RED, "%s, was %s", problems_node_is_silent(service, node) ? "silent" : "unreachable",
+                         problems_state_words(state));
         else if (ctl_was_master(service, node))
                 ctl_cell(&row[1], CTL_YELLOW, "was master");
         else if (strcmp(state, "master") == 0 && bool_at(service, "standby_cluster"))
                 ctl_cell(&row[1], CTL_GREEN, "leader");
         else
-                ctl_cell(&row[1], color_of_state(state), "%s", ctl_state_words(state));
+                ctl_cell(&row[1], color_of_state(state), "%s", problems_state_words(state));
         if (bool_at(service, "database"))
                 put_database(row, service, node);
-        if (bool_at(service, "observed")) {
+        if (bool_at(service, "observed") && !is_unheard(service, node)) {
                 ctl_cell(&row[2], bool_at(node, "healthy") ? CTL_PLAIN : CTL_RED, "%s", text_at(node, "database"));
                 ctl_cell(&row[3], CTL_PLAIN, "%s", text_at(node, "role"));
         }
@@ -239,7 +244,7 @@ static void print_checks(const struct ctl *c, const json_t *checks)
 
         if (json_array_size(checks) == 0)
                 return;
-        put_headings(&t, headings, 4);
+        ctl_table_headings(&t, headings, 4);
         json_array_foreach(checks, i, check) {
                 const char *state = text_at(check, "state");
                 struct ctl_cell *row = ctl_table_row(&t);
@@ -311,7 +316,7 @@ static void print_service(const struct ctl *c, const json_t *service, bool is_kn
         size_t i;
 
         print_service_head(c, service, is_known && !bool_at(service, "master_unknown"));
-        put_headings(&t, headings, has_database ? 8 : bool_at(service, "observed") ? 4 : 2);
+        ctl_table_headings(&t, headings, has_database ? 8 : bool_at(service, "observed") ? 4 : 2);
         json_array_foreach(json_object_get(service, "nodes"), i, node)
                 put_node(&t, service, node);
         ctl_table_print(c, &t, 2, stdout);
@@ -340,7 +345,7 @@ static void print_evidence(const struct ctl *c, const json_t *status, const json
         const json_t *piece;
         size_t i;
 
-        put_headings(&t, headings, 6);
+        ctl_table_headings(&t, headings, 6);
         json_array_foreach(evidence, i, piece) {
                 const char *state = text_at(piece, "state");
                 struct ctl_cell *row = ctl_table_row(&t);
@@ -359,17 +364,36 @@ static void print_evidence(const struct ctl *c, const json_t *status, const json
         json_decref(evidence);
 }
 
+static void print_headline(const struct ctl *c, const json_t *headline, const char *indent)
+{
+        ctl_print_colored(c, stdout, ctl_headline_color(headline), "%s%s", indent, text_at(headline, "title"));
+        if (has_text(headline, "loss"))
+                ctl_print_colored(c, stdout, CTL_RED, " %s", text_at(headline, "loss"));
+        putchar('\n');
+        for (const char *s = text_at(headline, "text"); *s;) { /* a line for each sentence */
+                const char *stop = strstr(s, ". ");
+                size_t n = stop ? (size_t)(stop - s) + 1 : strlen(s);
+
+                printf("%s%s%.*s\n", indent, indent, (int)n, s);
+                s += n + (stop != NULL);
+        }
+}
+
 static void print_status(const struct ctl *c, const json_t *status, const json_t *problems)
 {
         const json_t *service;
         size_t i;
 
+        print_headline(c, value_at(status, "headline"), "");
+        if (has_value(status, "services.1"))
+                json_array_foreach(json_object_get(status, "services"), i, service)
+                        print_headline(c, value_at(service, "headline"), "  ");
+        printf("%s%s\n", json_array_size(problems) > 0 ? "\n" : "", text_at(status, "headline.verdict"));
+        ctl_print_problems(c, problems);
         /* The tables would show the cluster as it was before the removal. */
-        if (has_problem(problems, PROBLEM_REMOVED, text_at(status, "node"))) {
-                ctl_print_problems(c, problems);
+        if (has_problem(problems, PROBLEM_REMOVED, text_at(status, "node")))
                 return;
-        }
-        printf("Cluster ");
+        printf("\nCluster ");
         ctl_print_colored(c, stdout, CTL_BOLD, "%s", text_at(status, "cluster"));
         printf(", as %s sees it, ", text_at(status, "node"));
         if (json_object_get(status, "etcd"))
@@ -386,14 +410,6 @@ static void print_status(const struct ctl *c, const json_t *status, const json_t
                        text_at(service, "name"));
         if (c->options.verbose)
                 print_evidence(c, status, problems);
-        putchar('\n');
-        ctl_print_problems(c, problems);
-        if (json_array_size(problems) == 0) {
-                ctl_print_colored(c, stdout, CTL_GREEN, "All is well.");
-                putchar('\n');
-        } else if (problems_lack_only_proof(problems)) {
-                puts("No fault is known.");
-        }
 }
 
 /* One string for each problem that is more than a notice. */
@@ -421,12 +437,28 @@ static void add_refused_files(const struct ctl *c, json_t *problems)
                 problems_add_invalid_config(problems, c->conf->node.name, c->options.config);
 }
 
+/* Removes from @list what has the name of another service than @name at @key. */
+static void narrow(json_t *list, const char *key, const char *name)
+{
+        for (size_t i = json_array_size(list); i-- > 0;)
+                if (has_text(json_array_get(list, i), key) && !is_at(json_array_get(list, i), key, name))
+                        (void)json_array_remove(list, i); /* it is there */
+}
+
 static enum ctl_exit show(struct ctl *c, json_t *status)
 {
         json_t *problems = ctl_problems(status), *complaints;
         enum ctl_exit exit_status;
 
+        if (c->options.n_arguments > 0) {
+                narrow(value_at(status, "services"), "name", c->options.arguments[0]);
+                narrow(value_at(status, "removed_services"), "name", c->options.arguments[0]);
+                narrow(value_at(status, "evidence"), "service", c->options.arguments[0]);
+                narrow(problems, "service", c->options.arguments[0]);
+        }
         add_refused_files(c, problems);
+        ctl_fetch_recent(c, &c->status);
+        problems_add_headlines(status, problems);
         complaints = complaints_of(problems);
         exit_status = json_array_size(complaints) > 0 ? CTL_NO : CTL_YES;
         if (!has_quorum(status))
@@ -449,5 +481,9 @@ enum ctl_exit ctl_status(struct ctl *c)
 {
         json_t *status = ctl_fetch_status(c);
 
-        return c->status.status == 200 && status ? show(c, status) : ctl_complain(c, &c->status);
+        if (!ctl_is_good(&c->status))
+                return ctl_complain(c, &c->status);
+        if (c->options.n_arguments > 0 && !ctl_service_in(status, c->options.arguments[0]))
+                return ctl_fail(c, CTL_USAGE, "unknown service \"%s\"", c->options.arguments[0]);
+        return show(c, status);
 }

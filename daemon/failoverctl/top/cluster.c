@@ -3,14 +3,12 @@
 #include <string.h>
 #include <time.h>
 
+#include "daemon/failoverctl/services/services.h"
 #include "daemon/failoverctl/top/top.h"
 #include "daemon/problems/problems.h"
 #include "system/clock.h"
 
 #define DAY (86400 * USEC_PER_SEC)
-
-static const enum ctl_color severity_colors[PROBLEM_SEVERITIES] = { CTL_PLAIN, CTL_YELLOW,
-                                                                    CTL_RED };
 
 const char *top_print_time(uint64_t wall, char ret[static 32])
 {
@@ -34,22 +32,13 @@ static const char *print_zone(char ret[static 32])
         return ret;
 }
 
-static void draw_counts(const json_t *problems, struct sheet *s)
+static void draw_headline(const json_t *headline, struct sheet *s)
 {
-        size_t counts[PROBLEM_SEVERITIES] = { 0 }, i;
-        const json_t *problem;
-
-        json_array_foreach(problems, i, problem)
-                counts[problem_severity(problem)]++;
-        if (json_array_size(problems) == 0)
-                sheet_put(s, CTL_GREEN, "All is well.");
-        else if (problems_lack_only_proof(problems))
-                sheet_put(s, CTL_PLAIN, "No fault is known.  ");
-        for (i = PROBLEM_SEVERITIES; i-- > 0;)
-                if (counts[i] > 0)
-                        sheet_put(s, severity_colors[i], "%zu %s%s  ", counts[i],
-                                  problem_severity_name((enum problem_severity)i),
-                                  counts[i] == 1 || i == PROBLEM_CRITICAL ? "" : "s");
+        sheet_banner(s, ctl_headline_color(headline), text_at(headline, "title"));
+        if (has_text(headline, "loss"))
+                sheet_wrap(s, CTL_RED, text_at(headline, "loss"));
+        if (has_text(headline, "text"))
+                sheet_wrap(s, CTL_PLAIN, text_at(headline, "text"));
 }
 
 static void draw_blindness(const struct top_feed *f, struct sheet *s)
@@ -68,6 +57,8 @@ static void draw_blindness(const struct top_feed *f, struct sheet *s)
 void top_draw_verdict(const struct top *t, struct sheet *s)
 {
         const struct top_feed *f = &t->feed;
+        const json_t *service = t->page == TOP_SERVICE ? top_service(t) : NULL;
+        const json_t *headline = value_at(service ? service : f->status, "headline");
         char at[32], zone[32];
 
         if (!f->status) {
@@ -76,25 +67,29 @@ void top_draw_verdict(const struct top *t, struct sheet *s)
                 sheet_put(s, CTL_PLAIN, "%s", f->problem);
                 return;
         }
-        sheet_put(s, CTL_BOLD, "%s", text_at(f->status, "cluster"));
-        sheet_put(s, CTL_PLAIN, ", as %s saw it at %s %s", text_at(f->status, "node"),
-                  top_print_time(f->heard_wall, at), print_zone(zone));
+        (void)top_print_time(f->heard_wall, at);
+        if (top_feed_is_old(f)) {
+                sheet_banner(s, CTL_YELLOW, "It is not known whether clients are served.");
+                sheet_put(s, CTL_RED, "NO ANSWER since %s. %s", at, f->is_silent ? f->problem : "");
+        } else {
+                draw_headline(headline, s);
+                if (top_feed_blinding(f))
+                        draw_blindness(f, s);
+                else
+                        sheet_put(s, CTL_BOLD, "%s", text_at(headline, "verdict"));
+        }
+        sheet_end_line(s);
+        sheet_put(s, CTL_DIM, "%s, as %s saw it at %s %s", text_at(f->status, "cluster"),
+                  text_at(f->status, "node"), at, print_zone(zone));
         if (f->left[0])
                 sheet_put(s, CTL_DIM, " (moved from %s)", f->left);
-        sheet_end_line(s);
-        if (top_feed_is_old(f))
-                sheet_put(s, CTL_RED, "NO ANSWER since %s. %s", at, f->is_silent ? f->problem : "");
-        else if (top_feed_blinding(f))
-                draw_blindness(f, s);
-        else
-                draw_counts(json_object_get(f->status, "problems"), s);
 }
 
 static void draw_problem(const json_t *problem, struct sheet *s)
 {
         char advice[CTL_CELL_SIZE];
 
-        sheet_cell(s, severity_colors[problem_severity(problem)], 10, text_at(problem, "severity"));
+        sheet_cell(s, ctl_severity_color(problem), 10, text_at(problem, "severity"));
         sheet_wrap(s, CTL_PLAIN, text_at(problem, "text"));
         (void)snprintf(advice, sizeof(advice), "[%s] %s", text_at(problem, "code"),
                        text_at(problem, "advice"));
@@ -104,7 +99,7 @@ static void draw_problem(const json_t *problem, struct sheet *s)
 
 void top_draw_problems(const struct top *t, struct sheet *s, const char *service)
 {
-        bool is_first = true;
+        int first_line = s->line;
 
         for (size_t severity = PROBLEM_SEVERITIES; severity-- > 0;) {
                 const json_t *problem;
@@ -115,12 +110,11 @@ void top_draw_problems(const struct top *t, struct sheet *s, const char *service
                             (service && has_value(problem, "service") &&
                              !is_at(problem, "service", service)))
                                 continue;
-                        if (is_first)
-                                sheet_heading(s, "Problems");
-                        is_first = false;
                         draw_problem(problem, s);
                 }
         }
+        if (s->line > first_line)
+                sheet_end_line(s);
 }
 
 static const char *member_trouble(const json_t *member)

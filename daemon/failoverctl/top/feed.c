@@ -199,14 +199,27 @@ static bool ask_status(struct top_feed *f, struct ctl *c, size_t i)
         return is_taken;
 }
 
+/* An older member does not sum up its history, but we have that of the open service. */
+static void add_headlines(struct top_feed *f, const char *name)
+{
+        json_t *service = find_by(value_at(f->status, "services"), "name", name);
+
+        if (service && !has_value(service, "recent") && is_at(f->history, "service", name))
+                (void)json_object_set_new(service, "recent", problems_recent(f->history));
+        problems_add_headlines(f->status, value_at(f->status, "problems"));
+}
+
 void top_feed_ask(struct top_feed *f, struct ctl *c, const char *service)
 {
         size_t i = choose(f, c);
         bool is_other = i != f->member, is_taken = ask_status(f, c, i);
 
         f->tries_other = !is_other && c->n_endpoints > 1 && (f->is_silent || top_feed_blinding(f));
-        if (!is_taken || top_feed_blinding(f))
+        if (!is_taken)
                 return;
-        ask_right(f, c);
-        ask_details(f, c, service);
+        if (!top_feed_blinding(f)) {
+                ask_right(f, c);
+                ask_details(f, c, service);
+        }
+        add_headlines(f, service);
 }

@@ -98,17 +98,18 @@ static void draw_node(const json_t *service, const json_t *node, struct sheet *s
 
         sheet_cell(s, ctl_is_holder(service, node) ? CTL_BOLD : CTL_PLAIN, 12,
                    text_at(node, "node"));
-        if (!bool_at(node, "known") || problems_node_is_silent(service, node)) {
+        if (bool_at(node, "unreachable") || problems_node_is_silent(service, node)) {
                 sheet_put(s, CTL_RED, "silent%s%s", state[0] ? ", was " : "",
-                          ctl_state_words(state));
+                          problems_state_words(state));
                 sheet_end_line(s);
                 return;
         }
-        sheet_cell(s, CTL_PLAIN, 12, ctl_was_master(service, node) ? "was master" : state);
+        sheet_cell(s, CTL_PLAIN, 12,
+                   ctl_was_master(service, node) ? "was master" : problems_state_words(state));
         if (is_suspended(node))
                 sheet_put(s, CTL_RED, "clients wait");
         else if (strcmp(state, "fenced") == 0)
-                sheet_put(s, CTL_RED, "release unverified");
+                sheet_put(s, CTL_RED, "may not have stopped serving");
         else if (!bool_at(service, "database"))
                 sheet_put(s, CTL_PLAIN, "%s", text_at(node, "role"));
         else if (ctl_is_holder(service, node) && is_at(node, "database", "hung"))

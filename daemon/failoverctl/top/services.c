@@ -77,6 +77,12 @@ static void draw_state(const struct top *t, const json_t *service, struct sheet 
 
         if (top_feed_is_old(&t->feed) || top_feed_blinding(&t->feed))
                 sheet_cell(s, CTL_PLAIN, 9, "unknown");
+        else if (is_at(service, "headline.state", "not_served"))
+                sheet_cell(s, CTL_RED, 9, "DOWN");
+        else if (!problem && has_text(service, "headline.loss"))
+                sheet_cell(s, CTL_RED, 9, "loss");
+        else if (!problem && is_at(service, "headline.state", "unknown"))
+                sheet_cell(s, CTL_YELLOW, 9, "unknown");
         else if (!problem)
                 sheet_cell(s, CTL_GREEN, 9, "ok");
         else
@@ -97,8 +103,9 @@ static void draw_prospect(const json_t *service, struct sheet *s)
                 return;
         }
         if (node)
-                lost = bool_at(loss, "promised")
-                               ? "nothing"
+                lost = bool_at(loss, "promised") ? "nothing"
+                       : integer_at(loss, "amount") == 0
+                               ? "commits"
                                : top_print_lag(node, integer_at(loss, "amount"), amount);
         sheet_put(s, CTL_PLAIN, "to ");
         sheet_cell(s, CTL_PLAIN, 10, text_at(prospect, "successor"));
@@ -121,7 +128,7 @@ void top_draw_services_head(const struct top *t, struct sheet *s)
 {
         top_draw_quorum(t, s);
         sheet_put(s, CTL_DIM, "%-*s%-9s%-11s%-13s%-10s%s", name_width(t), "SERVICE", "STATE",
-                  "MASTER", "FAILOVER", "LOSES", "PROBLEM");
+                  "MASTER", "FAILOVER", "CAN LOSE", "PROBLEM");
         sheet_end_line(s);
 }
 

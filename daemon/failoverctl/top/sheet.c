@@ -83,11 +83,10 @@ void sheet_cell(struct sheet *s, enum ctl_color color, int width, const char *te
                 continue;
 }
 
-void sheet_wrap(struct sheet *s, enum ctl_color color, const char *text)
+static void wrap(struct sheet *s, const char *text)
 {
         int indent = s->column < COLS / 2 ? s->column : COLS / 2;
 
-        (void)attrset((int)attributes_of(s, color));
         while (*text) {
                 size_t n = strcspn(text, " \n");
 
@@ -105,6 +104,21 @@ void sheet_wrap(struct sheet *s, enum ctl_color color, const char *text)
                         s->column = indent;
                 }
         }
+}
+
+void sheet_wrap(struct sheet *s, enum ctl_color color, const char *text)
+{
+        (void)attrset((int)attributes_of(s, color));
+        wrap(s, text);
+        sheet_end_line(s);
+}
+
+void sheet_banner(struct sheet *s, enum ctl_color color, const char *text)
+{
+        (void)attrset((int)(attributes_of(s, color) | A_REVERSE | A_BOLD));
+        wrap(s, text);
+        while (put_text(s, " ", 1, COLS) > 0)
+                continue;
         sheet_end_line(s);
 }
 

@@ -2,6 +2,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "daemon/failoverctl/services/services.h"
 #include "daemon/failoverctl/top/top.h"
 
 static const char *time_of(const json_t *entry, char ret[static 32])
@@ -25,17 +26,13 @@ static void draw_step(const json_t *step, struct sheet *s)
         sheet_end_line(s);
 }
 
-/* A takeover begins when the lease is free. Clients have also waited for its expiry. */
 static void describe_change(const json_t *change, char *ret, size_t size)
 {
-        const json_t *expiry = find_by(json_object_get(change, "steps"), "name", "lease_expiry");
-        char waited[32], took[32];
+        char length[40];
+        const char *outage = ctl_print_outage(change, length);
 
-        (void)snprintf(
-                ret, size, "%s is master after %s%s%s of takeover: %s", text_at(change, "node"),
-                expiry ? ctl_print_msec(integer_at(expiry, "took_ms"), waited) : "",
-                expiry ? " of lease expiry and " : "",
-                ctl_print_msec(integer_at(change, "took_ms"), took), text_at(change, "text"));
+        (void)snprintf(ret, size, "%s is master%s%s: %s", text_at(change, "node"),
+                       outage[0] ? " after an outage of " : "", outage, text_at(change, "text"));
 }
 
 static void draw_entry(const json_t *entry, struct sheet *s, bool is_detailed)
@@ -61,15 +58,15 @@ static void draw_entry(const json_t *entry, struct sheet *s, bool is_detailed)
                 draw_step(step, s);
 }
 
-void top_draw_history(const json_t *history, struct sheet *s, size_t n_max, bool is_detailed)
+void top_draw_history(const struct top *t, struct sheet *s, size_t n_max, bool is_detailed)
 {
-        const json_t *changes = json_object_get(history, "history"),
-                     *events = json_object_get(history, "events");
+        const json_t *changes = json_object_get(t->feed.history, "history"),
+                     *events = json_object_get(t->feed.history, "events");
         size_t n_changes = json_array_size(changes), n_events = json_array_size(events);
 
         if (!is_detailed && n_changes > 0)
                 draw_entry(json_array_get(changes, --n_changes), s, false);
-        for (size_t n = 0; n < n_max && n_changes + n_events > 0; n++) {
+        for (size_t n = 0; n < n_max && n_changes + n_events > 0;) {
                 const json_t *change = n_changes > 0 ? json_array_get(changes, n_changes - 1)
                                                      : NULL;
                 const json_t *event = n_events > 0 ? json_array_get(events, n_events - 1) : NULL;
@@ -77,9 +74,13 @@ void top_draw_history(const json_t *history, struct sheet *s, size_t n_max, bool
                 if (change && strcmp(text_at(change, "at"), text_at(event, "at")) >= 0) {
                         draw_entry(change, s, is_detailed);
                         n_changes--;
+                        n++;
+                } else if (ctl_is_audit(event) && !t->shows_audit) {
+                        n_events--;
                 } else {
                         draw_entry(event, s, is_detailed);
                         n_events--;
+                        n++;
                 }
         }
 }

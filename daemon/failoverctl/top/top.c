@@ -10,7 +10,6 @@
 #define INTERVAL (400 * USEC_PER_MSEC)
 
 enum {
-        HEAD_ROWS = 3,
         TABLE_HEAD_ROWS = 2,
         HISTORY_SHORT = 8, /* entries below a service */
         KEY_ESCAPE = 27,
@@ -60,6 +59,8 @@ static const char *help_of(const struct top *t)
                 return "Enter open  / filter  s switch  p pause  r resume  h history  m members  q quit";
         if (t->page == TOP_SERVICE)
                 return "s switch over  p pause  r resume  h history  m members  Esc back  q quit";
+        if (t->page == TOP_HISTORY)
+                return "Up/Down scroll  a audit lines  Esc back  q quit";
         return "Up/Down scroll  Esc back  q quit";
 }
 
@@ -73,37 +74,40 @@ static int draw_page(const struct top *t, struct sheet *s)
         case TOP_SERVICES:
                 return top_draw_services(t, s);
         case TOP_SERVICE:
-                top_draw_service(t, s);
                 s->is_dim = is_old;
                 top_draw_problems(t, s, t->service);
+                s->is_dim = is_old || top_feed_blinding(&t->feed);
+                top_draw_service(t, s);
+                s->is_dim = is_old;
                 sheet_heading(s, "History");
-                top_draw_history(t->feed.history, s, HISTORY_SHORT, false);
+                top_draw_history(t, s, HISTORY_SHORT, false);
                 break;
         case TOP_HISTORY:
                 sheet_put(s, CTL_BOLD, "History of %s", t->service[0] ? t->service : "the cluster");
                 sheet_end_line(s);
-                top_draw_history(t->feed.history, s, SIZE_MAX, true);
+                top_draw_history(t, s, SIZE_MAX, true);
                 break;
         case TOP_MEMBERS:
                 top_draw_members(t, s);
+                sheet_end_line(s);
                 top_draw_problems(t, s, NULL);
                 break;
         }
         return -1;
 }
 
-static int body_rows(void)
+static int body_rows(const struct top *t)
 {
-        return LINES > HEAD_ROWS + 1 ? LINES - HEAD_ROWS - 1 : 1;
+        return LINES > t->head_rows + 1 ? LINES - t->head_rows - 1 : 1;
 }
 
 /* A first pass without rows measures the page. Returns whether there is more below the screen. */
 static bool draw_body(struct top *t)
 {
-        struct sheet s = { .row = HEAD_ROWS, .has_color = t->has_color }, measured = s;
+        struct sheet s = { .row = t->head_rows, .has_color = t->has_color }, measured = s;
         int selected = draw_page(t, &measured);
 
-        s.n_rows = body_rows();
+        s.n_rows = body_rows(t);
         if (t->page == TOP_SERVICES && s.n_rows > TABLE_HEAD_ROWS) {
                 struct sheet head = s;
 
@@ -127,20 +131,19 @@ static bool draw_body(struct top *t)
 
 static void draw(struct top *t)
 {
-        struct sheet head = { .n_rows = HEAD_ROWS, .has_color = t->has_color };
+        struct sheet head = { .n_rows = LINES, .has_color = t->has_color };
         struct sheet foot = { .row = LINES - 1, .n_rows = 1 };
-        struct sheet question = { .row = HEAD_ROWS,
-                                  .n_rows = body_rows(),
-                                  .has_color = t->has_color };
 
         (void)erase();
         top_draw_verdict(t, &head);
-        head.line = HEAD_ROWS - 1;
-        head.column = 0;
+        sheet_end_line(&head);
+        t->head_rows = head.line + 1;
         if (t->page == TOP_SERVICES && (t->is_filtering || t->filter[0]))
                 sheet_put(&head, CTL_BOLD, "Filter: %s%s", t->filter, t->is_filtering ? "_" : "");
         if (t->order.run) {
-                top_draw_order(t, &question);
+                top_draw_order(t, &(struct sheet){ .row = t->head_rows,
+                                                   .n_rows = body_rows(t),
+                                                   .has_color = t->has_color });
         } else if (t->feed.status && draw_body(t)) {
                 head.column = COLS - (int)strlen("more below");
                 sheet_put(&head, CTL_DIM, "more below");
@@ -194,17 +197,20 @@ static void obey(struct top *t, int key)
                 go_by(t, 1);
                 break;
         case KEY_PPAGE:
-                go_by(t, -body_rows());
+                go_by(t, -body_rows(t));
                 break;
         case KEY_NPAGE:
         case ' ':
-                go_by(t, body_rows());
+                go_by(t, body_rows(t));
                 break;
         case '\n':
                 open_page(t, TOP_SERVICE);
                 break;
         case KEY_ESCAPE:
                 open_page(t, TOP_SERVICES);
+                break;
+        case 'a':
+                t->shows_audit = !t->shows_audit;
                 break;
         case 'h':
                 open_page(t, TOP_HISTORY);

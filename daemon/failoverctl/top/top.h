@@ -24,6 +24,8 @@ void sheet_put(struct sheet *s, enum ctl_color color, const char *format, ...)
 void sheet_cell(struct sheet *s, enum ctl_color color, int width, const char *text);
 /* Continues below the present column if @text is too long, and ends the line. */
 void sheet_wrap(struct sheet *s, enum ctl_color color, const char *text);
+/* The same on a bar of that color. */
+void sheet_banner(struct sheet *s, enum ctl_color color, const char *text);
 void sheet_end_line(struct sheet *s);
 /* An empty line and a title. */
 void sheet_heading(struct sheet *s, const char *title);
@@ -70,6 +72,8 @@ struct top {
         char service[NAME_SIZE]; /* that is selected or open; "": none */
         char filter[NAME_SIZE];
         bool is_filtering; /* keys go into the filter */
+        bool shows_audit;
+        int head_rows; /* above the page, as last drawn */
         int scroll;
         struct top_order order;
         bool has_color;
@@ -121,7 +125,7 @@ void top_draw_service(const struct top *t, struct sheet *s);
  * The newest @n_max entries. With @is_detailed, they have their whole text and the steps of each
  * change. Without it, the last change of master comes first, whatever has happened since.
  */
-void top_draw_history(const json_t *history, struct sheet *s, size_t n_max, bool is_detailed);
+void top_draw_history(const struct top *t, struct sheet *s, size_t n_max, bool is_detailed);
 
 /* confirm.c */
 

@@ -77,7 +77,7 @@ def test_status_is_a_table_and_json(d):
     d.ctl("pause", "x")
     status, out, _ = d.ctl("status")
     equal(status, 1)
-    check("! service x is paused" in out, out)
+    check(out.startswith("x is served by a.\n\n1 warning.\nwarning: service x is paused"), out)
     equal(d.ctl("resume", "x")[1], "x is resumed\n")
     equal(d.ctl("status")[0], 0)
 
@@ -89,7 +89,7 @@ def test_the_command_line_explains_itself(d):
     equal(status, 2)
     check('did you mean "switchover"?' in err, err)
     equal(d.ctl()[0], 2)
-    equal(d.ctl("status", "x")[0], 2)
+    equal([d.ctl("status", *words)[0] for words in (["x"], ["y"], ["x", "x"])], [0, 2, 2])
     equal(d.ctl("status", "--to", "a")[0], 2)
     equal(d.ctl("-o", "xml", "status")[0], 2)
     equal(d.ctl("failover", "x", "--to", "a")[0], 4, "nobody said yes")
@@ -125,7 +125,10 @@ def test_why_not_and_history_give_reasons(d):
     equal(d.ctl("why-not", "x", "b")[0], 2)
     status, answer = d.ctl_json("history")
     equal((status, answer["service"], answer["history"][0]["node"]), (0, "x", "a"))
-    check("epoch" in d.ctl("history", "x")[1], "a table")
+    equal(d.ctl("history", "x")[1].split()[:6], ["TIME", "EVENT", "NODE", "EPOCH", "OUTAGE", "DETAILS"])
+    equal(d.ctl("lost", "--acknowledge")[:2], (0, "there is nothing to acknowledge\n"))
+    wait_for("the audit line", lambda: "/lost/acknowledge" in d.ctl("history", "--audit")[1], poll=0.1)
+    check("/lost/acknowledge" not in d.ctl("history")[1], "an audit line that nobody has asked for")
 
 
 @pytest.mark.quick

@@ -343,6 +343,7 @@ def test_no_switchover_to_a_node_that_must_still_wait(lab):
 def test_drill_cuts_the_master_off_from_etcd_too(lab):
     primary, standby = fit_pair(lab)
     lab.write_by_address(unused_numbers())
+    primary.ctl("lost", SERVICE, "--acknowledge")  # of earlier tests in this lab
     wait_until_told(primary, "All is well", "status")
     primary.ctl("drill", SERVICE, "isolate", "--yes", "--accept-loss", "1min")
     assert lab.wait_whole()[0] is standby
@@ -380,7 +381,7 @@ def test_synchronous_replication_pause_and_history_survive_an_empty_etcd(lab):
     since = now()
     wait_for("a write on the new master", lambda: client.last_ack() > since + 1)
     assert not lab.missing(client.acks())
-    assert "pause" in standby.ctl("history", SERVICE)
+    assert "pause" in standby.ctl("history", SERVICE, "--audit")
 
 
 @pytest.mark.own_lab

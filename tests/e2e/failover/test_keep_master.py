@@ -58,7 +58,7 @@ def test_kept_master_that_is_off_is_replaced_when_the_operator_says_so(lab):
     assert "regardless of max_loss" in standby.ctl(*resume, check=False)
     wait_for("a write on the new master", lambda: (writer.last_ack() or 0) > dead + 1)
     for order in "pause master=keep", "resume master=off":
-        wait_until_told(standby, order, "history", SERVICE)
+        wait_until_told(standby, order, "history", SERVICE, "--audit")
 
 
 def replicate(lab, mode):

@@ -76,6 +76,7 @@ def test_failback_waits_for_the_end_of_the_maintenance(lab):
     assert (service["holder"], service["epoch"]) == (standby.name, epoch)
     primary.ctl("maintenance", "end")
     wait_for("the failback", primary.is_primary, poll=0.2)
+    wait_for("the history to name it", lambda: " failback " in primary.ctl("history", check=False), poll=0.2)
 
 
 @pytest.mark.spoils_lab

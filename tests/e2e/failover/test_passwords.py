@@ -159,7 +159,7 @@ def test_no_log_of_a_life_cycle_has_a_password(lab, database):
         two.boot()
         lab.wait_whole(LIMIT)
     one.sql(one.ctl("grants", SERVICE))
-    said += one.ctl("status", check=False) + one.ctl("history", SERVICE)
+    said += one.ctl("status", check=False) + one.ctl("history", SERVICE, "--audit")
 
     files = [path for path in Path(lab.dir).rglob("*") if not KEEPERS.fullmatch(path.name)]
     logs = {path.name for path in having((p for p in files if ".log" in p.name), "ALTER ROLE", "ALTER USER")}

@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 
 from expect import check, equal, now, run, wait_for
+from lab import SERVICE
 
 POLL = 0.2
 MODES = ("cluster", "service", "can-failover", "lag", "disk", "clock")  # together they cover all problems
@@ -75,7 +76,13 @@ def wait_quiet(node):
     def metrics_are_quiet():
         return re.findall(r"^failoverd_problems\{.*\} (\d+)$", get(node, "/metrics"), re.M) == ["0", "0", "0"]
 
-    wait_for("all to be well", lambda: "All is well" in node.ctl("status", check=False), poll=POLL)
+    def is_well():
+        said = node.ctl("status", check=False)
+        if "failoverctl lost" in said:  # some incidents cost transactions
+            node.ctl("lost", SERVICE, "--acknowledge", check=False)
+        return "All is well" in said
+
+    wait_for("all to be well", is_well, poll=POLL)
     for mode in MODES:
         wait_for(mode + " to be OK", lambda m=mode: node.ctl("check", m, check=False).startswith("FAILOVERD OK"),
                  poll=POLL)

@@ -209,7 +209,7 @@ def standby_lacks_a_needed_hook(lab, primary, standby):
     with configured(lab, 'hook "before_promote" { command = "/usr/local/bin/gone"  must_succeed = true }'):
         yield
         said = wait_for("the possible loss", lambda: re.search(
-            r"would lose|cannot take over now", primary.ctl("status", check=False)), poll=POLL)
+            r"(would|can) lose|cannot take over now", primary.ctl("status", check=False)), poll=POLL)
         equal(said[0], "cannot take over now")
 
 

@@ -1,17 +1,22 @@
-"""Photographs the status page of a real cluster: wide and narrow, light and dark.
+"""Photographs the status page of a real cluster (wide and narrow, light and dark), and the page and top in failovers.
 
-    screenshots.py BUILD [few] [many]
+    screenshots.py BUILD [failovers] [readme] [few] [many]
 
 The pictures go to BUILD/screenshots/. "make screenshots" copies readme.png into the manual."""
 
+import html
 import os
+import re
 import sys
+from urllib.parse import quote
 
 from expect import kill_pids, wait_for
 from harness import isolation
 from lab import SERVICE
 from page.pagelab import PageLab
-from pairlab import cut
+from page.terminal import top
+from pairlab import cut, firewall
+from scripts.scriptlab import write
 from storelab import ask
 
 VIEWS = {"wide-light": (1360, "light"), "wide-dark": (1360, "dark"),
@@ -33,6 +38,82 @@ def shoot_all(lab, name):
     lab.browser.resize(1360, 900)
 
 
+def screen_as_html(screen):
+    """@screen has the escape sequences of tmux's capture-pane."""
+    colors = {"31": "#ff7b72", "32": "#4cc584", "33": "#eab04a", "39": "#e7eaee", "0": "#e7eaee"}
+    spans, modes, color = [], set(), colors["0"]
+    for codes, text in re.findall(r"\033\[([\d;]*)m([^\033]*)", "\033[0m" + screen):
+        for code in codes.split(";"):
+            modes, color = set() if code == "0" else modes | {code}, colors.get(code, color)
+        style = ("color: #111; background: %s;" if "7" in modes else "color: %s;") % color
+        style += "font-weight: bold;" * ("1" in modes) + "opacity: .6" * ("2" in modes)
+        spans.append('<span style="%s">%s</span>' % (style, html.escape(text)))
+    return '<body style="background: #111"><pre style="font: 16px/20px monospace">%s</pre>' % "".join(spans)
+
+
+def failovers(build):
+    """A machine dies and nothing is lost. Then a server crashes while its standby lacks three transactions."""
+    screens = {}
+
+    def moment(name, *words):
+        lab.browser.sees("#verdict", *words)
+        terminal.sees(*words)
+        screens[name] = terminal.tmux("capture-pane", "-peN")
+        shoot(lab, "page-" + name, height=900)
+
+    with PageLab(build) as lab:
+        # The hook holds the second promotion back until it has been photographed.
+        write(lab.dir + "/hook", "while test -e %s/hold; do sleep 0.1; done\n" % lab.dir)
+        lab.extra += '  hook "before_promote" { command = "sh %s/hook"  timeout = 60s }\n' % lab.dir
+        for node in lab.nodes.values():
+            write(node.conf, lab.configuration(node))
+        master, standby = lab.start_pair().wait_well()
+        lab.browser.open(lab.witness)
+        with top(os.path.join(lab.build, "failoverctl"), "--endpoint", lab.witness.address) as terminal:
+            moment("lossless-before", "All is well")
+            master.die()
+            moment("lossless-during", "may not be served")
+            moment("lossless-after", "served by " + standby.name, "without a master")
+            master.boot()
+            master, standby = lab.wait_well()
+            moment("lossless-rejoined", "All is well")
+
+            firewall(standby, "input tcp sport 5432 drop")
+            for n in range(3):
+                master.sql("INSERT INTO ledger (n) VALUES (%d)" % n)
+            moment("loss-before", "served by " + master.name)
+            write(lab.dir + "/hold", "")
+            kill_pids([master.postmaster()])
+            moment("loss-during", "NOT served", "taking over")
+            os.unlink(lab.dir + "/hold")
+            wait_for("a failover", standby.is_primary, poll=0.1)
+            firewall(standby)
+            lab.wait_well()
+            moment("loss-after", "served by " + standby.name, "LOST")
+        print(lab.witness.ctl("history"))
+        for name, screen in screens.items():
+            lab.browser.driver.get("data:text/html;charset=utf-8," + quote(screen_as_html(screen)))
+            shoot(lab, "top-" + name, width=800, height=515)
+
+
+def readme(build):
+    """With the default times. It also prints what the manual quotes."""
+    with PageLab(build, profile="lan") as lab:
+        master, _ = lab.start_pair().wait_well()
+        page = lab.browser
+        page.open(lab.witness)
+        print("$ failoverctl status", lab.witness.ctl("status", check=False), sep="\n")
+        master.die()
+        page.sees("#verdict", "without a master", "1 critical problem, 2 warnings")
+        print("$ failoverctl status", lab.witness.ctl("status", check=False), sep="\n")
+        master.boot()
+        lab.wait_well()
+        page.click("#history summary", "Failover", until="#history [open]")
+        page.sees(".lag")
+        page.sees("#verdict", "All is well")
+        shoot(lab, "readme", height=900)
+
+
 def few(build):
     with PageLab(build, options="replication = sync") as lab:
         lab.start_pair().wait_well()
@@ -50,8 +131,8 @@ def few(build):
         page.sign_in(token)
         page.click("#history summary", "Failover", until="#history [open]")
         page.sees(".lag")
+        master.ctl("lost", "--acknowledge")
         page.sees("#verdict", "All is well")
-        shoot(lab, "readme", height=900)
         shoot_all(lab, "healthy")
         page.click(".orders button", "Switch over", until="dialog[open]")
         page.sees("dialog .choice")
@@ -78,7 +159,7 @@ def many(build):
 
 
 if __name__ == "__main__":
-    for scene in (few, many):
+    for scene in (failovers, readme, few, many):
         if scene.__name__ in sys.argv[2:] or not sys.argv[2:]:
             with isolation.sandbox():
                 scene(sys.argv[1])

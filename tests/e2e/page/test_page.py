@@ -21,7 +21,7 @@ from storelab import ask
 pytestmark = pytest.mark.needs("nftables")
 in_chromium = pytest.mark.needs(*browser.PACKAGES)
 
-MARKUP = "<script>document.title = 'run'</script><img src=x onerror=alert(1)>"
+MARKUP = "<script>document.title = 'run'</script><img src=x onerror=alert(1)> größer"
 CLOCK = r"since .*\d\d:\d\d:\d\d"
 
 
@@ -36,7 +36,7 @@ def orders(lab):
 
 
 def in_history(lab, text):
-    wait_for(text + " in the history", lambda: text in lab.witness.ctl("history", SERVICE), poll=0.2)
+    wait_for(text + " in the history", lambda: text in lab.witness.ctl("history", SERVICE, "--audit"), poll=0.2)
 
 
 @in_chromium
@@ -52,7 +52,7 @@ def test_a_healthy_cluster_is_seen_at_a_glance(lab):
     page.sees("#overview h2", "1 of 4")
     page.element(".services a", SERVICE).send_keys("\n")
     page.sees(".back:focus")
-    page.sees(".facts", master.name, "Ready, to " + standby.name, "It would lose", VIP)
+    page.sees(".facts", master.name, "Ready, to " + standby.name, "It can lose", "The latest commits", VIP)
     page.sees(".site", SITES[standby.name], standby.name, "asynchronous", "lag")
     page.sees(".arrows .asynchronous")
     page.sees(".lag", standby.name, "peak")
@@ -92,9 +92,9 @@ STORIES = [
     ("""const at = s => new Date(1e12 + s * 1000).toISOString();
         const steps = [{ name: "lease_expiry", at_ms: 0, took_ms: 10000, ok: true }];
         history.cluster = { history: [], more: true, events: [...Array(20).keys()].map(
-          i => ({ kind: "refused", node: "db1", at: at(9 + i), text: "" })) };
-        history.services.orders = { history: [{ node: "db2", cause: "expired", at: at(0), took_ms: 241, steps }] };
-        return m.historyCard(history, [service])""", ["Failover to db2", "lease expiry 10 s", "takeover 241 ms"]),
+          i => ({ kind: "check", node: "db1", at: at(9 + i), text: "" })) };
+        history.services.orders = { history: [{ node: "db2", cause: "expired", at: at(0), outage_ms: 10241, steps }] };
+        return m.historyCard(history, [service])""", ["Failover to db2", "outage 10 s"]),
     ("""const problem = { code: "cannot_fail_over", severity: "critical", text: "x", advice: "y" };
         return m.problemsCard([...[...Array(64).keys()].map(i => ({ ...problem, service: `s${i}` })),
                                { ...problem, code: "member_unreachable", severity: "warning" }])""",
@@ -146,7 +146,9 @@ def test_a_switchover_by_click_needs_rights_and_is_audited(lab):
         page.click("dialog button", "Close", until="dialog:not([open])")
 
     command("Pause", "no node takes over")
-    page.sees("#problems", "paused", "esume")
+    page.sees("#problems", "Warning", "paused", "esume")
+    page.sees("#verdict.ok", "1 warning")
+    check("paused" not in lab.witness.ctl("status", "web1"), "the problem of another service")
     command("Resume", "start again")
     lab.wait_well()
     command("Switch over", "From " + master.name, "Switch over to " + standby.name, "Expected loss: none")
@@ -192,6 +194,16 @@ def test_a_failover_opens_into_its_steps_and_losses(lab):
     steps = page.sees(".steps", "Acquire lease", "Promote " + standby.name, "Address add")
     check(re.search(r"Promote \w+\s+[\d.]+ m?s", steps), steps)
     page.sees("#history [open] .opened .lost", master.name, "1 transaction lost", "ledger")
+
+    lab.wait_well()
+    headline = "orders is served by %s. 1 transaction was LOST" % standby.name
+    page.sees("#verdict.ok", "served by " + standby.name, "1 transaction was LOST", "without a master", "No other")
+    said = lab.witness.ctl("status", SERVICE)
+    check(said.startswith(headline) and "All is well" not in said and "web1" not in said, said)
+    check(lab.witness.ctl("check", "service", SERVICE).startswith("FAILOVERD OK: " + headline), "the plugin")
+    lab.witness.ctl("lost", SERVICE, "--acknowledge")
+    check("LOST" not in lab.witness.ctl("status"), "the loss is still in the headline")
+    wait_for("the others to know", lambda: "LOST" not in master.ctl("status", check=False), poll=0.2)
     page.sees("#verdict", "All is well")
 
 
@@ -203,6 +215,8 @@ def test_a_blip_comes_and_goes(lab):
     page.sees("#verdict", "All is well")
     master.isolate()
     page.sees("#problems [data-code^=member_]", master.name)
+    page.sees("#verdict.warning")
+    page.sees(".holder .node", "silent, was master")
     master.heal()
     page.sees("#verdict", "All is well")
     page.sees(".facts .master", master.name, "epoch %d" % epoch)
@@ -272,7 +286,7 @@ def test_top_shows_a_switchover_that_it_has_ordered(lab):
         terminal.press("/", "ord", "Enter")
         terminal.sees("Filter: ord", SERVICE, without="web3")
         terminal.press("Enter")
-        terminal.sees("All is well", "master " + master.name, "would work, to " + standby.name, "would lose",
+        terminal.sees("All is well", "master " + master.name, "would work, to " + standby.name, "can lose",
                       SITES[standby.name], "<--async-- " + master.name, "Lag, 1 h", "3 of 3 up", "History")
         terminal.press("s")
         terminal.sees("from %s to %s?" % (master.name, standby.name), "Expected loss: none")
@@ -309,6 +323,7 @@ def test_a_suspended_master_reads_well(lab):
     page = lab.open_service(master)
     with top(os.path.join(lab.build, "failoverctl"), "--endpoint", master.address, arguments=[SERVICE]) as terminal:
         terminal.sees("All is well")
+        terminal.tmux("resize-window", "-y", "60")  # the problems come first, and there will be many
         cut(master, standby, lab.witness)
         cut(standby, lab.witness)
         page.sees(".facts .master", "suspended: clients wait")

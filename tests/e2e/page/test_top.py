@@ -4,10 +4,11 @@ import http.server
 import json
 import os
 import threading
+import time
 
 import pytest
 
-from expect import equal, wait_for
+from expect import equal, run, wait_for
 from page.terminal import top
 
 pytestmark = pytest.mark.needs("tmux")
@@ -94,7 +95,7 @@ def test_the_table_has_whole_names_and_problems_first(build, members):
     own.status["problems"] = [{"code": "database_down", "severity": "warning", "service": SERVICES[-1], "text": "down"}]
     with watch(build, own) as terminal:
         terminal.sees(SERVICES[-1] + " ", SERVICES[0] + " ", "read-only", without="p pause")
-        terminal.press("NPage", "NPage")
+        terminal.press("NPage", "NPage", "NPage")
         terminal.sees("SERVICE ", SERVICES[-2], without=SERVICES[-1])
         terminal.press("p")
         terminal.sees("Cannot pause", "role operate")
@@ -113,10 +114,27 @@ def test_a_service_tells_what_matters(build, members):
                                 "steps": [{"name": "lease_expiry", "took_ms": 10000}]}],
                    "events": [{"kind": "refused", "at": "2002-01-01T00:00:00"}] * 20}
     with watch(build, own) as terminal:
-        terminal.sees("master db1 is suspended", "clients wait", "replay stalled", "of lease expiry and 241 ms")
+        terminal.sees("master db1 is suspended", "clients wait", "replay stalled", "after an outage of 10.2 s",
+                      "shop is NOT served", without="refused")
+        terminal.press("a")
+        terminal.sees("refused")
         terminal.press("s")
         terminal.sees("from db1 to db2?")
         own.status["problems"] = [{"code": "check_failing", "service": "shop", "node": "db2", "text": "a red check"}]
         terminal.sees("Cannot switch shop over to db2", "a red check", without="y confirm")
         shop["holder"] = "db2"
         terminal.sees("the master has changed")
+
+
+def test_the_headline_of_an_older_member_comes_from_its_history(build, members):
+    own, _ = members
+    shop = service("shop")
+    shop["nodes"][0].update(state="master", database="running")
+    own.status.update(services=[shop], time_ms=int(time.time() * 1000), raft={"leader": "db1"})
+    own.history = {"service": "shop", "events": [
+        {"kind": "lost", "at": time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime()), "details": {"transactions": 7}}]}
+    for command in ["status"], ["check", "service"]:
+        wait_for("the headline", lambda: "shop is served by db1. 7 transactions were LOST" in run(
+            os.path.join(build, "failoverctl"), "--endpoint", "127.0.0.1:%d" % own.server_port, *command), poll=0.2)
+    with watch(build, own) as terminal:
+        terminal.sees("shop is served by db1.", "7 transactions were LOST", without="All is well")

@@ -52,7 +52,7 @@ def test_nothing_is_promised_of_a_standby_that_may_not_take_over(lab):
     wait_until_told(primary, "A failover to %s would lose no acknowledged commit" % far.name, "status")
     far.die()
     said = wait_until_told(primary, "%s cannot take over now." % near.name, "status")
-    check("would lose" not in said, "a failover is promised")
+    check("would lose" not in said and "can lose the" not in said, "a failover is promised")
     far.boot()
 
 

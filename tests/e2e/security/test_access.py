@@ -111,7 +111,7 @@ class AccessLab(StoreLab):
 
     def recorded(self, text):
         wait_for("in the journal: " + text, lambda: text in self.first.log())
-        wait_for("in the history: " + text, lambda: text in self.stores[1].ctl("history"), poll=0.2)
+        wait_for("in the history: " + text, lambda: text in self.stores[1].ctl("history", "--audit"), poll=0.2)
 
 
 @shared_lab
@@ -375,7 +375,7 @@ def test_wrong_passwords_hold_up_nobody(lab):
     statuses = [connection.getresponse().status for connection in guesses]
     check(statuses.count(401) >= 128 and set(statuses) <= {401, 503}, statuses)
     equal(json.loads(lab.admin("who-is-master", "-o", "json"))["epoch"], before["epoch"])
-    for record in master.log(), lab.admin("history"):  # they may fall into two minutes
+    for record in master.log(), lab.admin("history", "--audit"):  # they may fall into two minutes
         check(0 < record.count("user honest from " + source) <= 40, "records of refusals")
 
 
@@ -387,7 +387,7 @@ def test_a_member_that_starts_alone_stays_closed(lab):
     wait_for("a leader", lambda: lab.stores[1].attempt("ls")[0] == 0, poll=0.2)
     says(lab.first.attempt("history", "web"), 3, "failoverctl.token")
     lab.write("n1/failoverctl.token", token.encode())
-    says(lab.first.attempt("history", "web"), 0, "order")
+    says(lab.first.attempt("history", "web", "--audit"), 0, "order")
     for member in lab.stores:
         member.kill()
     lab.first.start()

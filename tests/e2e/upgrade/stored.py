@@ -177,6 +177,7 @@ def without_codes(answer):
     if result := answer.get("result"):
         equal(result.pop("outcome", result["text"]), result["text"], "the outcome of the last command")
     for change in answer.get("history", []):
+        change.pop("outage_ms", None)
         if change.pop("cause", None) == "other":
             raise Failure("the cause of %s is not recognized" % change)
     return answer

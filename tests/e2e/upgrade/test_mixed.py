@@ -126,8 +126,7 @@ def fit_pair(lab):
 
 
 def masters(lab):
-    lines = [line.split() for line in lab.witness.ctl("history", SERVICE).splitlines()]
-    return [words[2] for words in lines if words[1] == "epoch"]
+    return [change["node"] for change in lab.witness.ctl_json("history", SERVICE)["history"]]
 
 
 def nobody_complains(lab, *expected):

@@ -36,7 +36,8 @@ static const struct {
         { "ask read", "order operate",
           "/v1/maintenance/begin /v1/maintenance/restart /v1/maintenance/end "
           "/v1/drain /v1/gossip/event /v1/gossip/query /v1/gossip/tags " WEB "/switchover " WEB "/failover "
-          WEB "/cancel " WEB "/pause " WEB "/pause/ " WEB "/resume " WEB "/restart " WEB "/clone" },
+          WEB "/cancel " WEB "/pause " WEB "/pause/ " WEB "/resume " WEB "/restart " WEB "/clone "
+          WEB "/lost/acknowledge" },
         { "ask read", "order admin",
           "/v1/backup /v1/gossip/join /v1/gossip/leave /v1/gossip/force-leave /v1/gossip/keys "
           "/v1/members/1f/promote /v1/tls/token /v1/tls/revoke /v1/secede " WEB "/bootstrap " WEB "/promote "

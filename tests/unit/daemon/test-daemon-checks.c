@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "daemon/checks/internal.h"
+#include "election/base/charset.h"
 
 static const struct conf_check web = { .name = "web", .rise = 2, .fall = 3 };
 
@@ -108,8 +109,12 @@ static void only_a_good_status_line_is_ok(void **state)
 static void assert_plain(struct result r)
 {
         assert_in_range(r.status, RESULT_OK, RESULT_UNKNOWN);
-        for (const char *c = r.text; *c; c++)
-                assert_in_range(*c, ' ', '~');
+        for (const char *s = r.text; *s;) {
+                struct character c = character_read(s, strlen(s));
+
+                assert_false(c.is_guess || c.code < ' ' || character_is_control(c.code));
+                s += c.n;
+        }
 }
 
 static void damaged_input_gives_one_plain_line(void **state)

@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "daemon/problems/problems.h"
+#include "system/json.h"
 
 /* clang-format off */
 #define PASSED "{'state': 'passed'}"
@@ -664,11 +665,130 @@ static void texts_name_their_service_once_if_there_are_several(void **state)
         assert_true(json_equal(list, wanted));
 }
 
+/* clang-format off */
+#define QUIET "'recent': {}"
+#define FAILED_OVER "'recent': {'change': {'kind': 'failover', 'node': 'a', 'from': 'b', 'time_ms': -10000, 'outage_ms': 3400}}"
+#define LOST(keys) "'recent': {'losses': [{'time_ms': 0, " keys "}]}, 'replication': {'wanted': 0}"
+#define THREE "'transactions': 3, 'exact': true"
+#define NO_QUORUM "'raft': {'leader': null}"
+
+/* Each is STATE|TITLE|LOSS|TEXT|VERDICT, or the beginning of that. */
+static const struct example headlines[] = {
+        { "served|s is served by a.|||All is well.", .service = QUIET },
+        { "served|s is served by a.||This member's older version does not report losses here.|No fault is known.", .service = "" },
+        { "served|s is served by a.||It failed over 15 s ago, after 3.4 s without a master. No loss is on record.|All is well.", .service = FAILED_OVER },
+        { "served|s is served by a.||It failed over 15 s ago, after 3.4 s without a master. Whether it lost transactions is not known until b rejoins. "
+          "There is no standby now.|1 critical problem, 1 warning.", .service = FAILED_OVER ", " NO_STANDBY, .standby = "'age_ms': 9000, 'streaming': false" },
+        { "served|s is served by a.|||All is well.", .service = FAILED_OVER, .status = "'time_ms': 86400000" },
+        { "served|s is served by a.|3 transactions were LOST: see \"failoverctl lost s\".||No other fault is known.", .service = LOST(THREE), .status = "'time_ms': 86399999" },
+        { "served|s is served by a.|||All is well.", .service = LOST(THREE), .status = "'time_ms': 86400000" },
+        { "served|s is served by a.|||All is well.", .service = LOST(THREE ", 'acknowledged': true") },
+        { "served|s is served by a.|Transactions may have been LOST", .service = LOST("'exact': false") },
+        { "served|s is served by a.|b accepts writes for s that will be LOST.", .service = "'writable_without_lease': ['b']" },
+        { "served|s is served by a.", .status = NO_QUORUM },
+        { "served|s is served by a.", .master = SWITCHING },
+        { "served|s is served read-only by a.", .service = "'standby_cluster': true", .master = "'writable': false" },
+        { "not_served|s is NOT served: it has no master.", .service = "'holder': null" },
+        { "not_served|s is NOT served: a is still taking over.", .master = "'state': 'promoting'" },
+        { "not_served|s is NOT served: a is giving it up.", .master = SWITCHING ", 'writable': false" },
+        { "not_served|s is NOT served: a is suspended", .master = "'state': 'suspended'" },
+        { "not_served|s is NOT served: the database on a does not answer.", .master = "'database': 'hung'" },
+        { "not_served|s is NOT served: the database on a is not writable.", .master = "'writable': false" },
+        { "not_served|s is NOT served: commits on a are blocked.", .service = "'replication': {'waits': true}" },
+        { "unknown|s may not be served: a virtual IP does not work on a.", .service = "'addresses_here': false" },
+        { "unknown|s may not be served: its master a does not answer.", .master = "'age_ms': 3001" },
+        { "unknown|s may not be served: its master a does not answer.", .status = "'node': 'b', " MEMBER("a", "'up': false") },
+        { "unknown|a cannot tell whether s is served.||It has no quorum", .status = NO_QUORUM, .master = "'state': 'suspended'" },
+        { "unknown|a cannot tell whether s is served.|3 transactions", .status = "'raft': {'current': false}", .service = LOST(THREE) },
+        { "not_served|2 of 2 services are NOT served: x and y.|Transactions were LOST in y.", .status = "'services': [{'name': 'x'}, {'name': 'y', " LOST(THREE) "}]" },
+};
+
+#define STEP(name, node, at, took) "{'name': '" name "', 'node': '" node "', 'at_ms': " #at ", 'took_ms': " #took "}"
+#define HANDED_OVER "'steps': [" STEP("checkpoint", "a", 0, 5000) "," STEP("demote", "a", 5000, 200) "," STEP("release_lease", "a", 5200, 5) "]"
+
+static const struct {
+        json_int_t msec;
+        const char *change;
+} outages[] = {
+        { 3414,  "'cause': 'expired', 'steps': [" STEP("lease_expiry", "b", 0, 3100) "]" },
+        { 520,   "'at': '1970-01-01T00:00:05.520Z', " HANDED_OVER },
+        { 514,   "'at': '1970-01-01T00:00:01.000Z', " HANDED_OVER }, /* the new master's clock is behind */
+        { 314,   "'cause': 'restart'" },
+        { -1,    "'cause': 'expired'" },
+};
+/* clang-format on */
+
+static void the_headline_says_whether_clients_are_served(void **state)
+{
+        (void)state;
+        for (size_t i = 0; i < sizeof(headlines) / sizeof(headlines[0]); i++) {
+                json_auto_t *status = status_in(&headlines[i]);
+                json_auto_t *problems = problems_find(status);
+                char found[TEXT_SIZE];
+                const json_t *h;
+
+                problems_add_headlines(status, problems);
+                h = value_at(status, "headline");
+                (void)snprintf(found, sizeof(found), "%s|%s|%s|%s|%s", text_at(h, "state"),
+                               text_at(h, "title"), text_at(h, "loss"), text_at(h, "text"),
+                               text_at(h, "verdict"));
+                if (strncmp(found, headlines[i].wanted, strlen(headlines[i].wanted)) != 0)
+                        fail_msg("\"%s\", not \"%s\"", found, headlines[i].wanted);
+        }
+}
+
+static void an_outage_begins_when_the_old_master_stops(void **state)
+{
+        (void)state;
+        for (size_t i = 0; i < sizeof(outages) / sizeof(outages[0]); i++) {
+                json_auto_t *change = parse("{'took_ms': 314, ", outages[i].change, "}");
+
+                assert_int_equal(problems_outage_msec(change), outages[i].msec);
+        }
+}
+
+static void an_acknowledgement_covers_only_the_losses_that_it_names(void **state)
+{
+        json_auto_t *history = parse("{'events': [",
+                                     "{'kind': 'lost', 'at': '1970-01-01T00:00:01.000Z'},"
+                                     "{'kind': 'lost', 'at': '1970-01-01T00:00:02.050Z'},"
+                                     "{'kind': 'acknowledged', 'details': {'losses': [2050]}}",
+                                     "]}");
+        json_auto_t *recent = problems_recent(history);
+
+        (void)state;
+        assert_true(is_false_at(recent, "losses.0.acknowledged"));
+        assert_true(bool_at(recent, "losses.1.acknowledged"));
+}
+
+static bool advice_mentions(const char *word, const char *status)
+{
+        json_auto_t *problems = problems_in(&(struct example){ .status = status,
+                                                               .witness = "'connected': false",
+                                                               .master = "'state': 'suspended'" });
+
+        return strstr(text_at(problems, "0.advice"), word) ||
+               strstr(text_at(problems, "1.advice"), word);
+}
+
+static void advice_names_tls_and_etcd_only_where_they_are_used(void **state)
+{
+        (void)state;
+        assert_false(advice_mentions("tls", "'tls': {'peers': 'off'}"));
+        assert_true(advice_mentions("tls", "'tls': {'peers': 'required'}"));
+        assert_false(advice_mentions("etcd", ""));
+        assert_true(advice_mentions("etcd", ETCD("'size': 1")));
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(each_fault_gives_its_problems_and_no_others),
                 cmocka_unit_test(each_code_has_an_example),
+                cmocka_unit_test(the_headline_says_whether_clients_are_served),
+                cmocka_unit_test(an_outage_begins_when_the_old_master_stops),
+                cmocka_unit_test(an_acknowledgement_covers_only_the_losses_that_it_names),
+                cmocka_unit_test(advice_names_tls_and_etcd_only_where_they_are_used),
                 cmocka_unit_test(texts_name_their_service_once_if_there_are_several),
                 cmocka_unit_test(evidence_tells_what_is_shown_and_what_is_not),
                 cmocka_unit_test(the_network_is_not_blamed_for_hung_disks),

@@ -63,7 +63,7 @@ static void wrong_lines_are_refused(void **state)
 {
         static const char *const lines[] = {
                 "nonsense",
-                "status x",
+                "status x y",
                 "switchover",
                 "switchover a b",
                 "status --to b",

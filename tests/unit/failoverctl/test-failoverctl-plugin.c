@@ -93,7 +93,7 @@ static void a_fenced_node_is_critical_and_its_words_stay_in_their_line(void **st
                 "two-masters",
                 json_pack("{s:s, s:[{s:s, s:s, s:s}]}", "name", "s", "nodes", "node", "a", "state",
                           "fenced", "reason", "x|y\nz"),
-                "FAILOVERD CRITICAL: s: a is fenced: it could not verify that it has released service s: x y z [fenced] | s_incidents=0c\n"
+                "FAILOVERD CRITICAL: s: a could not verify that it has released service s: x y z [fenced] | s_incidents=0c\n"
                 "OK: s: no second master was seen\n");
 }
 

@@ -1,9 +1,10 @@
-// The answer to "is everything well?", and the warning when the page cannot know.
+// The daemon's headline, and the warning when the page cannot know. The color says whether clients are served.
 
 import { h } from "./dom.js";
 import { feed, mayRead } from "./feed.js";
-import { capital, count, duration, time } from "./format.js";
-import { mark, SEVERITIES, severityOf, worstOf } from "./marks.js";
+import { capital, duration, time } from "./format.js";
+import { mark, servingOf, worstOf } from "./marks.js";
+import { problemsOf } from "./problems.js";
 
 const ago = ms => `${duration(Math.max(1000, Math.round(ms / 1000) * 1000)).replace(".0", "")} ago`;
 
@@ -23,53 +24,50 @@ function withoutData() {
     return { level: "unknown", title: "Sign in to see this cluster", text: "You need the role read." };
   }
   if (!feed.error) return { level: "unknown", title: "Connecting" };
-  return { level: "critical", title: "No answer from this member", text: capital(feed.error.message) };
+  return { level: "warning", title: "No answer from this member", text: capital(feed.error.message) };
 }
 
 function gone(status) {
   if ([401, 403].includes(feed.error?.status)) {
     return {
-      level: "critical",
+      level: "warning",
       title: `Sign in again: this page has not been updated since ${time(feed.heardAt)}`,
       text: capital(feed.error.message),
     };
   }
   return {
-    level: "critical",
+    level: "warning",
     title: `No contact with ${status.node} since ${time(feed.heardAt)}`,
     text: [`Everything below is from ${ago(Date.now() - feed.heardAt)}.`,
       feed.error?.status && ` ${capital(feed.error.message)}.`, otherMembers(status)],
   };
 }
 
-function blind(status, problem) {
+function blindness(status, problem) {
   const since = problem.code === "no_quorum" && !status.etcd && status.raft.leaderless_since_ms;
+  return [since ? `${status.node} has had no quorum since ${time(since)}.` : `${problem.text}.`,
+    " The details below may be outdated.", otherMembers(status)];
+}
+
+// Of the chosen service, or of all.
+export function verdict(chosen) {
+  if (!feed.view) return withoutData();
+  const { status, blind } = feed.view;
+  if (!feed.isLive) return gone(status);
+  if (!status.headline) return { level: "warning", title: "This member runs another version now; reload the page" };
+  const { title, text, loss, verdict: summary } = (chosen ?? status).headline;
+  const worst = worstOf(problemsOf(status, chosen));
   return {
-    level: "critical",
-    title: since ? `${status.node} has had no quorum since ${time(since)}` : capital(problem.text),
-    text: [since ? `The services are shown as they were known ${ago(status.time_ms - since)}.`
-      : "The services may have changed.", otherMembers(status)],
+    level: servingOf(chosen ?? status),
+    title,
+    loss,
+    text: blind ? blindness(status, blind) : text,
+    summary: [worst !== "ok" && mark(worst), " ", summary],
   };
 }
 
-function judged({ problems, services, members }) {
-  const level = worstOf(problems);
-  const scope = `${count(services.length, "service")} on ${count(members.length, "member")}`;
-  if (level === "ok") return { level, title: "All is well", text: scope };
-  if (problems.every(p => p.code === "evidence_unproved")) return { level, title: "No fault is known", text: scope };
-  const counts = SEVERITIES
-    .map(severity => [problems.filter(p => severityOf(p) === severity).length, severity])
-    .filter(([n]) => n > 0)
-    .map(([n, severity]) => count(n, severity === "critical" ? "critical problem" : severity));
-  return { level, title: counts.join(", "), text: scope };
-}
-
-export function verdict() {
-  if (!feed.view) return withoutData();
-  if (!feed.isLive) return gone(feed.view.status);
-  return feed.view.blind ? blind(feed.view.status, feed.view.blind) : judged(feed.view.status);
-}
-
-export const banner = ({ level, title, text }) =>
+export const banner = ({ level, title, loss, text, summary }) =>
   h("div", { id: "verdict", "data-key": "verdict", class: `verdict ${level}` },
-    mark(level), h("div", {}, h("h1", { "aria-live": "polite" }, title), h("p", {}, text)));
+    mark(level),
+    h("div", { "aria-live": "polite" }, h("h1", {}, title), h("p", { class: "lost" }, loss), h("p", { "aria-live": "off" }, text)),
+    h("p", { class: "summary" }, summary));

@@ -9,8 +9,10 @@ const PAGE = 10;
 const FAILOVERS = ["check", "unhealthy", "address", "released", "expired", "unknown"];
 const CAUSES = { handover: "Switchover to", first: "Started on", restart: "Restart on", undone: "Switchover undone on" };
 const KINDS = { order: "Command", lost: "Lost transactions", "refused-tls": "Refused TLS" };
+const AUDIT = ["order", "gossip", "refused", "refused-tls"];
 
 let limit = PAGE;
+let showsAudit = false;
 const older = new Map(); // by service, "" for the cluster: the whole history, once the user has asked for it
 
 const keyOf = entry => `${entry.service ?? ""} ${entry.at} ${entry.kind} ${entry.node} ${entry.text}`;
@@ -24,7 +26,7 @@ function entriesOf(service, recent) {
       .filter(entry => (entry.service ?? "") === service);
     return [...new Map(entries.map(entry => [keyOf(entry), entry])).values()].sort(byTime);
   };
-  const events = all("events");
+  const events = all("events").filter(event => showsAudit || !AUDIT.includes(event.kind));
   const changes = all("history").map((change, i, list) => ({ ...change, from: list[i - 1]?.node, losses: [] }));
   for (const loss of events.filter(event => event.kind === "lost")) {
     changes.findLast(change => change.from === loss.node && change.node !== loss.node && byTime(change, loss) <= 0)
@@ -65,8 +67,9 @@ function item(entry, namesService) {
   const summary = [
     h("span", { class: "headline" },
       h("strong", {}, namesService && entry.service && `${entry.service} · `, title),
-      expiryOf(entry) && h("span", { class: "tag" }, `lease expiry ${duration(expiryOf(entry).took_ms)}`),
-      entry.took_ms > 0 && h("span", { class: "tag" }, isChange && "takeover ", duration(entry.took_ms)),
+      isChange && entry.cause !== "first" &&
+        h("span", { class: "tag" }, `outage ${"outage_ms" in entry ? "" : "over "}${duration(entry.outage_ms ?? entry.took_ms)}`),
+      !isChange && entry.took_ms > 0 && h("span", { class: "tag" }, duration(entry.took_ms)),
       entry.losses?.length > 0 && h("span", { class: "tag lost" }, "data lost"),
       h("time", { class: "quiet", datetime: entry.at }, time(entry.at))),
     h("span", { class: "quiet" }, entry.text),
@@ -96,6 +99,11 @@ function lastChange(sources) {
   return sources.flatMap(known).sort(byTime).at(-1);
 }
 
+function showAudit(event) {
+  showsAudit = event.target.checked;
+  redraw();
+}
+
 export function historyCard(history, services) {
   const sources = [["", history.cluster], ...services.map(({ name }) => [name, history.services[name]])];
   const cut = sources.filter(isCut).sort((a, b) => completeSince(b) - completeSince(a))[0];
@@ -117,7 +125,9 @@ export function historyCard(history, services) {
   return card("history", "History",
     last && !shown.some(entry => keyOf(entry) === keyOf(last)) &&
       [h("h3", {}, "Earlier change of master"), timeline("last", [last]), h("h3", {}, "Latest events")],
-    entries.length === 0 && h("p", { class: "quiet" }, "Nothing is on record."),
+    entries.length === 0 && !cut && h("p", { class: "quiet" }, "Nothing is on record."),
     timeline("latest", shown),
-    (entries.length > limit || Boolean(cut)) && h("button", { onclick: showOlder }, "Show older"));
+    (entries.length > limit || Boolean(cut)) && h("button", { onclick: showOlder }, "Show older"),
+    h("label", { class: "quiet", "data-key": "audit" },
+      h("input", { type: "checkbox", checked: showsAudit, onchange: showAudit }), " Show commands and refusals"));
 }

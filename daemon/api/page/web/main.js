@@ -10,7 +10,7 @@ import { account, closeLogin, loginDialog } from "./login.js";
 import { membersCard } from "./members.js";
 import { closeOrder, orderDialog } from "./orders.js";
 import { overview } from "./overview.js";
-import { problemsCard } from "./problems.js";
+import { problemsCard, problemsOf } from "./problems.js";
 import { serviceCard } from "./service.js";
 
 const CARDS_MAX = 3; // more services begin as a table
@@ -24,14 +24,12 @@ const header = status => h("header", { class: "top" },
   status && h("span", { class: "quiet" }, `${feed.isLive ? "live from" : "last seen by"} ${status.node}`),
   account());
 
-function content({ status, history }) {
-  const chosen = status.services.find(service => `#${encodeURIComponent(service.name)}` === location.hash);
+function content({ status, history }, chosen) {
   const services = chosen ? [chosen] : status.services;
-  const problems = status.problems.filter(problem => !chosen || !problem.service || problem.service === chosen.name);
   return h("div", { "data-key": "content", class: `columns ${feed.isLive ? "" : "old"} ${isCurrent() ? "" : "doubtful"}` },
     h("div", {},
       chosen && h("a", { href: "#", class: "back" }, "← All services"),
-      problemsCard(problems),
+      problemsCard(problemsOf(status, chosen)),
       services.length > CARDS_MAX ? overview(status) : services.map(service => serviceCard(status, service))),
     h("aside", {}, membersCard(status), historyCard(history, services)));
 }
@@ -46,14 +44,15 @@ function drawDialog() {
 }
 
 function draw() {
-  const said = verdict();
   const status = feed.view?.status;
+  const chosen = status?.services.find(service => `#${encodeURIComponent(service.name)}` === location.hash);
+  const said = verdict(chosen);
   document.title = [!document.hidden && said.title, status?.cluster, "failoverd"].filter(Boolean).join(" · ");
   try {
-    update(page, [header(status), h("main", {}, banner(said), feed.view && content(feed.view))]);
+    update(page, [header(status), h("main", {}, banner(said), feed.view && content(feed.view, chosen))]);
   } catch (error) {
     // What is on the screen would stay there, and look current.
-    update(page, [h("main", {}, banner({ level: "critical", title: "This page has failed; reload it", text: error.message }))]);
+    update(page, [h("main", {}, banner({ level: "warning", title: "This page has failed; reload it", text: error.message }))]);
     throw error;
   }
   page.querySelectorAll(".topology").forEach(drawArrows);

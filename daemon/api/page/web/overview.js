@@ -2,7 +2,7 @@
 
 import { h, redraw } from "./dom.js";
 import { count } from "./format.js";
-import { bySeverity, ifCurrent, mark, worstOf } from "./marks.js";
+import { bySeverity, ifCurrent, mark, servingOf, worstOf } from "./marks.js";
 import { addressesOf, lossOf, prospectOf } from "./service.js";
 import { table } from "./widgets.js";
 
@@ -28,12 +28,12 @@ function row({ service, problems }) {
   return {
     key: service.name,
     cells: [
-      h("a", { href: `#${encodeURIComponent(service.name)}` }, mark(ifCurrent(worstOf(problems))), service.name),
+      h("a", { href: `#${encodeURIComponent(service.name)}` }, mark(ifCurrent(servingOf(service))), service.name),
       service.holder ?? "none",
       prospectOf(service).title,
       service.database ? lossOf(service).title : null,
       address && [address, others.length > 0 && h("span", { class: "quiet" }, ` +${others.length}`)],
-      problems.length > 0 && [h("code", {}, problems[0].code),
+      problems.length > 0 && [mark(worstOf(problems)), " ", h("code", {}, problems[0].code),
         problems.length > 1 && h("span", { class: "quiet" }, ` +${problems.length - 1}`)],
     ],
   };
@@ -54,6 +54,6 @@ export function overview(status) {
         type: "search", value: filter.text, placeholder: "Name, master, address or problem",
         "aria-label": "Filter the services", oninput: event => change({ text: event.target.value }),
       })),
-    rows.length > 0 ? table("services", ["Service", "Master", "Failover", "Would lose", "Address", "Problem"], rows.map(row))
+    rows.length > 0 ? table("services", ["Service", "Master", "Failover", "Can lose", "Address", "Problem"], rows.map(row))
       : h("p", { class: "quiet" }, `None of the ${count(status.services.length, "service")} matches.`));
 }

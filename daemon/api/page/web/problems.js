@@ -18,7 +18,11 @@ function grouped(problems) {
     (others.length > 1 ? [{ ...first, key, others }] : [first, ...others]));
 }
 
-const line = ({ service, text }) => h("p", {}, service && [h("span", { class: "tag" }, service), " "], text);
+export const problemsOf = (status, chosen) =>
+  status.problems.filter(problem => !chosen || !problem.service || problem.service === chosen.name);
+
+const line = ({ severity, service, text }) => h("p", {}, h("strong", {}, `${capital(severity)}: `),
+  service && [h("span", { class: "tag" }, service), " "], text);
 
 const item = problem => h("li", { "data-code": problem.code },
   mark(severityOf(problem)),

@@ -4,9 +4,9 @@ import { h } from "./dom.js";
 import { isCurrent } from "./feed.js";
 import { amount, capital, duration, words } from "./format.js";
 import { lagChart } from "./lag.js";
-import { ifCurrent, mark, worstOf } from "./marks.js";
+import { ifCurrent, mark, servingOf } from "./marks.js";
 import { orderButtons } from "./orders.js";
-import { topology } from "./topology.js";
+import { isHeard, topology } from "./topology.js";
 import { disclosure, fields, table } from "./widgets.js";
 
 export const addressesOf = service => [...service.vips, ...service.elastic_ips ?? []];
@@ -25,8 +25,8 @@ export function lossOf({ possible_loss: loss }) {
   }
   if (loss.promised) return { title: "Nothing", text: "that was acknowledged" };
   return {
-    title: amount(loss.amount, loss.unit),
-    text: `${loss.ms ? `${duration(loss.ms)} of writes, ` : ""}by ${loss.node}'s last report`,
+    title: "The latest commits",
+    text: `${loss.node} was ${amount(loss.amount, loss.unit)}${loss.ms ? ` (${duration(loss.ms)})` : ""} behind at its last report`,
   };
 }
 
@@ -37,6 +37,7 @@ function masterOf({ holder, order, epoch, nodes }) {
   if (nodes.some(node => node.node === holder && node.state === "releasing")) {
     return { title: holder, text: "has shut down" };
   }
+  if (nodes.some(node => node.node === holder && !isHeard(node))) return { title: holder, text: "does not answer" };
   const text = order ? `${order.type}${order.to ? ` to ${order.to}` : ""} under way` : holder && `epoch ${epoch}`;
   return { title: holder ?? "None", text };
 }
@@ -48,8 +49,8 @@ function facts(service) {
   const [address, ...others] = addressesOf(service);
   return h("dl", { class: "facts" },
     fact("master", isCurrent() ? "Master" : "Last known master", masterOf(service)),
-    fact("failover", "Failover", prospectOf(service)),
-    service.database && fact("loss", "It would lose", lossOf(service)),
+    fact("failover", "Next failover", prospectOf(service)),
+    service.database && fact("loss", "It can lose", lossOf(service)),
     address && fact("addresses", others.length > 0 ? "Addresses" : "Address", { title: address, text: others.join(", ") }));
 }
 
@@ -83,9 +84,11 @@ export function serviceCard(status, service) {
     service.observed && "observed", service.replication && `${service.replication.mode} replication`];
   return h("section", { class: "card service judged", "data-key": `service ${name}` },
     h("header", {},
-      h("h2", {}, mark(ifCurrent(worstOf(problems))), name,
+      h("h2", {}, mark(ifCurrent(servingOf(service))), name,
         tags.filter(Boolean).map(tag => h("span", { class: "tag" }, capital(tag)))),
       orderButtons(service)),
+    status.services.length > 1 && isCurrent() && h("p", { class: "story" },
+      service.headline?.title, " ", h("span", { class: "lost" }, service.headline?.loss), " ", service.headline?.text),
     facts(service),
     topology(status, service, problems),
     service.database && lagChart(service),

@@ -4,17 +4,20 @@ import { h, svg } from "./dom.js";
 import { amount, duration, replayNote, unitOf, words } from "./format.js";
 import { ifCurrent, mark, worstOf } from "./marks.js";
 
+export const isHeard = node => node.reporting && !node.unreachable;
+
 function stateOf(service, node) {
   if (!node.known) return "no report";
-  const state = node.state === "fenced" ? "fenced (release unverified)" : node.state;
-  if (!node.reporting) return `silent, was ${state}`;
+  const state = node.state === "fenced" ? "unverified" : node.state;
+  if (!isHeard(node)) return `silent, was ${state}`;
   return state === "master" && node.node !== (service.reported_master ?? service.holder) ? "was master" : state;
 }
 
 function databaseOf(service, node) {
-  if (node.reporting && node.state === "suspended") return "clients wait";
-  if (!node.reporting || !node.database) return null;
+  if (isHeard(node) && node.state === "suspended") return "clients wait";
+  if (!isHeard(node) || !node.database) return null;
   if (node.database !== "running") return `database ${node.database}`;
+  if (stateOf(service, node) === "was master") return null;
   if (node.commits_wait_for) return "commits wait";
   if (node.writable) return "writable";
   if (!service.database) return node.role;
@@ -24,7 +27,7 @@ function databaseOf(service, node) {
 // Where the node's data come from: { from, kind, label, lag }, or null if it replicates nothing.
 function linkOf(service, node) {
   if (!service.database || node.node === service.holder || node.state === "suspended") return null;
-  if (!node.reporting) return { from: service.holder, kind: "broken", label: "unknown" };
+  if (!isHeard(node)) return { from: service.holder, kind: "broken", label: "unknown" };
   const lag = node.lag != null && node.database === "running" &&
     `lag ${amount(node.lag, unitOf(node))}${node.lag_ms ? `, ${duration(node.lag_ms)}` : ""}${replayNote(node)}`;
   if (!node.streaming) return { from: service.holder, kind: "broken", label: "not streaming", lag };
@@ -37,11 +40,11 @@ function nodeRow(status, service, node, problems) {
   const isHolder = node.node === service.holder;
   const level = worstOf(problems.filter(problem => problem.node === node.node));
   const address = status.members.find(member => member.name === node.node)?.address;
-  const tags = [...node.reporting ? node.conditions : [], node.elastic_ip && `elastic IP ${node.elastic_ip.state}`];
+  const tags = [...isHeard(node) ? node.conditions : [], node.elastic_ip && `elastic IP ${node.elastic_ip.state}`];
   return h("div", { class: `place ${isHolder ? "holder" : "standby"}`, "data-key": node.node },
     link && h("p", { class: `link ${link.kind}` }, h("strong", {}, link.label), h("span", {}, link.lag)),
     h("div", { class: "node", "data-node": node.node, "data-from": link?.from, "data-kind": link?.kind },
-      h("p", {}, mark(ifCurrent(node.reporting || level !== "ok" ? level : "unknown")), h("strong", {}, node.node),
+      h("p", {}, mark(ifCurrent(isHeard(node) || level !== "ok" ? level : "unknown")), h("strong", {}, node.node),
         h("span", { class: "state" }, stateOf(service, node))),
       h("p", { class: "quiet" }, [address, databaseOf(service, node)].filter(Boolean).join(" · ")),
       h("p", {}, tags.filter(Boolean).map(tag => h("span", { class: "tag" }, words(tag))))));

@@ -1,0 +1,419 @@
+/* What every display says first: whether clients are served, by whom, and whether anything is lost. */
+#include <stdarg.h>
+#include <sys/param.h>
+
+#include "daemon/problems/internal.h"
+#include "election/base/words.h"
+
+enum {
+        PART_SIZE = 512,
+        NAMES_MAX = 3, /* in one sentence */
+        MINUTE_MSEC = 60 * 1000,
+        HOUR_MSEC = 60 * MINUTE_MSEC,
+        DAY_MSEC = 24 * HOUR_MSEC,
+};
+
+enum serving { SERVED, UNKNOWN, NOT_SERVED, SERVINGS };
+
+static const char *const serving_names[SERVINGS] = { "served", "unknown", "not_served" };
+
+struct headline {
+        const json_t *status, *problems;
+        const json_t *service; /* NULL: all of them */
+        enum serving serving;
+        bool lacks_history;
+        char title[PART_SIZE], text[PART_SIZE], loss[PART_SIZE];
+};
+
+/* Problems of the service or its master that keep clients out, or may. The first that applies is named. */
+/* clang-format off */
+static const struct obstacle {
+        enum problem_code code;
+        enum serving serving;
+        const char *before, *after; /* the name of the master */
+} obstacles[] = {
+        { PROBLEM_COMMITS_BLOCKED,    NOT_SERVED, "commits on ",      " are blocked" },
+        { PROBLEM_NOT_WRITABLE,       NOT_SERVED, "the database on ", " is not writable" },
+        { PROBLEM_COMMIT_FAILS,       NOT_SERVED, "commits on ",      " fail" },
+        { PROBLEM_ELASTIC_IP,         UNKNOWN,    "the elastic IP is not known to be on ", "" },
+        { PROBLEM_ADDRESS,            UNKNOWN,    "a virtual IP does not work on ", "" },
+        { PROBLEM_CONNECTIONS_FULL,   UNKNOWN,    "the database on ", " has no free connection" },
+        { PROBLEM_DATABASE_DISK,      UNKNOWN,    "the database's disk on ", " accepts no writes" },
+        { PROBLEM_DATABASE_UNHEALTHY, UNKNOWN,    "the database on ", " is not healthy" },
+        { PROBLEM_CHECK_FAILING,      UNKNOWN,    "a check fails on ", "" },
+};
+/* clang-format on */
+
+/* Appends to @part. A space at the start of @format is left out while @part is empty. */
+__attribute__((format(printf, 2, 3))) static void say(char *part, const char *format, ...)
+{
+        size_t n = strlen(part);
+        char text[PART_SIZE];
+        va_list ap;
+
+        va_start(ap, format);
+        words_vprint(text, sizeof(text), format, ap);
+        va_end(ap);
+        (void)strncat(part, text + (n == 0 && text[0] == ' '), PART_SIZE - n - 1);
+}
+
+static void say_length(char *part, json_int_t msec)
+{
+        if (msec < 1000)
+                say(part, " %lld ms", msec);
+        else if (msec < MINUTE_MSEC && msec % 1000 != 0)
+                say(part, " %.1f s", (double)msec / 1000);
+        else if (msec / MINUTE_MSEC < 2)
+                say(part, " %lld s", msec / 1000);
+        else if (msec / HOUR_MSEC < 2)
+                say(part, " %lld min", msec / MINUTE_MSEC);
+        else
+                say(part, " %lld h", msec / HOUR_MSEC);
+}
+
+/* In whole seconds, and at least one: the two times are of different clocks. */
+static json_int_t age_msec(const struct headline *h, const json_t *entry)
+{
+        return MAX((integer_at(h->status, "time_ms") - integer_at(entry, "time_ms")) / 1000, 1) *
+               1000;
+}
+
+static bool concerns(const struct headline *h, const json_t *problem)
+{
+        return !h->service || !has_text(problem, "service") ||
+               is_at(problem, "service", text_at(h->service, "name"));
+}
+
+/* One with @code that is about @node or about no node; or NULL. */
+static const json_t *problem_on(const struct headline *h, enum problem_code code, const char *node)
+{
+        const json_t *p;
+        size_t i;
+
+        json_array_foreach(h->problems, i, p)
+                if (problem_is(p, code) && concerns(h, p) &&
+                    (!has_text(p, "node") || is_at(p, "node", node)))
+                        return p;
+        return NULL;
+}
+
+static bool is_heard(const json_t *service, const json_t *node)
+{
+        return !problems_node_is_silent(service, node) && !bool_at(node, "unreachable");
+}
+
+/* The reason is @before, the name of the master if there is one, and @after. */
+static void deny(struct headline *h, enum serving serving, const char *before, const char *after)
+{
+        h->serving = serving;
+        say(h->title, "%s %s: %s%s%s.", text_at(h->service, "name"),
+            serving == NOT_SERVED ? "is NOT served" : "may not be served", before,
+            text_at(h->service, "holder"), after);
+}
+
+static const char *why_not_in_office(const json_t *master)
+{
+        if (is_at(master, "state", "master") ||
+            (is_at(master, "state", "switching") && bool_at(master, "writable")))
+                return NULL;
+        if (is_at(master, "state", "suspended"))
+                return " is suspended, so clients wait";
+        if (is_at(master, "state", "restarting"))
+                return " is restarting its database";
+        if (is_at(master, "state", "promoting") || is_at(master, "state", "campaigning") ||
+            is_at(master, "state", "candidate"))
+                return " is still taking over";
+        return " is giving it up";
+}
+
+static const struct obstacle *find_obstacle(const struct headline *h)
+{
+        for (size_t i = 0; i < sizeof(obstacles) / sizeof(obstacles[0]); i++) {
+                const json_t *p = problem_on(h, obstacles[i].code, text_at(h->service, "holder"));
+
+                if (p && (problem_severity(p) == PROBLEM_CRITICAL || problem_is_planned(p)))
+                        return &obstacles[i];
+        }
+        return NULL;
+}
+
+static void judge_master(struct headline *h)
+{
+        const char *name = text_at(h->service, "name"), *holder = text_at(h->service, "holder");
+        const json_t *master = problems_node_named(h->service, holder);
+        const struct obstacle *obstacle = find_obstacle(h);
+
+        if (bool_at(h->service, "master_unknown"))
+                deny(h, UNKNOWN, "its master does not answer", "");
+        else if (!holder[0])
+                deny(h, NOT_SERVED, "it has no master", "");
+        else if (bool_at(h->service, "deposed") || problem_on(h, PROBLEM_NO_MASTER, holder))
+                deny(h, NOT_SERVED, "", " is no longer its master");
+        else if (!is_heard(h->service, master))
+                deny(h, UNKNOWN, "its master ", " does not answer");
+        else if (why_not_in_office(master))
+                deny(h, NOT_SERVED, "", why_not_in_office(master));
+        else if (bool_at(h->service, "database") && !is_at(master, "database", "running"))
+                deny(h, is_at(master, "database", "unknown") ? UNKNOWN : NOT_SERVED,
+                     "the database on ", " does not answer");
+        else if (obstacle)
+                deny(h, obstacle->serving, obstacle->before, obstacle->after);
+        else
+                say(h->title, "%s is served%s by %s.", name,
+                    bool_at(h->service, "standby_cluster") ? " read-only" : "", holder);
+}
+
+/* A master can serve without a quorum, and say so. Nothing else is certain then. */
+static void admit_blindness(struct headline *h, const json_t *blinding)
+{
+        const char *here = text_at(h->status, "node");
+        bool lacks_quorum = problem_is(blinding, PROBLEM_NO_QUORUM);
+
+        if (h->serving == SERVED && lacks_quorum && !problem_on(h, PROBLEM_NOT_CURRENT, here))
+                return;
+        h->serving = UNKNOWN;
+        h->title[0] = '\0';
+        say(h->title, "%s cannot tell whether %s is served.", here, text_at(h->service, "name"));
+        say(h->text, "It %s; ask another member.",
+            lacks_quorum ? "has no quorum" : "has no current view of the cluster");
+}
+
+/* An old master counts what it has lost before it follows the new one. */
+static bool has_rejoined(const json_t *service, const json_t *node)
+{
+        const json_t *master = problems_node_named(service, text_at(service, "holder"));
+
+        return bool_at(node, "streaming") ||
+               (is_at(node, "role", "standby") &&
+                integer_at(node, "timeline") >= integer_at(master, "timeline"));
+}
+
+static void tell_count(struct headline *h, const json_t *change)
+{
+        const json_t *losses = value_at(h->service, "recent.losses"), *loss;
+        const json_t *old = problems_node_named(h->service, text_at(change, "from"));
+        size_t i;
+
+        json_array_foreach(losses, i, loss)
+                if (integer_at(loss, "time_ms") >= integer_at(change, "time_ms"))
+                        return;
+        if (old && !has_rejoined(h->service, old))
+                say(h->text, " Whether it lost transactions is not known until %s rejoins.",
+                    text_at(old, "node"));
+        else if (old && !h->loss[0])
+                say(h->text, " No loss is on record.");
+}
+
+static void tell_change(struct headline *h)
+{
+        const json_t *change = value_at(h->service, "recent.change");
+        bool has_failed = is_at(change, "kind", "failover");
+        bool has_moved = !is_at(change, "from", text_at(change, "node"));
+
+        if ((!has_failed && !is_at(change, "kind", "switchover")) ||
+            !is_at(change, "node", text_at(h->service, "holder")) ||
+            !has_value(h->status, "time_ms") || age_msec(h, change) >= DAY_MSEC)
+                return;
+        say(h->text, " It %s",
+            !has_moved   ? "came back"
+            : has_failed ? "failed over"
+                         : "switched over");
+        say_length(h->text, age_msec(h, change));
+        say(h->text, " ago");
+        /* After a restart of the whole cluster, nobody has timed the outage. */
+        if (has_moved && has_value(change, "outage_ms")) {
+                say(h->text, ", after");
+                say_length(h->text, integer_at(change, "outage_ms"));
+                say(h->text, " without a master");
+        }
+        say(h->text, ".");
+        if (has_failed && has_moved && bool_at(h->service, "database"))
+                tell_count(h, change);
+}
+
+static bool misses_standby(const json_t *service)
+{
+        const json_t *nodes = json_object_get(service, "nodes"), *node;
+        size_t i;
+
+        json_array_foreach(nodes, i, node)
+                if (!is_at(node, "node", text_at(service, "holder")) && is_heard(service, node) &&
+                    (bool_at(node, "streaming") || !bool_at(service, "database")))
+                        return false;
+        return json_array_size(nodes) > 1;
+}
+
+static void tell_losses(struct headline *h)
+{
+        const char *name = text_at(h->service, "name");
+        const json_t *entry;
+        bool is_exact = true;
+        json_int_t n = 0;
+        size_t i;
+
+        json_array_foreach(h->problems, i, entry)
+                if (problem_is(entry, PROBLEM_TWO_MASTERS) && concerns(h, entry))
+                        say(h->loss, " %s accepts writes for %s that will be LOST.",
+                            text_at(entry, "node"), name);
+        json_array_foreach(value_at(h->service, "recent.losses"), i, entry) {
+                if (bool_at(entry, "acknowledged") || age_msec(h, entry) >= DAY_MSEC)
+                        continue;
+                n += MIN(integer_at(entry, "transactions"), INT32_MAX);
+                is_exact &= bool_at(entry, "exact");
+        }
+        if (n == 0 && is_exact)
+                return;
+        if (n == 0)
+                say(h->loss, " Transactions may have been LOST");
+        else
+                say(h->loss, " %s%lld transaction%s LOST", is_exact ? "" : "About ", n,
+                    n == 1 ? " was" : "s were");
+        if (integer_at(h->service, "replication.wanted") > 0)
+                say(h->loss, ", counting commits that no client saw succeed");
+        say(h->loss, ": see \"failoverctl lost %s\".", name);
+}
+
+static void judge_service(struct headline *h)
+{
+        const json_t *blinding = problems_blinding(h->problems, h->service);
+
+        judge_master(h);
+        if (blinding)
+                admit_blindness(h, blinding);
+        tell_losses(h);
+        h->lacks_history = bool_at(h->service, "database") && !has_value(h->service, "recent");
+        if (h->serving != SERVED)
+                return;
+        tell_change(h);
+        if (misses_standby(h->service))
+                say(h->text, " There is no standby now.");
+}
+
+/* The keys of @set, and a full stop. */
+static void say_names(char *part, json_t *set)
+{
+        size_t n = json_object_size(set), i = 0;
+
+        for (void *at = json_object_iter(set); at && i < NAMES_MAX;
+             at = json_object_iter_next(set, at), i++)
+                say(part, "%s %s",
+                    i == 0       ? ""
+                    : i + 1 == n ? " and"
+                                 : ",",
+                    json_object_iter_key(at));
+        if (n > i)
+                say(part, " and %zu more", n - i);
+        say(part, ".");
+}
+
+/* From the headlines of several services, of which @h->serving is the worst state. */
+static void sum_up(struct headline *h, const json_t *services)
+{
+        json_auto_t *named = json_object();
+        json_auto_t *losers = json_object();
+        size_t n = json_array_size(services), i;
+        const json_t *s;
+
+        json_array_foreach(services, i, s) {
+                if (is_at(s, "headline.state", serving_names[h->serving]))
+                        (void)json_object_set(named,
+                                              text_at(s, h->serving == SERVED ? "holder" : "name"),
+                                              json_true());
+                if (has_text(s, "headline.loss"))
+                        (void)json_object_set(losers, text_at(s, "name"), json_true());
+        }
+        if (h->serving == SERVED)
+                say(h->title, "All %zu services are served, by", n);
+        else if (h->serving == UNKNOWN)
+                say(h->title, "%s cannot tell whether clients are served for",
+                    text_at(h->status, "node"));
+        else
+                say(h->title, "%zu of %zu services %s NOT served:", json_object_size(named), n,
+                    json_object_size(named) == 1 ? "is" : "are");
+        say_names(h->title, named);
+        if (json_object_size(losers) > 0) {
+                say(h->loss, "Transactions were LOST in");
+                say_names(h->loss, losers);
+        }
+}
+
+static void say_verdict(const struct headline *h, char *part)
+{
+        static const char *const nouns[PROBLEM_SEVERITIES] = { "notice", "warning",
+                                                               "critical problem" };
+        size_t counts[PROBLEM_SEVERITIES] = { 0 }, n = 0, n_unproved = 0, i;
+        json_t *p;
+
+        json_array_foreach(h->problems, i, p) {
+                if (!concerns(h, p))
+                        continue;
+                counts[problem_severity(p)]++;
+                n_unproved += problem_is(p, PROBLEM_EVIDENCE_UNPROVED);
+                n++;
+        }
+        if (n == n_unproved && (h->loss[0] || h->serving != SERVED))
+                say(part, "No other fault is known");
+        else if (n == n_unproved)
+                say(part, "%s", n > 0 || h->lacks_history ? "No fault is known" : "All is well");
+        for (i = PROBLEM_SEVERITIES; n > n_unproved && i-- > 0;)
+                if (counts[i] > 0)
+                        say(part, "%s%zu %s%s", part[0] ? ", " : "", counts[i], nouns[i],
+                            counts[i] == 1 ? "" : "s");
+        say(part, ".");
+}
+
+static void attach(struct headline *h, json_t *object)
+{
+        char verdict[PART_SIZE] = "";
+
+        if (h->lacks_history)
+                say(h->text, " This member's older version does not report losses here.");
+        say_verdict(h, verdict);
+        (void)json_object_set_new(object, "headline",
+                                  json_pack("{s:s, s:s, s:s, s:s, s:s}", "state",
+                                            serving_names[h->serving], "title", h->title, "text",
+                                            h->text, "loss", h->loss, "verdict", verdict));
+}
+
+/* The last report of a dead machine looks recent for a whole TTL. */
+static void mark_unreachable(const json_t *status, const json_t *service)
+{
+        json_t *node;
+        size_t i;
+
+        json_array_foreach(json_object_get(service, "nodes"), i, node) {
+                const char *name = text_at(node, "node");
+                const json_t *member = find_by(json_object_get(status, "members"), "name", name);
+
+                if (!is_at(status, "node", name) &&
+                    (is_false_at(member, "connected") || is_false_at(member, "up")))
+                        (void)json_object_set(node, "unreachable", json_true());
+        }
+}
+
+void problems_add_headlines(json_t *status, const json_t *problems)
+{
+        json_t *services = json_object_get(status, "services"), *service;
+        struct headline all = { .status = status, .problems = problems };
+        size_t i;
+
+        json_array_foreach(services, i, service) {
+                struct headline h = { .status = status, .problems = problems, .service = service };
+
+                mark_unreachable(status, service);
+                judge_service(&h);
+                all.serving = MAX(all.serving, h.serving);
+                all.lacks_history |= h.lacks_history;
+                if (json_array_size(services) == 1)
+                        all = h;
+                attach(&h, service);
+        }
+        all.service = NULL;
+        if (json_array_size(services) > 1) {
+                sum_up(&all, services);
+        } else if (json_array_size(services) == 0) {
+                all.serving = problems_blinding(problems, NULL) ? UNKNOWN : SERVED;
+                say(all.title, "There is no managed service.");
+        }
+        attach(&all, status);
+}

@@ -1,0 +1,120 @@
+/* What the history of a service says about its outages and its lost transactions. */
+#include <stdlib.h>
+#include <sys/param.h>
+#include <time.h>
+
+#include "daemon/problems/internal.h"
+
+/* Milliseconds since 1970, or 0. */
+static json_int_t time_of(const json_t *entry)
+{
+        struct tm tm = { 0 };
+        const char *rest = strptime(text_at(entry, "at"), "%Y-%m-%dT%H:%M:%S", &tm);
+
+        if (!rest)
+                return 0;
+        return (json_int_t)timegm(&tm) * 1000 +
+               (*rest == '.' ? strtol(rest + 1, NULL, 10) % 1000 : 0);
+}
+
+const char *problems_change_kind(const json_t *change)
+{
+        static const char *const kinds[][2] = {
+                { "first", "start" },        { "handover", "switchover" },
+                { "restart", "restart" },    { "undone", "undone" },
+                { "expired", "failover" },   { "released", "failover" },
+                { "unknown", "failover" },   { "check", "failover" },
+                { "unhealthy", "failover" }, { "address", "failover" },
+        };
+
+        for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++)
+                if (is_at(change, "cause", kinds[i][0]))
+                        return kinds[i][1];
+        return "change";
+}
+
+/* Clients are still served during the checkpoint and the hooks that come before it. */
+static const json_t *first_closing_step(const json_t *steps, const char *node)
+{
+        const json_t *step;
+        size_t i;
+
+        json_array_foreach(steps, i, step)
+                if (is_at(step, "node", node) &&
+                    (is_at(step, "name", "address_remove") || is_at(step, "name", "demote") ||
+                     is_at(step, "name", "restart")))
+                        return step;
+        return NULL;
+}
+
+json_int_t problems_outage_msec(const json_t *change)
+{
+        const json_t *steps = json_object_get(change, "steps");
+        const json_t *expiry = find_by(steps, "name", "lease_expiry");
+        const json_t *release = find_by(steps, "name", "release_lease");
+        const json_t *closing = first_closing_step(steps, text_at(release, "node"));
+        json_int_t takeover = integer_at(change, "took_ms"), began = integer_at(closing, "at_ms");
+
+        if (is_at(change, "cause", "restart"))
+                return takeover;
+        if (is_at(change, "cause", "first"))
+                return -1;
+        if (expiry)
+                return integer_at(expiry, "took_ms") + takeover;
+        if (!closing)
+                return -1;
+        /* The first spans two clocks. The second misses any time in which no successor was running. */
+        return MAX(time_of(change) - began, integer_at(release, "at_ms") - began + takeover);
+}
+
+static json_t *last_move(const json_t *changes)
+{
+        for (size_t i = json_array_size(changes); i-- > 0;) {
+                const json_t *change = json_array_get(changes, i);
+                json_int_t outage = problems_outage_msec(change);
+
+                if (is_at(change, "cause", "restart") || is_at(change, "cause", "undone"))
+                        continue;
+                return json_pack(
+                        "{s:s, s:s, s:O*, s:I, s:o*}", "kind", problems_change_kind(change), "node",
+                        text_at(change, "node"), "from",
+                        i > 0 ? value_at(json_array_get(changes, i - 1), "node") : NULL, "time_ms",
+                        time_of(change), "outage_ms", outage >= 0 ? json_integer(outage) : NULL);
+        }
+        return NULL;
+}
+
+static bool is_acknowledged(const json_t *events, json_int_t time)
+{
+        const json_t *event, *named;
+        size_t i, k;
+
+        json_array_foreach(events, i, event)
+                if (is_at(event, "kind", PROBLEMS_ACKNOWLEDGED_KIND))
+                        json_array_foreach(value_at(event, "details.losses"), k, named)
+                                if (json_integer_value(named) == time)
+                                        return true;
+        return false;
+}
+
+json_t *problems_recent(const json_t *history)
+{
+        const json_t *events = json_object_get(history, "events"), *event;
+        json_t *losses = json_array();
+        size_t i;
+
+        json_array_foreach(events, i, event) {
+                json_int_t n = integer_at(event, "details.transactions");
+                bool is_exact = has_value(event, "details") &&
+                                !has_value(event, "details.incomplete");
+
+                if (is_at(event, "kind", "lost") && (n > 0 || !is_exact))
+                        (void)json_array_append_new(
+                                losses,
+                                json_pack("{s:I, s:I, s:b, s:b}", "time_ms", time_of(event),
+                                          "transactions", n, "exact", is_exact, "acknowledged",
+                                          is_acknowledged(events, time_of(event))));
+        }
+        return json_pack("{s:o*, s:o}", "change", last_move(json_object_get(history, "history")),
+                         "losses", losses);
+}
