@@ -85,7 +85,7 @@ SYS_NICE = struct.pack("<5I", 0x02000001, 1 << 23, 0, 0, 0)  # cap_sys_nice=ep, 
 
 MARIADB_FILES = """
 rm -rf /etc/mysql /etc/init.d/mariadb /var/lib/mysql /run/mysqld /usr/lib/tmpfiles.d/mariadb.conf
-rm -f /lib/systemd/system/mariadb*.s* /lib/systemd/system/mysql*.service
+rm -rf /lib/systemd/system/mariadb*.s* /lib/systemd/system/mysql*.service
 mkdir /etc/my.cnf.d
 printf '%s\\n' [client-server] socket=/var/lib/mysql/mysql.sock '!includedir /etc/my.cnf.d' >/etc/my.cnf
 printf '%s\\n' [mysqld] datadir=/var/lib/mysql pid-file=/run/mariadb/mariadb.pid >/etc/my.cnf.d/mariadb-server.cnf
@@ -134,7 +134,8 @@ class RhelPair(Pair):
         self.start_failoverd('postgres { data_dir = "%s"  passfile = "/etc/failoverd/pgpass" }' % layout.data_dir)
 
     def install_mariadb(self) -> None:
-        self.on_each(self.machines.values(), "systemctl", "disable", "--now", "mariadb")
+        self.on_each(self.machines.values(), "systemctl", "disable", "--now", "mariadb.socket", "mariadb-extra.socket",
+                     "mariadb.service")
         self.on_each(self.databases(), "sh", "-ec", MARIADB_FILES)
         for machine in self.databases():
             machine.write(UNITS + "mariadb.service", MARIADB_UNIT)
