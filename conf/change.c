@@ -255,6 +255,7 @@ static void compare_member(const struct pair *p)
                 return;
         }
         compare_option(p, conf_option_find("member", "address"), BY_RELOAD);
+        compare_option(p, conf_option_find("member", "host_name"), BY_RELOAD);
         compare_option(p, conf_option_find("member", "site"), BY_RELOAD);
         compare_option(p, conf_option_find("member", "gossip_port"),
                        m->id == p->now->self ? BY_RESTART : BY_RELOAD);
@@ -562,10 +563,14 @@ void conf_compare_members(const struct conf *conf, const struct conf_place *plac
 {
         for (size_t i = 0; i < n; i++) {
                 const struct conf_member *m = conf_member_by_name(conf, places[i].name);
+                struct conf_member located;
 
                 if (!m)
                         continue;
-                compare_place(m, &places[i], ret);
+                located = *m;
+                if (m->address.family == AF_UNSPEC)
+                        located.address = places[i].api.address;
+                compare_place(&located, &places[i], ret);
                 compare_role(m, &places[i], ret);
         }
 }

@@ -121,7 +121,8 @@ struct conf_node {
 struct conf_member {
         char *name;
         node_id id; /* the rank of the name among all members, from 1; or see conf_adopt() */
-        struct address address;
+        struct address address; /* of the family AF_UNSPEC while only its name is known */
+        char host_name[HOST_SIZE]; /* or empty */
         enum conf_role role;
         uint16_t api_port;
         uint16_t raft_port;
@@ -423,6 +424,8 @@ enum { CONF_ETCD_ENDPOINTS_MAX = 9 };
 size_t conf_etcd_count_endpoints(const struct conf_etcd *etcd);
 /* Returns the port of an endpoint from the configuration. */
 uint16_t conf_etcd_split(const char *endpoint, char ret_host[static CONF_VALUE_MAX]);
+/* Whether it has a host name, and not an address. */
+bool conf_etcd_host_name(const char *endpoint, char ret[static CONF_VALUE_MAX]);
 
 enum conf_watchdog_mode {
         CONF_WATCHDOG_OFF,
@@ -439,6 +442,9 @@ struct conf_watchdog {
 
 /* In run_dir: a symbolic link to the device, while failoverd has it armed. */
 #define CONF_WATCHDOG_LINK "watchdog"
+
+/* Beside the log: a line "NAME ADDRESS" for each member in the cluster's own list. */
+#define CONF_ADDRESSES_FILE "addresses"
 
 /* In data_dir: the gossip keys, if they were made or changed at run time. */
 #define CONF_GOSSIP_KEYS_FILE "gossip-keys"

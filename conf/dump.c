@@ -71,10 +71,20 @@ static bool is_open_list(const struct conf_option *option, const void *object)
         return !option->type->parse && !((const struct conf_service *)object)->has_member_list;
 }
 
+/* An address that defaults to that of our member block, which has only a host name. */
+static bool follows_a_name(const struct conf_option *option, const void *object)
+{
+        const void *field = (const char *)object + option->offset;
+
+        return option->type == &type_address && ((const struct address *)field)->family == AF_UNSPEC;
+}
+
 static void dump_options(const struct dump *d, const struct conf_section *section,
                          const void *block)
 {
         for (const struct conf_option *o = NULL; (o = conf_option_next(section, o));) {
+                if (follows_a_name(o, block))
+                        continue;
                 indent(d);
                 fprintf(d->file, "%s = ", o->key);
                 conf_print_value(d->conf, o, block, d->file);

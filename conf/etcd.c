@@ -60,6 +60,14 @@ uint16_t conf_etcd_split(const char *endpoint, char ret_host[static CONF_VALUE_M
         return (uint16_t)strtoul(colon + 1, NULL, 10);
 }
 
+bool conf_etcd_host_name(const char *endpoint, char ret[static CONF_VALUE_MAX])
+{
+        struct address address;
+
+        (void)conf_etcd_split(endpoint, ret);
+        return address_parse(ret, &address) < 0 && !strchr(ret, ':') && strlen(ret) < HOST_SIZE;
+}
+
 /* With its final slash, one prefix is never the beginning of its neighbour's. */
 int complete_etcd(const struct loading *l, void *block)
 {

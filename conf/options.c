@@ -150,8 +150,10 @@ const struct conf_option conf_options[] = {
           .defaults = { "80ms", "150ms", "500ms", "80ms" },
           .meaning = "How long a member waits for the leader before it starts an election. The actual time is random, up to twice this value." },
 
-        { "member", "address", &type_address, MEMBER(address), BY_MEMBER,
+        { "member", "address", &type_member_address, 0, BY_MEMBER,
           .meaning = "The address at which the other members reach this one." },
+        { "member", "host_name", &type_host_name, MEMBER(host_name), BY_RELOAD, .defaults = { "" },
+          .meaning = "The name in this member's certificates, if address is an IP address." },
         { "member", "role", &type_role, MEMBER(role), BY_MEMBER, .defaults = { "member" },
           .meaning = "A member votes and can hold services. A witness only votes. An observer is a non-voting member with a copy of the store." },
         { "member", "site", &type_site, MEMBER(site), BY_RELOAD, .defaults = { "" },

@@ -324,6 +324,36 @@ static void show_address(const struct conf_option *o, const void *field, FILE *f
         fputs(text, file);
 }
 
+static int parse_host_name(const struct conf_option *o, const char *value, void *field)
+{
+        (void)o;
+        if (value[0] == '\0') /* the default leaves the name from "address" */
+                return 0;
+        if (!host_name_is_valid(value))
+                return -EINVAL;
+        (void)snprintf(field, HOST_SIZE, "%s", value);
+        return 0;
+}
+
+static int parse_member_address(const struct conf_option *o, const char *value, void *field)
+{
+        struct conf_member *m = field;
+
+        if (address_parse(value, &m->address) == 0)
+                return 0;
+        return value[0] ? parse_host_name(o, value, m->host_name) : -EINVAL;
+}
+
+static void show_member_address(const struct conf_option *o, const void *field, FILE *file)
+{
+        const struct conf_member *m = field;
+
+        if (m->address.family == AF_UNSPEC)
+                fputs(m->host_name, file);
+        else
+                show_address(o, &m->address, file);
+}
+
 static int parse_prefix(const struct conf_option *o, const char *value, void *field)
 {
         const char *slash = strchr(value, '/');
@@ -461,6 +491,14 @@ const struct conf_type type_label = {
 const struct conf_type type_address = {
         .noun = "an address", .accepted = "an IPv4 or IPv6 address, for example \"10.0.0.1\" or \"fd00::1\"",
         .size = sizeof(struct address), .parse = parse_address, .print = show_address,
+};
+const struct conf_type type_member_address = {
+        .noun = "an address or host name", .accepted = "for example \"10.0.0.1\", \"fd00::1\" or \"db1.example.com\"",
+        .parse = parse_member_address, .print = show_member_address,
+};
+const struct conf_type type_host_name = {
+        .noun = "a host name", .accepted = "for example \"db1.example.com\"",
+        .size = HOST_SIZE, .parse = parse_host_name, .print = show_site,
 };
 const struct conf_type type_prefix = {
         .noun = "an address with a prefix", .accepted = "for example \"10.0.0.100/24\", or \"10.0.0.100\" for the address alone",

@@ -59,6 +59,8 @@ extern const struct conf_type type_address_text; /* char *; empty where that is 
 extern const struct conf_type type_url; /* char *; may be empty */
 extern const struct conf_type type_route_tables; /* a list of texts */
 extern const struct conf_type type_domains; /* a list of texts */
+extern const struct conf_type type_member_address; /* its field is the whole struct conf_member */
+extern const struct conf_type type_host_name;
 extern const struct conf_type type_etcd_endpoints; /* likewise */
 extern const struct conf_type type_routes, type_rules; /* likewise */
 extern const struct conf_type type_members; /* a list of names */

@@ -102,6 +102,8 @@ static int join(const struct conf *conf, const char *dir, const struct joining *
                 (void)log_error(r, "%s", complaint);
                 return EXIT_FAILURE;
         }
+        if (needs_log)
+                (void)joining_save_addresses(dir, &j->members); /* or the start asks the name server */
         if (a->output)
                 founding_print_json(needs_log || needs_certificate, NULL);
         else if (needs_log)
@@ -240,7 +242,7 @@ static node_id choose_id(const struct restoring *r, const char *name)
 }
 
 /* The one member that a restored cluster begins with. */
-static void put_members(const struct conf *conf, node_id id, struct buffer *b)
+static struct members put_members(const struct conf *conf, node_id id, struct buffer *b)
 {
         const struct conf_member *self = conf_member_by_id(conf, conf->self);
         struct member m = {
@@ -256,6 +258,7 @@ static void put_members(const struct conf *conf, node_id id, struct buffer *b)
         ids = members_for_raft(&list);
         raft_members_encode(&ids, b);
         members_encode(&list, b);
+        return list;
 }
 
 static uint64_t new_cluster_id(const struct conf *conf)
@@ -278,13 +281,14 @@ static int found(const struct conf *conf, const char *dir, struct restoring *r)
                 .snapshot_index = index_behind(r->head.index),
                 .snapshot_term = r->head.term + 1,
         };
+        struct members list;
         int result;
 
         if (founding.identity.node == NODE_NOBODY)
                 return log_error(-EINVAL,
                                  "all %d possible members hold a lease in the backup",
                                  MEMBERS_MAX);
-        put_members(conf, founding.identity.node, &members);
+        list = put_members(conf, founding.identity.node, &members);
         r->head = (struct snapshot_head){ .cluster_id = founding.identity.cluster_id,
                                           .index = founding.snapshot_index,
                                           .term = founding.snapshot_term,
@@ -292,6 +296,8 @@ static int found(const struct conf *conf, const char *dir, struct restoring *r)
                                           .members = members.bytes,
                                           .n_members = members.n };
         result = snapshots_found(dir, &founding, encode, r, &verify, &complaint);
+        if (result == 0)
+                (void)joining_save_addresses(dir, &list); /* or the start asks the name server */
         snapshot_reader_free(verified);
         buffer_done(&members);
         return result < 0 ? log_error(result, "%s", complaint.text) : 0;

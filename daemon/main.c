@@ -18,6 +18,7 @@
 #include "daemon/engine/engine.h"
 #include "daemon/executor/executor.h"
 #include "daemon/executor/gate/gates.h"
+#include "daemon/executor/member-list.h"
 #include "daemon/executor/privileges.h"
 #include "daemon/executor/scripts/child-guard.h"
 #include "daemon/founding.h"
@@ -138,6 +139,21 @@ static bool is_service(const struct arguments *a)
         return !a->is_engine && arguments_count_tasks(a) == 0;
 }
 
+/* The engine normally reads the executor's copy, which has the addresses. A token brings them too. */
+static int resolve(struct conf *conf, const struct arguments *a)
+{
+        struct conf_complaint complaint;
+        int r = 0;
+
+        if (a->is_engine)
+                r = member_names_resolve(conf, NAMES_FOR_CLIENT, NULL, &complaint);
+        else if (a->restore || a->inits_ca || a->replaces_ca)
+                r = member_names_resolve(conf, NAMES_FOR_SELF, NULL, &complaint);
+        if (r < 0)
+                (void)log_error(0, "%s", complaint.text);
+        return r;
+}
+
 int main(int argc, char **argv)
 {
         _cleanup_(conf_freep)
@@ -171,6 +187,8 @@ int main(int argc, char **argv)
                 return EX_CONFIG;
         }
         log_level_set(LOG_ERR + (int)conf->node.log_level);
+        if (resolve(conf, &arguments) < 0)
+                return EX_CONFIG;
         if (arguments.is_engine)
                 return run_engine(conf);
         if (arguments.join)

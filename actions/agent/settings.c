@@ -144,6 +144,7 @@ int settings_parse_member(const json_t *object, const struct settings_kind *kind
                 return -EINVAL;
         if (settings_text(object, "name", m.name, sizeof(m.name), why) < 0 ||
             settings_text(object, "address", m.address, sizeof(m.address), why) < 0 ||
+            settings_text(object, "host_name", m.host_name, sizeof(m.host_name), why) < 0 ||
             settings_number(object, "port", 1, UINT16_MAX, &port, why) < 0)
                 return -EINVAL;
         if (!name_is_valid(m.name) || address_parse(m.address, &a) < 0)

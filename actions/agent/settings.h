@@ -6,6 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "election/base/endpoint.h"
 #include "election/base/names.h"
 #include "election/base/time.h"
 
@@ -21,6 +22,7 @@ enum {
 struct member {
         char name[NAME_SIZE];
         char address[ADDRESS_SIZE]; /* numeric */
+        char host_name[HOST_SIZE]; /* or empty; only the members in the settings have one */
         uint16_t port;
         bool is_upstream; /* no member, but what a standby cluster follows; it has only a name */
 };

@@ -72,7 +72,9 @@ const char view_sql[] =
         "   WHERE name ~ '^[0-9A-F]{24}$')"
         " END,"
         " (SELECT system_identifier FROM pg_control_system()),"
-        " w.pid, w.status, w.received_tli, w.sender_host,"
+        " w.pid, w.status, w.received_tli,"
+        /* The host may be a name. After a change of timeline, conninfo is as we wrote it, with quotes. */
+        " coalesce(substring(w.conninfo, ' hostaddr=''?([0-9a-f.:]+)['' ]'), w.sender_host),"
         /* After a removal it has our slot, but not our file. Without a port it follows no member, so it is rejoined. */
         " CASE WHEN w.pid IS NULL OR NOT starts_with(current_setting('primary_slot_name'), 'failoverd_')"
         "  OR (pg_stat_file('" WORK_REPLICATION_CONF "', true)).size IS NOT NULL THEN w.sender_port END,"

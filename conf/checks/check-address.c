@@ -1,11 +1,28 @@
 /* Addresses that no machine can have, or that others cannot reach. */
+#include <string.h>
+
 #include "conf/checks/check.h"
+
+static int check_host_name(const struct loading *l, const struct conf_member *m)
+{
+        const struct place *name = places_find(l->places, m, "host_name");
+
+        if (!name || !name->value[0] ||
+            strcmp(name->value, places_nearest(l->places, m, "address")->value) == 0)
+                return 0;
+        return REFUSE(l, m, "host_name",
+                      "host_name: member \"%s\" has another name in address; remove host_name, or "
+                      "write an IP address there",
+                      m->name);
+}
 
 int check_member_address(const struct loading *l, const struct conf_member *m)
 {
         const char *flaw = address_flaw(&m->address);
         char address[ADDRESS_SIZE];
 
+        if (m->address.family == AF_UNSPEC)
+                return check_host_name(l, m);
         address_print(&m->address, address, sizeof(address));
         if (flaw && l->conf->cluster.n_members == 1) {
                 WARN(l, m, "address",

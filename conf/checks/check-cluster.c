@@ -1,4 +1,6 @@
 /* The cluster: members that can be told apart, voters that can decide, and a heartbeat that is quick enough. */
+#include <strings.h>
+
 #include "conf/checks/check.h"
 #include "conf/values.h"
 
@@ -18,7 +20,8 @@ static int check_ports(const struct loading *l, const struct conf_member *a,
         char address[ADDRESS_SIZE];
         uint16_t shared = 0;
 
-        if (!address_equal(&a->address, &b->address))
+        if (!address_equal(&a->address, &b->address) ||
+            (a->address.family == AF_UNSPEC && strcasecmp(a->host_name, b->host_name) != 0))
                 return 0;
         for (size_t i = 0; i < 9 && shared == 0; i++) {
                 if (of_a.list[i / 3] == of_b.list[i % 3])
@@ -30,7 +33,7 @@ static int check_ports(const struct loading *l, const struct conf_member *a,
         return REFUSE(l, b, "address",
                       "address: member \"%s\" and member \"%s\" have the same address %s and port "
                       "%u; write another address, or another port",
-                      a->name, b->name, address, shared);
+                      a->name, b->name, address[0] ? address : b->host_name, shared);
 }
 
 static int check_own_ports(const struct loading *l, const struct conf_member *m)

@@ -633,6 +633,7 @@ static void on_alive(void *userdata)
         engine_vitals_second(e);
         engine_handlers_second(e);
         engine_settings_second(e);
+        engine_hosts_second(e);
         engine_etcd_second(e);
         engine_default_service_look(e);
         e->calls->second(e->api);
@@ -699,6 +700,7 @@ static void on_hello(struct engine *e, json_t *message)
         e->incarnation = boot_incarnation(engine_marks_boot(message), entropy_number());
         engine_vitals_greeted(e, message);
         e->home = (struct endpoint){ self->address, self->raft_port };
+        engine_hosts_configure(e);
         engine_etcd_start(e);
         r = engine_node_start(e, adopted, n);
         if (r == 0)
@@ -868,6 +870,7 @@ static void done(struct engine *e)
         cadence_done(&e->alive);
         snapshots_free(e->snapshots);
         engine_etcd_done(e);
+        engine_hosts_done(e);
         if (e->memo.worker)
                 worker_free(e->memo.worker);
         node_free(e->node);

@@ -68,6 +68,9 @@ bool engine_has_lost_gossip(const struct engine *e);
 /* A new object for the status, or NULL if the store is the built-in one. */
 json_t *engine_etcd_json(const struct engine *e);
 
+/* A new array of the host names that do not lead to the address in use; NULL if all do. */
+json_t *engine_hosts_json(const struct engine *e);
+
 /* The same on all members, however each of them is configured. */
 uint64_t engine_cluster_id(const struct engine *e);
 

@@ -21,6 +21,7 @@ struct engine_etcd {
         struct etcd_client *client; /* the worker's, while it has a job */
         struct worker *worker;
         const char *endpoint; /* of the last answer */
+        struct etcd_addresses addresses;
         struct etcd_trouble failure; /* of the last transaction */
         struct etcd_trouble refusal; /* of the last write that was refused */
         unsigned n_quiet_seconds;
@@ -29,12 +30,15 @@ struct engine_etcd {
         struct worker *measurer; /* a slow answer to it must delay no renewal */
         unsigned n_seconds_to_measure;
         bool is_measuring;
+        struct lookup_answer
+                answers[CONF_ETCD_ENDPOINTS_MAX]; /* the measurer's, while it has a job */
         json_t *measured; /* keys for the status, or NULL */
 };
 
 struct transaction_job {
         struct job job;
         struct etcd_client *client;
+        struct etcd_addresses addresses;
         const struct etcd_transaction *transaction;
         struct etcd_answer answer;
         struct etcd_trouble trouble;
@@ -44,6 +48,7 @@ static void run_transaction(struct job *job)
 {
         struct transaction_job *j = (struct transaction_job *)job;
 
+        etcd_client_set_addresses(j->client, &j->addresses);
         etcd_client_run(j->client, j->transaction, &j->answer, &j->trouble);
 }
 
@@ -74,6 +79,7 @@ void engine_etcd_ask(struct engine *e, const struct etcd_transaction *transactio
         *j = (struct transaction_job){ .job = { run_transaction, on_answer },
                                        .client = e->etcd->client,
                                        .transaction = transaction };
+        j->addresses = e->etcd->addresses;
         if (worker_add(e->etcd->worker, &j->job))
                 return;
         e->etcd->has_lost_job = true;
@@ -96,36 +102,54 @@ struct measure_job {
         struct job job;
         const struct conf_etcd *conf;
         const char *endpoint; /* NULL: none answers */
+        const char *dir;
+        const struct lookup_answer *answers;
+        struct etcd_addresses addresses;
+        int result; /* of saving them */
         json_t *measured;
 };
 
 /* The endpoints that we do not use now are those that we need when ours fails. */
-static json_t *find_unusable(const struct conf_etcd *conf, const char *in_use)
+static json_t *find_unusable(const struct measure_job *j)
 {
         json_t *list = json_array();
-        struct etcd_trouble t;
 
-        for (size_t i = 0; i < conf_etcd_count_endpoints(conf); i++)
-                if (strcmp(conf->endpoints[i], in_use) != 0 && !etcd_probe(conf, i, &t))
+        for (size_t i = 0; i < conf_etcd_count_endpoints(j->conf); i++) {
+                const char *endpoint = j->conf->endpoints[i];
+                bool is_located = etcd_is_located(j->conf, &j->addresses, i);
+                struct etcd_trouble t = { "the name of an endpoint leads to another etcd",
+                                          "check the name server" };
+
+                if (strcmp(endpoint, j->endpoint) == 0 || (!is_located && !j->answers[i].error))
+                        continue;
+                if (!etcd_probe(j->conf, &j->addresses, i, &t) || !is_located)
                         (void)json_array_append_new(list, json_pack("{s:s, s:s, s:s}", "endpoint",
-                                                                    conf->endpoints[i], "error",
-                                                                    t.text, "advice", t.advice));
+                                                                    endpoint, "error", t.text,
+                                                                    "advice", t.advice));
+        }
         return list;
 }
 
 static void run_measure(struct job *job)
 {
         struct measure_job *j = (struct measure_job *)job;
+        const struct address *address = NULL;
         char text[TLS_PROBLEM_SIZE];
 
+        for (size_t i = 0; i < conf_etcd_count_endpoints(j->conf); i++) {
+                etcd_locate(j->conf, i, &j->answers[i], &j->addresses);
+                if (j->conf->endpoints[i] == j->endpoint)
+                        address = &j->addresses.list[i];
+        }
+        j->result = etcd_addresses_save(j->conf, j->dir, &j->addresses);
         j->measured = json_object();
         if (j->conf->cert_file[0] &&
             tls_file_expiry_is_near("etcd's client", j->conf->cert_file, text))
                 (void)json_object_set_new(j->measured, "certificate", json_string(text));
         if (!j->endpoint)
                 return;
-        (void)json_object_update_new(j->measured, etcd_measure(j->conf, j->endpoint));
-        (void)json_object_set_new(j->measured, "unusable", find_unusable(j->conf, j->endpoint));
+        (void)json_object_update_new(j->measured, etcd_measure(j->conf, j->endpoint, address));
+        (void)json_object_set_new(j->measured, "unusable", find_unusable(j));
 }
 
 static void on_measured(struct job *job, void *userdata)
@@ -133,11 +157,35 @@ static void on_measured(struct job *job, void *userdata)
         const struct measure_job *j = (struct measure_job *)job;
         struct engine_etcd *x = ((struct engine *)userdata)->etcd;
 
+        if (j->result < 0 && !x->addresses.has_changed)
+                (void)log_warning(j->result, "cannot save the addresses of etcd in %s", j->dir);
+        x->addresses = j->addresses;
         json_decref(x->measured);
         x->measured = j->measured;
         x->is_measuring = false;
         if (json_array_size(json_object_get(x->measured, "unusable")) > 0)
                 x->n_seconds_to_measure = RECHECK_SECONDS;
+}
+
+const struct address *engine_etcd_address(const struct engine *e, size_t endpoint)
+{
+        return &e->etcd->addresses.list[endpoint];
+}
+
+/* Returns whether the name server says anything new. */
+static bool take_answers(struct engine *e)
+{
+        bool is_new = false;
+
+        for (size_t i = 0; i < conf_etcd_count_endpoints(&e->conf->etcd); i++) {
+                const struct lookup_answer *now = engine_hosts_of_etcd(e, i);
+
+                is_new |= now->error != e->etcd->answers[i].error;
+                for (size_t k = 0; k < now->n; k++)
+                        is_new |= !lookup_has(&e->etcd->answers[i], &now->list[k]);
+                e->etcd->answers[i] = *now;
+        }
+        return is_new;
 }
 
 void engine_etcd_second(struct engine *e)
@@ -150,13 +198,16 @@ void engine_etcd_second(struct engine *e)
                 return;
         x->n_quiet_seconds -= x->n_quiet_seconds > 0;
         x->n_seconds_to_measure -= x->n_seconds_to_measure > 0;
-        if (x->n_seconds_to_measure > 0 || x->is_measuring)
-                return;
         answers = node_etcd_view(e->node).state != NODE_ETCD_UNREACHABLE;
+        if (x->is_measuring || (!take_answers(e) && answers && x->n_seconds_to_measure > 0))
+                return;
         x->n_seconds_to_measure = answers ? MEASURE_SECONDS : 1;
         j = must_alloc(1, sizeof(*j));
         *j = (struct measure_job){ .job = { run_measure, on_measured },
                                    .conf = &e->conf->etcd,
+                                   .dir = e->dir,
+                                   .answers = x->answers,
+                                   .addresses = x->addresses,
                                    .endpoint = answers ? x->endpoint : NULL };
         x->is_measuring = worker_add(x->measurer, &j->job);
 }
@@ -212,6 +263,7 @@ void engine_etcd_start(struct engine *e)
         if (!conf_uses_etcd(e->conf))
                 return;
         x = e->etcd = must_alloc(1, sizeof(*x));
+        etcd_addresses_read(&e->conf->etcd, e->dir, &x->addresses);
         x->client = etcd_client_new(&e->conf->etcd, (size_t)entropy_number());
         x->endpoint = etcd_client_endpoint(x->client);
         x->worker = worker_new(e->base, e);

@@ -15,6 +15,8 @@
 #include "system/loop.h"
 
 struct engine_etcd;
+struct engine_hosts;
+struct lookup_answer;
 struct event;
 struct gossip_effect;
 struct gossip_rpc;
@@ -103,6 +105,7 @@ struct engine {
                 bool is_writing, has_written; /* the key */
         } default_service;
         struct engine_etcd *etcd; /* NULL: the store is the built-in one */
+        struct engine_hosts *hosts;
         struct tls *tls;
         struct {
                 struct worker *worker; /* NULL until it is needed */
@@ -239,12 +242,26 @@ int engine_memo_read(struct engine *e, char **ret);
 void engine_memo_write(struct engine *e, const char *text);
 void engine_memo_later(struct engine *e);
 
+/* hosts.c */
+
+/* Notes the host names in the configuration, before the cluster's list replaces its members. */
+void engine_hosts_configure(struct engine *e);
+/* Gives @m the host name that it has in the files. */
+void engine_hosts_name(const struct engine *e, struct conf_member *m);
+/* The member list has changed. */
+void engine_hosts_follow(struct engine *e);
+void engine_hosts_second(struct engine *e);
+/* What the name server has last said about an endpoint. */
+const struct lookup_answer *engine_hosts_of_etcd(const struct engine *e, size_t endpoint);
+void engine_hosts_done(struct engine *e);
+
 /* etcd.c */
 
 void engine_etcd_start(struct engine *e);
 void engine_etcd_ask(struct engine *e, const struct etcd_transaction *transaction);
 void engine_etcd_later(struct engine *e);
 void engine_etcd_second(struct engine *e);
+const struct address *engine_etcd_address(const struct engine *e, size_t endpoint);
 /* Waits for the transaction that is under way, so it comes before node_free(). */
 void engine_etcd_done(struct engine *e);
 

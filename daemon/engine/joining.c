@@ -10,10 +10,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "conf/conf.h"
 #include "daemon/disk/wal.h"
 #include "election/base/charset.h"
 #include "election/base/crc32c.h"
 #include "election/base/typography.h"
+#include "election/base/words.h"
+#include "system/files.h"
 #include "system/io.h"
 
 #define FILE_NAME "joining"
@@ -249,4 +252,17 @@ int joining_read(const char *dir, struct joining *ret)
         r = n < 0 ? -errno : decode(bytes, (size_t)n, ret);
         (void)close(fd);
         return r;
+}
+
+int joining_save_addresses(const char *dir, const struct members *list)
+{
+        char path[PATH_MAX], address[ADDRESS_SIZE], text[MEMBERS_MAX * (NAME_SIZE + ADDRESS_SIZE) + 1] = "";
+        _cleanup_(freep) char *before = NULL;
+
+        for (unsigned i = 0; i < list->n; i++) {
+                address_print(&list->list[i].api.address, address, sizeof(address));
+                words_print(text + strlen(text), sizeof(text) - strlen(text), "%s %s\n", list->list[i].name, address);
+        }
+        words_print(path, sizeof(path), "%s/" CONF_ADDRESSES_FILE, dir);
+        return file_read(path, &before) == 0 && strcmp(before, text) == 0 ? 0 : file_write(path, text, 0600);
 }

@@ -44,3 +44,6 @@ int joining_prepare(const char *dir, const struct joining *j,
  * cluster from its founding on, or -EBADMSG.
  */
 int joining_read(const char *dir, struct joining *ret);
+
+/* Writes CONF_ADDRESSES_FILE in @dir, unless it is up to date. Returns 0 or a negative errno. */
+int joining_save_addresses(const char *dir, const struct members *list);

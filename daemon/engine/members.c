@@ -128,6 +128,7 @@ void engine_members_follow(struct engine *e)
                                                                         : GOSSIP_PORT };
                 if (known)
                         memcpy(members[i].site, known->site, sizeof(known->site));
+                engine_hosts_name(e, &members[i]);
         }
         conf_adopt(e->conf, members, list->n);
         engine_checks_configure(e);
@@ -136,6 +137,7 @@ void engine_members_follow(struct engine *e)
                 e->names.members[e->conf->cluster.members[i]->id] =
                         e->conf->cluster.members[i]->name;
         look_at_ourselves(e);
+        engine_hosts_follow(e);
         hands_tell_members(e->link, list);
         if (e->peers)
                 peers_set_members(e->peers, peers, engine_members_peers(e, peers));

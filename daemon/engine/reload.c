@@ -25,6 +25,7 @@ void engine_reload(struct engine *e, const char *path)
                 return;
         }
         conf_take(e->conf, next);
+        engine_hosts_configure(e);
         log_level_set(LOG_ERR + (int)e->conf->node.log_level);
         engine_members_follow(e); /* the cluster's list, not that of the files */
         engine_node_configure(e);

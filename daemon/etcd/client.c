@@ -19,7 +19,7 @@ enum { HTTP_STATUS_OK = 200 };
 struct etcd_client {
         const struct conf_etcd *conf;
         size_t endpoint;
-        char addresses[CONF_ETCD_ENDPOINTS_MAX][ADDRESS_SIZE];
+        struct etcd_addresses addresses;
         struct etcd_connection connection;
         unsigned n_unanswered; /* in a row */
         char *token; /* or NULL */
@@ -47,6 +47,24 @@ void etcd_client_free(struct etcd_client *c)
         free(c);
 }
 
+static void skip_unlocated(struct etcd_client *c)
+{
+        size_t n = conf_etcd_count_endpoints(c->conf), i = 0;
+
+        while (i < n && !etcd_is_located(c->conf, &c->addresses, (c->endpoint + i) % n))
+                i++;
+        if (i == 0 || i == n)
+                return;
+        etcd_connection_done(&c->connection);
+        c->endpoint = (c->endpoint + i) % n;
+}
+
+void etcd_client_set_addresses(struct etcd_client *c, const struct etcd_addresses *a)
+{
+        c->addresses = *a;
+        skip_unlocated(c);
+}
+
 const char *etcd_client_endpoint(const struct etcd_client *c)
 {
         return c->conf->endpoints[c->endpoint];
@@ -67,7 +85,7 @@ static struct reply call(struct etcd_client *c, const char *path, json_t *reques
                                         .path = path,
                                         .body = text ? text : "{}",
                                         .token = c->token,
-                                        .address = c->addresses[c->endpoint],
+                                        .address = c->addresses.list[c->endpoint],
                                         .timeout = timeout };
         struct reply reply = { .result = etcd_connection_ask(&c->connection, &r, ret_trouble) };
         const char *body = (const char *)c->connection.body.bytes;
@@ -185,12 +203,14 @@ void etcd_client_run(struct etcd_client *c, const struct etcd_transaction *t,
         }
 }
 
-bool etcd_probe(const struct conf_etcd *conf, size_t endpoint, struct etcd_trouble *ret_trouble)
+bool etcd_probe(const struct conf_etcd *conf, const struct etcd_addresses *a, size_t endpoint,
+                struct etcd_trouble *ret_trouble)
 {
         struct etcd_client *c = etcd_client_new(conf, endpoint);
         struct reply reply;
         bool works;
 
+        c->addresses = *a;
         c->connection.may_connect = true;
         reply = call(c, "/v3/maintenance/status", json_object(), PROBE_TIMEOUT, ret_trouble);
         works = reply.body || reply.error == ETCD_ERROR_TOKEN || reply.error == ETCD_ERROR_REFUSAL;

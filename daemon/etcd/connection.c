@@ -263,25 +263,16 @@ static bool is_unresolved(CURLcode code, const char *error)
         return code == CURLE_COULDNT_RESOLVE_HOST || strstr(error, "Resolving timed out");
 }
 
-/* Without an address nothing was sent, so the request can be repeated. TLS still checks the name. */
-static CURLcode perform_despite_dns(struct etcd_connection *c, const struct etcd_request *r,
-                                    char error[static CURL_ERROR_SIZE])
+/* TLS still checks the name. Another detour would end a connection that must be kept. */
+static void set_detour(struct etcd_connection *c, const struct address *address)
 {
-        CURLcode code = perform(c, r, error);
-        char *address = NULL;
+        char text[ADDRESS_SIZE];
 
-        if (!r->address)
-                return code;
-        if (c->may_connect && r->address[0] && is_unresolved(code, error)) {
-                words_print(c->detour, sizeof(c->detour),
-                            strchr(r->address, ':') ? "::[%s]:" : "::%s:", r->address);
-                error[0] = '\0';
-                code = perform(c, r, error);
-        }
-        if (code == CURLE_OK && library.get(c->curl, CURLINFO_PRIMARY_IP, &address) == CURLE_OK &&
-            address && address[0])
-                words_print(r->address, ADDRESS_SIZE, "%s", address);
-        return code;
+        if ((!c->may_connect && c->status != 0) || address->family == AF_UNSPEC)
+                return;
+        address_print(address, text, sizeof(text));
+        words_print(c->detour, sizeof(c->detour),
+                    address->family == AF_INET6 ? "::[%s]:" : "::%s:", text);
 }
 
 static const char *advice_for(const struct etcd_connection *c, const struct etcd_request *r,
@@ -331,7 +322,8 @@ int etcd_connection_ask(struct etcd_connection *c, const struct etcd_request *r,
                 return -EIO;
         }
         buffer_clear(&c->body);
-        code = perform_despite_dns(c, r, error);
+        set_detour(c, &r->address);
+        code = perform(c, r, error);
         buffer_put_u8(&c->body, 0);
         if (code == CURLE_OK &&
             library.get(c->curl, CURLINFO_RESPONSE_CODE, &c->status) == CURLE_OK)
@@ -356,6 +348,7 @@ void etcd_connection_done(struct etcd_connection *c)
                 (void)library.multi_cleanup(c->multi); /* has no transfer left */
         c->curl = c->multi = NULL;
         c->round_trip = 0;
+        c->status = 0;
         c->detour[0] = '\0';
         buffer_done(&c->body);
 }

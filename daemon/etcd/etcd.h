@@ -8,13 +8,32 @@
 
 #include "conf/conf.h"
 #include "election/base/etcd.h"
+#include "system/lookup.h"
 
-enum { ETCD_TEXT_SIZE = 320 };
+enum { ETCD_TEXT_SIZE = 320, ETCD_CLUSTER_SIZE = 24 };
 
 struct etcd_trouble {
         char text[ETCD_TEXT_SIZE]; /* empty: there is none */
         char advice[ETCD_TEXT_SIZE];
 };
+
+/* Of the endpoints with host names. */
+struct etcd_addresses {
+        struct address list[CONF_ETCD_ENDPOINTS_MAX]; /* AF_UNSPEC: none is known */
+        char cluster[ETCD_CLUSTER_SIZE]; /* the id of the etcd that has answered there, or "" */
+        bool has_changed; /* since they were saved */
+};
+
+/* They are kept in a file in @dir. Saving returns 0 or a negative errno. */
+void etcd_addresses_read(const struct conf_etcd *conf, const char *dir, struct etcd_addresses *ret);
+int etcd_addresses_save(const struct conf_etcd *conf, const char *dir, struct etcd_addresses *a);
+
+/* Whether @endpoint can be reached without the name server. */
+bool etcd_is_located(const struct conf_etcd *conf, const struct etcd_addresses *a, size_t endpoint);
+
+/* Moves @endpoint to an address in the name server's @answer, if the same etcd answers there. */
+void etcd_locate(const struct conf_etcd *conf, size_t endpoint, const struct lookup_answer *answer,
+                 struct etcd_addresses *a);
 
 struct etcd_client;
 
@@ -22,6 +41,9 @@ struct etcd_client;
 struct etcd_client *etcd_client_new(const struct conf_etcd *conf, size_t first);
 /* Accepts NULL. */
 void etcd_client_free(struct etcd_client *c);
+
+/* Copies @a. The client asks the name server only while no endpoint is located. */
+void etcd_client_set_addresses(struct etcd_client *c, const struct etcd_addresses *a);
 
 /*
  * The pairs in @ret are valid until the next call. After ETCD_UNANSWERED, the next call goes to the
@@ -34,10 +56,12 @@ void etcd_client_run(struct etcd_client *c, const struct etcd_transaction *t,
 const char *etcd_client_endpoint(const struct etcd_client *c);
 
 /* Whether a request to @endpoint gets through its gateway. Does not log in, which is costly for etcd. */
-bool etcd_probe(const struct conf_etcd *conf, size_t endpoint, struct etcd_trouble *ret_trouble);
+bool etcd_probe(const struct conf_etcd *conf, const struct etcd_addresses *a, size_t endpoint,
+                struct etcd_trouble *ret_trouble);
 
 /*
  * Reads etcd's metrics, which need no rights, at @endpoint. Returns a new object with "size", "quota"
- * and, if etcd tells, "compacted"; or NULL.
+ * and, if etcd tells, "compacted"; or NULL. @address may be NULL.
  */
-json_t *etcd_measure(const struct conf_etcd *conf, const char *endpoint);
+json_t *etcd_measure(const struct conf_etcd *conf, const char *endpoint,
+                     const struct address *address);

@@ -11,8 +11,7 @@ struct etcd_connection {
         void *curl;
         void *multi; /* owns the socket */
         usec_t round_trip; /* 0: unknown */
-        char detour[ADDRESS_SIZE +
-                    8]; /* for CURLOPT_CONNECT_TO, until the connection is given up; or "" */
+        char detour[ADDRESS_SIZE + 8]; /* for CURLOPT_CONNECT_TO, or "" */
         bool may_connect; /* otherwise a request fails if the connection has gone */
         bool has_connected; /* set by each new connection; the owner clears it */
         bool is_resolving;
@@ -25,7 +24,8 @@ struct etcd_request {
         const char *path;
         const char *body; /* NULL: it is a GET */
         const char *token; /* or NULL */
-        char *address; /* ADDRESS_SIZE bytes: where the endpoint has last answered, or ""; may be NULL */
+        struct address
+                address; /* in place of the endpoint's name; AF_UNSPEC: libcurl looks that up */
         usec_t timeout; /* for each silence of the endpoint */
 };
 

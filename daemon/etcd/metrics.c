@@ -30,10 +30,12 @@ static json_t *read_metrics(const char *metrics)
                          compacted < 0 ? NULL : json_boolean(compacted > 0));
 }
 
-json_t *etcd_measure(const struct conf_etcd *conf, const char *endpoint)
+json_t *etcd_measure(const struct conf_etcd *conf, const char *endpoint,
+                     const struct address *address)
 {
         const struct etcd_request r = { .endpoint = endpoint,
                                         .path = "/metrics",
+                                        .address = address ? *address : (struct address){ 0 },
                                         .timeout = TIMEOUT };
         struct etcd_connection c = { .conf = conf, .may_connect = true };
         struct etcd_trouble trouble;

@@ -107,7 +107,11 @@ static void on_settled(void *userdata)
 
 void conf_watch_members_changed(struct executor *x)
 {
-        if (x->conf_watch.report || x->conf_watch.reading)
+        bool has_names = false; /* their addresses follow the list */
+
+        for (size_t i = 0; i < x->conf->cluster.n_members; i++)
+                has_names |= x->conf->cluster.members[i]->host_name[0] != '\0';
+        if (has_names || x->conf_watch.report || x->conf_watch.reading)
                 on_settled(x);
         else
                 conf_watch_tell(x);

@@ -13,3 +13,19 @@ size_t member_list_parse(const struct json_t *list, struct conf_place ret[static
  * many; 0: it has never run since the machine's start.
  */
 size_t member_list_read(const struct conf *conf, struct conf_place ret[static MEMBERS_MAX]);
+
+/* member-names.c */
+
+enum member_names_use {
+        NAMES_FOR_DAEMON, /* a new cluster needs all members */
+        NAMES_FOR_SELF, /* only this node is needed */
+        NAMES_FOR_CLIENT, /* as failoverd here knows them; does not look whether this node has moved */
+};
+
+/*
+ * Gives an address to each member of a freshly read @conf that has only a host name. One that the
+ * cluster's list lacks stays without. @running is the configuration in force at a reload or restart,
+ * or NULL. May block. Returns 0, or -ENXIO and a complaint that lacks its file.
+ */
+int member_names_resolve(struct conf *conf, enum member_names_use use, const struct conf *running,
+                         struct conf_complaint *ret_complaint);

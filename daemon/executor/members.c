@@ -5,6 +5,19 @@
 #include "daemon/executor/internal.h"
 #include "daemon/executor/member-list.h"
 
+/* Nobody edits the files when a member with a host name moves. Our own sockets stay where they are. */
+static void follow_names(struct executor *x)
+{
+        for (size_t i = 0; i < x->conf->cluster.n_members; i++) {
+                struct conf_member *m = x->conf->cluster.members[i];
+
+                for (size_t k = 0; k < x->n_places && m->host_name[0] && m->id != x->conf->self;
+                     k++)
+                        if (conf_member_by_name(x->conf, x->places[k].name) == m)
+                                m->address = x->places[k].api.address;
+        }
+}
+
 /* Whoever has changed the files expects it to count. */
 static void warn(const struct executor *x)
 {
@@ -29,6 +42,7 @@ void members_take(struct executor *x, const json_t *message)
         json_decref(x->members);
         x->members = json_incref(list);
         x->n_places = member_list_parse(list, x->places);
+        follow_names(x);
         files_write_members(x);
         for (size_t i = 0; i < x->n_services; i++) {
                 for (size_t j = 0; j < x->services[i].n_agents; j++)

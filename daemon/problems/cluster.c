@@ -143,6 +143,36 @@ void problems_add_invalid_config(json_t *list, const char *node, const char *pla
                 node, place);
 }
 
+static void judge_names(const struct subject *s, const json_t *names)
+{
+        const json_t *n;
+        size_t i;
+
+        json_array_foreach(names, i, n) {
+                json_t *problem;
+
+                if (has_text(n, "error")) {
+                        problem_add(s, PROBLEM_HOST_NAME,
+                                    "%s cannot resolve %s, and keeps using %s: %s", s->node,
+                                    text_at(n, "name"), text_at(n, "address"), text_at(n, "error"));
+                        continue;
+                }
+                problem = problem_add(
+                        s, PROBLEM_HOST_NAME, "%s resolves to %s, but %s keeps using %s",
+                        text_at(n, "name"), text_at(n, "resolved"), s->node, text_at(n, "address"));
+                if (has_text(n, "member"))
+                        problem_advise(
+                                problem,
+                                "correct the name server or, if the member has moved, run: failoverctl member update %s %s",
+                                text_at(n, "member"), text_at(n, "resolved"));
+                else
+                        problem_advise(
+                                problem,
+                                "correct the name server, or check that the same etcd cluster answers at %s",
+                                text_at(n, "resolved"));
+        }
+}
+
 static void judge_files(const struct subject *s, const json_t *files)
 {
         const json_t *difference;
@@ -236,6 +266,7 @@ void problems_of_cluster(json_t *list, const json_t *status)
                         "to reuse it, move its directory raft away and run failoverctl member add",
                         json_is_string(member) ? json_string_value(member) : "");
         judge_certificates(&s, status);
+        judge_names(&s, json_object_get(status, "wrong_names"));
         judge_files(&s, json_object_get(status, "files"));
         if (bool_at(status, "gossip_lost"))
                 problem_advise(

@@ -34,6 +34,8 @@ const struct problem_kind problem_kinds[PROBLEM_CODES] = {
                                           "Two running members cannot reach each other, or their path drops packets of 1280 bytes." },
         [PROBLEM_MEMBERS_DIFFER]      = { "members_differ",      WARNING,  "correct the configuration files",
                                           "The named member's files differ from the cluster's member list, which failoverd follows." },
+        [PROBLEM_HOST_NAME]           = { "host_name",           WARNING,  "check the name server and /etc/hosts",
+                                          "On this member, the host name of a member or of etcd does not lead to the address in use." },
         [PROBLEM_CONFIG_INVALID]      = { "config_invalid",      WARNING,  "run \"failoverctl config check\" there, and correct the files",
                                           "The named member's configuration has an error, so failoverd would not start after a stop or a reboot." },
         [PROBLEM_CERTIFICATE]         = { "certificate",         WARNING,  "run \"failoverctl tls status\", and renew the certificate",

@@ -7,7 +7,7 @@
 #include "conf/conf.h"
 #include "daemon/tls/internal.h"
 
-_Static_assert(1 + CONF_DOMAINS_MAX + 1 <= TLS_HOSTS_MAX, "the name, the domains, the address");
+_Static_assert(1 + CONF_DOMAINS_MAX + 2 <= TLS_HOSTS_MAX, "name, domains, host name, address");
 
 /* @own may be NULL. */
 static void find_domains(const struct conf *conf, X509 *own, struct tls_hosts *ret)
@@ -36,12 +36,10 @@ static void find_hosts(const struct conf *conf, X509 *own, const char *name, str
                         ret->n++;
 }
 
-/* The cluster's CA names every member, so there an address would only admit its former owner. */
-static const struct address *find_address(const struct conf *conf, const char *name)
+/* The cluster's CA names every member, so there a host would only admit its former owner. */
+static const struct conf_member *find_host(const struct conf *conf, const char *name)
 {
-        const struct conf_member *m = conf_member_by_name(conf, name);
-
-        return m && !conf_tls_uses_cluster_ca(conf) ? &m->address : NULL;
+        return conf_tls_uses_cluster_ca(conf) ? NULL : conf_member_by_name(conf, name);
 }
 
 static bool names_another_member(const struct conf *conf, X509 *c, const char *name)
@@ -59,14 +57,16 @@ static bool names_another_member(const struct conf *conf, X509 *c, const char *n
 
 bool identity_is_of_member(const struct conf *conf, X509 *own, X509 *c, const char *name)
 {
-        const struct address *address = find_address(conf, name);
+        const struct conf_member *m = find_host(conf, name);
         struct tls_hosts hosts;
 
         find_hosts(conf, own, name, &hosts);
         for (size_t i = 0; i < hosts.n; i++)
                 if (certificate_has_name(c, hosts.list[i]))
                         return true;
-        return address && certificate_has_address(c, address) &&
+        return m &&
+               ((m->host_name[0] && certificate_has_name(c, m->host_name)) ||
+                certificate_has_address(c, &m->address)) &&
                !names_another_member(conf, c, name);
 }
 
@@ -85,12 +85,14 @@ bool identity_find_domain(const struct conf *conf, X509 *c, const char *name,
 void tls_member_hosts(const struct conf *conf, const char *name, struct tls_hosts *ret)
 {
         _cleanup_(certificates_freep) STACK_OF(X509) *chain = NULL;
-        const struct address *address = find_address(conf, name);
+        const struct conf_member *m = find_host(conf, name);
         char problem[TLS_PROBLEM_SIZE];
 
         /* Without our certificate, only the configuration names domains. */
         (void)certificates_read(conf_tls_path(conf, CONF_TLS_CERT).s, &chain, problem);
         find_hosts(conf, chain ? sk_X509_value(chain, 0) : NULL, name, ret);
-        if (address)
-                address_print(address, ret->list[ret->n++], HOST_SIZE);
+        if (m && m->host_name[0])
+                memcpy(ret->list[ret->n++], m->host_name, HOST_SIZE);
+        if (m)
+                address_print(&m->address, ret->list[ret->n++], HOST_SIZE);
 }

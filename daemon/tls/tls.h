@@ -16,7 +16,7 @@ enum {
         TLS_FIRST_BYTE = 0x16, /* of each connection: a record of the handshake (RFC 8446, 5.1) */
         TLS_HANDSHAKE_MAX = 32 * 1024, /* bytes that the other side may send in a handshake */
         TLS_DAY_SEC = 24 * 60 * 60,
-        TLS_HOSTS_MAX = 10, /* by which a certificate may name one member */
+        TLS_HOSTS_MAX = 11, /* by which a certificate may name one member */
         TLS_SERIAL_SIZE = 65, /* bytes of a printed serial number, with the final NUL */
         TLS_PROBLEM_SIZE = 512, /* the same of a sentence */
 };

@@ -347,6 +347,7 @@ void api_add_vitals(struct api *a, json_t *status, struct instant now)
         if (node_is_kept_out(engine_node(a->engine)))
                 set(status, "kept_out", json_true());
         set(status, "links", api_links_json(a));
+        set(status, "wrong_names", engine_hosts_json(a->engine));
         set(status, "etcd", engine_etcd_json(a->engine));
         add_to_raft(a, json_object_get(status, "raft"));
         json_array_foreach(json_object_get(status, "members"), i, o) {

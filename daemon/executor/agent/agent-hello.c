@@ -67,7 +67,7 @@ static size_t list_members(const struct hello *h, struct hello_member ret[static
         for (size_t i = 0; h->n_places == 0 && i < s->n_members; i++) {
                 const struct conf_member *m = conf_member_by_id(h->conf, s->members[i]);
 
-                if (m)
+                if (m && m->address.family != AF_UNSPEC)
                         ret[n++] = (struct hello_member){ m->name, &m->address };
         }
         return n;
@@ -81,10 +81,13 @@ static json_t *members_of(const struct hello *h)
         char address[ADDRESS_SIZE];
 
         for (size_t i = 0; i < n; i++) {
+                const struct conf_member *m = conf_member_by_name(h->conf, list[i].name);
+
                 address_print(list[i].address, address, sizeof(address));
-                (void)json_array_append_new(members, json_pack("{s:s, s:s, s:i}", "name",
-                                                               list[i].name, "address", address,
-                                                               "port", (int)h->database->port));
+                (void)json_array_append_new(
+                        members, json_pack("{s:s, s:s, s:i, s:s*}", "name", list[i].name, "address",
+                                           address, "port", (int)h->database->port, "host_name",
+                                           m && m->host_name[0] ? m->host_name : NULL));
         }
         return members;
 }

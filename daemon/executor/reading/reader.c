@@ -13,6 +13,7 @@
 
 #include "daemon/base/message-bytes.h"
 #include "daemon/executor/fence/fence-call.h"
+#include "daemon/executor/member-list.h"
 #include "daemon/executor/reading/users.h"
 #include "election/base/words.h"
 #include "system/fork.h"
@@ -134,7 +135,9 @@ static int read_all_of(const struct reading *r, const char *path)
         FILE *dump;
         int error;
 
-        if (conf_read(path, &conf, &complaint) < 0) {
+        words_print(complaint.file, sizeof(complaint.file), "%s", path);
+        if (conf_read(path, &conf, &complaint) < 0 ||
+            member_names_resolve(conf, NAMES_FOR_DAEMON, r->order.running, &complaint) < 0) {
                 tell_bytes(r, "complaint", &complaint, sizeof(complaint));
                 tell_bytes(r, "warnings", NULL, 0);
                 return EXIT_SUCCESS;

@@ -43,25 +43,13 @@ static void add_endpoint(struct ctl *c, const char *name, const struct endpoint 
         e->has_tls = has_tls;
 }
 
-/* Monitoring systems know machines by name; libcurl looks it up, within the time-out. */
-static bool take_host_name(struct ctl *c, const char *text)
-{
-        struct ctl_endpoint *e = &c->endpoints[c->n_endpoints];
-        struct contact host;
-
-        if (c->n_endpoints == CTL_ENDPOINTS_MAX || contact_parse(text, API_PORT_DEFAULT, &host) < 0)
-                return false;
-        (void)snprintf(e->host_port, sizeof(e->host_port), "%s:%u", host.host, host.endpoint.port);
-        c->n_endpoints++;
-        return true;
-}
-
-/* "10.0.0.1:4001", or as etcdctl has it "http://10.0.0.1:4001". */
+/* "10.0.0.1:4001", or as etcdctl has it "http://10.0.0.1:4001". libcurl looks a name up, within the time-out. */
 static bool take_one(struct ctl *c, char *text)
 {
         bool has_tls = strncmp(text, "https:", strlen("https:")) == 0;
         const char *scheme = has_tls ? "https://" : "http://";
-        struct endpoint at;
+        struct ctl_endpoint *e = &c->endpoints[c->n_endpoints];
+        struct contact at;
         size_t n;
 
         if (strncmp(text, scheme, strlen(scheme)) == 0)
@@ -69,9 +57,12 @@ static bool take_one(struct ctl *c, char *text)
         n = strlen(text);
         if (n > 0 && text[n - 1] == '/')
                 text[n - 1] = '\0';
-        if (c->n_endpoints == CTL_ENDPOINTS_MAX || endpoint_parse(text, API_PORT_DEFAULT, &at) < 0)
+        if (c->n_endpoints == CTL_ENDPOINTS_MAX || contact_parse(text, API_PORT_DEFAULT, &at) < 0)
                 return false;
-        add_endpoint(c, "", &at, has_tls);
+        add_endpoint(c, "", &at.endpoint, has_tls);
+        if (at.host[0])
+                (void)snprintf(e->host_port, sizeof(e->host_port), "%s:%u", at.host,
+                               at.endpoint.port);
         return true;
 }
 
@@ -81,8 +72,8 @@ static enum ctl_exit take_endpoints(struct ctl *c)
         char *rest = list;
 
         for (char *one; (one = strsep(&rest, ","));) {
-                if (!take_one(c, one) && !(c->options.host && take_host_name(c, one))) {
-                        fprintf(stderr, "failoverctl: --endpoint takes ADDRESS:PORT, not \"%s\"\n",
+                if (!take_one(c, one)) {
+                        fprintf(stderr, "failoverctl: --endpoint takes HOST:PORT, not \"%s\"\n",
                                 c->options.endpoint);
                         return CTL_USAGE;
                 }
@@ -106,11 +97,14 @@ static enum ctl_exit take_configuration(struct ctl *c)
 {
         struct conf_place places[MEMBERS_MAX];
         const struct conf_member *self;
+        struct conf_complaint complaint;
         struct endpoint here;
         size_t n;
 
         if (!ctl_load_conf(c))
                 return CTL_USAGE;
+        if (member_names_resolve(c->conf, NAMES_FOR_CLIENT, NULL, &complaint) < 0)
+                fprintf(stderr, "failoverctl: %s\n", complaint.text);
         n = member_list_read(c->conf, places);
         self = conf_member_by_id(c->conf, c->conf->self);
         here = find_member(self, places, n);
@@ -120,7 +114,7 @@ static enum ctl_exit take_configuration(struct ctl *c)
                 const struct conf_member *m = c->conf->cluster.members[i];
                 const struct endpoint at = find_member(m, places, n);
 
-                if (m != self)
+                if (m != self && at.address.family != AF_UNSPEC)
                         add_endpoint(c, m->name, &at, conf_tls_is_required_of_clients(c->conf));
         }
         return CTL_YES;

@@ -4,6 +4,7 @@
 
 #include "daemon/failoverctl/orders/plan.h"
 #include "election/base/status/conditions.h"
+#include "system/lookup.h"
 
 static enum ctl_exit complain_about(const char *what)
 {
@@ -143,20 +144,34 @@ static enum ctl_exit change(struct ctl *c, const struct ctl_question *q, const c
 #define RAFT_PORT_DEFAULT 7001
 #define API_PORT_DEFAULT 4001
 
-/* "10.0.0.4", with or without a port, is as good as a URL. */
-static const char *url_of(const char *where, uint16_t port_default, char ret[static CTL_URL_SIZE])
+/* "10.0.0.4" or a host name, with or without a port, is as good as a URL. NULL after a complaint. */
+static const char *url_of(const struct ctl *c, const char *where, uint16_t port_default, char ret[static CTL_URL_SIZE])
 {
+        const char *scheme_end = strstr(where, "://");
         char address[ADDRESS_SIZE];
-        struct endpoint e;
+        struct contact at;
 
-        if (endpoint_parse(where, port_default, &e) < 0)
+        if (contact_parse(scheme_end && strstr(where, "http") == where ? scheme_end + strlen("://") : where,
+                          port_default, &at) < 0 || (scheme_end && !at.host[0]))
                 return where;
-        endpoint_print(&e, address, sizeof(address));
+        if (at.host[0]) {
+                _cleanup_(lookup_freep) struct lookup *l = lookup_new(at.host);
+                struct lookup_answer a;
+
+                if (!lookup_wait(l, LOOKUP_PATIENCE, &a) || lookup_drop_loopback(&a) || a.n == 0) {
+                        (void)ctl_fail(c, CTL_NO, "cannot use the name %s: %s. Give the IP address instead", at.host, a.error);
+                        return NULL;
+                }
+                at.endpoint.address = a.list[0];
+        }
+        endpoint_print(&at.endpoint, address, sizeof(address));
+        if (at.host[0] && !c->options.json)
+                printf("%s is %s\n", where, address);
         (void)snprintf(ret, CTL_URL_SIZE, "http://%s", address);
         return ret;
 }
 
-/* What is said of a member; NULL: nothing. */
+/* What is said of a member, with URLs; NULL: nothing. */
 struct place {
         const char *name;
         const char *role;
@@ -167,9 +182,7 @@ struct place {
 static enum ctl_exit send_place(struct ctl *c, enum ctl_method method, const char *path,
                                 const struct place *p, const char *done)
 {
-        char printed[CTL_URL_SIZE];
-        const char *url = url_of(p->peer, RAFT_PORT_DEFAULT, printed);
-        json_t *body = json_pack("{s:[s]}", "peerURLs", url);
+        json_t *body = json_pack("{s:[s]}", "peerURLs", p->peer);
         _cleanup_(freep)
         char *text = NULL;
         enum ctl_exit exit_status;
@@ -178,14 +191,12 @@ static enum ctl_exit send_place(struct ctl *c, enum ctl_method method, const cha
                 (void)json_object_set_new(body, "name", json_string(p->name));
         if (p->role)
                 (void)json_object_set_new(body, "role", json_string(p->role));
-        if (p->api) {
-                url = url_of(p->api, API_PORT_DEFAULT, printed);
-                (void)json_object_set_new(body, "clientURLs", json_pack("[s]", url));
-        }
+        if (p->api)
+                (void)json_object_set_new(body, "clientURLs", json_pack("[s]", p->api));
         text = json_dumps(body, JSON_COMPACT);
         json_decref(body);
         if (!text) {
-                fprintf(stderr, "failoverctl: \"%s\" is not a URL\n", url);
+                fprintf(stderr, "failoverctl: \"%s\" is not a URL\n", p->peer);
                 return CTL_USAGE;
         }
         exit_status = change(c,
@@ -242,12 +253,11 @@ static enum ctl_exit token(struct ctl *c)
 }
 
 /* Returns whether the member has to be added. If not, all is said, and @ret is the exit status. */
-static bool is_missing(struct ctl *c, enum ctl_exit *ret)
+static bool is_missing(struct ctl *c, const char *url, enum ctl_exit *ret)
 {
         const struct ctl_options *o = &c->options;
         _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
-        char printed[CTL_URL_SIZE];
-        const char *peer = strstr(url_of(o->arguments[2], RAFT_PORT_DEFAULT, printed), "://");
+        const char *peer = strstr(url, "://");
         json_t *m;
 
         ask_members(c, "/v1/members", &a);
@@ -270,17 +280,22 @@ static bool is_missing(struct ctl *c, enum ctl_exit *ret)
 static enum ctl_exit add(struct ctl *c)
 {
         const struct ctl_options *o = &c->options;
+        char printed[CTL_URL_SIZE];
+        const char *peer;
         enum ctl_exit exit_status;
 
         if (o->n_arguments < 3)
                 return complain_about("add NAME ADDRESS [witness|observer]");
-        if (o->if_needed && !is_missing(c, &exit_status))
+        peer = url_of(c, o->arguments[2], RAFT_PORT_DEFAULT, printed);
+        if (!peer)
+                return CTL_NO;
+        if (o->if_needed && !is_missing(c, peer, &exit_status))
                 return exit_status;
         exit_status = send_place(
                 c, CTL_POST, "/v2/members",
                 &(struct place){ .name = o->arguments[1],
                                  .role = o->n_arguments > 3 ? o->arguments[3] : NULL,
-                                 .peer = o->arguments[2] },
+                                 .peer = peer },
                 "added member");
         return exit_status == CTL_YES && !o->json && !o->dry_run ? show_token(c, o->arguments[1]) : exit_status;
 }
@@ -289,6 +304,8 @@ static enum ctl_exit update(struct ctl *c)
 {
         const struct ctl_options *o = &c->options;
         char path[CTL_URL_SIZE] = "/v2/members/", id[NAME_SIZE];
+        char peer[CTL_URL_SIZE], api[CTL_URL_SIZE];
+        struct place p = { 0 };
         enum ctl_exit exit_status;
 
         if (o->n_arguments < 3)
@@ -297,10 +314,12 @@ static enum ctl_exit update(struct ctl *c)
         if (exit_status != CTL_YES)
                 return exit_status;
         ctl_url_append(path, id, false);
-        return send_place(c, CTL_PUT, path,
-                          &(struct place){ .peer = o->arguments[2],
-                                           .api = o->n_arguments > 3 ? o->arguments[3] : NULL },
-                          "updated member");
+        p.peer = url_of(c, o->arguments[2], RAFT_PORT_DEFAULT, peer);
+        if (p.peer && o->n_arguments > 3)
+                p.api = url_of(c, o->arguments[3], API_PORT_DEFAULT, api);
+        if (!p.peer || (o->n_arguments > 3 && !p.api))
+                return CTL_NO;
+        return send_place(c, CTL_PUT, path, &p, "updated member");
 }
 
 static const char *name_of(const json_t *list, const char *id)

@@ -50,7 +50,7 @@ static void choose_traffic(const struct conf *conf, struct netlink_isolation *re
                 ret->ports[ret->n_ports++] = m->raft_port;
                 if (conf->gossip.enabled)
                         ret->ports[ret->n_ports++] = m->gossip_port;
-                if (m->id != conf->self)
+                if (m->id != conf->self && m->address.family != AF_UNSPEC)
                         (void)gate_addresses_add(&ret->peers, &m->address); /* there is room */
         }
         for (size_t i = 0; i < conf->n_services; i++) {

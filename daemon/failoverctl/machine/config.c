@@ -150,6 +150,10 @@ static enum ctl_exit check(struct ctl *c, const char *path, bool here)
         int r = candidate.place ? conf_load_with(c->options.config, &candidate, &conf, &error)
                                 : conf_load(path, &conf, &error);
 
+        if (r == 0 && (here || candidate.place)) {
+                (void)snprintf(error.file, sizeof(error.file), "%s", path); /* may be cut */
+                r = member_names_resolve(conf, NAMES_FOR_CLIENT, NULL, &error);
+        }
         if (r == 0)
                 warn_of_moved_members(conf, path);
         if (r == 0 && (here || candidate.place)) {

@@ -90,7 +90,7 @@ static void check_owner(const struct conf *conf, const struct etcd_answer *answe
 
 static void check_space(const struct conf_etcd *conf, const char *endpoint, json_t *findings)
 {
-        json_t *measured = etcd_measure(conf, endpoint);
+        json_t *measured = etcd_measure(conf, endpoint, NULL);
         json_t *problems = problems_of_etcd_space(measured), *problem;
         char size[32], quota[32];
         size_t i;

@@ -180,6 +180,7 @@ def test_a_member_reconnects_without_dns(build, etcd):
     daemon.start("unshare", "-m", "sh", "-c",
                  'for f in hosts nsswitch.conf; do mount --bind "$0/$f" /etc/$f; done; exec "$@"', daemon.dir)
     wait_for_master()
+    wait_for("the saved address", lambda: list(pathlib.Path(daemon.dir).glob("**/etcd-addresses")))
     hosts.write_text("")
     etcd.kill()
     wait_status(daemon, "no answer from")

@@ -111,6 +111,8 @@ static const struct example {
         { "address_conflict@w",      .witness = "'address_conflict': 'x'" },
         { "config_invalid@a",        .status = "'files': {'refused': true}" },
         { "config_invalid@w",        .witness = "'config_invalid': true" },
+        { "host_name@a",             .status = "'wrong_names': [{'name': 'x', 'member': 'w', 'resolved': '10.0.0.9'}]" },
+        { "host_name@a",             .status = "'wrong_names': [{'name': 'x', 'error': 'y'}]" },
         { "members_differ@w",        .witness = "'members_differ': true" },
         { "certificate@a",           .status = "'tls': {'problems': ['x']}" },
         { "certificate@a!",          .status = "'tls': {'problems': ['x'], 'expires': 4}" },

@@ -294,6 +294,9 @@ void passfile_describe_flaw(const struct settings *s, char ret[static TEXT_SIZE]
 /* Reads nothing of the network. The password for a database of @m, or NULL; free() it. */
 char *passfile_password(const struct settings *s, const struct member *m, const char *dbname);
 
+/* libpq's "host" for @m, which the certificate and the password file must match. */
+const char *passfile_host(const struct settings *s, const struct member *m);
+
 /* --- work-parts.c */
 
 /*

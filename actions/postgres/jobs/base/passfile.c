@@ -69,13 +69,21 @@ void passfile_describe_flaw(const struct settings *s, char ret[static TEXT_SIZE]
                          s->passfile);
 }
 
+const char *passfile_host(const struct settings *s, const struct member *m)
+{
+        for (size_t i = 0; i < s->n_members && strcmp(s->own->tls.mode, "verify-full") == 0; i++)
+                if (strcmp(s->members[i].name, m->name) == 0 && s->members[i].host_name[0])
+                        return s->members[i].host_name;
+        return m->address;
+}
+
 char *passfile_password(const struct settings *s, const struct member *m, const char *dbname)
 {
         char port[8];
         /* The file is read for `host` when a connection begins, which goes no further than to this machine. */
         const char *const keywords[] = { "host", "hostaddr", "port", "dbname",
                                          "user", "passfile", NULL };
-        const char *const values[] = { m->address,          "127.0.0.1", port, dbname,
+        const char *const values[] = { passfile_host(s, m), "127.0.0.1", port, dbname,
                                        s->replication_user, s->passfile, NULL };
         PGconn *conn;
         char *password = NULL;

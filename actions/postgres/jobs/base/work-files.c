@@ -137,7 +137,11 @@ static char *make_conninfo(const struct work *w, const struct member *primary, c
 
         snprintf(port, sizeof(port), "%u", primary->port);
         if (!primary->is_upstream) {
-                text_conninfo_put(&b, "host", primary->address);
+                const char *host = passfile_host(s, primary);
+
+                text_conninfo_put(&b, "host", host);
+                if (strcmp(host, primary->address) != 0) /* libpq must not look the name up */
+                        text_conninfo_put(&b, "hostaddr", primary->address);
                 text_conninfo_put(&b, "port", port);
         }
         text_conninfo_put(&b, "user", s->replication_user);

@@ -24,7 +24,8 @@ static int take_password(struct work *w, const struct member *m, const char *dbn
                 return 0; /* nobody connects to himself for replication */
         if (!password)
                 return work_fail(w, "%s has no line for database %s of %s:%u and user %s",
-                                 s->passfile, dbname, m->address, m->port, s->replication_user);
+                                 s->passfile, dbname, passfile_host(s, m), m->port,
+                                 s->replication_user);
         if (*found && strcmp(*found, password) != 0)
                 return work_fail(w,
                                  "%s has more than one password for %s; all members need the same",
