@@ -134,8 +134,7 @@ class RhelPair(Pair):
         self.start_failoverd('postgres { data_dir = "%s"  passfile = "/etc/failoverd/pgpass" }' % layout.data_dir)
 
     def install_mariadb(self) -> None:
-        self.on_each(self.machines.values(), "systemctl", "disable", "--now", "mariadb.socket", "mariadb-extra.socket",
-                     "mariadb.service")
+        self.on_each(self.machines.values(), "systemctl", "disable", "--now", "mariadb.socket", "mariadb.service")
         self.on_each(self.databases(), "sh", "-ec", MARIADB_FILES)
         for machine in self.databases():
             machine.write(UNITS + "mariadb.service", MARIADB_UNIT)
