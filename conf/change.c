@@ -63,7 +63,8 @@ __attribute__((format(printf, 3, 4))) static void add(struct conf_changes *c,
 
         MUST_GROW(c->list, c->n, c->n_max);
         change = &c->list[c->n++];
-        *change = (struct conf_change){ .is_taken = effect == BY_RELOAD };
+        *change = (struct conf_change){ .is_taken = effect == BY_RELOAD,
+                                        .needs = conf_effects[effect] };
         if (advices[effect])
                 (void)snprintf(change->advice, sizeof(change->advice), "%s",
                                advices[effect]); /* fits */
@@ -205,10 +206,12 @@ static bool each_title(const struct pair *outer, const struct conf_section *sect
 /* Of a pair that may lack one side; a block comes or goes with @effect. */
 static void compare_optional(const struct pair *p, enum conf_effect effect)
 {
-        if (p->a && p->b)
+        if (p->a && p->b) {
                 compare_block(p);
-        else
-                add(p->changes, effect, "%s was %s", p->where, p->a ? "removed" : "added");
+                return;
+        }
+        add(p->changes, effect, "%s was %s", p->where, p->a ? "removed" : "added");
+        p->changes->list[p->changes->n - 1].drops_service = p->a && effect == BY_ALL;
 }
 
 static void compare_list_item(const struct pair *p)

@@ -549,6 +549,8 @@ bool conf_tls_is_required_of_clients(const struct conf *conf);
 /* Something that is another in one configuration than in the one before. */
 struct conf_change {
         bool is_taken; /* by conf_take() */
+        bool drops_service; /* or its database */
+        const char *needs; /* one of conf_effects[] */
         char advice[CONF_ADVICE_SIZE]; /* what to type otherwise; or "" */
         char text[CONF_CHANGE_SIZE]; /* "service "orders": mode = manual instead of automatic" */
 };

@@ -41,6 +41,7 @@
         .is_database = true
 
 /* clang-format off */
+/* Scripts compare these words: "config check" prints them in JSON. */
 const char *const conf_effects[EFFECTS] = {
         [BY_RELOAD]  = "reload",
         [BY_RESTART] = "restart",

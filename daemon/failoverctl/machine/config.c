@@ -60,6 +60,39 @@ static void print_machine(const struct ctl *c, const struct machine *m)
         }
 }
 
+/* What failoverd runs with here, or last ran with since the boot; NULL if that is not known. */
+static struct conf *read_in_effect(const struct conf *conf)
+{
+        struct conf_complaint ignored;
+        struct conf *last;
+        char path[PATH_MAX];
+
+        (void)snprintf(path, sizeof(path), "%s/failoverd.conf", conf->node.run_dir); /* fits */
+        return conf_read(path, &last, &ignored) < 0 ? NULL : last;
+}
+
+/* What a reload of @conf would report; NULL if that is not known. */
+static json_t *changes_json(const struct conf *conf)
+{
+        _cleanup_(conf_freep) struct conf *last = read_in_effect(conf);
+        _cleanup_(conf_changes_done) struct conf_changes changes = { 0 };
+        struct conf_place places[MEMBERS_MAX];
+        json_t *list;
+
+        if (!last || conf_compare(last, conf, &changes) < 0)
+                return NULL;
+        conf_compare_members(conf, places, member_list_read(conf, places), &changes);
+        list = json_array();
+        for (size_t i = 0; i < changes.n; i++) {
+                const struct conf_change *c = &changes.list[i];
+
+                (void)json_array_append_new(
+                        list, json_pack("{s:o?, s:s, s:b}", "text", json_string(c->text), "needs", c->needs,
+                                        "drops_service", c->drops_service));
+        }
+        return list;
+}
+
 /* @conf is NULL if the files do not load. @error is NULL if the check has passed. */
 static void print_result_json(const struct conf *conf, const struct conf_complaint *error, const struct machine *m)
 {
@@ -68,8 +101,9 @@ static void print_result_json(const struct conf *conf, const struct conf_complai
 
         for (size_t i = 0; conf && i < conf->n_warnings; i++)
                 (void)json_array_append_new(warnings, complaint_json(&conf->warnings[i]));
-        o = json_pack("{s:b, s:o, s:o, s:o}", "ok", !error, "error",
-                      error ? complaint_json(error) : json_null(), "warnings", warnings, "machine", machine_json(m));
+        o = json_pack("{s:b, s:o, s:o, s:o, s:o?}", "ok", !error, "error",
+                      error ? complaint_json(error) : json_null(), "warnings", warnings, "machine", machine_json(m),
+                      "changes", m->conf ? changes_json(m->conf) : NULL);
         ctl_print_json(o);
         json_decref(o);
 }
@@ -117,8 +151,8 @@ bool ctl_is_renamed(const struct conf *conf, struct conf_complaint *ret)
         (void)snprintf(path, sizeof(path), "%s/raft/meta", conf->node.data_dir); /* fits */
         if (access(path, F_OK) < 0)
                 return false;
-        (void)snprintf(path, sizeof(path), "%s/failoverd.conf", conf->node.run_dir); /* fits */
-        if (conf_read(path, &last, ret) < 0 || !conf_is_renamed(last, conf))
+        last = read_in_effect(conf);
+        if (!last || !conf_is_renamed(last, conf))
                 return false;
         *ret = (struct conf_complaint){ .line = 0 };
         (void)snprintf(ret->text, sizeof(ret->text),

@@ -68,6 +68,21 @@ def test_entries_and_members_are_added_once(d):
     assert d.ctl("member", "add", "b", "10.88.0.3", "witness", "--if-needed")[0] == 4
 
 
+@pytest.mark.own_lab
+def test_a_candidate_says_what_its_changes_need(d):
+    def needs(text):
+        status, answer = d.ctl_json("config", "check", saved(d, "tmp/new", text), "--as", d.conf)
+        assert status == 0, answer
+        return [(change["needs"], change["drops_service"]) for change in answer["changes"]]
+
+    installed = Path(d.conf).read_text()
+    assert needs(installed) == []
+    assert needs(installed.replace('member "a" {', 'member "a" { site = east ')) == [("reload", False)]
+    assert needs(installed.replace('member "a" {', 'member "a" { raft_port = 7002 ')) == [("member update", False)]
+    assert needs(installed + SERVICE % ("web", 9)) == [("restart of all", False)]
+    assert d.ctl_json("config", "check", d.conf)[1]["changes"] is None
+
+
 @pytest.mark.spoils_lab
 def test_a_candidate_is_judged_with_the_installed_files(d):
     def judge(text, place):
