@@ -1,0 +1,20 @@
+---
+# Keep failoverd_replication_password and failoverd_tokens in a vault.
+failoverd:
+  hosts:
+    db1:
+      failoverd_address: 10.0.0.1
+    db2:
+      failoverd_address: 10.0.0.2
+    witness:
+      failoverd_address: 10.0.0.3
+      failoverd_role: witness
+  vars:
+    ansible_host: "{{ failoverd_address }}"
+    failoverd_package: failoverd.deb
+    failoverd_cluster: prod
+    failoverd_service: orders
+    failoverd_vips: [10.0.0.100/24]
+    failoverd_database: postgresql  # or mariadb, or none for an address alone
+    failoverd_postgresql_version: 15
+    failoverd_first_master: db1

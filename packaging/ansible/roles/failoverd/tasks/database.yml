@@ -1,0 +1,40 @@
+---
+# No command gets --yes or --force, so failoverd refuses whatever would replace data.
+- name: Make the first master
+  when: not failoverd_service_state.epoch | default(0)
+  block:
+    - name: Write MariaDB's option file
+      ansible.builtin.copy:
+        src: mariadb.cnf
+        dest: "{{ failoverd_db.option_file }}"
+        mode: "0644"
+        force: false
+      when: failoverd_database == 'mariadb'
+
+    - name: Take MariaDB away from systemd
+      ansible.builtin.systemd:
+        name: "{{ item }}"
+        state: stopped
+        enabled: false
+      loop: [mariadb.socket, mariadb.service]
+      when: failoverd_database == 'mariadb'
+
+    - name: Look for a database
+      ansible.builtin.stat:
+        path: "{{ failoverd_db.options.data_dir }}/{{ failoverd_db.sign_of_data }}"
+      register: failoverd_data
+      when: inventory_hostname == failoverd_first_master
+
+    - name: Adopt or create the database
+      ansible.builtin.command: >-
+        failoverctl -o json bootstrap {{ failoverd_service | quote }} --if-needed
+        {{ '--adopt --restart' if failoverd_data.stat.exists else '--initdb' }}
+      register: failoverd_bootstrap
+      when: inventory_hostname == failoverd_first_master and not ansible_check_mode
+      changed_when: failoverd_bootstrap.rc == 0 and (failoverd_bootstrap.stdout | from_json).changed
+
+- name: Clone the master's database
+  ansible.builtin.command: failoverctl -o json clone {{ failoverd_service | quote }} --if-needed
+  register: failoverd_clone
+  when: not ansible_check_mode
+  changed_when: failoverd_clone.rc == 0 and (failoverd_clone.stdout | from_json).changed

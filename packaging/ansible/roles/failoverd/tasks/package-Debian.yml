@@ -1,0 +1,4 @@
+---
+- name: Install failoverd with apt
+  ansible.builtin.apt:
+    deb: "{{ failoverd_system.package }}"

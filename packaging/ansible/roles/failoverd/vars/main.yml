@@ -1,0 +1,66 @@
+---
+failoverd_file: /etc/failoverd/failoverd.conf
+failoverd_mark: "# Managed by the Ansible role failoverd."
+failoverd_members: "{{ groups[failoverd_group] | default([]) }}"
+failoverd_witnesses: >-
+  {{ failoverd_members | map('extract', hostvars) | selectattr('failoverd_role', 'defined')
+     | selectattr('failoverd_role', 'eq', 'witness') | map(attribute='inventory_hostname') | list }}
+failoverd_candidates: "{{ failoverd_members | reject('in', failoverd_witnesses) | list }}"
+failoverd_has_database: "{{ failoverd_database != 'none' and failoverd_role == 'member' }}"
+failoverd_was_running: "{{ failoverd_unit.rc == 0 }}"
+
+failoverd_major: "{{ failoverd_postgresql_version | default(0) }}"
+failoverd_systems:
+  Debian:
+    package: /var/cache/failoverd.deb
+    print_version: dpkg-deb --show --showformat=${Version}
+    postgresql:
+      packages: ["postgresql-{{ failoverd_major }}"]
+      options:
+        data_dir: /var/lib/postgresql/{{ failoverd_major }}/main
+        version: "{{ failoverd_major }}"
+    mariadb:
+      packages: [mariadb-server, mariadb-backup]
+      option_file: /etc/mysql/mariadb.conf.d/70-failoverd.cnf
+      options:
+        data_dir: /var/lib/mysql
+  RedHat:
+    package: /var/cache/failoverd.rpm
+    print_version: rpm --query --queryformat=%{VERSION} --package
+    postgresql:
+      packages: ["postgresql{{ failoverd_major }}-server"]
+      options:
+        data_dir: /var/lib/pgsql/{{ failoverd_major }}/data
+        version: "{{ failoverd_major }}"
+    mariadb:
+      packages: [mariadb-server, mariadb-backup]
+      option_file: /etc/my.cnf.d/zz-failoverd.cnf
+      options:
+        data_dir: /var/lib/mysql
+        socket: /var/lib/mysql/mysql.sock
+failoverd_system: "{{ failoverd_systems[ansible_facts.os_family] }}"
+
+failoverd_kinds:
+  postgresql:
+    block: postgres
+    sign_of_data: PG_VERSION
+    options:
+      user: postgres
+      replication_user: failoverd
+      passfile: /etc/failoverd/pgpass
+  mariadb:
+    block: mysql
+    sign_of_data: mysql
+    options:
+      user: mysql
+      passfile: /etc/failoverd/replication
+failoverd_db: >-
+  {{ failoverd_kinds[failoverd_database]
+     | combine(failoverd_system[failoverd_database], {'options': failoverd_database_options}, recursive=true) }}
+
+# These read the answers that the tasks have registered.
+failoverd_verdict: "{{ failoverd_candidate.stdout | from_json }}"
+failoverd_changes: "{{ failoverd_verdict.changes if failoverd_was_running else [] }}"
+failoverd_needs: "{{ failoverd_changes | map(attribute='needs') | list }}"
+failoverd_state: "{{ failoverd_status.stdout | from_json }}"
+failoverd_service_state: "{{ failoverd_state.services | selectattr('name', 'eq', failoverd_service) | first }}"

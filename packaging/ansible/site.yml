@@ -1,0 +1,7 @@
+---
+- name: Set up a failoverd cluster
+  hosts: failoverd
+  become: true
+  gather_facts: false
+  roles:
+    - failoverd

@@ -1,0 +1,68 @@
+"""Runs the example playbook and inventory against booted machines."""
+
+import json
+import os
+import re
+import secrets
+import shlex
+import subprocess
+from pathlib import Path
+
+from machines.pair import POSTGRESQL
+from package.deb import ROOT, plain_environment
+
+FOLDER = os.path.join(ROOT, "packaging/ansible")
+
+# Stands in for ssh, whose last two arguments are the host and the command.
+SSH = """#!/bin/sh
+shift $(($# - 2))
+case $1 in
+%s
+esac
+exit 255
+"""
+
+
+class Play:
+    def __init__(self, lab, **variables):
+        self.lab = lab
+        self.secret = secrets.token_hex(32)
+        self.token = "fod.monitor." + self.secret
+        self.variables = dict(
+            package=os.path.abspath(lab.package), postgresql_version=int(POSTGRESQL), timeout="90s",
+            cluster_options={"profile": "cloud"}, replication_password="a:b\\c'\" $d#" + self.secret,
+            tokens=[{"name": "monitor", "roles": ["read"], "secret": self.token}]) | variables
+        self.said = ""
+
+    def _execute(self, options, variables):
+        home = Path(self.lab.folder)
+        ssh, extra = home / "ssh", home / "variables.json"
+        ssh.write_text(SSH % "\n".join('%s) exec %s "$2" ;;' % (m.address, shlex.join(m.inside("sh", "-c")))
+                                       for m in self.lab.machines.values()))
+        ssh.chmod(0o755)
+        extra.write_text(json.dumps({"failoverd_" + k: v for k, v in (self.variables | variables).items()}))
+        environment = plain_environment() | dict(
+            HOME=str(home), LANG="C.UTF-8", ANSIBLE_CONFIG=FOLDER + "/ansible.cfg", ANSIBLE_SSH_EXECUTABLE=str(ssh),
+            ANSIBLE_SSH_TRANSFER_METHOD="piped", ANSIBLE_PYTHON_INTERPRETER="/usr/bin/python3")
+        done = subprocess.run(
+            ["/usr/bin/ansible-playbook", "site.yml", "-u", "root", "-vvv", "--diff", "-e", "@%s" % extra, *options],
+            cwd=FOLDER, env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+            text=True, start_new_session=True, check=False)
+        self.said = done.stdout
+        print(*re.findall(r"^(?:TASK [^*]*|changed: \S+|ERROR.*|fatal: .*(?:\n .*)*)", self.said, re.M), sep="\n")
+        # Ansible logs each module's arguments, and so each command line, in the journal.
+        for text in self.said, *(machine.journal() for machine in self.lab.machines.values()):
+            assert [line for line in text.splitlines() if self.secret in line] == []
+        return done.returncode
+
+    def run(self, *options, **variables):
+        """Returns the number of changes. The variables lack their prefix, and count for this run only."""
+        assert self._execute(options, variables) == 0
+        counts = re.findall(r": ok=\d+ +changed=(\d+)", self.said)
+        assert len(counts) == len(self.lab.machines)
+        return sum(map(int, counts))
+
+    def fail(self, *options, **variables):
+        """Returns what the failed tasks have said."""
+        assert self._execute(options, variables) != 0
+        return "\n".join(re.findall(r"^fatal: .*(?:\n .*)*", self.said, re.M))
