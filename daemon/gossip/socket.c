@@ -30,8 +30,11 @@ static bool read_error(struct gossip_socket *s)
 {
         struct sockaddr_storage to = { 0 };
         char control[256];
+        struct iovec unread = { s->bytes, 1 }; /* without one, qemu-user does not make the call */
         struct msghdr message = { .msg_name = &to,
                                   .msg_namelen = sizeof(to),
+                                  .msg_iov = &unread,
+                                  .msg_iovlen = 1,
                                   .msg_control = control,
                                   .msg_controllen = sizeof(control) };
         bool is_refused = false;
