@@ -12,7 +12,8 @@ root=/var/cache/failoverd-tests/arm64
 suite=bookworm also='' foreign=arm64
 
 . "$here/tests/lib/suite.sh"
-if ! need_root build-essential crossbuild-essential-arm64 debhelper qemu-user pkgconf:arm64 uthash-dev libcmocka-dev:arm64; then
+if ! need_root build-essential crossbuild-essential-arm64 debhelper qemu-user pkgconf:arm64 \
+        uthash-dev:arm64 libcmocka-dev:arm64; then
         echo "Debian $suite with a compiler for arm64 cannot be installed, see $root.log"
         exit 77
 fi

@@ -41,7 +41,7 @@ fetch()
                 sed -e 's|^prefix=.*|prefix=/usr|' "$cache/${name%/*}/pkgconfig/${name##*/}.pc" >"pkgconfig/${name##*/}.pc"
         done
         cp -a "$cache"/curl/lib/libnghttp2.so* "$cache"/curl/lib/libssh2.so* "$cache"/curl/lib/libcom_err.so.3* .
-        rm -r "$cache/apt" "$cache/curl"
+        rm -r "$cache/apt" # curl keeps its folder, where it looks for CAs
         touch "$cache/complete"
 }
 
