@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import re
 
 import pytest
 
@@ -118,6 +119,9 @@ def test_red_hats_mariadb_passes_adoption_and_reboot(build, image, ttl):
         assert "run: " + copy in said and "run: dnf install mariadb-backup" in said
         lab.db1.run("chmod", "+x", "/usr/bin/mbstream")
         lab.on_each(lab.databases(), *copy.split())
+        lab.on_each(lab.databases(), "sh", "-c", re.search("needs CAP_SYS_NICE.*?; run: (.*)", said)[1])
+        lab.on_each(lab.databases(), "failoverctl", "wait", "quorum")
+        assert "CAP_SYS_NICE" not in lab.db1.run("failoverctl", "preflight", SERVICE)
         lab.db1.run("systemctl", "start", "mariadb")
         lab.db1.run("failoverctl", "bootstrap", SERVICE, "--adopt")
         lab.db1.run("mariadb", "-e", "CREATE DATABASE test; CREATE USER app; GRANT ALL ON test.* TO app;"

@@ -1,7 +1,10 @@
 /* What a member needs to be master or standby, looked at one after the other. Nothing here changes anything. */
+#include <endian.h>
+#include <linux/capability.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "actions/agent/cluster.h"
@@ -67,6 +70,28 @@ static void look_at_units(void)
         }
         if (is_quiet)
                 advice_find(VERDICT_OK, NULL, "no systemd unit starts the server");
+}
+
+/* Red Hat's mysqld has this file capability. The kernel does not execute it in a unit that lacks it. */
+static void look_at_capability(struct work *w)
+{
+        const char *const args[] = { "show", "-pCapabilityBoundingSet", "failoverd", NULL };
+        const char *server = w->settings->own->server;
+        _cleanup_(freep) char *allowed = NULL;
+        struct vfs_ns_cap_data file = { 0 };
+
+        if (getxattr(server, "security.capability", &file, sizeof(file)) < 0 ||
+            !(le32toh(file.data[0].permitted) & 1U << CAP_SYS_NICE))
+                return;
+        if (work_run_path(w, "/bin/systemctl", args, NULL, &allowed) < 0)
+                advice_find_failure(w, VERDICT_WARNING, NULL);
+        else if (!strstr(allowed, "cap_sys_nice"))
+                advice_find(
+                        VERDICT_MISSING,
+                        "printf '[Service]\\nCapabilityBoundingSet=CAP_SYS_NICE\\n' | install -Dm644 "
+                        "/dev/stdin /etc/systemd/system/failoverd.service.d/mysqld.conf && "
+                        "systemctl daemon-reload && systemctl try-restart failoverd",
+                        "%s needs CAP_SYS_NICE, which failoverd's unit does not allow", server);
 }
 
 static void look_at_password(struct work *w, const struct dialect *d)
@@ -294,6 +319,7 @@ int work_preflight(struct work *w)
         }
         look_at_copy_programs(w, d);
         look_at_units();
+        look_at_capability(w);
         look_at_options(w, d, &o);
         if (log_name_check(w) < 0)
                 advice_find_failure(w, VERDICT_MISSING, NULL);
