@@ -30,13 +30,8 @@ def build_baseline():
 def start_patronis(lab):
     """With Patroni's default timing, and a member of etcd on each node."""
     nodes = lab.nodes.values()
-    peers = ",".join("%s=http://%s:2380" % (node.name, node.address) for node in nodes)
     for node in nodes:
-        clients, peer = ("http://%s:%d" % (node.address, port) for port in (4001, 2380))
-        lab.follow_program(node.namespace, "etcd", "--name", node.name, "--data-dir", node.dir + "/etcd",
-                           "--enable-v2", "--initial-cluster", peers, "--listen-client-urls", clients,
-                           "--advertise-client-urls", clients, "--listen-peer-urls", peer,
-                           "--initial-advertise-peer-urls", peer)
+        patronis.start_etcd_on(node)
     for node in nodes:
         patronis.start_on(node, ttl=30, loop=10, retry=10)
         wait_for("Patroni's primary", lab.db1.is_primary, 240, 1)

@@ -53,13 +53,26 @@ watchdog: {mode: "off"}
 """
 
 
-def start_on(node, ttl=TTL, loop=LOOP, retry=RETRY):
+def start_etcd_on(node):
+    """A member of an etcd that has one on each node of the lab."""
+    peers = ",".join("%s=http://%s:2380" % (other.name, other.address) for other in node.lab.nodes.values())
+    clients, peer = ("http://%s:%d" % (node.address, port) for port in (4001, 2380))
+    node.lab.follow_program(node.namespace, "etcd", "--name", node.name, "--data-dir", node.dir + "/etcd",
+                            "--enable-v2", "--initial-cluster", peers, "--listen-client-urls", clients,
+                            "--advertise-client-urls", clients, "--listen-peer-urls", peer,
+                            "--initial-advertise-peer-urls", peer)
+
+
+def start_on(node, ttl=TTL, loop=LOOP, retry=RETRY, program="patroni", edits=None):
     """On a node of lab.py. Its etcd is whatever has port 4001 there, such as failoverd's store."""
     text = CONFIGURATION % {"scope": SCOPE, "name": node.name, "address": node.address, "dir": node.dir, "ttl": ttl,
                             "loop": loop, "retry": retry, "bin": node.lab.bin, "hosts": '"%s:4001"' % node.address}
     text = text.replace("10.79.", "10.77.").replace("directories: %s/pg" % node.dir, "directories: " + node.socket_dir)
+    for old, new in (edits or {}).items():
+        assert old in text, old
+        text = text.replace(old, new)
     Path(node.dir, "patroni.yml").write_text(text.replace(node.address + ":5432\n  connect", "'*:5432'\n  connect"))
-    return node.lab.follow_program(node.namespace, "env", "-C", "/", *AS_POSTGRES, "patroni", node.dir + "/patroni.yml")
+    return node.lab.follow_program(node.namespace, "env", "-C", "/", *AS_POSTGRES, program, node.dir + "/patroni.yml")
 
 
 class Database(Machine):
