@@ -148,6 +148,6 @@ int arguments_parse(int argc, char **argv, struct arguments *ret)
         if (ret->wants_help)
                 print_usage(stdout);
         else if (ret->wants_version)
-                printf("failoverd %s\n", failoverd_version);
+                printf("failoverd %s\n", failoverd_build);
         return ret->wants_help || ret->wants_version ? EXIT_SUCCESS : -1;
 }

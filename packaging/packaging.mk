@@ -3,13 +3,20 @@
 # The newest heading of the changes is the version of all that is built.
 VERSION := $(shell sed -n 's/^\#\# \([0-9][^ ]*\).*/\1/p' CHANGELOG.md | head -n 1)
 
-$(BUILD)/election/base/version.o: override CFLAGS += -DFAILOVERD_VERSION='"$(VERSION)"'
+# "git archive" writes the commit into packaging/commit. A package's copy of the sources inherits it.
+ifndef SOURCE_COMMIT
+SOURCE_COMMIT := $(shell grep -oE '^[0-9a-f]{12}' packaging/commit || \
+        git --git-dir=.git rev-parse --short=12 HEAD 2>/dev/null || echo unknown)
+endif
+export SOURCE_COMMIT
+
+$(BUILD)/election/base/version.o: override CFLAGS += -DFAILOVERD_VERSION='"$(VERSION)"' -DFAILOVERD_COMMIT='"$(SOURCE_COMMIT)"'
 $(BUILD)/election/base/version.o: $(BUILD)/version
 
 # Written only when it is another one.
 $(BUILD)/version: FORCE
 	@mkdir -p $(@D)
-	@echo '$(VERSION)' | cmp -s - $@ || echo '$(VERSION)' >$@
+	@echo '$(VERSION) $(SOURCE_COMMIT)' | cmp -s - $@ || echo '$(VERSION) $(SOURCE_COMMIT)' >$@
 
 # Pages and completion: templates, filled with the tables of commands and options.
 MANUAL := $(patsubst packaging/manual/%.in,$(BUILD)/manual/%,$(wildcard packaging/manual/*.in))

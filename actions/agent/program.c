@@ -50,7 +50,7 @@ int agent_main(const struct database *d, int argc, char **argv)
         int r;
 
         if (argc == 2 && strcmp(argv[1], "--version") == 0) {
-                printf("failoverd-%s %s\n", d->name, failoverd_version);
+                printf("failoverd-%s %s\n", d->name, failoverd_build);
                 return 0;
         }
         /* The working directory tells a server's processes from ours, see cluster.c. */

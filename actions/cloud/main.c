@@ -60,7 +60,7 @@ static int run(int (*job)(struct cloud *c))
 int main(int argc, char **argv)
 {
         if (argc == 2 && strcmp(argv[1], "--version") == 0) {
-                printf("failoverd-cloud %s\n", failoverd_version);
+                printf("failoverd-cloud %s\n", failoverd_build);
                 return 0;
         }
         if (argc > 2 || (argc == 2 && strcmp(argv[1], "preflight") != 0)) {

@@ -113,7 +113,7 @@ static int run(const char *action, const char *agent)
 int main(int argc, char **argv)
 {
         if (argc == 2 && strcmp(argv[1], "--version") == 0) {
-                printf("failoverd-fence %s\n", failoverd_version);
+                printf("failoverd-fence %s\n", failoverd_build);
                 return 0;
         }
         if (argc != 3 || (strcmp(argv[1], "off") != 0 && strcmp(argv[1], "status") != 0)) {

@@ -46,7 +46,7 @@ enum ctl_exit ctl_main(int argc, char **argv)
         if (ctl_parse(argc, argv, &c.options, &command) < 0)
                 return command && command->run == ctl_plugin ? ctl_plugin_misused() : CTL_USAGE;
         if (c.options.version && !c.options.help) {
-                printf("failoverctl %s\n", failoverd_version);
+                printf("failoverctl %s\n", failoverd_build);
                 return CTL_YES;
         }
         if (c.options.help && command) {

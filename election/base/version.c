@@ -2,3 +2,4 @@
 #include "election/base/version.h"
 
 const char failoverd_version[] = FAILOVERD_VERSION;
+const char failoverd_build[] = FAILOVERD_VERSION " (commit " FAILOVERD_COMMIT ")";

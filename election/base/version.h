@@ -3,3 +3,6 @@
 
 /* The newest heading of CHANGELOG.md. */
 extern const char failoverd_version[];
+
+/* The same with the commit of the sources, for --version. */
+extern const char failoverd_build[];

@@ -62,7 +62,8 @@ def compiler_flags() -> list[str]:
     done = subprocess.run(["make", "-s", "print-includes"], env=environment, stdout=subprocess.PIPE, text=True)
     if done.returncode:
         sys.exit(done.returncode)
-    return ["--", "-std=gnu17", "-D_GNU_SOURCE", '-DFAILOVERD_VERSION=""', "-I.", *done.stdout.split()]
+    return ["--", "-std=gnu17", "-D_GNU_SOURCE", '-DFAILOVERD_VERSION=""', '-DFAILOVERD_COMMIT=""', "-I.",
+            *done.stdout.split()]
 
 
 def typed_files() -> list[str]:

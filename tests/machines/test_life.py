@@ -12,7 +12,7 @@ from machines.pair import MARKS, POSTGRESQL, SERVICE
 
 pytestmark = MARKS
 
-NEWER = "0.2"
+NEWER = "99.0"
 UNIT = "postgresql@%s-main" % POSTGRESQL
 
 
@@ -96,7 +96,7 @@ def test_upgrade_moves_nothing(newer, pair):
         before = machine.run("systemctl", "show", "-P", "MainPID", "failoverd")
         pair.moves_nothing(lambda m=machine: pair.install(m, newer))
         check(before != machine.run("systemctl", "show", "-P", "MainPID", "failoverd"), "the old program goes on")
-        equal(machine.run("failoverd", "--version"), "failoverd %s\n" % NEWER)
+        equal(machine.run("failoverd", "--version").split()[:2], ["failoverd", NEWER])
     pair.check_nothing_lost()
 
 

@@ -129,8 +129,9 @@ def test_witness_needs_no_database(package):
 def test_programs_have_the_version_of_the_package(package):
     version = package.field("Version")
     for program in PROGRAMS:
-        equal(run(os.path.join(package.root, "usr", program), "--version"),
-              "%s %s\n" % (os.path.basename(program), version))
+        said = run(os.path.join(package.root, "usr", program), "--version")
+        commit = "[0-9a-f]{12}" if os.path.exists(os.path.join(ROOT, ".git")) else r"\w+"
+        check(re.fullmatch(r"%s %s \(commit %s\)\n" % (os.path.basename(program), version, commit), said), said)
 
 
 def test_installation_has_the_same_paths_as_ever(build, tmp_path):

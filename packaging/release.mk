@@ -1,0 +1,21 @@
+# What a release publishes beside the packages: the sources, and the manual as a site.
+
+.PHONY: dist site
+dist:
+	$(Q)git diff --quiet HEAD || { echo '"make dist" needs a clone without uncommitted changes.' >&2; exit 1; }
+	$(Q)mkdir -p $(BUILD)
+	$(Q)git -c tar.umask=022 archive --prefix=failoverd-$(VERSION)/ -o $(BUILD)/failoverd-$(VERSION).tar.gz HEAD
+	$(Q)cd $(BUILD) && sha256sum failoverd-$(VERSION).tar.gz >failoverd-$(VERSION).tar.gz.sha256
+	@echo $(BUILD)/failoverd-$(VERSION).tar.gz
+
+# The headings and links of the index become the navigation.
+site:
+	$(Q)command -v mkdocs >/dev/null || tests/lib/deps.sh build mkdocs
+	$(Q)rm -rf $(BUILD)/pages
+	$(Q)packaging/copy-manual.sh $(BUILD)/pages/docs
+	$(Q)cd $(BUILD)/pages/docs && mv README.md overview.md && sed -i 's,README\.md\([)#]\),overview.md\1,g' *.md */*.md
+	$(Q)cp packaging/mkdocs.yml $(BUILD)/pages/
+	$(Q)sed -n '/^## /,$$p' $(BUILD)/pages/docs/index.md | grep -oE '^## .*|\]\([^)#]+\.md\)' | \
+		sed -E 's/^## (.*)/  - "\1":/; s/^\]\((.*)\)/    - \1/' >>$(BUILD)/pages/mkdocs.yml
+	$(Q)mkdocs build --strict -f $(BUILD)/pages/mkdocs.yml
+	@echo $(BUILD)/site/index.html
