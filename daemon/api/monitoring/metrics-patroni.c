@@ -151,7 +151,7 @@ const struct metric metrics_patroni[] = {
         { "patroni_standby_leader", OF_POSTGRES, NULL, put_standby_leader,
           "1 if this node leads a standby cluster." },
         { "patroni_failsafe_mode_is_active", OF_POSTGRES, NULL, put_zero,
-          "Always 0: failoverd has no such mode." },
+          "Always 0, even while a master serves without etcd." },
         { 0 },
 };
 /* clang-format on */
