@@ -148,7 +148,8 @@ def test_an_edit_does_not_overwrite_one_that_came_in_between(lab):
 
 def test_a_dry_run_only_checks(lab):
     before = lab.db1.ctl_json("settings", SERVICE)["current"]
-    assert "passed the check" in settings(lab.db1, "set", "work_mem=17MB", "--dry-run")
+    many = ["app.option%d=on" % n for n in range(20)]
+    assert "passed the check" in settings(lab.db1, "set", "work_mem=17MB", *many, "--dry-run")
     assert lab.db1.ctl_json("settings", SERVICE)["current"] == before
 
 
