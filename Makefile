@@ -249,10 +249,12 @@ help:
 	@echo "make test           chosen tests; ONLY='tests/e2e/failover -k switchover'"
 	@echo
 	@echo 'make docs        write the generated parts of docs/reference/'
+	@echo 'make site        the manual as a site with search, in build/site/'
+	@echo 'make dist        an archive of the sources'
 	@echo 'make lint        layers, formatting and static checkers'
 	@echo 'make sim         the simulator; SEEDS=1-2000, or SEED=7 for one story'
 	@echo 'make fuzz        the fuzzers; FUZZ=wal FUZZ_SECONDS=60'
-	@echo 'make bench       outages as a client sees them (root)'
+	@echo 'make bench       outages as a client sees them, beside Patroni (root)'
 	@echo
 	@echo 'Variables: V=1 prints commands; SAN=1, CC=clang, WERROR=1, BUILD=FOLDER'
 	@echo 'More: CONTRIBUTING.md (tests), docs/design/measurements.md (benchmarks)'
