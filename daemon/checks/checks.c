@@ -91,10 +91,9 @@ static struct failover_checks sum_in(const struct checks *all, enum failover_sta
                 if (applies(all->list[i], state))
                         list[n++] = &all->list[i]->tally;
         sum = tally_sum(list, n);
-        if (sum.color == FAILOVER_RED)
-                charset_make_plain(sum.problem); /* reports and reasons cut it at any byte */
-        return sum;
-        if (all->hook_programs.status != RESULT_OK) {
+        if (sum.color == FAILOVER_RED) {
+                /* A failed check says more than a failed hook. */
+        } else if (all->hook_programs.status != RESULT_OK) {
                 (void)snprintf(sum.problem, sizeof(sum.problem), "%s", all->hook_programs.text);
                 /* Members of earlier versions know only the first. */
                 sum.conditions = CONDITION_HOOK_FAILED | CONDITION_HOOK_UNUSABLE;
