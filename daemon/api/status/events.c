@@ -41,7 +41,8 @@ static void visit_service(struct api *a, struct events_choice choice, event_visi
         for (const struct store_node *k = store_node_first(kinds); k; k = store_node_next(k)) {
                 const char *kind = strrchr(store_node_view(k).path, '/') + 1;
 
-                if ((strcmp(kind, STEPS_KIND) == 0) != choice.only_steps)
+                if ((strcmp(kind, STEPS_KIND) == 0) != choice.only_steps ||
+                    (choice.kind && strcmp(kind, choice.kind) != 0))
                         continue;
                 for (const struct store_node *c = store_node_first(k); c; c = store_node_next(c)) {
                         const struct store_view key = store_node_view(c);

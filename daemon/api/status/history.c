@@ -11,6 +11,7 @@
 #include "system/clock.h"
 
 enum { RECENT_MAX = 20 }; /* entries */
+enum { SUMMARY_CHANGES_MAX = 8 };
 
 /* NULL if the value is something else. */
 static json_t *change_json(const char *value)
@@ -125,12 +126,37 @@ static json_t *history_since(struct api *a, const char *service, uint64_t since)
                          since > 0);
 }
 
+/* The oldest of the @max newest among @indexes, which are sorted for that; 0 if there are no more. */
+static uint64_t first_of_newest(size_t max, uint64_t *indexes, size_t n)
+{
+        if (n <= max)
+                return 0;
+        qsort(indexes, n, sizeof(*indexes), compare_indexes);
+        return indexes[n - max];
+}
+
+/* Parsing whole histories would hold up the loop. Losses count however much has happened since. */
+static json_t *summarize(struct api *a, const char *service, uint64_t since)
+{
+        static const char *const kinds[] = { "lost", PROBLEMS_ACKNOWLEDGED_KIND };
+        json_auto_t *part = json_pack("{s:o, s:[]}", "history", changes_json(a, service, since),
+                                      "events");
+
+        for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+                json_auto_t *events = api_events(
+                        a, (struct events_choice){ service, .kind = kinds[i] });
+
+                (void)json_array_extend(json_object_get(part, "events"), events); /* may be none */
+        }
+        return problems_recent(part);
+}
+
 void api_update_recent_history(struct api *a, const char *service, struct recent_history *recent)
 {
         _cleanup_(buffer_done) struct buffer found = { 0 };
         struct recent_history next = { .store_index = store_index(api_store(a)) };
-        uint64_t *indexes, since = 0;
-        size_t n_entries;
+        uint64_t *indexes;
+        size_t n_changes, n_entries;
 
         if (recent->json && recent->store_index == next.store_index)
                 return;
@@ -140,6 +166,7 @@ void api_update_recent_history(struct api *a, const char *service, struct recent
 
                 buffer_put(&found, &key.created, sizeof(key.created));
         }
+        n_changes = found.n / sizeof(*indexes);
         api_events_indexes(a, (struct events_choice){ .service = service }, &found);
         n_entries = found.n / sizeof(*indexes);
         api_events_indexes(a, (struct events_choice){ service, .only_steps = true }, &found);
@@ -150,17 +177,10 @@ void api_update_recent_history(struct api *a, const char *service, struct recent
         if (recent->json && next.n_keys == recent->n_keys && next.newest == recent->newest)
                 return;
 
-        if (n_entries > RECENT_MAX) {
-                qsort(indexes, n_entries, sizeof(*indexes), compare_indexes);
-                since = indexes[n_entries - RECENT_MAX];
-        }
-        next.json = history_since(a, service, since);
-        if (service) {
-                json_auto_t *whole = since > 0 ? history_since(a, service, 0)
-                                               : json_incref(next.json);
-
-                next.summary = problems_recent(whole);
-        }
+        if (service)
+                next.summary = summarize(a, service,
+                                         first_of_newest(SUMMARY_CHANGES_MAX, indexes, n_changes));
+        next.json = history_since(a, service, first_of_newest(RECENT_MAX, indexes, n_entries));
         json_decref(recent->json);
         json_decref(recent->summary);
         *recent = next;

@@ -8,6 +8,7 @@ struct events_choice {
         const char *service;
         bool with_cluster; /* those of the cluster, too */
         bool only_steps; /* otherwise all kinds except STEPS_KIND */
+        const char *kind; /* NULL: any */
         uint64_t since; /* the index in the store from which on they were recorded */
 };
 

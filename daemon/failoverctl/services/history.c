@@ -39,6 +39,7 @@ static void ask_service(struct ctl *c, const char *service, const char *verb,
 
 void ctl_fetch_recent(struct ctl *c, const struct ctl_answer *status)
 {
+        const struct instant deadline = instant_after(clock_now(), 2 * USEC_PER_SEC);
         json_t *service;
         size_t i;
 
@@ -46,7 +47,7 @@ void ctl_fetch_recent(struct ctl *c, const struct ctl_answer *status)
                 _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
                 char url[CTL_URL_SIZE] = "/v1/services/";
 
-                if (has_value(service, "recent"))
+                if (has_value(service, "recent") || instant_reached(deadline, clock_now()))
                         continue;
                 ctl_url_append(url, text_at(service, "name"), false);
                 ctl_url_append(url, "/history", true);
