@@ -22,6 +22,7 @@ struct headline {
         const json_t *service; /* NULL: all of them */
         enum serving serving;
         bool lacks_history;
+        bool is_uncounted; /* a failover may have lost something that nobody has reported */
         char title[PART_SIZE], text[PART_SIZE], loss[PART_SIZE];
 };
 
@@ -107,7 +108,7 @@ static void deny(struct headline *h, enum serving serving, const char *before, c
 {
         h->serving = serving;
         say(h->title, "%s %s: %s%s%s.", text_at(h->service, "name"),
-            serving == NOT_SERVED ? "is NOT served" : "may not be served", before,
+            serving == NOT_SERVED ? "is NOT served" : "may be down", before,
             text_at(h->service, "holder"), after);
 }
 
@@ -188,19 +189,42 @@ static bool has_rejoined(const json_t *service, const json_t *node)
                 integer_at(node, "timeline") >= integer_at(master, "timeline"));
 }
 
-static void tell_count(struct headline *h, const json_t *change)
+/* Whether a failover of the last day has deposed @node, and no loss has been recorded since. */
+static bool has_no_record(const struct headline *h, const json_t *node)
 {
-        const json_t *losses = value_at(h->service, "recent.losses"), *loss;
-        const json_t *old = problems_node_named(h->service, text_at(change, "from"));
+        const json_t *deposed = json_object_get(value_at(h->service, "recent.deposed"),
+                                                text_at(node, "node")),
+                     *loss;
         size_t i;
 
-        json_array_foreach(losses, i, loss)
-                if (integer_at(loss, "time_ms") >= integer_at(change, "time_ms"))
-                        return;
-        if (old && !has_rejoined(h->service, old))
-                say(h->text, " Whether it lost transactions is not known until %s rejoins.",
-                    text_at(old, "node"));
-        else if (old && !h->loss[0])
+        json_array_foreach(value_at(h->service, "recent.losses"), i, loss)
+                if (integer_at(loss, "time_ms") >= json_integer_value(deposed))
+                        return false;
+        return deposed && !is_at(node, "node", text_at(h->service, "holder")) &&
+               integer_at(h->status, "time_ms") - json_integer_value(deposed) < DAY_MSEC;
+}
+
+static void tell_count(struct headline *h)
+{
+        const json_t *node;
+        bool has_failed_over = false;
+        size_t i;
+
+        json_array_foreach(json_object_get(h->service, "nodes"), i, node) {
+                if (!has_no_record(h, node))
+                        continue;
+                has_failed_over = true;
+                if (bool_at(h->service, "custom_agent"))
+                        say(h->text, " Its agent may not count lost writes.");
+                else if (!has_rejoined(h->service, node))
+                        say(h->text, " Whether it lost transactions is not known until %s rejoins.",
+                            text_at(node, "node"));
+                else
+                        continue;
+                h->is_uncounted = true;
+                return;
+        }
+        if (has_failed_over && !h->loss[0])
                 say(h->text, " No loss is on record.");
 }
 
@@ -227,8 +251,6 @@ static void tell_change(struct headline *h)
                 say(h->text, " without a master");
         }
         say(h->text, ".");
-        if (has_failed && has_moved && bool_at(h->service, "database"))
-                tell_count(h, change);
 }
 
 static bool misses_standby(const json_t *service)
@@ -285,6 +307,8 @@ static void judge_service(struct headline *h)
         if (h->serving != SERVED)
                 return;
         tell_change(h);
+        if (bool_at(h->service, "database"))
+                tell_count(h);
         if (misses_standby(h->service))
                 say(h->text, " There is no standby now.");
 }
@@ -332,9 +356,11 @@ static void sum_up(struct headline *h, const json_t *services)
                     json_object_size(named) == 1 ? "is" : "are");
         say_names(h->title, named);
         if (json_object_size(losers) > 0) {
-                say(h->loss, "Transactions were LOST in");
+                say(h->loss, "Check for LOST transactions in");
                 say_names(h->loss, losers);
         }
+        if (h->is_uncounted)
+                say(h->text, "It is not known whether a recent failover lost transactions.");
 }
 
 static void say_verdict(const struct headline *h, char *part)
@@ -403,6 +429,7 @@ void problems_add_headlines(json_t *status, const json_t *problems)
                 mark_unreachable(status, service);
                 judge_service(&h);
                 all.serving = MAX(all.serving, h.serving);
+                all.is_uncounted |= h.is_uncounted;
                 all.lacks_history |= h.lacks_history;
                 if (json_array_size(services) == 1)
                         all = h;

@@ -84,6 +84,22 @@ static json_t *last_move(const json_t *changes)
         return NULL;
 }
 
+/* The nodes that a failover has deposed and that have not been master since, each with that time. */
+static json_t *deposed_nodes(const json_t *changes)
+{
+        json_t *nodes = json_object(), *change;
+        size_t i;
+
+        json_array_foreach(changes, i, change) {
+                if (i > 0 && strcmp(problems_change_kind(change), "failover") == 0)
+                        (void)json_object_set_new(nodes,
+                                                  text_at(json_array_get(changes, i - 1), "node"),
+                                                  json_integer(time_of(change)));
+                (void)json_object_del(nodes, text_at(change, "node"));
+        }
+        return nodes;
+}
+
 static bool is_acknowledged(const json_t *events, json_int_t time)
 {
         const json_t *event, *named;
@@ -100,6 +116,7 @@ static bool is_acknowledged(const json_t *events, json_int_t time)
 json_t *problems_recent(const json_t *history)
 {
         const json_t *events = json_object_get(history, "events"), *event;
+        const json_t *changes = json_object_get(history, "history");
         json_t *losses = json_array();
         size_t i;
 
@@ -115,6 +132,6 @@ json_t *problems_recent(const json_t *history)
                                           "transactions", n, "exact", is_exact, "acknowledged",
                                           is_acknowledged(events, time_of(event))));
         }
-        return json_pack("{s:o*, s:o}", "change", last_move(json_object_get(history, "history")),
-                         "losses", losses);
+        return json_pack("{s:o*, s:o, s:o}", "change", last_move(changes), "deposed",
+                         deposed_nodes(changes), "losses", losses);
 }

@@ -137,7 +137,7 @@ void top_draw_quorum(const struct top *t, struct sheet *s)
         if (has_value(raft, "leader") && has_value(t->feed.status, "etcd"))
                 sheet_put(s, CTL_PLAIN, "etcd answers");
         else if (has_value(raft, "leader"))
-                sheet_put(s, CTL_PLAIN, "%s leads; %" PRId64 " more may fail",
+                sheet_put(s, CTL_PLAIN, "Raft leader %s; can lose %" PRId64 " more",
                           text_at(raft, "leader"), integer_at(raft, "quorum_margin"));
         else
                 sheet_put(s, CTL_RED, "no quorum");

@@ -343,8 +343,12 @@ def test_no_switchover_to_a_node_that_must_still_wait(lab):
 def test_drill_cuts_the_master_off_from_etcd_too(lab):
     primary, standby = fit_pair(lab)
     lab.write_by_address(unused_numbers())
-    primary.ctl("lost", SERVICE, "--acknowledge")  # of earlier tests in this lab
-    wait_until_told(primary, "All is well", "status")
+
+    def is_well():
+        primary.ctl("lost", SERVICE, "--acknowledge", check=False)  # of earlier tests in this lab
+        return "All is well" in primary.ctl("status", check=False)
+
+    wait_for("all to be well", is_well, poll=0.3)
     primary.ctl("drill", SERVICE, "isolate", "--yes", "--accept-loss", "1min")
     assert lab.wait_whole()[0] is standby
 

@@ -72,7 +72,7 @@ def failovers(build):
         with top(os.path.join(lab.build, "failoverctl"), "--endpoint", lab.witness.address) as terminal:
             moment("lossless-before", "All is well")
             master.die()
-            moment("lossless-during", "may not be served")
+            moment("lossless-during", "may be down")
             moment("lossless-after", "served by " + standby.name, "without a master")
             master.boot()
             master, standby = lab.wait_well()

@@ -669,7 +669,7 @@ static void texts_name_their_service_once_if_there_are_several(void **state)
 
 /* clang-format off */
 #define QUIET "'recent': {}"
-#define FAILED_OVER "'recent': {'change': {'kind': 'failover', 'node': 'a', 'from': 'b', 'time_ms': -10000, 'outage_ms': 3400}}"
+#define FAILED_OVER "'recent': {'change': {'kind': 'failover', 'node': 'a', 'from': 'b', 'time_ms': -10000, 'outage_ms': 3400}, 'deposed': {'b': -10000}}"
 #define LOST(keys) "'recent': {'losses': [{'time_ms': 0, " keys "}]}, 'replication': {'wanted': 0}"
 #define THREE "'transactions': 3, 'exact': true"
 #define NO_QUORUM "'raft': {'leader': null}"
@@ -681,6 +681,8 @@ static const struct example headlines[] = {
         { "served|s is served by a.||It failed over 15 s ago, after 3.4 s without a master. No loss is on record.|All is well.", .service = FAILED_OVER },
         { "served|s is served by a.||It failed over 15 s ago, after 3.4 s without a master. Whether it lost transactions is not known until b rejoins. "
           "There is no standby now.|1 critical problem, 1 warning.", .service = FAILED_OVER ", " NO_STANDBY, .standby = "'age_ms': 9000, 'streaming': false" },
+        { "served|s is served by a.||Whether it lost transactions is not known until b rejoins.", .service = "'recent': {'deposed': {'b': 0}}", .standby = "'streaming': false" },
+        { "served|s is served by a.||Its agent may not count lost writes.|", .service = "'recent': {'deposed': {'b': 0}}, 'custom_agent': true" },
         { "served|s is served by a.|||All is well.", .service = FAILED_OVER, .status = "'time_ms': 86400000" },
         { "served|s is served by a.|3 transactions were LOST: see \"failoverctl lost s\".||No other fault is known.", .service = LOST(THREE), .status = "'time_ms': 86399999" },
         { "served|s is served by a.|||All is well.", .service = LOST(THREE), .status = "'time_ms': 86400000" },
@@ -697,12 +699,12 @@ static const struct example headlines[] = {
         { "not_served|s is NOT served: the database on a does not answer.", .master = "'database': 'hung'" },
         { "not_served|s is NOT served: the database on a is not writable.", .master = "'writable': false" },
         { "not_served|s is NOT served: commits on a are blocked.", .service = "'replication': {'waits': true}" },
-        { "unknown|s may not be served: a virtual IP does not work on a.", .service = "'addresses_here': false" },
-        { "unknown|s may not be served: its master a does not answer.", .master = "'age_ms': 3001" },
-        { "unknown|s may not be served: its master a does not answer.", .status = "'node': 'b', " MEMBER("a", "'up': false") },
+        { "unknown|s may be down: a virtual IP does not work on a.", .service = "'addresses_here': false" },
+        { "unknown|s may be down: its master a does not answer.", .master = "'age_ms': 3001" },
+        { "unknown|s may be down: its master a does not answer.", .status = "'node': 'b', " MEMBER("a", "'up': false") },
         { "unknown|a cannot tell whether s is served.||It has no quorum", .status = NO_QUORUM, .master = "'state': 'suspended'" },
         { "unknown|a cannot tell whether s is served.|3 transactions", .status = "'raft': {'current': false}", .service = LOST(THREE) },
-        { "not_served|2 of 2 services are NOT served: x and y.|Transactions were LOST in y.", .status = "'services': [{'name': 'x'}, {'name': 'y', " LOST(THREE) "}]" },
+        { "not_served|2 of 2 services are NOT served: x and y.|Check for LOST transactions in y.", .status = "'services': [{'name': 'x'}, {'name': 'y', " LOST(THREE) "}]" },
 };
 
 #define STEP(name, node, at, took) "{'name': '" name "', 'node': '" node "', 'at_ms': " #at ", 'took_ms': " #took "}"
