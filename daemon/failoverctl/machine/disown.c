@@ -2,6 +2,7 @@
 #include "daemon/failoverctl/machine/disown.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <glob.h>
 #include <limits.h>
 #include <signal.h>
@@ -195,6 +196,15 @@ static enum ctl_exit disown_mysql(struct ctl *c, const struct conf_mysql *m, boo
         return CTL_YES;
 }
 
+/* The database's user can tamper with the agent, and must not choose what root enables or starts. */
+static bool names_postgres_units(const json_t *line)
+{
+        static const char pattern[] = "postgresql?(-+([0-9])|@*).service";
+
+        return fnmatch(pattern, text_at(line, "unit"), FNM_EXTMATCH | FNM_PATHNAME) == 0 &&
+               fnmatch(pattern, text_at(line, "starter"), FNM_EXTMATCH | FNM_PATHNAME) == 0;
+}
+
 static enum ctl_exit disown_postgres(struct ctl *c, bool is_primary, char *ret_unit)
 {
         json_auto_t *lines = json_array();
@@ -203,7 +213,7 @@ static enum ctl_exit disown_postgres(struct ctl *c, bool is_primary, char *ret_u
         size_t i;
 
         json_array_foreach(lines, i, line)
-                if (has_text(line, "unit") && sd_booted() > 0 &&
+                if (names_postgres_units(line) && sd_booted() > 0 &&
                     systemctl("enable", text_at(line, "starter")))
                         words_print(ret_unit, CTL_URL_SIZE, "%s", text_at(line, "unit"));
         return exit_status;
@@ -225,7 +235,7 @@ void disown_relieve_unit(struct ctl *c, bool disables)
                 const char *unit = text_at(line, "unit");
                 const char *const is_enabled[] = { "systemctl", "is-enabled", unit, NULL };
 
-                if (!unit[0])
+                if (!names_postgres_units(line))
                         continue;
                 manager_forget_failure(unit);
                 /* Debian's is only "enabled-runtime", by its start.conf. */
