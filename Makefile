@@ -136,7 +136,7 @@ $(foreach room,$(ROOMS),$(eval $(call room_rules,$(room))))
 # Tests may start a program at the moment at which another one builds a package.
 # Engine and agents run as other users, so the mode must not depend on the umask.
 define program_rules
-$(BUILD)/$(1): $(BUILD)/$(ROOM_$(MAIN_$(1)))/main.o $(call archives,$(NEEDS_$(MAIN_$(1))))
+$(BUILD)/$(1): $(BUILD)/$(ROOM_$(MAIN_$(1)))/main.o $(BUILD)/commit.o $(call archives,$(NEEDS_$(MAIN_$(1))))
 	@echo "  LD   $$@"
 	$$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $$@.new $$^ $$(call pkg_libs,$(LINK_$(1))) -lm
 	$$(Q)chmod 755 $$@.new && mv $$@.new $$@

@@ -10,13 +10,19 @@ SOURCE_COMMIT := $(shell grep -oE '^[0-9a-f]{12}' packaging/commit || \
 endif
 export SOURCE_COMMIT
 
-$(BUILD)/election/base/version.o: override CFLAGS += -DFAILOVERD_VERSION='"$(VERSION)"' -DFAILOVERD_COMMIT='"$(SOURCE_COMMIT)"'
+# Only the programs name the commit, or each commit would have all tests linked again. Their object hides the archive's.
+version_flags = -DFAILOVERD_VERSION='"$(VERSION)"' -DFAILOVERD_COMMIT='"$(1)"'
+$(BUILD)/election/base/version.o: override CFLAGS += $(call version_flags,unknown)
 $(BUILD)/election/base/version.o: $(BUILD)/version
+$(BUILD)/commit.o: election/base/version.c $(BUILD)/version $(BUILD)/commit
+	$(Q)$(CC) $(CPPFLAGS) $(CFLAGS) $(call version_flags,$(SOURCE_COMMIT)) -c -o $@ $<
 
 # Written only when it is another one.
-$(BUILD)/version: FORCE
+$(BUILD)/version: STAMP = $(VERSION)
+$(BUILD)/commit: STAMP = $(SOURCE_COMMIT)
+$(BUILD)/version $(BUILD)/commit: FORCE
 	@mkdir -p $(@D)
-	@echo '$(VERSION) $(SOURCE_COMMIT)' | cmp -s - $@ || echo '$(VERSION) $(SOURCE_COMMIT)' >$@
+	@echo '$(STAMP)' | cmp -s - $@ || echo '$(STAMP)' >$@
 
 # Pages and completion: templates, filled with the tables of commands and options.
 MANUAL := $(patsubst packaging/manual/%.in,$(BUILD)/manual/%,$(wildcard packaging/manual/*.in))

@@ -32,9 +32,9 @@ def test_released_sources_name_their_commit(tmp_path):
     run("sha256sum", "-c", archive.name + ".sha256", cwd=archive.parent, timeout=None)
     run("tar", "-xf", str(archive), "-C", str(tmp_path), timeout=None)
     released = tmp_path / archive.name.removesuffix(".tar.gz")
-    make(released, "build/election/base/version.o")
+    make(released, "build/commit.o")
     named = "(commit %.12s)" % run("git", "-C", str(clone), "rev-parse", "HEAD", timeout=None)
-    assert named.encode() in (released / "build/election/base/version.o").read_bytes()
+    assert named.encode() in (released / "build/commit.o").read_bytes()
 
     (clone / "README.md").write_text("changed")
     assert "uncommitted changes" in make(clone, "dist", check=False)
@@ -54,7 +54,8 @@ def test_site_lists_and_finds_every_page(tmp_path):
 def test_workflow_passes_actionlint():
     program = shutil.which("actionlint") or ACTIONLINT / "bin/actionlint"
     if not shutil.which(program) and shutil.which("micromamba"):
-        subprocess.run(["micromamba", "create", "-qy", "-p", ACTIONLINT, "-c", "conda-forge", "actionlint"], check=False)
+        subprocess.run(["micromamba", "create", "-qy", "-p", ACTIONLINT, "-c", "conda-forge", "actionlint"],
+                       check=False)
     if not shutil.which(program):
         pytest.skip("actionlint is not installed, and micromamba cannot get it")
     run(str(program), str(ROOT / ".github/workflows/ci.yml"), timeout=None)
