@@ -84,10 +84,11 @@ void problems_of_members_store(const struct subject *s, const char *here, const 
         if (bool_at(member, "other_store")) {
                 problem = problem_add(s, PROBLEM_ETCD, "%s and %s do not use the same store", here,
                                       s->node);
-                problem_advise(problem,
-                               "give all members the same etcd block, or none, in the order of "
-                               "docs/integrate/etcd.md; if %s is gone for good, restart failoverd on %s",
-                               s->node, here);
+                problem_advise(
+                        problem,
+                        "give all members the same etcd block, or none, in the order of "
+                        "docs/integrate/etcd.md; if %s is gone for good, restart failoverd on %s",
+                        s->node, here);
         } else if (is_false_at(member, "etcd_writable") && strcmp(s->node, here) != 0) {
                 problem = problem_add(s, PROBLEM_ETCD,
                                       "%s cannot write to etcd, or only too slowly", s->node);

@@ -1,4 +1,5 @@
-"""What an agent of failoverd does for any server: it speaks docs/design/agent-protocol.md, and keeps the deadline of a hold.
+"""What an agent of failoverd does for any server: it speaks docs/design/agent-protocol.md, and keeps the
+deadline of a hold.
 
 A server's own agent is a class with look(), do() and close(); redis-guard.py is one."""
 

@@ -2,7 +2,7 @@
 """The outage that a client sees under failoverd and under the newest Patroni, idle and under pgbench.
 
 Both manage the same two PostgreSQL nodes, in the same replication mode, with all data on disk, one after the other.
-The client writes to both nodes' own addresses, so neither manager waits for a load balancer. Nothing passes or fails."""
+The client writes to both nodes' own addresses, so neither manager waits for a load balancer."""
 
 import contextlib
 import json

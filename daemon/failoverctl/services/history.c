@@ -5,6 +5,7 @@
 #include "daemon/failoverctl/ctl.h"
 #include "daemon/failoverctl/services/services.h"
 #include "daemon/problems/problems.h"
+#include "system/clock.h"
 
 /* The only service of the cluster, when none is named; "" if it has none. Anything but CTL_YES comes after a complaint. */
 static enum ctl_exit only_service(struct ctl *c, char ret[static NAME_SIZE])

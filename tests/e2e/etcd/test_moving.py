@@ -1,4 +1,5 @@
-"""From the built-in store to etcd, to another etcd and back, by the steps in docs/integrate/etcd.md, while a client writes."""
+"""From the built-in store to etcd, to another etcd and back, by the steps in docs/integrate/etcd.md, while a
+client writes."""
 
 import shutil
 
