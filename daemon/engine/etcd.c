@@ -21,7 +21,11 @@ struct engine_etcd {
         struct etcd_client *client; /* the worker's, while it has a job */
         struct worker *worker;
         const char *endpoint; /* of the last answer */
-        struct etcd_addresses addresses;
+        bool has_names;
+        struct etcd_addresses addresses; /* in use */
+        struct etcd_addresses proven; /* of the etcd that we were last in step with */
+        bool was_ready;
+        int saving_result;
         struct etcd_trouble failure; /* of the last transaction */
         struct etcd_trouble refusal; /* of the last write that was refused */
         unsigned n_quiet_seconds;
@@ -70,6 +74,16 @@ static void on_answer(struct job *job, void *userdata)
                 x->n_quiet_seconds = REPEAT_SECONDS;
         }
         engine_feed(e, &(struct node_event){ .type = NODE_ETCD_ANSWERED, .answer = &j->answer });
+        if (!x->has_names || j->answer.place == 0 ||
+            node_etcd_view(e->node).state != NODE_ETCD_READY)
+                return;
+        x->was_ready = true;
+        if (x->proven.place == j->answer.place)
+                return;
+        x->proven = j->addresses;
+        x->proven.place = j->answer.place;
+        x->addresses = x->proven;
+        x->n_seconds_to_measure = 0;
 }
 
 void engine_etcd_ask(struct engine *e, const struct etcd_transaction *transaction)
@@ -103,7 +117,8 @@ struct measure_job {
         const struct conf_etcd *conf;
         const char *endpoint; /* NULL: none answers */
         const char *dir;
-        const struct lookup_answer *answers;
+        bool has_names;
+        struct etcd_search search;
         struct etcd_addresses addresses;
         int result; /* of saving them */
         json_t *measured;
@@ -120,7 +135,8 @@ static json_t *find_unusable(const struct measure_job *j)
                 struct etcd_trouble t = { "the name of an endpoint leads to another etcd",
                                           "check the name server" };
 
-                if (strcmp(endpoint, j->endpoint) == 0 || (!is_located && !j->answers[i].error))
+                if (strcmp(endpoint, j->endpoint) == 0 ||
+                    (!is_located && !j->search.answers[i].error))
                         continue;
                 if (!etcd_probe(j->conf, &j->addresses, i, &t) || !is_located)
                         (void)json_array_append_new(list, json_pack("{s:s, s:s, s:s}", "endpoint",
@@ -135,13 +151,17 @@ static void run_measure(struct job *job)
         struct measure_job *j = (struct measure_job *)job;
         const struct address *address = NULL;
         char text[TLS_PROBLEM_SIZE];
+        bool has_any = false;
 
+        if (j->has_names)
+                j->addresses = etcd_locate(&j->search);
         for (size_t i = 0; i < conf_etcd_count_endpoints(j->conf); i++) {
-                etcd_locate(j->conf, i, &j->answers[i], &j->addresses);
+                has_any |= j->addresses.list[i].family != AF_UNSPEC;
                 if (j->conf->endpoints[i] == j->endpoint)
                         address = &j->addresses.list[i];
         }
-        j->result = etcd_addresses_save(j->conf, j->dir, &j->addresses);
+        if (has_any && j->addresses.place == j->search.proven.place)
+                j->result = etcd_addresses_save(j->conf, j->dir, &j->addresses);
         j->measured = json_object();
         if (j->conf->cert_file[0] &&
             tls_file_expiry_is_near("etcd's client", j->conf->cert_file, text))
@@ -157,13 +177,18 @@ static void on_measured(struct job *job, void *userdata)
         const struct measure_job *j = (struct measure_job *)job;
         struct engine_etcd *x = ((struct engine *)userdata)->etcd;
 
-        if (j->result < 0 && !x->addresses.has_changed)
+        if (j->result < 0 && j->result != x->saving_result)
                 (void)log_warning(j->result, "cannot save the addresses of etcd in %s", j->dir);
-        x->addresses = j->addresses;
+        x->saving_result = j->result;
+        if (j->search.proven.place == x->proven.place) /* or the search is outdated */
+                x->addresses = j->addresses;
+        if (x->addresses.place == x->proven.place)
+                x->proven = x->addresses;
         json_decref(x->measured);
         x->measured = j->measured;
         x->is_measuring = false;
-        if (json_array_size(json_object_get(x->measured, "unusable")) > 0)
+        if (json_array_size(json_object_get(x->measured, "unusable")) > 0 &&
+            x->n_seconds_to_measure > RECHECK_SECONDS)
                 x->n_seconds_to_measure = RECHECK_SECONDS;
 }
 
@@ -192,23 +217,34 @@ void engine_etcd_second(struct engine *e)
 {
         struct engine_etcd *x = e->etcd;
         struct measure_job *j;
-        bool answers;
+        bool answers, is_ready;
+        unsigned pause = MEASURE_SECONDS;
 
         if (!x)
                 return;
         x->n_quiet_seconds -= x->n_quiet_seconds > 0;
         x->n_seconds_to_measure -= x->n_seconds_to_measure > 0;
         answers = node_etcd_view(e->node).state != NODE_ETCD_UNREACHABLE;
-        if (x->is_measuring || (!take_answers(e) && answers && x->n_seconds_to_measure > 0))
+        is_ready = node_etcd_view(e->node).state == NODE_ETCD_READY;
+        if (x->has_names ? !is_ready : !answers) /* a search logs in, which is costly for etcd */
+                pause = x->has_names && e->conf->etcd.user[0] ? RECHECK_SECONDS : 1;
+        if (x->is_measuring ||
+            (!take_answers(e) && x->n_seconds_to_measure > 0 && x->n_seconds_to_measure < pause))
                 return;
-        x->n_seconds_to_measure = answers ? MEASURE_SECONDS : 1;
+        x->n_seconds_to_measure = pause;
         j = must_alloc(1, sizeof(*j));
         *j = (struct measure_job){ .job = { run_measure, on_measured },
                                    .conf = &e->conf->etcd,
                                    .dir = e->dir,
-                                   .answers = x->answers,
-                                   .addresses = x->addresses,
+                                   .has_names = x->has_names,
                                    .endpoint = answers ? x->endpoint : NULL };
+        j->search = (struct etcd_search){ .conf = j->conf,
+                                          .answers = x->answers,
+                                          .proven = x->proven,
+                                          .is_ready = is_ready,
+                                          .is_starting = !x->was_ready,
+                                          .disk = e->disk_incarnation,
+                                          .look = etcd_look };
         x->is_measuring = worker_add(x->measurer, &j->job);
 }
 
@@ -263,7 +299,10 @@ void engine_etcd_start(struct engine *e)
         if (!conf_uses_etcd(e->conf))
                 return;
         x = e->etcd = must_alloc(1, sizeof(*x));
-        etcd_addresses_read(&e->conf->etcd, e->dir, &x->addresses);
+        for (size_t i = 0; i < conf_etcd_count_endpoints(&e->conf->etcd); i++)
+                x->has_names |= !etcd_is_located(&e->conf->etcd, &x->addresses, i);
+        etcd_addresses_read(&e->conf->etcd, e->dir, &x->proven);
+        x->addresses = x->proven;
         x->client = etcd_client_new(&e->conf->etcd, (size_t)entropy_number());
         x->endpoint = etcd_client_endpoint(x->client);
         x->worker = worker_new(e->base, e);

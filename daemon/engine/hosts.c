@@ -122,8 +122,8 @@ static void ask(struct host *h, const char *name)
 void engine_hosts_second(struct engine *e)
 {
         save(e);
-        for (node_id id = 1; id <= MEMBERS_MAX; id++) {
-                const struct conf_member *m = conf_member_by_id(e->conf, id);
+        for (unsigned id = 1; id <= MEMBERS_MAX; id++) {
+                const struct conf_member *m = conf_member_by_id(e->conf, (node_id)id);
 
                 ask(&e->hosts->members[id], m ? m->host_name : "");
         }
@@ -179,7 +179,7 @@ void engine_hosts_done(struct engine *e)
 {
         if (!e->hosts)
                 return;
-        for (node_id id = 1; id <= MEMBERS_MAX; id++)
+        for (unsigned id = 1; id <= MEMBERS_MAX; id++)
                 lookup_free(e->hosts->members[id].lookup);
         for (size_t i = 0; i < CONF_ETCD_ENDPOINTS_MAX; i++)
                 lookup_free(e->hosts->endpoints[i].lookup);

@@ -1,9 +1,11 @@
 /* Where the endpoints with host names are. An address counts only once our etcd has answered there. */
+#include <errno.h>
+#include <inttypes.h>
 #include <limits.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "daemon/etcd/internal.h"
-#include "election/base/try.h"
 #include "election/base/words.h"
 #include "system/files.h"
 #include "system/json.h"
@@ -23,28 +25,29 @@ void etcd_addresses_read(const struct conf_etcd *conf, const char *dir, struct e
 
                 if (conf_etcd_host_name(conf->endpoints[i], name) &&
                     address_parse(text_at(saved, conf->endpoints[i]), &ret->list[i]) == 0)
-                        words_print(ret->cluster, sizeof(ret->cluster), "%s",
-                                    text_at(saved, "cluster"));
+                        ret->place = strtoull(text_at(saved, "place"), NULL, 10);
         }
 }
 
-int etcd_addresses_save(const struct conf_etcd *conf, const char *dir, struct etcd_addresses *a)
+int etcd_addresses_save(const struct conf_etcd *conf, const char *dir,
+                        const struct etcd_addresses *a)
 {
-        json_auto_t *o = json_pack("{s:s}", "cluster", a->cluster);
+        json_auto_t *o = json_pack("{s:o}", "place", json_sprintf("%" PRIu64, a->place));
         char path[PATH_MAX], address[ADDRESS_SIZE];
         _cleanup_(freep) char *text = NULL;
+        _cleanup_(freep) char *before = NULL;
 
-        if (!a->has_changed)
-                return 0;
         for (size_t i = 0; i < conf_etcd_count_endpoints(conf); i++) {
                 address_print(&a->list[i], address, sizeof(address));
                 (void)json_object_set_new(o, conf->endpoints[i], json_string(address));
         }
         words_print(path, sizeof(path), "%s" FILE_NAME, dir);
         text = json_dumps(o, JSON_INDENT(2));
-        TRY(file_write(path, text ? text : "", 0600));
-        a->has_changed = false;
-        return 0;
+        if (!text)
+                return -ENOMEM;
+        return file_read(path, &before) == 0 && strcmp(before, text) == 0
+                       ? 0
+                       : file_write(path, text, 0600);
 }
 
 bool etcd_is_located(const struct conf_etcd *conf, const struct etcd_addresses *a, size_t endpoint)
@@ -53,39 +56,6 @@ bool etcd_is_located(const struct conf_etcd *conf, const struct etcd_addresses *
 
         return a->list[endpoint].family != AF_UNSPEC ||
                !conf_etcd_host_name(conf->endpoints[endpoint], name);
-}
-
-/*
- * Whether an etcd answers at @address. It may be a stranger, so it gets no password. @ret_cluster is
- * empty if it tells its id only after a login.
- */
-static bool identify(const struct conf_etcd *conf, size_t endpoint, const struct address *address,
-                     char ret_cluster[static ETCD_CLUSTER_SIZE])
-{
-        const struct etcd_request r = { .endpoint = conf->endpoints[endpoint],
-                                        .path = "/v3/cluster/member/list",
-                                        .body = "{}",
-                                        .address = *address,
-                                        .timeout = conf->timeout };
-        _cleanup_(etcd_connection_done) struct etcd_connection c = { .conf = conf,
-                                                                     .may_connect = true };
-        json_auto_t *body = NULL;
-        struct etcd_trouble trouble;
-
-        if (etcd_connection_ask(&c, &r, &trouble) < 0)
-                return false;
-        body = json_loads((const char *)c.body.bytes, 0, NULL);
-        words_print(ret_cluster, ETCD_CLUSTER_SIZE, "%s",
-                    text_at(json_object_get(body, "header"), "cluster_id"));
-        return ret_cluster[0] ||
-               etcd_error_read(conf, r.endpoint, c.status, (const char *)c.body.bytes, &trouble) ==
-                       ETCD_ERROR_TOKEN;
-}
-
-static void set_cluster(struct etcd_addresses *a, const char *cluster)
-{
-        a->has_changed |= strcmp(a->cluster, cluster) != 0;
-        words_print(a->cluster, sizeof(a->cluster), "%s", cluster);
 }
 
 /* Two endpoints at one address and port fail together. */
@@ -101,28 +71,88 @@ static bool is_in_use(const struct conf_etcd *conf, const struct etcd_addresses 
         return false;
 }
 
-void etcd_locate(const struct conf_etcd *conf, size_t endpoint, const struct lookup_answer *answer,
-                 struct etcd_addresses *a)
+static bool has_tls(const struct conf_etcd *conf, size_t endpoint)
 {
-        bool has_tls = strncmp(conf->endpoints[endpoint], "https:", strlen("https:")) == 0;
-        struct address *known = &a->list[endpoint];
-        char cluster[ETCD_CLUSTER_SIZE];
-        bool works = known->family != AF_UNSPEC && identify(conf, endpoint, known, cluster);
+        return strncmp(conf->endpoints[endpoint], "https:", strlen("https:")) == 0;
+}
 
-        if (works)
-                set_cluster(a, cluster); /* a restore changes it */
-        if (works && (!cluster[0] || lookup_has(answer, known)))
-                return;
-        for (const struct address *next = answer->list; next < answer->list + answer->n; next++) {
-                if (address_equal(next, known) || (works && is_in_use(conf, a, endpoint, next)) ||
-                    !identify(conf, endpoint, next, cluster))
+/* Our etcd if @endpoint leads to it; otherwise what its name leads to, or else its old address. */
+static struct etcd_sighting search(const struct etcd_search *s, size_t endpoint)
+{
+        const struct lookup_answer *answer = &s->answers[endpoint];
+        const struct address *known = &s->proven.list[endpoint];
+        struct etcd_sighting best = { .endpoint = endpoint, .address = *known };
+        bool is_confirmed = answer->n == 0 || lookup_has(answer, known), works;
+        struct conf_etcd conf = *s->conf;
+        struct etcd_trouble trouble;
+
+        if (s->is_ready && is_confirmed &&
+            (answer->n <= 1 || etcd_probe(&conf, &s->proven, endpoint, &trouble)))
+                return best; /* spares etcd a login */
+        if (etcd_is_located(&conf, &s->proven, endpoint))
+                s->look(&conf, s->disk, &best);
+        works = best.place != 0 && best.place == s->proven.place;
+        if (works && is_confirmed)
+                return best;
+        if (works && !has_tls(&conf, endpoint))
+                conf.user = ""; /* no need to risk the password */
+        if (!works && !best.has_log && known->family != AF_UNSPEC &&
+            (!is_confirmed || !answer->error))
+                best.place = 0; /* another etcd may have got the address */
+        for (size_t i = 0; i < answer->n; i++) {
+                struct etcd_sighting next = { .endpoint = endpoint, .address = answer->list[i] };
+
+                if (address_equal(&next.address, known) ||
+                    (works && is_in_use(&conf, &s->proven, endpoint, &next.address)))
                         continue;
-                /* Another id is a stranger's, unless a certificate shows that etcd was rebuilt. */
-                if (a->cluster[0] && strcmp(cluster, a->cluster) != 0 && (works || !has_tls))
-                        continue;
-                *known = *next;
-                a->has_changed = true;
-                set_cluster(a, cluster);
-                return;
+                s->look(&conf, s->disk, &next);
+                if (next.place != 0 && next.place == s->proven.place)
+                        return next;
+                if (!works && (best.place == 0 || next.has_log > best.has_log))
+                        best = next;
         }
+        return best;
+}
+
+/*
+ * Ours comes first, then a restored one. A rebuilt etcd looks like a stranger, and a visit to a stranger
+ * ends direct renewals (rule E8). So most endpoints must lead there, on more than the name server's word.
+ */
+static uint64_t choose(const struct etcd_search *s, const struct etcd_sighting *seen, size_t n)
+{
+        size_t most = s->proven.place != 0 ? n / 2 : 0;
+        uint64_t place = s->proven.place;
+
+        for (size_t i = 0; !s->is_ready && i < n; i++) {
+                size_t votes = seen[i].has_log ? n : 0;
+
+                if (seen[i].place == 0)
+                        continue;
+                if (seen[i].place == s->proven.place)
+                        return seen[i].place;
+                for (size_t k = 0; k < n; k++)
+                        votes += seen[k].place == seen[i].place &&
+                                 (s->is_starting || has_tls(s->conf, k) ||
+                                  address_equal(&seen[k].address, &s->proven.list[k]));
+                if (votes > most) {
+                        most = votes;
+                        place = seen[i].place;
+                }
+        }
+        return place;
+}
+
+struct etcd_addresses etcd_locate(const struct etcd_search *s)
+{
+        struct etcd_sighting seen[CONF_ETCD_ENDPOINTS_MAX] = { 0 };
+        size_t n = conf_etcd_count_endpoints(s->conf);
+        struct etcd_addresses a = s->proven;
+
+        for (size_t i = 0; i < n; i++)
+                seen[i] = search(s, i);
+        a.place = choose(s, seen, n);
+        for (size_t i = 0; i < n; i++)
+                if (a.place != 0 && seen[i].place == a.place)
+                        a.list[i] = seen[i].address;
+        return a;
 }

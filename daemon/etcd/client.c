@@ -5,6 +5,7 @@
 
 #include "daemon/etcd/internal.h"
 #include "election/base/cleanup.h"
+#include "election/base/etcd-head.h"
 #include "election/base/memory.h"
 #include "system/clock.h"
 #include "system/files.h"
@@ -194,6 +195,12 @@ void etcd_client_run(struct etcd_client *c, const struct etcd_transaction *t,
                 etcd_trouble_set(ret_trouble, "check endpoints in the etcd block",
                                  "%s does not answer like etcd", etcd_client_endpoint(c));
         json_decref(reply.body);
+        if (ret->place != 0 && c->addresses.place != 0 && ret->place != c->addresses.place) {
+                *ret = (struct etcd_answer){ .outcome = ETCD_UNANSWERED };
+                etcd_trouble_set(ret_trouble,
+                                 "check the name server, and endpoints in the etcd block",
+                                 "%s leads to another etcd", etcd_client_endpoint(c));
+        }
         if (ret->outcome != ETCD_UNANSWERED) {
                 ret->has_reconnected = c->connection.has_connected;
                 c->connection.has_connected = false;
@@ -201,6 +208,27 @@ void etcd_client_run(struct etcd_client *c, const struct etcd_transaction *t,
         } else if (reply.result != -ENOTCONN) {
                 give_up_endpoint(c);
         }
+}
+
+void etcd_look(const struct conf_etcd *conf, uint64_t disk, struct etcd_sighting *s)
+{
+        static const struct etcd_transaction t = {
+                .expected = { .key = ETCD_KEY_HEAD, .revision = ETCD_REVISION_IMPOSSIBLE },
+                .failure = { .list = { { .action = ETCD_GET, .key = ETCD_KEY_HEAD } }, .n = 1 },
+        };
+        struct etcd_client *c = etcd_client_new(conf, s->endpoint);
+        struct etcd_trouble trouble;
+        struct etcd_answer answer;
+        struct etcd_head head;
+
+        c->addresses.list[s->endpoint] = s->address;
+        etcd_client_run(c, &t, &answer, &trouble);
+        s->place = answer.place;
+        if (answer.n_pairs > 0 &&
+            etcd_head_decode(answer.pairs->value, answer.pairs->n, &head) == 0)
+                for (unsigned id = 1; id <= MEMBERS_MAX; id++)
+                        s->has_log |= head.disks[id] == disk;
+        etcd_client_free(c);
 }
 
 bool etcd_probe(const struct conf_etcd *conf, const struct etcd_addresses *a, size_t endpoint,

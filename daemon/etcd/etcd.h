@@ -10,7 +10,7 @@
 #include "election/base/etcd.h"
 #include "system/lookup.h"
 
-enum { ETCD_TEXT_SIZE = 320, ETCD_CLUSTER_SIZE = 24 };
+enum { ETCD_TEXT_SIZE = 320 };
 
 struct etcd_trouble {
         char text[ETCD_TEXT_SIZE]; /* empty: there is none */
@@ -20,20 +20,39 @@ struct etcd_trouble {
 /* Of the endpoints with host names. */
 struct etcd_addresses {
         struct address list[CONF_ETCD_ENDPOINTS_MAX]; /* AF_UNSPEC: none is known */
-        char cluster[ETCD_CLUSTER_SIZE]; /* the id of the etcd that has answered there, or "" */
-        bool has_changed; /* since they were saved */
+        uint64_t place; /* as in an answer; no other etcd is listened to. 0: any is */
 };
 
 /* They are kept in a file in @dir. Saving returns 0 or a negative errno. */
 void etcd_addresses_read(const struct conf_etcd *conf, const char *dir, struct etcd_addresses *ret);
-int etcd_addresses_save(const struct conf_etcd *conf, const char *dir, struct etcd_addresses *a);
+int etcd_addresses_save(const struct conf_etcd *conf, const char *dir,
+                        const struct etcd_addresses *a);
 
 /* Whether @endpoint can be reached without the name server. */
 bool etcd_is_located(const struct conf_etcd *conf, const struct etcd_addresses *a, size_t endpoint);
 
-/* Moves @endpoint to an address in the name server's @answer, if the same etcd answers there. */
-void etcd_locate(const struct conf_etcd *conf, size_t endpoint, const struct lookup_answer *answer,
-                 struct etcd_addresses *a);
+struct etcd_sighting {
+        size_t endpoint;
+        struct address address;
+        uint64_t place; /* 0: no etcd answers */
+        bool has_log; /* ours, or a copy of it */
+};
+
+/* Fills in what is at the endpoint and address in @s. Our log is one that lists @disk. */
+void etcd_look(const struct conf_etcd *conf, uint64_t disk, struct etcd_sighting *s);
+
+struct etcd_search {
+        const struct conf_etcd *conf;
+        const struct lookup_answer *answers; /* of the name server, by endpoint */
+        struct etcd_addresses proven; /* of the etcd that this node was last in step with */
+        bool is_ready; /* it still is */
+        bool is_starting; /* this process has never been */
+        uint64_t disk;
+        void (*look)(const struct conf_etcd *conf, uint64_t disk, struct etcd_sighting *s);
+};
+
+/* Which etcd to use now, and where. */
+struct etcd_addresses etcd_locate(const struct etcd_search *s);
 
 struct etcd_client;
 

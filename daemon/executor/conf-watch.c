@@ -6,6 +6,7 @@
 
 #include "daemon/base/journal.h"
 #include "daemon/executor/internal.h"
+#include "daemon/executor/member-list.h"
 #include "system/json.h"
 
 #define SETTLE (300 * USEC_PER_MSEC) /* an editor saves a file in several steps */
@@ -107,11 +108,8 @@ static void on_settled(void *userdata)
 
 void conf_watch_members_changed(struct executor *x)
 {
-        bool has_names = false; /* their addresses follow the list */
-
-        for (size_t i = 0; i < x->conf->cluster.n_members; i++)
-                has_names |= x->conf->cluster.members[i]->host_name[0] != '\0';
-        if (has_names || x->conf_watch.report || x->conf_watch.reading)
+        /* The addresses of members with names follow the list. */
+        if (member_names_are_used(x->conf) || x->conf_watch.report || x->conf_watch.reading)
                 on_settled(x);
         else
                 conf_watch_tell(x);

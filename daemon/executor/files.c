@@ -15,6 +15,7 @@
 
 #include "daemon/base/journal.h"
 #include "daemon/executor/internal.h"
+#include "daemon/executor/member-list.h"
 #include "daemon/executor/ownership.h"
 #include "daemon/executor/privileges.h"
 #include "system/io.h"
@@ -253,7 +254,8 @@ int files_write_note(const struct executor *x, const char *name, json_t *content
 void files_write_members(struct executor *x)
 {
         int r = files_write_note(x, "members",
-                                 json_pack("{s:s, s:O}", "cluster", x->conf->cluster.name, "members", x->members),
+                                 json_pack("{s:s, s:O, s:b}", "cluster", x->conf->cluster.name, "members", x->members,
+                                           "has_names", member_names_are_used(x->conf)),
                                  JSON_INDENT(2), 0644);
 
         if (r < 0)

@@ -16,6 +16,8 @@ size_t member_list_read(const struct conf *conf, struct conf_place ret[static ME
 
 /* member-names.c */
 
+bool member_names_are_used(const struct conf *conf);
+
 enum member_names_use {
         NAMES_FOR_DAEMON, /* a new cluster needs all members */
         NAMES_FOR_SELF, /* only this node is needed */

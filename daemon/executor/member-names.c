@@ -3,9 +3,11 @@
  * The name server is believed only before there is a list, and about addresses of this machine.
  */
 #include <errno.h>
+#include <fcntl.h>
 #include <ifaddrs.h>
 #include <limits.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "daemon/base/sockaddr.h"
 #include "daemon/executor/member-list.h"
@@ -13,10 +15,19 @@
 #include "election/base/words.h"
 #include "system/files.h"
 #include "system/io.h"
+#include "system/json.h"
 #include "system/lookup.h"
 
 /* Where the listed address is there to fall back on. */
 #define MOVE_PATIENCE (2 * USEC_PER_SEC)
+
+bool member_names_are_used(const struct conf *conf)
+{
+        for (size_t i = 0; i < conf->cluster.n_members; i++)
+                if (conf->cluster.members[i]->host_name[0])
+                        return true;
+        return false;
+}
 
 static bool is_open(const struct conf_member *m)
 {
@@ -57,9 +68,16 @@ static bool take_saved(struct conf *conf)
 {
         _cleanup_(freep) char *text = NULL;
         char path[PATH_MAX];
+        _cleanup_(closep) int fd = -1;
         bool has_any = false;
+        struct stat st;
 
         words_print(path, sizeof(path), "%s/raft/" CONF_ADDRESSES_FILE, conf->node.data_dir);
+        /* We may be root, and the engine's user can put anything there. */
+        fd = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+        if (fd < 0 || fstat(fd, &st) < 0 || !S_ISREG(st.st_mode))
+                return false;
+        words_print(path, sizeof(path), "/proc/self/fd/%d", fd);
         (void)file_read(path, &text); /* or there is none */
         for (char *rest = text; rest;) {
                 char *line = strsep(&rest, "\n");
@@ -72,6 +90,18 @@ static bool take_saved(struct conf *conf)
                 has_any = true;
         }
         return has_any;
+}
+
+/* Whether the log last ran without names, perhaps under a version that saved no addresses. */
+static bool has_run_without_names(const struct conf *conf)
+{
+        json_auto_t *note = NULL;
+        char path[PATH_MAX];
+
+        words_print(path, sizeof(path), "%s/members", conf->node.run_dir);
+        note = json_load_file(path, 0, NULL);
+        words_print(path, sizeof(path), "%s/raft/meta", conf->node.data_dir);
+        return file_exists(path) && !bool_at(note, "has_names");
 }
 
 static bool is_local(const struct address *address)
@@ -184,16 +214,26 @@ static int need_one_family(const struct conf *conf, const struct conf_member *se
         return 0;
 }
 
-/* The machine may move before or after "member update". A running failoverd stays where it is. */
-static void follow_move(const struct conf *conf, struct conf_member *self,
-                        const struct conf *running)
+/*
+ * The machine may move before or after "member update". A running failoverd stays where it is. The
+ * listed address may also be yet to appear, so the name moves only Raft, which listens at both.
+ */
+static void follow_move(struct conf *conf, struct conf_member *self, const struct conf *running)
 {
-        if (is_open(self) || conf->node.address.family != AF_UNSPEC || is_local(&self->address))
+        struct address listed = self->address;
+
+        if (is_open(self) || conf->node.address.family != AF_UNSPEC || is_local(&listed))
                 return;
-        if (running && is_local(&conf_member_by_id(running, running->self)->address))
+        if (running && is_local(&conf_member_by_id(running, running->self)->address)) {
                 self->address = conf_member_by_id(running, running->self)->address;
-        else
-                (void)look_up(conf, self); /* or the listed address is yet to appear */
+                if (!address_equal(&running->node.address, &listed))
+                        return;
+        } else {
+                (void)look_up(conf, self); /* or it stays */
+        }
+        conf->node.address = listed;
+        if (conf->gossip.advertise.family == AF_UNSPEC)
+                conf->gossip.advertise = listed;
 }
 
 int member_names_resolve(struct conf *conf, enum member_names_use use, const struct conf *running,
@@ -209,7 +249,8 @@ int member_names_resolve(struct conf *conf, enum member_names_use use, const str
                 return 0;
         /* After a stop, the note may be of a log that is gone, or of a founding that has failed. */
         has_list = ((running || use == NAMES_FOR_CLIENT) && take_noted(conf)) ||
-                   take_running(conf, running) || take_saved(conf);
+                   take_running(conf, running) || take_saved(conf) ||
+                   (has_run_without_names(conf) && take_noted(conf));
         if (is_self_named && use != NAMES_FOR_CLIENT)
                 follow_move(conf, self, running);
         for (size_t i = 0; !has_list && r == 0 && i < conf->cluster.n_members; i++)

@@ -168,7 +168,7 @@ static void judge_names(const struct subject *s, const json_t *names)
                 else
                         problem_advise(
                                 problem,
-                                "correct the name server, or check that the same etcd cluster answers at %s",
+                                "correct the name server, or check that the same etcd cluster answers at %s. If etcd was rebuilt there, restart failoverd",
                                 text_at(n, "resolved"));
         }
 }

@@ -1,14 +1,15 @@
 """Members and etcd by host name, with a name server that is silent or wrong."""
 
+import os
 import pathlib
 import re
 import shutil
 
 import pytest
 
-from etcdlab import Etcd
+from etcdlab import Etcd, etcd_of
 from expect import run, wait_for
-from lab import SERVICE
+from lab import SERVICE, Lab as NumericLab
 from namelab import STRANGER, EtcdLab, Lab, Node
 from tlslab import replace
 
@@ -121,6 +122,50 @@ def test_a_restore_needs_only_the_name_of_its_own_node(build):
         wait_running(lab.db2)
 
 
+def test_names_can_be_written_while_a_member_without_saved_addresses_is_stopped(build):
+    with Lab(build=build) as lab:
+        lab.publish({})
+        for node in lab.nodes.values():
+            replace(node.conf, NumericLab.configuration(lab, node))
+            node.start()
+        wait_saved(lab)
+        lab.db2.stop()
+        os.remove(lab.db2.dir + "/lib/raft/addresses")
+        replace(lab.db2.conf, NumericLab.configuration(lab, lab.db2).replace('"%s"' % lab.db1.address, lab.db1.host))
+        lab.db2.start()
+        wait_running(lab.db2)
+
+
+def test_addresses_are_read_only_from_a_regular_file(build):
+    with Lab(build=build) as lab:
+        lab.publish({})
+        path = pathlib.Path(lab.db2.dir, "lib/raft/addresses")
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text("db2 %s\n" % lab.db2.address)
+        assert "cannot use the name" not in str(lab.db2.ctl_json("config", "check"))
+        path.symlink_to(path.rename(lab.dir + "/elsewhere"))
+        assert "cannot use the name" in str(lab.db2.ctl_json("config", "check"))
+        path.unlink()
+        os.mkfifo(path)
+        assert "cannot use the name" in str(lab.db2.ctl_json("config", "check"))
+
+
+def test_a_late_address_is_served_although_the_name_leads_to_another_interface(build):
+    with Lab(build=build) as lab:
+        lab.start()
+        wait_saved(lab)
+        node = lab.witness
+        node.crash()
+        run("ip", "-n", node.namespace, "addr", "del", node.address + "/24", "dev", "eth0")
+        run("ip", "-n", node.namespace, "addr", "add", STRANGER + "/24", "dev", "eth0")
+        lab.publish({**lab.zone(), node.host: [STRANGER]})
+        node.boot()
+        wait_for("the start", lambda: (node.ctl_json("status") or {}).get("node") == node.name, poll=0.1)
+        run("ip", "-n", node.namespace, "addr", "add", node.address + "/24", "dev", "eth0")
+        wait_running(node)
+        assert run(*node.inside("ss", "-Hltun", "src", STRANGER)).count(STRANGER) <= 1, "more than Raft is there"
+
+
 @pytest.mark.long
 def test_a_move_counts_once_it_is_confirmed(build):
     with Lab(build=build, extra=LEASE) as lab:
@@ -138,6 +183,8 @@ def test_a_move_counts_once_it_is_confirmed(build):
         wait_for("a leader", lab.master, poll=0.1)
         lab.db1.ctl("member", "update", "db2", lab.db2.host)
         wait_saved(lab)
+        lab.db2.stop()
+        lab.db2.start()
         lab.wait_whole()
         for node in lab.nodes.values():
             wait_running(node)
@@ -182,3 +229,46 @@ def test_etcd_is_followed_to_a_new_address_but_not_to_a_stranger(build, scheme):
             lab.etcd.start()
             lab.publish(lab.zone())
             wait_located()
+
+
+@pytest.mark.long
+@pytest.mark.needs("etcd-server", "etcd-client")
+@pytest.mark.parametrize("case", ["wrong at first", "restored", "rebuilt", "rebuilt in place"])
+def test_another_cluster_id(build, case):
+    with EtcdLab(build=build, extra=LEASE) as lab:
+        def wait_using(etcd):
+            for node in lab.nodes.values():
+                wait_for("etcd's address", lambda: etcd.address in node.saved("etcd-addresses"))
+            lab.wait_writable()
+
+        lab.start_pair()
+        wait_using(lab.etcd)
+        other = Etcd(lab.dir + "/other", lab.client, "10.77.0.50", size=1)
+        if case == "rebuilt in place":
+            other.inside, other.address = lab.etcd.inside, lab.etcd.address
+        snapshot = lab.etcd.save()
+        if case != "wrong at first":
+            lab.etcd.kill()
+        lab.publish({"etcd.lab.test": [other.address]})
+        try:
+            if case == "restored":
+                other.load(snapshot)
+            other.start()
+            if case == "wrong at first":
+                lab.db2.stop()
+                os.remove(lab.db2.dir + "/lib/raft/etcd-addresses")
+                lab.db2.start()
+                wait_for("the stranger", lambda: etcd_of(lab.db2).get("state") == "waiting", poll=0.1)
+                wait_for("its lookups", lambda: lab.db1.host in lab.db2.wrong_names(), poll=0.2)
+                lab.publish(lab.zone())
+                wait_using(lab.etcd)
+                assert not other.keys()
+                return
+            if case == "rebuilt":
+                for node in lab.db2, lab.db1:
+                    node.stop()
+                    node.start()
+            wait_for("the log", other.keys, poll=0.2)
+            wait_using(other)
+        finally:
+            other.kill()

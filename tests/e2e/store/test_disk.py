@@ -479,6 +479,8 @@ def fails_once(lab, store, call):
 
 def test_failed_write_or_sync_ends_the_engine_for_good(lab):
     for store in (lab.leader(), lab.follower()):
+        # Another thread syncs this file once, which must not get into the trace.
+        wait_for("the saved addresses", lambda: os.path.exists(os.path.join(store.raft, "addresses")))
         store.kill()
         start_with_shim(store)
         lab.wait_ready()
