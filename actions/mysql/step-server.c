@@ -8,6 +8,9 @@
 
 enum progress stage_start(struct agent *a, struct step *s)
 {
+        /* A unit may have started one just now. A second server would wait for its locks. */
+        if (s->fresh && a->watch.state == WATCH_NONE)
+                watch_look(a);
         if (s->fresh && a->watch.state != WATCH_NONE)
                 return a->watch.state == WATCH_ALIVE ? STEP_NEXT : STEP_AGAIN;
         a->starts_standby = true;
