@@ -1,0 +1,1 @@
+"""Without this file, the library watchdog, which MkDocs needs, would hide this folder."""
