@@ -31,8 +31,9 @@ FOREIGN = {"--now", "--system", "--seconds", "--full",
 # Where nothing marks code, as in a message, these may follow "failoverctl" without being meant as a command.
 PROSE = {"itself", "on", "shows"}
 
-# Allowed on one page: the command that its reader adds, and pytest's options.
+# Allowed on one page: the command that its reader adds, and the options of Ansible and pytest.
 EXCEPTIONS = {"docs/design/extending.md": {"leader"},
+              "docs/operate/ansible.md": {"--check", "--diff", "--limit"},
               "CONTRIBUTING.md": {"--collect-only", "--own-labs"}}
 
 OPTION = re.compile(r"(?<![\w-])--[a-z][a-z0-9-]*[a-z0-9]")

@@ -14,6 +14,9 @@ argument_specs:
         description: A witness only votes. Set it in the inventory.
         choices: [member, witness]
         default: member
+      failoverd_member_options:
+        description: Options of this host's member block, such as its site and ports. Set them in the inventory.
+        type: dict
       failoverd_package:
         description: The .deb or .rpm file on the controller. A newer one starts a rolling upgrade.
         type: path
