@@ -57,7 +57,7 @@ def test_files_modes_and_units_are_those_of_the_debian_package(trees):
         if name.endswith(("/nagios.cfg", "/icinga2.conf")):
             data = data.replace(b"/lib/nagios/", plugins.encode())
         wanted[re.sub("^lib/", "usr/lib/", name).replace("/lib/nagios/", plugins)] = mode, data
-    wanted["usr/share/doc/failoverd/CHANGELOG.md"] = wanted.pop("usr/share/doc/failoverd/changelog")
+    del wanted["usr/share/doc/failoverd/changelog"]
     found = files_of(trees / "rpm", ONLY_RPM)
     assert "usr/lib/systemd/system/failoverd.service" in found
     assert [name for name in sorted({*found, *wanted}) if found.get(name) != wanted.get(name)] == []
