@@ -163,7 +163,7 @@ static void judge_names(const struct subject *s, const json_t *names)
                 if (has_text(n, "member"))
                         problem_advise(
                                 problem,
-                                "correct the name server or, if the member has moved, run: failoverctl member update %s %s",
+                                "correct the name server. Only if \"ip address\" on that machine shows the new address, run: failoverctl member update %s %s",
                                 text_at(n, "member"), text_at(n, "resolved"));
                 else
                         problem_advise(

@@ -221,6 +221,9 @@ static void tell_count(struct headline *h)
                             text_at(node, "node"));
                 else
                         continue;
+                if (integer_at(h->service, "replication.wanted") > 0)
+                        say(h->text,
+                            " With synchronous replication, an automatic failover keeps all acknowledged commits.");
                 h->is_uncounted = true;
                 return;
         }

@@ -101,7 +101,7 @@ const struct problem_kind problem_kinds[PROBLEM_CODES] = {
         [PROBLEM_DIVERGED]            = { "diverged",            WARNING,  "unless it rejoins by itself, save the data that you need and clone it",
                                           "The standby has data that the master does not have." },
 
-        [PROBLEM_COMMITS_BLOCKED]     = { "commits_blocked",     CRITICAL, "bring a standby back",
+        [PROBLEM_COMMITS_BLOCKED]     = { "commits_blocked",     CRITICAL, "bring a standby back; if it is the master that does not answer, wait for the failover",
                                           "Every commit on the master waits, usually for a synchronous standby." },
         [PROBLEM_UNPROTECTED]         = { "unprotected",         WARNING,  "bring a standby back",
                                           "Replication should be synchronous, but the master acknowledges commits without a standby." },

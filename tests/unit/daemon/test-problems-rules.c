@@ -680,9 +680,10 @@ static const struct example headlines[] = {
         { "served|s is served by a.||This member's older version does not report losses here.|No fault is known.", .service = "" },
         { "served|s is served by a.||It failed over 15 s ago, after 3.4 s without a master. No loss is on record.|All is well.", .service = FAILED_OVER },
         { "served|s is served by a.||It failed over 15 s ago, after 3.4 s without a master. Whether it lost transactions is not known until b rejoins. "
+          "With synchronous replication, an automatic failover keeps all acknowledged commits. "
           "There is no standby now.|1 critical problem, 1 warning.", .service = FAILED_OVER ", " NO_STANDBY, .standby = "'age_ms': 9000, 'streaming': false" },
         { "served|s is served by a.||Whether it lost transactions is not known until b rejoins.", .service = "'recent': {'deposed': {'b': 0}}", .standby = "'streaming': false" },
-        { "served|s is served by a.||Its agent may not count lost writes.|", .service = "'recent': {'deposed': {'b': 0}}, 'custom_agent': true" },
+        { "served|s is served by a.||Its agent may not count lost writes.|", .service = "'recent': {'deposed': {'b': 0}}, 'custom_agent': true, 'replication': {'wanted': 0}" },
         { "served|s is served by a.|||All is well.", .service = FAILED_OVER, .status = "'time_ms': 86400000" },
         { "served|s is served by a.|3 transactions were LOST: see \"failoverctl lost s\".||No other fault is known.", .service = LOST(THREE), .status = "'time_ms': 86399999" },
         { "served|s is served by a.|||All is well.", .service = LOST(THREE), .status = "'time_ms': 86400000" },
