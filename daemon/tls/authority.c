@@ -110,20 +110,24 @@ static bool describe_ca(X509V3_CTX *ctx)
 }
 
 /* A host name that is a member's name is there already, or is not this subject's to have. */
-static bool has_host_name(const struct conf *conf, const struct tls_subject *s)
+static bool is_extra_name(const struct conf *conf, const char *name)
 {
-        if (!s->host_name || !host_name_is_valid(s->host_name))
+        if (!name || !host_name_is_valid(name))
                 return false;
         for (size_t i = 0; i < conf->cluster.n_members; i++)
-                if (strcasecmp(s->host_name, conf->cluster.members[i]->name) == 0)
+                if (strcasecmp(name, conf->cluster.members[i]->name) == 0)
                         return false;
         return true;
 }
 
 static bool describe_subject(X509V3_CTX *ctx, const struct conf *conf, const struct tls_subject *s)
 {
-        const char *host = has_host_name(conf, s) ? s->host_name : "";
-        char address[ADDRESS_SIZE], names[NAME_SIZE + HOST_SIZE + 2 * ADDRESS_SIZE];
+        const struct conf_member *m = conf_member_by_name(conf, s->name);
+        const char *host = is_extra_name(conf, s->host_name) ? s->host_name : "";
+        bool has_alias = m && is_extra_name(conf, m->host_name) &&
+                         strcasecmp(m->host_name, host) != 0;
+        const char *alias = has_alias ? m->host_name : "";
+        char address[ADDRESS_SIZE], names[NAME_SIZE + 2 * HOST_SIZE + 2 * ADDRESS_SIZE];
 
         if (!add_name(ctx->subject_cert, NID_commonName, s->name) ||
             !add_extension(ctx, NID_basic_constraints, "critical,CA:FALSE") ||
@@ -132,8 +136,9 @@ static bool describe_subject(X509V3_CTX *ctx, const struct conf *conf, const str
         if (!s->address)
                 return add_extension(ctx, NID_ext_key_usage, "clientAuth");
         address_print(s->address, address, sizeof(address));
-        (void)snprintf(names, sizeof(names), "DNS:%s%s%s,IP:%s,IP:127.0.0.1", s->name,
-                       host[0] ? ",DNS:" : "", host, address); /* fits */
+        (void)snprintf(names, sizeof(names), "DNS:%s%s%s%s%s,IP:%s,IP:127.0.0.1", s->name,
+                       host[0] ? ",DNS:" : "", host, alias[0] ? ",DNS:" : "", alias,
+                       address); /* fits */
         return add_extension(ctx, NID_ext_key_usage, "serverAuth,clientAuth") &&
                add_extension(ctx, NID_subject_alt_name, names);
 }

@@ -109,6 +109,18 @@ def test_the_first_start_needs_the_names_and_a_join_does_not(build):
         wait_running(new)
 
 
+def test_the_clusters_ca_certifies_a_name_that_the_machine_does_not_have(build):
+    with NumericLab(build=build) as lab:
+        node, conf = lab.db1, pathlib.Path(lab.db1.conf)
+        conf.write_text(conf.read_text().replace('member "db1" {', 'member "db1" { host_name = "alias.test"') +
+                        "tls { }\n")
+        node.start()
+        wait_for("failoverd to start", lambda: node.processes("engine") and os.path.isdir(node.dir + "/lib/raft"))
+        run(*node.inside(lab.build + "/failoverd", "-c", node.conf, "--init-ca"))
+        run("openssl", "verify", "-CAfile", "ca.crt", "-verify_hostname", "alias.test", "member.crt",
+            cwd=node.dir + "/lib/tls")
+
+
 def test_a_restore_needs_only_the_name_of_its_own_node(build):
     with Lab(build=build) as lab:
         lab.start()
