@@ -44,11 +44,12 @@ def test_the_configuration_for_rpm_systems_loads_with_its_values_intact(build, f
     result = str(folder / "failoverd.conf")
     variables = {"ansible_facts": {"os_family": "RedHat"}, "ansible_python_interpreter": "/usr/bin/python3",
                  "failoverd_database": database, "failoverd_service_options": {"members": ["db1", "db2"]},
+                 "failoverd_member_options": {"api_port": 4011},
                  "failoverd_database_options": {"keep_diverged": False, "sslrootcert": r'/a "b" \c ${d}'}}
     run_in(folder, "ansible", "witness", "-c", "local", "-m", "template", "-a",
            "src=roles/failoverd/templates/failoverd.conf.j2 dest=" + result,
            "-e", "@roles/failoverd/defaults/main.yml", "-e", "@roles/failoverd/vars/main.yml",
            "-e", json.dumps(variables))
     dump = " ".join(run(build + "/failoverctl", "config", "dump", result).split())
-    for expected in path, "keep_diverged = false", '{ "db1", "db2" }', r'"/a \"b\" \\c \${d}"':
+    for expected in path, "api_port = 4011", "keep_diverged = false", '{ "db1", "db2" }', r'"/a \"b\" \\c \${d}"':
         assert expected in dump
