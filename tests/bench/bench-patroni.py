@@ -135,7 +135,7 @@ def compare(kind, options):
 
 def main():
     parser = parser_of(__doc__)
-    parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--replication", choices=["async", "sync"], default="sync")
     options = parser.parse_args()
     with sandbox():
