@@ -8,6 +8,7 @@ theme:
 plugins:
   - search
 markdown_extensions:
+  - pymdownx.superfences # for code inside lists
   - toc:
       permalink: true
 nav:

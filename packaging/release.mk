@@ -10,7 +10,7 @@ dist:
 
 # The headings and links of the index become the navigation.
 site:
-	$(Q)command -v mkdocs >/dev/null || tests/lib/deps.sh build mkdocs
+	$(Q)tests/lib/deps.sh build mkdocs python3-pymdownx
 	$(Q)rm -rf $(BUILD)/pages
 	$(Q)packaging/copy-manual.sh $(BUILD)/pages/docs
 	$(Q)cd $(BUILD)/pages/docs && mv README.md overview.md && sed -i 's,README\.md\([)#]\),overview.md\1,g' *.md */*.md

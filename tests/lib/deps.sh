@@ -55,7 +55,7 @@ all   ansible-core ansible-lint
 all   debootstrap dbus-daemon e2fsprogs systemd systemd-container
 all   etcd-server fence-agents haproxy keepalived patroni pgbackrest pgbouncer redis-server
 all   libfaketime monitoring-plugins-basic nagios4-core prometheus
-all   chromium chromium-driver mkdocs python3-selenium tmux
+all   chromium chromium-driver mkdocs python3-pymdownx python3-selenium tmux
 all   ca-certificates python3-etcd python3-idna python3-jeepney python3-jsonschema python3-venv
 '
 

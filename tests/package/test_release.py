@@ -40,7 +40,7 @@ def test_released_sources_name_their_commit(tmp_path):
     assert "uncommitted changes" in make(clone, "dist", check=False)
 
 
-@pytest.mark.needs("mkdocs")
+@pytest.mark.needs("mkdocs", "python3-pymdownx")
 def test_site_lists_and_finds_every_page(tmp_path):
     make(ROOT, "BUILD=%s" % tmp_path, "site")
     site = tmp_path / "site"
