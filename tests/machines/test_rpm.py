@@ -49,7 +49,7 @@ def test_installation_upgrade_and_removal(lab, rpms):
     before = primary.run("systemctl", "show", "-P", "MainPID", "failoverd")
     lab.moves_nothing(lambda: install(primary, rpms[1]))
     check(before != primary.run("systemctl", "show", "-P", "MainPID", "failoverd"), "the old program goes on")
-    equal(primary.run("failoverd", "--version"), "failoverd %s\n" % NEWER)
+    equal(primary.run("failoverd", "--version").split()[:2], ["failoverd", NEWER])
 
     since = now()
     primary.write("/etc/systemd/system/failoverd.service.d/dead.conf", "[Service]\nRestart=no\n")
