@@ -330,7 +330,7 @@ def test_probes_create_nothing_and_keep_an_idle_database_nearly_idle(lab):
     primary = lab.wait_whole()[0]
     wait_quiet(primary)
     lsn, xid = primary.sql("SELECT pg_current_wal_lsn()"), int(last_test_commit(primary))
-    for _ in range(3):
+    for _ in range(4):  # the first may have committed already, with its result still on the way
         wait_for_next_probe(primary)
     written = int(primary.sql("SELECT pg_current_wal_lsn() - '%s'" % lsn))
     commits = int(last_test_commit(primary)) - xid
