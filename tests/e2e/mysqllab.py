@@ -2,6 +2,7 @@
 
 import marialab
 import mysqls
+from expect import wait_for
 
 # Memory and files that a server would fill at each start.
 SMALL = """loose_innodb_redo_log_capacity = 16M
@@ -28,7 +29,7 @@ class Node(marialab.Node):
 
 class Lab(marialab.Lab):
     make_node = Node
-    pace = 4  # beside five other labs, a standby applies fewer than 300 transactions a second
+    pace = 8  # beside five other labs, a standby may apply no more than 100 transactions a second
 
     def __init__(self, *args, **kwargs):
         self.programs = mysqls.programs()
@@ -37,3 +38,10 @@ class Lab(marialab.Lab):
 
     def database(self, node):
         return super().database(node).replace("mysql {\n", 'mysql {\n    bin_dir = "%s"\n' % self.programs)
+
+    def restore(self):
+        """On a busy machine a standby is no faster than its master, so it cannot catch up while clients write."""
+        super().restore()
+        primary, standby = self.wait_whole()
+        applied = "SELECT GTID_SUBSET('%s', @@GLOBAL.gtid_executed)" % primary.sql("SELECT @@GLOBAL.gtid_executed")
+        wait_for("the standby to catch up", lambda: standby.sql(applied, check=False) == "1", poll=marialab.POLL)
