@@ -282,6 +282,11 @@ bool node_link_answers(const struct node *n, node_id id)
                (node_hears(n, id) && n->presences[id].link.own.state != NODE_LINK_DOWN);
 }
 
+bool node_link_is_silent(const struct node *n, node_id id)
+{
+        return n->presences[id].link.told_at.usec != INSTANT_NEVER.usec && !node_hears(n, id);
+}
+
 bool node_link_lags(const struct node *n, node_id id)
 {
         const struct node_link *l = &n->presences[id].link;

@@ -158,6 +158,8 @@ bool node_is_current(const struct node *n);
 bool node_is_connected(const struct node *n);
 /* Whether a message has come from the member @id within the last few seconds. */
 bool node_hears(const struct node *n, node_id id);
+/* Whether the member @id has stopped announcing itself. Early versions never begin. */
+bool node_link_is_silent(const struct node *n, node_id id);
 /* Ordered from worst to best. The numbers are a format. */
 enum node_link_state {
         NODE_LINK_UNKNOWN, /* we hear neither end, or one runs an earlier version */

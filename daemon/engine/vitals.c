@@ -8,8 +8,8 @@
 #include "system/link.h"
 
 /*
- * A process that stands still keeps its connections. The leader misses its answers; followers do
- * not talk to each other, and have to go by gossip.
+ * A process that stands still keeps its connections. The leader misses its answers, and a
+ * follower its announcements. Gossip notices sooner, if it runs and knows the member.
  */
 bool engine_is_up(const struct engine *e, node_id id)
 {
@@ -26,6 +26,8 @@ bool engine_is_up(const struct engine *e, node_id id)
                 return node_hears(e->node, id);
         if (raft_role(raft) == RAFT_LEADER)
                 return !raft_peer_view(raft, id).is_silent;
+        if (node_link_is_silent(e->node, id))
+                return false;
         return !e->gossip || !gossip_member_by_name(gossiper_core(e->gossip), m->name, &gossiped) ||
                gossiped.status != GOSSIP_FAILED;
 }

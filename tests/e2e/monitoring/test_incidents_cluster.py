@@ -10,7 +10,7 @@ import pytest
 
 from expect import check, run, wait_for
 from harness.labs import shared_lab
-from monitoring.incidents import POLL, live_through, table
+from monitoring.incidents import POLL, live_through, table, wait_named, wait_quiet
 from monitoring.watched import stopped
 from scripts.scriptlab import AddressLab, write
 from tlslab import DAY, Authority, read, token_in
@@ -232,3 +232,15 @@ INCIDENTS = [
 @table(INCIDENTS)
 def test_all_name_the_problem_until_it_is_repaired(lab, incident, codes, record_property):
     live_through(lab, incident, codes, record_property)
+
+
+@pytest.mark.spoils_lab
+def test_a_follower_notices_a_hung_member_without_gossip(lab):
+    for node in lab.nodes.values():
+        write(node.conf, lab.configuration(node) + "gossip { enabled = false }\n")
+        restart(node)
+    for node in lab.wait_whole():
+        wait_quiet(node)
+    with hanging(lab.witness):
+        for node in lab.databases():  # at most one of them leads
+            wait_named(node, "member_silent", "cannot_fail_over")
