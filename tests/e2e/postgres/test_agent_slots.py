@@ -1,6 +1,9 @@
 """Replication slots: those of the members follow them, and none keeps WAL until the disk is full."""
 import os
 
+import pytest
+
+from agents import VERSION
 from expect import wait_for
 
 KEEP_LITTLE = ("max_wal_size = '32MB'", "min_wal_size = '32MB'", "wal_keep_size = 0")
@@ -93,3 +96,21 @@ def test_slot_keeps_what_its_member_lacks(w):
     a1.run("rejoin", 2, primary=two.member(), method="rewind")
     a1.wait_status(state="running", role="standby", streaming=True)
     w.caught_up(two, one)
+
+
+@pytest.mark.long
+@pytest.mark.skipif(VERSION < 17, reason="needs PostgreSQL 17")
+def test_subscribers_wait_for_a_lost_standby_while_the_lease_is_not_renewed(w):
+    """With a long ttl, a primary that is cut off goes on for longer than it waits for a dead standby."""
+    one, a1, _, a2 = w.pair()
+    one.sql("ALTER SYSTEM SET wal_level = logical")
+    a1.run("demote", 1, mode="fast")
+    a1.run("restart", 1)
+    one.sql("SELECT pg_create_logical_replication_slot('report', 'pgoutput', failover => true)")
+    wait_for("subscribers to wait", lambda: one.sql("SHOW synchronized_standby_slots"))
+    a1.wait_status(failover_slots=1)
+    a2.run("demote", 1, mode="fast")
+    wait_for("a long absence", lambda: one.sql(
+        "SELECT now() - inactive_since > '40 s' FROM pg_replication_slots WHERE NOT failover") == "t", 90, 1)
+    assert one.sql("SHOW synchronized_standby_slots"), "subscribers get what a failover would lose"
+    wait_for("subscribers to go on", lambda: a1.hold(1) or not one.sql("SHOW synchronized_standby_slots"), poll=1)

@@ -8,7 +8,6 @@ import shutil
 
 import pytest
 
-from agents import VERSION
 from expect import equal, run, wait_for
 from harness.labs import shared_lab
 from lab import PORT, SERVICE, VIP
@@ -178,21 +177,3 @@ def test_nothing_stays_without_a_subscriber(lab):
     left = ("SELECT count(*), current_setting('hot_standby_feedback'), current_setting('synchronized_standby_slots')"
             " FROM pg_replication_slots WHERE failover")
     wait_for("the defaults", lambda: all(n.sql(left) == "0|off|" for n in lab.databases()), 120, 1)
-
-
-def test_subscribers_wait_for_a_lost_standby_while_the_lease_is_not_renewed(w):
-    """With a long ttl, a primary that is cut off goes on for longer than it waits for a dead standby."""
-    if VERSION < 17:
-        pytest.skip("needs PG_VERSION and PG_BIN of PostgreSQL 17 or later")
-    one, a1, _, a2 = w.pair()
-    one.sql("ALTER SYSTEM SET wal_level = logical")
-    a1.run("demote", 1, mode="fast")
-    a1.run("restart", 1)
-    one.sql("SELECT pg_create_logical_replication_slot('report', 'pgoutput', failover => true)")
-    wait_for("subscribers to wait", lambda: one.sql("SHOW synchronized_standby_slots"))
-    a1.wait_status(failover_slots=1)
-    a2.run("demote", 1, mode="fast")
-    wait_for("a long absence", lambda: one.sql(
-        "SELECT now() - inactive_since > '40 s' FROM pg_replication_slots WHERE NOT failover") == "t", 90, 1)
-    assert one.sql("SHOW synchronized_standby_slots"), "subscribers get what a failover would lose"
-    wait_for("subscribers to go on", lambda: a1.hold(1) or not one.sql("SHOW synchronized_standby_slots"), poll=1)
