@@ -79,7 +79,7 @@ def test_a_later_start_from_a_shell_leaves_no_variables(w):
 def test_commands_get_the_environment_and_replication_does_not(w, more):
     one, two = w.nodes
     w.primary()
-    append(two.state + "/environment", "PGPASSWORD=for-backups\nPGHOSTADDR=127.0.0.9")
+    append(two.state + "/environment", "PGPASSWORD=for-backups\nPGHOSTADDR=127.0.0.9\nPGREQUIREAUTH=gss")
     append(two.state + "/environment", "PGSERVICEFILE=%s/services\n%s" % (w.dir, more))
     append(w.dir + "/services", "[backup]\nsslmode=verify-full")
     agent = two.start_agent(clone_command="echo $PGPASSWORD >%s/seen; false" % two.state)

@@ -316,6 +316,8 @@ static const char *default_of(const PQconninfoOption *o, const char *conninfo)
                 return "verify-full";
         if (strcmp(o->keyword, "sslcertmode") == 0)
                 return "allow";
+        if (strcmp(o->keyword, "require_auth") == 0)
+                return "!sspi"; /* any method but the one that only Windows has */
         if (strcmp(o->keyword, "min_protocol_version") == 0 || strcmp(o->keyword, "max_protocol_version") == 0)
                 return "3.0";
         return o->compiled ? o->compiled : "";
