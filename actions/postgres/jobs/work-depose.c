@@ -74,7 +74,21 @@ static bool show_slot(const struct source *s)
         return PQresultStatus(result) == PGRES_TUPLES_OK && poll(&p, 1, SHOWN_MSEC) > 0;
 }
 
-static int tell(struct work *w)
+/* Returns the warning for the operator. */
+static const char *try_to_stop(const struct work *w, const struct source *s, struct promotion ours)
+{
+        /* After a rehearsal the option is set anew, to attach this cluster again. */
+        if (ours.upstream != upstream_digest(w))
+                return "two masters: the upstream accepts writes too, and is left alone because "
+                       "that option has changed since the promotion; shut one site down";
+        if (!show_slot(s))
+                return "two masters: the former upstream accepts writes too, and "
+                       "does not stop when told; shut it down";
+        return "the former upstream came back as a primary, and was stopped; "
+               "attach it as a standby cluster, or remove the option upstream";
+}
+
+static int tell(struct work *w, struct promotion ours)
 {
         _cleanup_(source_done) struct source s = { 0 };
 
@@ -82,12 +96,7 @@ static int tell(struct work *w)
         if (s.is_other)
                 return 0;
         w->found->has_rival = true;
-        (void)snprintf(w->found->doubt, sizeof(w->found->doubt), "%s",
-                       show_slot(&s)
-                               ? "the former upstream came back as a primary, and was stopped; "
-                                 "attach it as a standby cluster, or remove the option upstream"
-                               : "two masters: the former upstream accepts writes too, and "
-                                 "does not stop when told; shut it down");
+        (void)snprintf(w->found->doubt, sizeof(w->found->doubt), "%s", try_to_stop(w, &s, ours));
         return 0;
 }
 
@@ -99,13 +108,12 @@ int work_depose(struct work *w)
 
         TRY(ask_here(w, "SELECT " PROMOTION_SQL, text));
         ours = promotion_of(text);
-        /* After a rehearsal the option is set anew, to attach this cluster again. */
-        if (ours.count == 0 || ours.upstream != upstream_digest(w))
+        if (ours.count == 0)
                 return 0;
         TRY(source_ask(w, "SELECT pg_is_in_recovery(), " PROMOTION_SQL, 2, &theirs));
         if (strcmp(PQgetvalue(theirs, 0, 0), "f") != 0 ||
             promotion_of(PQgetvalue(theirs, 0, 1)).count >= ours.count)
                 return 0;
         TRY(work_look(w, w->settings->data_dir));
-        return tell(w);
+        return tell(w, ours);
 }

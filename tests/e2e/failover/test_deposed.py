@@ -2,6 +2,7 @@
 import os
 import re
 import shutil
+from pathlib import Path
 
 import pytest
 
@@ -166,3 +167,23 @@ def test_the_site_that_was_promoted_last_wins_and_the_operator_can_overrule_it(b
         wait_for("a server for reading", lambda: second.sql("SELECT 1", check=False) == "1", LIMIT, 0.2)
         replace_database(second, "--adopt")
         wait_for("the master", second.is_primary, LIMIT, 0.2)
+
+
+@pytest.mark.needs("postgresql-common")
+def test_an_old_site_that_is_spared_because_the_option_has_changed_is_reported(build, sandbox):
+    with Sites(build=build) as lab:
+        old, new = lab.db1, lab.db2
+        lab.start_sites()
+        lab.lose(old, new)
+        conf = Path(new.conf)
+        original = conf.read_text()
+        conf.write_text(original.replace('upstream = "', 'upstream = "keepalives=1 '))
+        new.ctl("reload")
+        old.boot()
+        wait_until_told(new, "two masters", "status")
+        assert old.is_primary()  # as after a rehearsal
+
+        conf.write_text(original)
+        new.ctl("reload")
+        lab.wait_deposed(old)
+        wait_until_told(new, "the former upstream came back", "status")
