@@ -96,6 +96,9 @@ void bootstrap_look(struct failover *f, const struct failover_view *v)
         store_kind(f, v);
         if (!f->first.is_wanted || !is_vacant(v))
                 return;
+        /* These go on in a pause, and the agent refuses a bootstrap until they end. */
+        if (f->repair.kind == FAILOVER_STEP_START || f->repair.kind == FAILOVER_STEP_FREEZE)
+                return;
         f->first.is_wanted = false;
         care_drop(f);
         care_run(f, v, FAILOVER_STEP_BOOTSTRAP,

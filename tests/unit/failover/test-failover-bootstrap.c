@@ -80,6 +80,39 @@ static void another_master_in_between_voids_the_order(void **state)
         failover_free(w.f);
 }
 
+static void order_during(struct world *w, enum failover_step step)
+{
+        struct failover_event done = { .type = FAILOVER_EVENT_STEP_DONE };
+
+        w->view.paused = false;
+        w->view.reports[2].known = false;
+        look(w);
+        assert_non_null(find_step(w, step));
+        done.id = find_step(w, step)->id;
+        w->view.paused = true;
+        look(w);
+        order(w, FAILOVER_BOOTSTRAP_ADOPT);
+        assert_null(find_step(w, FAILOVER_STEP_BOOTSTRAP));
+        failover_step(w->f, &done, &w->view, &w->effects);
+        end_step(w, FAILOVER_STEP_BOOTSTRAP, true, 100);
+        assert_int_equal(failover_state(w->f), FAILOVER_CAMPAIGNING);
+}
+
+static void it_waits_for_a_step_that_began_before_the_pause(void **state)
+{
+        struct world w;
+
+        (void)state;
+        setup(&w);
+        order_during(&w, FAILOVER_STEP_START);
+        failover_free(w.f);
+
+        setup(&w);
+        w.view.reports[1] = standby(NODE_NOBODY, 100);
+        order_during(&w, FAILOVER_STEP_FREEZE);
+        failover_free(w.f);
+}
+
 static void a_standby_restarts_in_a_pause_without_a_master(void **state)
 {
         struct world w;
@@ -125,6 +158,7 @@ int main(void)
                 cmocka_unit_test(it_needs_a_pause_and_no_other_master),
                 cmocka_unit_test(a_recovery_makes_no_master_until_it_is_adopted),
                 cmocka_unit_test(another_master_in_between_voids_the_order),
+                cmocka_unit_test(it_waits_for_a_step_that_began_before_the_pause),
                 cmocka_unit_test(a_doubt_about_the_master_ends_no_restart_in_a_pause),
                 cmocka_unit_test(a_standby_restarts_in_a_pause_without_a_master),
         };
