@@ -4,7 +4,7 @@ import os
 import signal
 from pathlib import Path
 
-from agents import missing
+from agents import ask, missing
 from expect import wait_for
 from harness.selection import databases
 from mysql.servers import POLL, has_told
@@ -64,6 +64,7 @@ def test_preflight_names_the_policy_when_a_password_is_refused(w):
     set_password(w, "Strong-enough-42")
     wait_for("the change", lambda: has_told(a1, "changed the password"), 180)
     assert "Zugriff" not in warnings(one)
+    one.sql("\n".join(line["statement"] for line in ask(one, "grants")))
     logs = [Path(one.data, "general.log"), *Path(one.data).glob("*bin*.0*")]
     assert len(logs) > 1 and not [path for path in logs if b"Strong-enough" in path.read_bytes()]
 

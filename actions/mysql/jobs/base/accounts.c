@@ -42,8 +42,8 @@ static void hash_password(const char *password, char ret[static HASH_SIZE])
 }
 
 /*
- * A password policy accepts no hash. Of the statements that take a password in clear, only
- * SET PASSWORD keeps it out of MariaDB's binary log.
+ * A password policy needs the password in clear, which must stay out of the binary log. MariaDB hides
+ * it only in SET PASSWORD. MySQL 8.0 does not hide it in CREATE USER if the account exists.
  */
 static int identify_under_policy(struct work *w, MYSQL *m, const char *account, const char *quoted)
 {
@@ -52,6 +52,9 @@ static int identify_under_policy(struct work *w, MYSQL *m, const char *account, 
         TRY(password_invent(w, placeholder));
         TRY(sql_run(w, m, "CREATE USER IF NOT EXISTS %s IDENTIFIED BY '%s' ACCOUNT LOCK", account,
                     placeholder));
+        if (sql_dialect(m)->family == FAMILY_MYSQL)
+                return sql_run_secretly(w, m, "ALTER USER %s IDENTIFIED BY %s %s", account, quoted,
+                                        rights_mysql.password_options);
         return sql_run_secretly(w, m, "SET PASSWORD FOR %s = PASSWORD(%s)", account, quoted);
 }
 
@@ -60,14 +63,9 @@ int accounts_identify(struct work *w, MYSQL *m, const char *account, const char 
         char quoted[2 * TEXT_SIZE + 3], hash[HASH_SIZE], policy[8];
 
         sql_quote(m, password, quoted, sizeof(quoted));
-        /* It logs only the hash. If we sent that, it would skip the administrator's policy. */
-        if (sql_dialect(m)->family == FAMILY_MYSQL) {
-                TRY(sql_run_secretly(
-                        w, m, "CREATE USER IF NOT EXISTS %s IDENTIFIED BY %s %s ACCOUNT LOCK",
-                        account, quoted, rights_mysql.password_options));
-                return sql_run_secretly(w, m, "ALTER USER %s IDENTIFIED BY %s %s", account, quoted,
-                                        rights_mysql.password_options);
-        }
+        /* It would accept a hash, and skip the administrator's policy. */
+        if (sql_dialect(m)->family == FAMILY_MYSQL)
+                return identify_under_policy(w, m, account, quoted);
         TRY(sql_get(w, m,
                     "SELECT 1 FROM information_schema.plugins"
                     " WHERE plugin_type = 'PASSWORD VALIDATION' AND plugin_status = 'ACTIVE'",

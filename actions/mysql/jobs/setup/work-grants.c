@@ -69,14 +69,14 @@ static int state_member(struct work *w, const struct dialect *d, const char *acc
 {
         char placeholder[PASSWORD_SIZE];
 
-        if (d->family == FAMILY_MYSQL) {
-                state_account(account, work_text("BY %s %s", quoted, d->rights->password_options));
-                return 0;
-        }
         TRY(password_invent(w, placeholder));
         state("CREATE USER IF NOT EXISTS %s IDENTIFIED BY '%s' ACCOUNT LOCK;", account,
               placeholder);
-        state("SET PASSWORD FOR %s = PASSWORD(%s);", account, quoted);
+        if (d->family == FAMILY_MYSQL)
+                state("ALTER USER %s IDENTIFIED BY %s %s;", account, quoted,
+                      d->rights->password_options);
+        else
+                state("SET PASSWORD FOR %s = PASSWORD(%s);", account, quoted);
         state("ALTER USER %s %s ACCOUNT UNLOCK;", account, d->rights->password_options);
         return 0;
 }
