@@ -49,6 +49,18 @@ def test_changed_password_reaches_the_running_standby(w):
 
 
 @on_both_long
+def test_other_work_on_the_accounts_does_not_undo_a_change_of_the_password(w):
+    one, a1, _, _ = w.pair()
+    one.sql("FLUSH BINARY LOGS")
+    log = one.sql("SHOW BINARY LOGS").splitlines()[-1].split()[0]
+    one.sql("SET GLOBAL " + ("binlog_group_commit_sync_delay = 30000" if w.is_mysql else
+                             "binlog_commit_wait_usec = 30000, GLOBAL binlog_commit_wait_count = 9"))  # a slow disk
+    set_password(w, "another")
+    wait_for("the change", lambda: a1.done(a1.begin("slots", 1)) and has_told(a1, "changed the password"), 180)
+    assert Path(one.data, log).read_bytes().count(b"ACCOUNT UNLOCK") == len(w.nodes)
+
+
+@on_both_long
 def test_preflight_names_the_policy_when_a_password_is_refused(w):
     policy = "validate_password" if w.is_mysql else "simple_password_check"
     one, a1, _, _ = w.pair()

@@ -159,7 +159,7 @@ static int check(struct work *w, MYSQL *m, const char *account)
                 account, w->settings->user, w->settings->service);
 }
 
-int accounts_make(struct work *w, MYSQL *m)
+static int make_each(struct work *w, MYSQL *m)
 {
         char password[PASSWORD_SIZE], account[NAME_SIZE + ADDRESS_SIZE + 8];
         const struct member *self = settings_self(w->settings), *member;
@@ -182,6 +182,22 @@ int accounts_make(struct work *w, MYSQL *m)
                 TRY(may ? let_in(w, m, account, password) : check(w, m, account));
         }
         return 0;
+}
+
+#define LOCK "'failoverd.accounts'"
+
+/* Without the lock, a job that finds the old password in force could undo a change under way. */
+int accounts_make(struct work *w, MYSQL *m)
+{
+        char is_locked[8];
+        int r;
+
+        TRY(sql_get(w, m, "SELECT get_lock(" LOCK ", 5)", is_locked, sizeof(is_locked)));
+        if (strcmp(is_locked, "1") != 0)
+                return work_fail(w, "cannot update the accounts: another session holds " LOCK);
+        r = make_each(w, m);
+        (void)mysql_query(m, "DO release_lock(" LOCK ")"); /* the session may outlast the job */
+        return r;
 }
 
 int accounts_change_password(struct work *w, MYSQL *m)
