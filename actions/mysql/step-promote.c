@@ -81,7 +81,10 @@ static enum progress promote_opened(struct agent *a, struct step *s)
                 return step_fail(s, "the server exited during the promotion");
         if (stage_look(a, s) != STEP_NEXT)
                 return STEP_WAIT;
-        return a->server->view.is_read_only ? STEP_WAIT : promotion_end(a, s);
+        if (!a->server->view.is_read_only)
+                return promotion_end(a, s);
+        /* The earlier stages were skipped if an outdated view showed the server as writable. */
+        return a->promoting ? STEP_WAIT : step_goto(s, promote_apply);
 }
 
 static step_stage *const promote_stages[] = {

@@ -256,3 +256,13 @@ def test_the_log_of_a_running_server_is_rotated(w):
     os.kill(one.server(), signal.SIGTERM)
     wait_for("the server's last words", lambda: os.path.getsize(path) > 0 and not one.server())
     assert os.path.getsize(path) < 1 << 20
+
+
+@databases(long=["mariadb"])
+def test_promotion_opens_a_server_that_was_closed_since_the_last_look(w):
+    one, a1, _ = w.primary()
+    for epoch in range(2, 7):
+        a1.hold(epoch)
+        one.sql("SET GLOBAL read_only = ON")
+        a1.run("promote", epoch, seconds=15)
+        assert one.sql("SELECT @@read_only") in ("0", "OFF")
