@@ -75,6 +75,16 @@ class Bench:
         self.stack.close()
 
 
+BENCH = Bench()
+
+
+def pytest_fixture_setup(fixturedef):
+    """The lab of the test before may still be there. A fixture that outlives labs must not be made in its sandbox,
+    where it could download nothing and would lose its temporary files."""
+    if fixturedef.scope != "function":
+        BENCH.clear()
+
+
 @pytest.fixture(scope="session")
 def seed_folder():
     with SEEDS.kept():
@@ -83,9 +93,8 @@ def seed_folder():
 
 @pytest.fixture(scope="module")
 def bench(seed_folder):
-    held = Bench()
-    yield held
-    held.clear()
+    yield BENCH
+    BENCH.clear()
 
 
 @pytest.fixture

@@ -9,6 +9,18 @@ import pytest
 pytestmark = pytest.mark.quick
 
 PRINT_TMPDIR = "import environment, tempfile; environment.clean(); print(tempfile.gettempdir())"
+FIXTURE_AFTER_LAB = """
+import os, pytest
+from harness.labs import shared_lab
+def network(): return os.readlink("/proc/thread-self/ns/net")
+OUTSIDE = network()
+@shared_lab
+def lab(): yield network()
+@pytest.fixture(scope="module")
+def download(): return network()
+def test_first(lab): assert lab != OUTSIDE
+def test_second(lab, download): assert download == OUTSIDE != lab == network()
+"""
 
 
 def start(config, *command, **variables):
@@ -62,3 +74,11 @@ def test_journal_has_each_result_and_only_what_has_passed_is_left_out(pytestconf
     assert results() == [("test_a", "passed", ""), ("test_b", "failed", "OSError: at the end")]
     write("assert False", "pytest.skip('for a reason')")
     assert results() == [("test_a", "passed", ""), ("test_b", "skipped", "for a reason")]
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+def test_lasting_fixture_is_not_made_in_the_sandbox_of_the_test_before(pytestconfig, tmp_path):
+    (tmp_path / "test_x.py").write_text(FIXTURE_AFTER_LAB)
+    status, output = start(pytestconfig, sys.executable, "-m", "pytest", "-p", "harness.labs", str(tmp_path),
+                           PYTHONPATH="tests:tests/e2e", PYTEST_DISABLE_PLUGIN_AUTOLOAD="1")
+    assert status == 0 and "2 passed" in output, output

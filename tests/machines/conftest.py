@@ -18,6 +18,11 @@ def image(build):
     return Image(build)
 
 
+@pytest.fixture(scope="session")
+def mariadb_image(image):
+    return image.with_packages("mariadb-server", "mariadb-backup")
+
+
 @shared_lab
 def machines(build, image):
     """Three machines that have booted, and nothing more."""

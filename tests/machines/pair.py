@@ -70,7 +70,8 @@ class Image:
         self.script = PACKAGES.format(depends=depends, version=POSTGRESQL)
         self.layers = [debian.with_packages(self.script), debian.bare_system()]
 
-    def with_packages(self, script):
+    def with_packages(self, *names):
+        script = "apt-get update -q\napt-get install -y -q --no-install-recommends " + " ".join(names)
         other = copy.copy(self)
         other.layers = [debian.with_packages(script + self.script), debian.bare_system()]
         return other

@@ -9,7 +9,6 @@ from harness.labs import shared_lab
 from machines.pair import ADDRESS, CONFIGURATION, MARKS, POSTGRESQL, SERVICE, Pair
 from machines.play import Play
 from machines.test_life import NEWER
-from machines.test_rolling_reboot import MARIADB
 
 pytestmark = [*MARKS, pytest.mark.needs("ansible-core", "curl")]
 
@@ -159,11 +158,6 @@ def test_postgresql_is_set_up_and_restarted_in_turn_while_clients_write(machines
     assert in_order_of_start(machines) == [machines.witness, machines.db1, machines.db2]
     assert all("12s" in machine.run("grep", "-w", "ttl", IN_EFFECT) for machine in machines.machines.values())
     machines.check_nothing_lost()
-
-
-@pytest.fixture(scope="module")
-def mariadb_image(image):
-    return image.with_packages(MARIADB)
 
 
 @shared_lab

@@ -11,7 +11,6 @@ from lab import Writer
 from machines.pair import ADDRESS, MARKS, SERVICE
 from machines.rhel import PGDG, RED_HAT, RED_HAT_INSTANCE, RhelPair
 from machines.test_life import reboot
-from machines.test_rolling_reboot import MARIADB
 
 pytestmark = MARKS
 
@@ -110,8 +109,8 @@ def test_red_hats_unit_is_guarded_and_its_neighbor_unharmed(build, image, ttl, l
 
 
 @pytest.mark.long
-def test_red_hats_mariadb_passes_adoption_and_reboot(build, image, ttl):
-    with booted(build, image.with_packages(MARIADB), ttl) as lab:
+def test_red_hats_mariadb_passes_adoption_and_reboot(build, mariadb_image, ttl):
+    with booted(build, mariadb_image, ttl) as lab:
         lab.install_mariadb()
         copy = "cp /usr/share/doc/failoverd/examples/mariadb.cnf /etc/my.cnf.d/"
         lab.db1.run("chmod", "-x", "/usr/bin/mbstream")

@@ -19,7 +19,6 @@ pytestmark = [*MARKS, pytest.mark.long]
 
 # The test carries out each remote command, and answers with its exit status.
 SSH = 'ssh() { echo "$*"; read -r status; return "$status"; }\n'
-MARIADB = "apt-get update -q\napt-get install -y -q --no-install-recommends mariadb-server mariadb-backup"
 
 
 def read_loop():
@@ -95,10 +94,10 @@ def test_restart_of_failoverd_raises_no_alarm(pair):
 
 
 @contextlib.contextmanager
-def mariadb_pair(build, image, ttl):
+def mariadb_pair(build, mariadb_image, ttl):
     """Yields the machines, set up by the manual, and a client that writes."""
     steps = read_steps("mariadb.md")
-    with Pair(build, image.with_packages(MARIADB), ttl) as lab:
+    with Pair(build, mariadb_image, ttl) as lab:
         lab.boot()
         for machine in lab.machines.values():
             lab.install(machine)
@@ -118,8 +117,8 @@ def mariadb_pair(build, image, ttl):
         yield lab, client
 
 
-def test_rolling_reboot_of_mariadb(build, image, ttl):
-    with mariadb_pair(build, image, ttl) as (lab, client):
+def test_rolling_reboot_of_mariadb(build, mariadb_image, ttl):
+    with mariadb_pair(build, mariadb_image, ttl) as (lab, client):
         reboot_all(lab, "shop", client)
         acknowledged = {n for n, _ in client.acks()}
         assert not acknowledged - set(map(int, lab.db2.run("mariadb", "-Ne", "SELECT n FROM test.ledger").split()))

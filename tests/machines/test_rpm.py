@@ -24,7 +24,7 @@ def rpms(build):
 
 @pytest.fixture(scope="module")
 def image_with_rpm(image):
-    return image.with_packages("apt-get update -q\napt-get install -y -q --no-install-recommends rpm\n")
+    return image.with_packages("rpm")
 
 
 @shared_lab

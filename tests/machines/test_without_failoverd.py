@@ -57,8 +57,8 @@ def test_removed_postgresql_runs_under_its_unit(pair):
         map(int, pair.ask(pair.db2, "SELECT n FROM ledger").split())))
 
 
-def test_removed_mariadb_runs_under_its_unit(build, image, ttl):
-    with mariadb_pair(build, image, ttl) as (lab, client):
+def test_removed_mariadb_runs_under_its_unit(build, mariadb_image, ttl):
+    with mariadb_pair(build, mariadb_image, ttl) as (lab, client):
         acknowledged = remove_and_reboot(lab, "shop", "mariadb", "10.0.0.102", client)
         wait_for("the standby to have every commit", poll=0.5, condition=lambda: acknowledged <= set(
             map(int, lab.db2.run("mariadb", "-Ne", "SELECT n FROM test.ledger").split())))
