@@ -80,7 +80,7 @@ static const char *try_to_stop(const struct work *w, const struct source *s, str
         /* After a rehearsal the option is set anew, to attach this cluster again. */
         if (ours.upstream != upstream_digest(w))
                 return "two masters: the upstream accepts writes too, and is left alone because "
-                       "that option has changed since the promotion; shut one site down";
+                       "the option upstream changed after the promotion; shut one site down";
         if (!show_slot(s))
                 return "two masters: the former upstream accepts writes too, and "
                        "does not stop when told; shut it down";
