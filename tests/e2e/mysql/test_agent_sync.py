@@ -256,6 +256,33 @@ def test_standby_that_discards_its_relay_log_is_not_opened(w):
     a2.run("promote", 2, sync=STRICT)
 
 
+@on_mysql
+def test_full_server_is_not_taken_for_a_wrong_password(w):
+    one, a1, _ = w.primary()
+    a1.run("slots", 1)
+    one.sql("FLUSH BINARY LOGS")
+    log = one.sql("SHOW BINARY LOGS").splitlines()[-1].split()[0]
+    for limit in range(8, 0, -1):  # at one of these, the job gets the last connection
+        one.client("SET GLOBAL max_connections = %d" % limit).wait(LIMIT)
+        a1.done(a1.begin("slots", 1))
+    assert Path(one.data, log).read_bytes().count(b"ACCOUNT UNLOCK") == 0
+
+
+@on_mysql
+def test_accounts_are_not_changed_while_commits_would_wait(w):
+    """The change would block all logins, including that of the standby for which it waits."""
+    one, a1, two, a2 = w.pair()
+    a2.run("freeze", 1)
+    wait_for("no standby", lambda: one.sql("SHOW STATUS LIKE 'Rpl_semi_sync_%_clients'").split()[1:] in ([], ["0"]))
+    order(a1, STRICT)
+    one.sql("SET sql_log_bin = 0; ALTER USER replicator@'%s' ACCOUNT LOCK" % two.member()["address"])
+    assert "until a synchronous standby" in a1.run("slots", 1, ok=False, sync=STRICT)["error"]
+    a2.run("follow", 1, primary=one.member(), sync=STRICT)
+    one.sql("INSERT INTO test.t VALUES (100)")
+    a1.run("slots", 1, sync=STRICT)
+    assert not one.sql("SELECT host FROM mysql.user WHERE user = 'replicator' AND account_locked = 'Y'")
+
+
 @on_both
 def test_copy_is_made_while_commits_take_all_connections(w):
     w.nodes[0].configure("max_connections = 12")

@@ -98,33 +98,53 @@ static int mariadb_has(struct work *w, MYSQL *m, const char *account, const char
         return strcmp(found, hash) == 0;
 }
 
-/* It keeps no hash that can be compared, so the password is tried. New accounts would not mend TLS. */
-static int mysql_has(struct work *w, MYSQL *m, const char *account)
+static int mysql_has(struct work *w, MYSQL *m, const char *account, bool is_stale)
 {
-        const struct member *self = settings_self(w->settings);
-        _cleanup_(sql_closep) MYSQL *login = NULL;
         _cleanup_(freep) char *found = NULL;
-        int r;
 
         TRY(sql_get_whole(w, m, &found,
                           "SELECT 1 FROM mysql.user WHERE " IS_ACCOUNT " AND account_locked = 'N'",
                           account));
-        if (!self || found[0] == '\0')
-                return 0;
-        r = sql_connect_member(w, self, &login);
+        return !is_stale && found[0] != '\0';
+}
+
+/* MySQL keeps no hash that can be compared. New accounts would not mend TLS, or a full or silent server. */
+static bool rejects_password(struct work *w, const struct member *self)
+{
+        _cleanup_(sql_closep) MYSQL *login = NULL;
+        int r = sql_connect_member(w, self, &login);
+        bool rejects = r < 0 && r != -EPROTO && !w->is_server_full &&
+                       !sql_is_out_of_reach(w->error);
+
         w->error[0] = '\0';
-        return r == 0 || r == -EPROTO;
+        return rejects;
+}
+
+/* On MySQL, a change that waits for a standby blocks all logins, including that standby's. */
+static int refuse_to_wait(struct work *w, MYSQL *m)
+{
+        unsigned long is_on, n_standbys;
+
+        if (w->sync->number == 0)
+                return 0;
+        TRY(semi_sync_get_status(w, m, SEMI_SYNC_SOURCE, "status", &is_on));
+        TRY(semi_sync_get_status(w, m, SEMI_SYNC_SOURCE, "clients", &n_standbys));
+        if (!is_on || (n_standbys >= w->sync->number && !semi_sync_is_stuck(w, m)))
+                return 0;
+        return work_fail(w, "cannot update the accounts until a synchronous standby is back");
 }
 
 /* A new one that was cut off on its way is locked. An old one keeps what the administrator has added. */
-static int let_in(struct work *w, MYSQL *m, const char *account, const char *password)
+static int let_in(struct work *w, MYSQL *m, const char *account, const char *password,
+                  bool is_stale)
 {
         const struct dialect *d = sql_dialect(m);
-        int r = d->family == FAMILY_MYSQL ? mysql_has(w, m, account)
+        int r = d->family == FAMILY_MYSQL ? mysql_has(w, m, account, is_stale)
                                           : mariadb_has(w, m, account, password);
 
         if (r != 0)
                 return r;
+        TRY(refuse_to_wait(w, m));
         TRY(accounts_identify(w, m, account, password));
         TRY(grant(w, m, account));
         return sql_run(w, m, "ALTER USER %s %s ACCOUNT UNLOCK", account,
@@ -159,7 +179,8 @@ static int check(struct work *w, MYSQL *m, const char *account)
                 account, w->settings->user, w->settings->service);
 }
 
-static int make_each(struct work *w, MYSQL *m)
+/* @is_stale: the accounts are known to have another password. */
+static int make_each(struct work *w, MYSQL *m, bool is_stale)
 {
         char password[PASSWORD_SIZE], account[NAME_SIZE + ADDRESS_SIZE + 8];
         const struct member *self = settings_self(w->settings), *member;
@@ -172,6 +193,8 @@ static int make_each(struct work *w, MYSQL *m)
         r = self ? password_read_at(w, self, password) : 0;
         if (r < 0 && r != -EKEYREJECTED)
                 return 0; /* during a change, and it is unknown which password is in force */
+        if (may && !is_stale && sql_dialect(m)->family == FAMILY_MYSQL)
+                is_stale = !self || rejects_password(w, self);
         /* Also for this machine, because whoever is copied from it has the same accounts; last, because it is the one tried. */
         for (size_t i = 0; i <= s->n_members; i++) {
                 member = i < s->n_members ? &s->members[i] : self;
@@ -179,7 +202,7 @@ static int make_each(struct work *w, MYSQL *m)
                         continue;
                 snprintf(account, sizeof(account), "'%s'@'%s'", s->replication_user,
                          member->address);
-                TRY(may ? let_in(w, m, account, password) : check(w, m, account));
+                TRY(may ? let_in(w, m, account, password, is_stale) : check(w, m, account));
         }
         return 0;
 }
@@ -187,7 +210,7 @@ static int make_each(struct work *w, MYSQL *m)
 #define LOCK "'failoverd.accounts'"
 
 /* Without the lock, a job that finds the old password in force could undo a change under way. */
-int accounts_make(struct work *w, MYSQL *m)
+static int make_under_lock(struct work *w, MYSQL *m, bool is_stale)
 {
         char is_locked[8];
         int r;
@@ -195,9 +218,14 @@ int accounts_make(struct work *w, MYSQL *m)
         TRY(sql_get(w, m, "SELECT get_lock(" LOCK ", 5)", is_locked, sizeof(is_locked)));
         if (strcmp(is_locked, "1") != 0)
                 return work_fail(w, "cannot update the accounts: another session holds " LOCK);
-        r = make_each(w, m);
+        r = make_each(w, m, is_stale);
         (void)mysql_query(m, "DO release_lock(" LOCK ")"); /* the session may outlast the job */
         return r;
+}
+
+int accounts_make(struct work *w, MYSQL *m)
+{
+        return make_under_lock(w, m, false);
 }
 
 int accounts_change_password(struct work *w, MYSQL *m)
@@ -206,7 +234,7 @@ int accounts_change_password(struct work *w, MYSQL *m)
 
         TRY(may_make(w, m, &may));
         if (may)
-                return accounts_make(w, m);
+                return make_under_lock(w, m, true);
         return work_fail(
                 w, "all members have the new password; to set it, run: failoverctl grants %s | %s",
                 w->settings->service, sql_dialect(m)->rights->client);
@@ -226,7 +254,10 @@ int accounts_drop_reader(struct work *w, MYSQL *m)
         TRY(sql_is_read_only(w, m, &is_read_only));
         if (is_read_only)
                 return work_fail(w, "the server on %s is read-only", w->settings->node);
-        return accounts[0] == '\0' ? 0 : sql_run(w, m, "DROP USER IF EXISTS %s", accounts);
+        if (accounts[0] == '\0')
+                return 0;
+        TRY(refuse_to_wait(w, m));
+        return sql_run(w, m, "DROP USER IF EXISTS %s", accounts);
 }
 
 /* The lock ends with the session @m. */

@@ -41,10 +41,13 @@ const struct dialect *sql_dialect(MYSQL *m)
         return dialect_of(mysql_get_server_info(m));
 }
 
-static bool is_connection_limit(unsigned error)
+/* Newer libraries only quote an error that arrives before the TLS handshake. */
+static bool is_connection_limit(MYSQL *m)
 {
+        const unsigned error = mysql_errno(m);
+
         return error == ER_CON_COUNT_ERROR || error == ER_TOO_MANY_USER_CONNECTIONS ||
-               error == ER_USER_LIMIT_REACHED;
+               error == ER_USER_LIMIT_REACHED || strstr(mysql_error(m), ": 1040 - ");
 }
 
 static bool is_denial(unsigned error)
@@ -95,7 +98,7 @@ static int connect_with(struct work *w, const struct target *t, enum tls_mode tl
                 int r = work_fail(w, "cannot connect to %s: %s%s", whom, mysql_error(m),
                                   explain(mysql_error(m)));
 
-                w->is_server_full = is_connection_limit(mysql_errno(m));
+                w->is_server_full = is_connection_limit(m);
                 if (tls_is_error(mysql_errno(m)))
                         return -EPROTO;
                 return is_denial(mysql_errno(m)) ? -EKEYREJECTED : r;
