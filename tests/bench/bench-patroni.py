@@ -5,88 +5,19 @@ Both manage the same two PostgreSQL nodes, in the same replication mode, with al
 The client writes to both nodes' own addresses, so neither manager waits for a load balancer."""
 
 import contextlib
-import json
 import statistics
 import sys
 import tempfile
 from pathlib import Path
 
-import patronis
 from expect import kill_pids, now, run, wait_for
 from lab import SERVICE, Lab
+from managers import VENV, Failoverd, Patroni
 from observer import unused_numbers
-from pairlab import fit_pair
 from script import parser_of, sandbox
 
-VENV = "/var/cache/failoverd-tests/patroni"
-SHORTEST = {"ttl": 20, "loop": 1, "retry": 3}  # Patroni raises lower values to these
 SETTINGS = {"shared_buffers": "128MB", "fsync": "on", "full_page_writes": "on", "synchronous_commit": "on"}
 ROW = "%-10s %-8s %-16s %7s %7s %7s %5s"
-
-
-class Failoverd:
-    name = "failoverd"
-
-    def __init__(self, lab, replication):
-        self.lab = lab
-        lab.sow = lambda: False  # the tests' prepared databases have settings of their own
-        lab.start_pair()
-
-    def ready(self):
-        return fit_pair(self.lab)
-
-    def switch_over(self, primary, standby):
-        self.lab.witness.ctl("switchover", SERVICE, "--to", standby.name)
-
-    def boot(self, node):
-        node.boot()
-
-
-class Patroni:
-    """With a member of etcd on each of the three machines."""
-
-    name = "Patroni"
-
-    def __init__(self, lab, replication):
-        self.lab, self.is_synchronous = lab, replication == "sync"
-        for node in lab.nodes.values():
-            patronis.start_etcd_on(node)
-        self.start(lab.db1)
-        wait_for("Patroni's primary", lab.db1.is_primary, 240, 0.5)
-        self.start(lab.db2)
-        self.ready()[0].sql("CREATE ROLE app LOGIN SUPERUSER; "
-                            "CREATE TABLE ledger (n bigint PRIMARY KEY, at timestamptz DEFAULT clock_timestamp())")
-
-    def start(self, node):
-        """By default, Patroni restarts a crashed server in place. Here it fails over, as failoverd does."""
-        patronis.start_on(node, **SHORTEST, program=VENV + "/bin/patroni", edits={
-            "\netcd:": "\netcd3:", "shared_buffers: 32MB, max_connections: 40": "",
-            "maximum_lag_on_failover: 1048576": "maximum_lag_on_failover: 67108864",  # the lab's max_loss
-            "synchronous_mode: true": "synchronous_mode: %s\n    primary_start_timeout: 0" % self.is_synchronous})
-
-    def ask(self, node, path, *words):
-        return run(*node.inside("curl", "-sf", "--noproxy", "*", *words,
-                                "http://%s:%d%s" % (node.address, patronis.REST, path)), check=False)
-
-    def ready(self):
-        def pair():
-            members = json.loads(self.ask(self.lab.db1, "/cluster") or "{}").get("members", [])
-            roles = {member["role"]: self.lab.nodes[member["name"]] for member in members
-                     if member["state"] == ("running" if member["role"] == "leader" else "streaming")}
-            primary, standby = roles.get("leader"), roles.get("sync_standby" if self.is_synchronous else "replica")
-            return primary and standby and primary.is_primary() and standby.streams() and (primary, standby)
-
-        return wait_for("Patroni's primary and standby", pair, 240, 0.5)
-
-    def switch_over(self, primary, standby):
-        self.ask(primary, "/switchover", "-d", json.dumps({"leader": primary.name, "candidate": standby.name}))
-
-    def boot(self, node):
-        run("ip", "-n", node.namespace, "link", "set", "eth0", "up")
-        patronis.start_etcd_on(node)
-        self.start(node)
-
-
 EVENTS = {"switchover": lambda manager, primary, standby: manager.switch_over(primary, standby),
           "database crashes": lambda manager, primary, standby: kill_pids([primary.postmaster()]),
           "machine dies": lambda manager, primary, standby: primary.die()}
@@ -120,10 +51,14 @@ def measure(manager, event, is_loaded):
 
 
 def compare(kind, options):
-    with Lab(build=options.build, extra="  replication = %s\n" % options.replication) as lab:
-        manager = kind(lab, options.replication)
+    with Lab(build=options.build) as lab:
+        manager = kind(lab)
+        manager.start()
+        manager.add_standby(lab.db2)
+        manager.replicate(options.replication)
         primary, _ = manager.ready()
         assert {name: primary.sql("SHOW " + name) for name in SETTINGS} == SETTINGS
+        primary.sql("CREATE TABLE ledger (n bigint PRIMARY KEY, at timestamptz DEFAULT clock_timestamp())")
         run(*primary.inside(*pgbench(primary, "-i", "-s", "4")))
         primary.sql("CHECKPOINT")
         for load in ("idle", "pgbench"):
@@ -143,7 +78,7 @@ def main():
             sys.exit("The temporary folder is in memory. Set TMPDIR to a folder on a disk.")
         for program in (Path(options.build, "failoverd"), Path(VENV, "bin/patroni")):
             print(run(str(program), "--version").strip())
-        print("replication = %s; outages of %d rounds, in seconds" % (options.replication, options.rounds))
+        print("%s, replication = %s; outages of %d rounds, in seconds" % (SERVICE, options.replication, options.rounds))
         print(ROW % ("manager", "load", "event", "min", "median", "max", "lost"))
         for kind in (Failoverd, Patroni):
             compare(kind, options)

@@ -8,18 +8,18 @@ $(BUILD)/bench/%: $(BUILD)/tests/bench/%.o $(BUILD)/tests/bench/connection.o
 	@echo "  LD   $@"
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(call pkg_libs,libssl libcrypto)
 
-.PHONY: bench-patroni bench-faults bench-address bench-replication bench-stop e2e-takeover
-bench-patroni bench-faults bench-address bench-replication bench-stop e2e-takeover: all $$(E2E_TOOLS)
+.PHONY: bench-patroni bench-large bench-faults bench-address bench-replication bench-stop e2e-takeover
+bench-patroni bench-large bench-faults bench-address bench-replication bench-stop e2e-takeover: all $$(E2E_TOOLS)
 
 .PHONY: bench
 bench: $(if $(BENCH)$(DATABASE),bench-faults,bench-patroni)
 
-# The README's comparison.
-bench-patroni:
-	$(Q)tests/lib/deps.sh check etcd-server python3-venv
+# The comparisons with Patroni, on a tiny database and on a large one.
+bench-patroni bench-large:
+	$(Q)tests/lib/deps.sh check etcd-server python3-venv $(if $(filter bench-large,$@),sysbench)
 	$(Q)umask 022 && $(PYTHON) -m venv /var/cache/failoverd-tests/patroni && \
 		/var/cache/failoverd-tests/patroni/bin/pip install -q --upgrade 'patroni[etcd3,psycopg2-binary]'
-	$(Q)$(SCRIPT) tests/bench/bench-patroni.py --build $(BUILD) $(BENCH)
+	$(Q)$(SCRIPT) tests/bench/$@.py --build $(BUILD) $(BENCH)
 
 # The outage that a client sees, for each database and kind of fault.
 bench-faults: $(if $(BENCH)$(DATABASE),,bench-address)

@@ -1,0 +1,142 @@
+"""A database of production's shape, and its clients. Everything but the number of clients scales with one factor."""
+
+import lab as postgres_lab
+import marialab
+import mysqllab
+from expect import kill_pids, run, wait_for
+from managers import LIMIT, Patroni
+
+TABLES, ROWS = 2000, 1500  # of 1 kB each
+DIRTY_SHARE = 0.4  # of the tables, whose pages are all dirty at each event
+CACHE_MIB, LOG_MIB = 2048, 6144
+IDLE_CONNECTIONS, CONNECTIONS_MAX, BUSY_CLIENTS = 200, 500, 4
+
+
+class Workload:
+    """The tables are those of sysbench, with one more column that makes the rows wide."""
+
+    def __init__(self, lab, scale, rate):
+        self.lab, self.rate = lab, rate
+        self.tables = range(1, int(TABLES * scale) + 1)
+        self.cache_mib, self.log_mib = int(CACHE_MIB * scale), int(LOG_MIB * scale)
+
+    def each(self, node, statement, tables):
+        for first in range(0, len(tables), 20):
+            node.sql("".join(statement.format(table="sbtest%d" % n) for n in tables[first:first + 20]))
+
+    def dirty_tables(self):
+        return self.tables[:int(len(self.tables) * DIRTY_SHARE)]
+
+    def sysbench(self, node, *words):
+        return self.lab.follow_program(self.lab.client, "sysbench", "oltp_write_only", *self.login(node), "--time=0",
+                                       "--tables=%d" % len(self.tables), "--table-size=%d" % ROWS, "--db-ps-mode=disable",
+                                       "--rand-type=uniform", "--report-interval=1", *words, "run")
+
+    def start_load(self, node):
+        return self.sysbench(node, "--threads=%d" % BUSY_CLIENTS, "--rate=%d" % self.rate)
+
+    def start_idlers(self, node):
+        """Together they send one transaction a second."""
+        idlers = self.sysbench(node, "--threads=%d" % IDLE_CONNECTIONS, "--rate=1")
+        wait_for("the idle connections", lambda: "Threads started!" in idlers.lines)
+        return idlers
+
+    def size_mib(self, node):
+        logs = ("pg_wal", "*bin*", "ib_logfile*", "#innodb_redo")
+        return int(run("du", "-sm", *("--exclude=" + name for name in logs), node.data_dir, check=False).split()[-2])
+
+
+class Postgres(Workload):
+    lab_class = postgres_lab.Lab
+
+    def configure(self):
+        pass
+
+    def fill(self, manager, node):
+        settings = {"shared_buffers": "%dMB" % self.cache_mib, "max_wal_size": "%dMB" % self.log_mib,
+                    "checkpoint_timeout": "30min", "max_connections": CONNECTIONS_MAX, "log_checkpoints": "on"}
+        if isinstance(manager, Patroni):  # with its default, pg_rewind would lack WAL
+            manager.configure({"postgresql": {"parameters": {**settings, "wal_keep_size": "%dMB" % self.log_mib}}})
+            wait_for("the new settings", lambda: node.sql("SHOW checkpoint_timeout") == "30min", poll=0.5)
+        else:
+            for setting in settings.items():
+                node.sql("ALTER SYSTEM SET %s = '%s'" % setting)
+        manager.restart(node)
+        assert node.sql("SHOW max_connections") == str(CONNECTIONS_MAX)
+        node.sql("CREATE TABLE ledger (n bigint PRIMARY KEY); CREATE EXTENSION pg_buffercache")
+        self.each(node, "CREATE TABLE {table} (id int PRIMARY KEY, k int, c char(120), pad char(60),"
+                        " filler char(760) DEFAULT '') WITH (fillfactor = 90);"
+                        "INSERT INTO {table} SELECT n, n, '', '' FROM generate_series(1, %d) n;"
+                        "CREATE INDEX ON {table} (k);" % ROWS, self.tables)
+        self.each(node, "ANALYZE {table};", self.tables)
+        node.sql("CHECKPOINT")  # Patroni's clone would wait for a spread one
+
+    def login(self, node):
+        return "--db-driver=pgsql", "--pgsql-host=" + node.address, "--pgsql-user=app", "--pgsql-db=postgres"
+
+    def make_dirty(self, node):
+        """As between two timed checkpoints. A page has seven rows."""
+        node.sql("CHECKPOINT")
+        self.each(node, "UPDATE {table} SET pad = random()::text WHERE id % 6 = 0;", self.dirty_tables())
+
+    def dirty_mib(self, node):
+        return int(node.sql("SELECT count(*) / 128 FROM pg_buffercache WHERE isdirty"))
+
+    def await_replay(self, primary, standby):
+        end = primary.sql("SELECT pg_current_wal_flush_lsn()")
+        wait_for("the replay", lambda: standby.sql("SELECT pg_last_wal_replay_lsn() >= '%s'" % end) == "t", LIMIT, 0.5)
+
+    def kill_backend(self, node):
+        kill_pids(node.sql("SELECT min(pid) FROM pg_stat_activity WHERE usename = 'app'").split())
+
+
+class MariaDB(Workload):
+    lab_class = marialab.Lab
+    kill_backend = None  # the server is one process
+    log_size = "innodb_log_file_size"
+    appliers = "slave_parallel_threads = 4\n"
+    written, wait = "@@gtid_binlog_pos", "MASTER_GTID_WAIT"
+
+    def configure(self):
+        """Pages are written when the redo log or the cache needs room, not earlier."""
+        for node in self.lab.databases():
+            with open(node.dir + "/my.cnf", "a", encoding="ascii") as file:
+                file.write("innodb_buffer_pool_size = %dM\n%s = %dM\nmax_connections = %d\ntable_open_cache = 8000\n"
+                           "table_definition_cache = 4000\nopen_files_limit = 20000\ninnodb_max_dirty_pages_pct_lwm = 0\n"
+                           "loose_innodb_idle_flush_pct = 0\nbinlog_row_image = MINIMAL\nmax_binlog_size = 128M\n%s"
+                           % (self.cache_mib, self.log_size, self.log_mib // 3, CONNECTIONS_MAX, self.appliers))
+
+    def fill(self, manager, node):
+        """The standbys get the rows with their clones, so the binary log need not have them."""
+        node.sql("CREATE DATABASE test; CREATE TABLE test.ledger (n BIGINT PRIMARY KEY);"
+                 "CREATE USER app@'10.77.0.%'; GRANT ALL ON test.* TO app@'10.77.0.%';"
+                 "CREATE TABLE test.model (id INT PRIMARY KEY, k INT, c CHAR(120), pad CHAR(60),"
+                 " filler BINARY(255) DEFAULT '', filler2 BINARY(255) DEFAULT '', filler3 BINARY(150) DEFAULT '', KEY (k));"
+                 "INSERT INTO test.model (id, k, c, pad) VALUES " + ",".join("(%d,%d,'','')" % (n, n)
+                                                                             for n in range(1, ROWS + 1)))
+        self.each(node, "SET sql_log_bin = OFF; CREATE TABLE test.{table} LIKE test.model;"
+                        "INSERT INTO test.{table} SELECT * FROM test.model;", self.tables)
+
+    def login(self, node):
+        return "--db-driver=mysql", "--mysql-host=" + node.address, "--mysql-user=app", "--mysql-db=test"
+
+    def make_dirty(self, node):
+        """A page has about fifteen rows."""
+        self.each(node, "UPDATE test.{table} SET pad = rand() WHERE id % 12 = 0;", self.dirty_tables())
+
+    def dirty_mib(self, node):
+        return int(node.sql("SHOW GLOBAL STATUS LIKE 'Innodb_buffer_pool_pages_dirty'").split()[1]) // 64
+
+    def await_replay(self, primary, standby):
+        waits = "SELECT %s('%s', 10)" % (self.wait, primary.sql("SELECT " + self.written))
+        wait_for("the replay", lambda: standby.sql(waits) == "0", LIMIT, 0.5)
+
+
+class MySQL(MariaDB):
+    lab_class = mysqllab.Lab
+    log_size = "innodb_redo_log_capacity"
+    appliers = "replica_parallel_workers = 4\ninnodb_log_buffer_size = 64M\n"
+    written, wait = "@@global.gtid_executed", "WAIT_FOR_EXECUTED_GTID_SET"
+
+
+WORKLOADS = {"postgres": Postgres, "mariadb": MariaDB, "mysql": MySQL}
