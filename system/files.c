@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 
 #include "election/base/buffer.h"
@@ -155,6 +156,17 @@ int file_copy(const char *from, const char *to)
                         return r;
         }
         return fsync(out) < 0 ? -errno : 0;
+}
+
+size_t file_allow_many(void)
+{
+        struct rlimit limit;
+
+        if (getrlimit(RLIMIT_NOFILE, &limit) < 0)
+                return 0;
+        if (setrlimit(RLIMIT_NOFILE, &(struct rlimit){ limit.rlim_max, limit.rlim_max }) < 0)
+                return limit.rlim_cur;
+        return limit.rlim_max;
 }
 
 int dir_is_free(const char *path)

@@ -34,6 +34,9 @@ int file_copy(const char *from, const char *to);
 /* Syncs the directory that @path is in. */
 int file_sync_parent(const char *path);
 
+/* Raises this process's limit of open files as far as it may. Returns the limit. */
+size_t file_allow_many(void);
+
 /* 1 if @path is missing or an empty directory, 0 if it holds something, or a negative errno. */
 int dir_is_free(const char *path);
 

@@ -81,6 +81,7 @@ static void on_tick(void *userdata)
         upgrade_look(a);
         a->database->look(a);
         disk_look(a);
+        agent_tell_phase(a);
         status_repeat(a);
         step_poll(a);
         sync_look(a);
@@ -106,6 +107,7 @@ static int begin(struct agent *a)
         cadence_init(&a->health.tick, a->base, on_tick, a);
         start_ticks(a);
         closing_init(a);
+        commits_init(a);
         TRY(hold_init(a));
         TRY(epoch_load(a));
         watch_init(a, on_server_gone);
@@ -172,6 +174,14 @@ static void take_run(struct agent *a, const json_t *message)
         status_send(a, false);
 }
 
+/* A checkpoint has no deadline. Other steps would leave their work half done. */
+static void take_cancel(struct agent *a, const json_t *message)
+{
+        if (a->step && a->step->type == FAILOVER_STEP_CHECKPOINT &&
+            a->step->id == json_integer_value(json_object_get(message, "id")))
+                step_cancel(a, "it is no longer wanted");
+}
+
 static void take_sync(struct agent *a, const json_t *message)
 {
         sync_take(a, json_object_get(message, "sync"));
@@ -198,7 +208,7 @@ static const struct {
         { "hello", take_hello, false },    { "hold", hold_take, true },
         { "release", hold_release, true }, { "run", take_run, true },
         { "retire", take_retire, false },  { "sync", take_sync, true },
-        { "settings", take_settings, true },
+        { "settings", take_settings, true }, { "cancel", take_cancel, true },
 };
 
 static void on_message(struct link *l, const char *type, json_t *message, void *userdata)
@@ -275,6 +285,7 @@ void agent_free(struct agent *a)
                 event_free(a->watch.ended);
         loop_timer_done(&a->watch.reaper);
         loop_timer_done(&a->closing.timer);
+        loop_timer_done(&a->commits.timer);
         loop_timer_done(&a->lock.timer);
         timer_free(a->hold.timer);
         timer_free(a->suspension.timer);

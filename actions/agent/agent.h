@@ -28,6 +28,13 @@ enum {
         AGENT_PROTOCOL = 1,
 };
 
+/* What the running step does, for the people who wait for it. */
+struct progress_line {
+        char text[TEXT_SIZE]; /* or empty */
+        char phase[TEXT_SIZE]; /* the step's last line for the journal */
+        struct instant phase_began, figure_at; /* when it last said how far it is */
+};
+
 struct agent {
         const struct database *database;
         struct event_base *base;
@@ -56,6 +63,8 @@ struct agent {
         struct watch watch;
         struct closing closing;
         struct health health;
+        struct test_commits commits;
+        struct progress_line progress;
         struct disk disk;
         struct upgrade upgrade;
         struct sync sync;
@@ -95,6 +104,8 @@ void agent_maybe_exit(struct agent *a);
 
 void agent_log(struct agent *a, const char *level, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
+/* At each tick: a clone or rejoin that has no figures to show says for how long it has been in its phase. */
+void agent_tell_phase(struct agent *a);
 /*
  * Keeps what is wrong @now, or nothing, as @warning. The journal hears of its beginning only: figures change, which is no
  * news.

@@ -129,6 +129,11 @@ struct database {
         /* See lending.h; or NULL. Returns 0, -EBUSY if the connection will soon be free, or -ENOTCONN. */
         int (*lend)(struct agent *a, struct loan *ret);
         void (*take_back)(struct agent *a, bool is_usable);
+        /*
+         * Called often on a new primary. Begins a test commit if none is under way. Returns whether one has completed
+         * since commits.opened, or none is to be made. Or NULL.
+         */
+        bool (*try_commit)(struct agent *a);
         work_job *stamp; /* tells work_stamp() what the probes depend on, at little cost */
         work_job *try_login; /* has a standby of order.primary all the access that it needs? */
         /* On the master. Sets @ret[i] if member i of the settings streams from it. */

@@ -9,6 +9,7 @@
 #include "system/proc.h"
 
 #define WINDOW (5 * USEC_PER_SEC)
+#define RECENT (7 * USEC_PER_SEC) /* a window, and the ticks around it */
 #define SHORT_STEP USEC_PER_SEC /* clients wait for those, so nothing is measured */
 
 enum { WORK_MIN = 25 }; /* in a window: a process that only polls does less */
@@ -32,6 +33,12 @@ static bool does_the_work(const struct agent *a, pid_t pid)
                 return !is_companion(pid, job);
         return a->watch.state == WATCH_ALIVE && a->database->does_long_work &&
                a->database->does_long_work(a, pid);
+}
+
+bool headway_is_made(const struct agent *a)
+{
+        return (a->step || a->database->role(a) == ROLE_UNKNOWN) &&
+               !instant_reached(instant_after(a->moved, RECENT), clock_now());
 }
 
 static void measure(const struct agent *a, struct headway *sum)

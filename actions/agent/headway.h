@@ -4,6 +4,7 @@
  */
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "election/base/time.h"
@@ -19,3 +20,5 @@ struct headway {
 
 /* Measures every few seconds, however often it is called, and sets agent.moved. */
 void headway_look(struct agent *a);
+/* Whether long work is under way, and has advanced by the last measurement. */
+bool headway_is_made(const struct agent *a);

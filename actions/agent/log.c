@@ -1,12 +1,50 @@
-/* The agent's lines for the journal, which the executor writes. */
+/* The agent's lines for the journal, which the executor writes, and for people who wait for a step. */
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "actions/agent/agent.h"
 #include "election/base/charset.h"
 #include "election/base/memory.h"
+#include "election/base/words.h"
+
+#define SILENCE (3 * USEC_PER_SEC) /* of a step, until the agent speaks for it */
+
+static void send_line(struct agent *a, const char *level, const char *text)
+{
+        (void)link_send(a->link,
+                        json_pack("{s:s, s:s, s:s}", "type", "log", "level", level, "text", text));
+}
+
+static void note_progress(struct progress_line *p, const char *level, const char *text)
+{
+        if (strcmp(level, "progress") == 0) {
+                words_print(p->text, sizeof(p->text), "%s", text);
+                p->figure_at = clock_now();
+        } else if (strcmp(level, "info") == 0) {
+                words_print(p->phase, sizeof(p->phase), "%s", text);
+                p->phase_began = clock_now();
+        }
+}
+
+void agent_tell_phase(struct agent *a)
+{
+        struct progress_line *p = &a->progress;
+        struct instant now = clock_now();
+        char text[TEXT_SIZE];
+
+        if (!a->step || !a->step->worker || !step_specs[a->step->type].needs_primary ||
+            p->phase[0] == '\0' ||
+            instant_until(now, instant_later(p->phase_began, p->figure_at)) < SILENCE)
+                return;
+        words_print(text, sizeof(text), "%s (%llu s so far)", p->phase,
+                    (unsigned long long)(instant_until(now, p->phase_began) / USEC_PER_SEC));
+        if (strcmp(text, p->text) != 0)
+                send_line(a, "progress", text);
+        memcpy(p->text, text, sizeof(text));
+}
 
 void agent_log(struct agent *a, const char *level, const char *format, ...)
 {
@@ -17,8 +55,9 @@ void agent_log(struct agent *a, const char *level, const char *format, ...)
         vsnprintf(text, sizeof(text), format, args);
         va_end(args);
         charset_make_plain(text);
-        (void)link_send(a->link,
-                        json_pack("{s:s, s:s, s:s}", "type", "log", "level", level, "text", text));
+        if (a->step)
+                note_progress(&a->progress, level, text);
+        send_line(a, level, text);
 }
 
 void agent_warn(struct agent *a, char warning[static TEXT_SIZE], const char *now)

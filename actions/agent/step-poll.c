@@ -77,6 +77,7 @@ static void end(struct agent *a, const char *error)
         charset_make_plain(plain);
         a->step = NULL;
         a->starts_standby = false;
+        a->progress = (struct progress_line){ 0 };
         process_cancel(s->worker);
         if (a->database->end_step)
                 a->database->end_step(a, s);
@@ -85,6 +86,8 @@ static void end(struct agent *a, const char *error)
                 step_send_done(a, s, error ? plain : NULL);
         else if (error && !s->is_taken_over)
                 agent_log(a, "warning", "%s was cancelled: %s", s->name, plain);
+        if (step_specs[s->type].may_write)
+                commits_try(a);
         step_free(s);
         if (!error)
                 sync_look(a);

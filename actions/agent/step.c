@@ -246,6 +246,8 @@ static void begin(struct agent *a, struct step *s)
         s->order.is_repair = s->type == FAILOVER_STEP_REJOIN;
         if (s->order.is_repair || s->type == FAILOVER_STEP_CLONE)
                 attempts_begin(&a->attempts, s->epoch, clock_now());
+        if (step_specs[s->type].may_write)
+                commits_expect(a);
         sync_yield(a);
         step_poll(a);
 }

@@ -42,6 +42,8 @@ void sync_take(struct agent *a, const json_t *order)
         }
         if (sync_is_unmanaged(&a->sync.wanted) && wanted.id != 0)
                 tasks_yield_to_sync(a);
+        if (a->sync.found.is_unfinished && wanted.id != a->sync.wanted.id)
+                sync_yield(a);
         a->sync.wanted = wanted;
 }
 
@@ -83,6 +85,7 @@ static void take_answer(struct agent *a, const struct sync_found *found)
                 s->stranger = (struct sync_stranger){ 0 };
         s->found.id = s->id_begun;
         s->found.number = found->number;
+        s->found.is_unfinished = found->is_unfinished;
         agent_warn(a, s->found.escape, found->escape);
         agent_warn(a, s->found.delay, found->delay);
 }
@@ -102,6 +105,8 @@ static void on_done(struct agent *a, const struct work_result *result)
         else
                 words_print(trouble, sizeof(trouble), "cannot verify synchronous replication: %s",
                             result->error);
+        if (result->ok && s->found.is_unfinished)
+                s->is_hurried = true;
         if (s->stranger.text[0] != '\0')
                 s->again = instant_earlier(s->again, instant_after(clock_now(), STRANGER_INTERVAL));
         agent_warn(a, s->trouble, trouble);

@@ -40,6 +40,7 @@ struct sync_found {
         uint64_t lsn; /* of a primary, read when the order was in force; 0 on a standby */
         char escape[TEXT_SIZE]; /* how commits can be acknowledged all the same, or empty */
         char delay[TEXT_SIZE]; /* why commits wait though standbys have them, or empty */
+        bool is_unfinished; /* commits wait although they should not, so the job goes on at once */
         bool knows_strangers; /* the job has looked, so the next is for sync_see_stranger() */
         char stranger[TEXT_SIZE];
         struct sync_memo memo;

@@ -7,6 +7,8 @@
 #include "election/base/words.h"
 #include "system/files.h"
 
+#define USUAL_SPEED (UINT64_C(128) << 20) /* bytes of WAL that are replayed in a second */
+
 static bool is_of_another_version(const struct agent *a)
 {
         const struct findings *disk = &a->server->directory;
@@ -136,6 +138,7 @@ static void describe_alive(const struct agent *a, struct status *s)
                 snprintf(s->system_id, sizeof(s->system_id), "%s", a->server->crash.system_id);
                 s->timeline = a->server->crash.timeline;
                 s->lsn = a->server->crash.end;
+                s->facts.replay_left = 1 + replay_time_left(&a->server->speed, USUAL_SPEED);
         }
         if (!v->known)
                 return;
@@ -146,6 +149,8 @@ static void describe_alive(const struct agent *a, struct status *s)
         s->facts.deposed = v->deposed;
         s->facts.has_more = v->has_more;
         s->facts.delay = v->delay;
+        if (v->in_recovery && v->delay == 0)
+                s->facts.replay_left = replay_time_left(&a->server->speed, USUAL_SPEED);
         words_print(s->facts.pending_restart, FACT_TEXT_SIZE, "%s", a->server->pending_restart);
         snprintf(s->system_id, sizeof(s->system_id), "%s", v->system_id);
         s->timeline = v->timeline;

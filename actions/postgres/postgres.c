@@ -33,7 +33,7 @@ static void on_background_ready(void *userdata)
 {
         struct agent *a = userdata;
 
-        step_background_ready(a);
+        step_background_look(a);
         /* It was to show only whether the server lets us in. */
         if (!a->step && session_is_free(a->server->background))
                 session_reset(a->server->background);
@@ -51,6 +51,7 @@ static void on_lost(void *userdata)
         struct agent *a = userdata;
 
         watch_look(a);
+        view_doubt(a);
         step_poll(a);
 }
 
@@ -176,6 +177,7 @@ static void forget(struct agent *a)
         a->server->checkpoint_wanted = false;
         round_forget(a);
         a->server->replay = (struct replay){ 0 };
+        a->server->speed = (struct replay_speed){ 0 };
         tasks_forget(a);
         health_forget(a);
 }
@@ -207,6 +209,7 @@ static void look(struct agent *a)
 {
         view_look(a);
         recovery_look(a);
+        step_background_look(a);
 }
 
 static int lend(struct agent *a, struct loan *ret)
@@ -277,6 +280,7 @@ const struct database postgres = {
 
         .lend = lend,
         .take_back = take_back,
+        .try_commit = commit_probe_try,
         .stamp = work_stamp_server,
         .try_login = work_try_login,
         .find_streaming = work_find_streaming,

@@ -101,8 +101,7 @@ static void on_ended(const PGresult *result, int error, const char *why, void *u
                 note_ending(r, PQgetvalue(result, 0, 3));
                 await_ending(a, clock_now());
         }
-        if (a->server->checkpoint_wanted)
-                step_background_ready(a);
+        step_background_look(a);
 }
 
 void readers_begin_promotion(struct agent *a)

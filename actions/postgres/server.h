@@ -94,6 +94,7 @@ struct pulse {
         bool probe_shut; /* see PROBE_SHUT */
         bool probe_starved; /* see PROBE_STARVED */
         bool probe_busy; /* it was told to come back later */
+        bool is_recovering; /* from the crash of a child, under the same postmaster */
         bool late; /* the last question took too long */
         bool hurry; /* asks again as soon as the session is free */
 };
@@ -109,6 +110,8 @@ void view_look(struct agent *a);
 bool view_take(struct agent *a, const PGresult *result, struct instant asked);
 /* The query whose columns view_take() reads. */
 extern const char view_sql[];
+/* A kept connection has ended, which may be the first sign of a crash. */
+void view_doubt(struct agent *a);
 /* Asks at once, not at the next tick. */
 void view_hurry(struct agent *a);
 /* The server is gone or a new one: forget what was known. */
@@ -221,6 +224,7 @@ struct server {
         struct logical logical;
         struct pause pause;
         struct replay replay;
+        struct replay_speed speed; /* of a standby, or of a crash recovery */
         struct idle_mark idle;
         uint32_t stamp_told; /* to the standbys; see WORK_CHANGE_ROW */
         struct guard guard;
@@ -246,7 +250,8 @@ struct server {
         struct findings directory; /* of a server that is closed */
         unsigned n_rewinds; /* in a row, that failed for a reason that may pass */
         bool is_unchecked; /* see WORK_UNCHECKED_MARK */
-        bool checkpoint_wanted; /* as soon as there is a connection for it */
+        bool checkpoint_wanted; /* after a promotion, */
+        struct instant checkpoint_by; /* at the latest */
 };
 
 /* Stands for the upstream of a standby cluster wherever a member is to be followed. */
@@ -263,8 +268,8 @@ const char *server_trouble(const struct agent *a);
 void server_describe(const struct agent *a, struct status *ret);
 bool server_find_log(const char *data_dir, struct commit_log *ret);
 
-/* The connection for checkpoints is there. */
-void step_background_ready(struct agent *a);
+/* Begins the checkpoint after a promotion, if it is time and there is a connection for it. */
+void step_background_look(struct agent *a);
 /* Closes a standby and starts it again. */
 extern const struct step_kind step_renew;
 /* Makes it follow the upstream of its standby cluster. */

@@ -166,7 +166,6 @@ void stages_end_step(struct agent *a, struct step *s)
         if (!s->notes->asking)
                 return;
         /* A query under way would answer to the next step. */
-        session_reset(a->server->background);
         session_reset(a->server->acting);
         session_keep(a->server->acting);
 }

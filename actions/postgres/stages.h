@@ -20,6 +20,7 @@ struct notes {
         struct instant awaited_until; /* the pg_ctl that has started the server */
         struct instant checked; /* when the ancestry was compared */
         bool leaves_upstream; /* the server that is promoted has led a standby cluster */
+        bool is_checking_wal; /* whether the primary has what the recovery waits for */
         bool cloned;
         bool from_backup; /* by clone_command */
         bool started_again; /* a server that ended was started once more */

@@ -46,6 +46,7 @@ const char *stages_take_args(const struct agent *a, struct step *s, const json_t
         struct details *d = &s->notes->details;
 
         s->notes->before_restart = json_is_true(json_object_get(args, "restart"));
+        memcpy(d->target, s->target, sizeof(d->target));
         d->in_standby_cluster = json_is_true(json_object_get(args, "standby_cluster"));
         d->is_stale = json_is_true(json_object_get(args, "stale"));
         d->from_primary = d->is_stale; /* this site's backups are as stale as its data */

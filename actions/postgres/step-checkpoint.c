@@ -3,7 +3,7 @@
 #include "system/clock.h"
 
 #define CHECKPOINT_LIMIT (3600 * USEC_PER_SEC)
-#define REFUSED_LIMIT (3 * USEC_PER_SEC)
+#define STANDBY_WAIT (3 * USEC_PER_SEC)
 
 static void on_background(const PGresult *result, int error, const char *why, void *userdata)
 {
@@ -15,8 +15,24 @@ static void on_background(const PGresult *result, int error, const char *why, vo
         session_reset(a->server->background);
 }
 
-static void on_background_wanted(struct agent *a)
+/*
+ * During this checkpoint, commits cannot begin to wait for a standby (see jobs/stand-in.c). So a
+ * master that commits alone first gives one a moment to connect, as after a switchover.
+ */
+static bool is_due(const struct agent *a)
 {
+        const struct server *s = a->server;
+
+        return s->checkpoint_wanted &&
+               (a->sync.wanted.id == 0 || (a->sync.wanted.number > 0 && a->sync.found.number > 0) ||
+                instant_reached(s->checkpoint_by, clock_now()));
+}
+
+void step_background_look(struct agent *a)
+{
+        if (!is_due(a))
+                return;
+        session_ensure(a->server->background);
         if (session_query(a->server->background, "CHECKPOINT", CHECKPOINT_LIMIT, on_background,
                           a) == 0)
                 a->server->checkpoint_wanted = false;
@@ -25,34 +41,15 @@ static void on_background_wanted(struct agent *a)
 void step_checkpoint_in_background(struct agent *a)
 {
         a->server->checkpoint_wanted = true;
-        session_ensure(a->server->background);
-        if (session_is_free(a->server->background))
-                on_background_wanted(a);
+        a->server->checkpoint_by = instant_after(clock_now(), STANDBY_WAIT);
+        step_background_look(a);
 }
 
-void step_background_ready(struct agent *a)
+static enum progress checkpoint_work(struct agent *a, struct step *s)
 {
-        if (a->server->checkpoint_wanted)
-                on_background_wanted(a);
-        step_poll(a);
-}
-
-/* The server refuses our connections, or cannot be reached, as without the directory of its socket. */
-static bool lets_nobody_in(const struct session *s)
-{
-        return session_refusal(s) != REFUSAL_NONE ||
-               (!session_is_connected(s) && *session_trouble(s));
-}
-
-static enum progress checkpoint_ask(struct agent *a, struct step *s)
-{
-        if (a->watch.state != WATCH_ALIVE)
+        if (s->fresh && a->watch.state != WATCH_ALIVE)
                 return step_fail(s, "the server is not running");
-        /* Whoever wants to close the database does without. */
-        if (lets_nobody_in(a->server->background) &&
-            instant_reached(instant_after(s->begun, REFUSED_LIMIT), clock_now()))
-                return step_fail(s, "%s", session_trouble(a->server->background));
-        return stage_ask(a, s, a->server->background, "CHECKPOINT");
+        return stage_work(a, s, work_prepare);
 }
 
 /* An error in the files is told while the server runs, which will not start with it. */
@@ -61,7 +58,7 @@ static enum progress checkpoint_look(struct agent *a, struct step *s)
         return s->notes->before_restart ? stage_work(a, s, work_check_restart) : STEP_NEXT;
 }
 
-static step_stage *const checkpoint_stages[] = { checkpoint_look, checkpoint_ask, NULL };
+static step_stage *const checkpoint_stages[] = { checkpoint_look, checkpoint_work, NULL };
 
 const struct step_kind step_checkpoint = {
         .stages = checkpoint_stages,

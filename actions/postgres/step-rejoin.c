@@ -1,6 +1,7 @@
 /* Making a streaming standby of whatever is there, and making a cluster in the first place. */
 #include <signal.h>
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "actions/postgres/jobs/base/base.h"
@@ -13,6 +14,7 @@ enum {
 
 #define REJOIN_LIMIT (600 * USEC_PER_SEC)
 #define CHECK_INTERVAL USEC_PER_SEC
+#define WAL_CHECK_INTERVAL (10 * USEC_PER_SEC)
 #define PATIENCE (30 * USEC_PER_SEC) /* for a rejoined server to stream, before it is cloned */
 
 /* While the server still runs, and knows the names of its tables. A failure holds up nothing. */
@@ -191,11 +193,37 @@ static enum progress rejoin_start(struct agent *a, struct step *s)
         return progress == STEP_FAILED ? start_again(a, s) : progress;
 }
 
+/*
+ * A server answers only when it is consistent, which may take WAL of its primary. Returns whether the primary has said
+ * that this is gone; it is asked now and then while the recovery stands still.
+ */
+static bool lacks_wal(struct agent *a, struct step *s)
+{
+        struct notes *n = s->notes;
+        bool was_fresh = s->fresh;
+        enum progress progress;
+
+        if (s->fresh)
+                n->is_checking_wal = false;
+        if (!recovery_waits_for_wal(a) ||
+            (!n->is_checking_wal && !instant_reached(instant_after(n->checked, WAL_CHECK_INTERVAL), clock_now())))
+                return false;
+        memcpy(n->details.segment, a->server->recovery.segment, sizeof(n->details.segment));
+        s->fresh = !n->is_checking_wal;
+        progress = stage_work(a, s, work_check_wal);
+        s->fresh = was_fresh;
+        n->is_checking_wal = progress == STEP_WAIT;
+        n->checked = clock_now();
+        return progress == STEP_FAILED && s->found->wal_is_gone;
+}
+
 static enum progress rejoin_answers(struct agent *a, struct step *s)
 {
         enum progress progress = unless_backup_fails(a, s, stage_known(a, s));
 
-        return progress == STEP_FAILED ? start_again(a, s) : progress;
+        if (progress == STEP_FAILED)
+                return start_again(a, s);
+        return progress == STEP_WAIT && lacks_wal(a, s) ? try_harder(a, s, ATTEMPTS_MAX) : progress;
 }
 
 static enum progress compare_copy(struct agent *a, struct step *s)
@@ -318,7 +346,9 @@ static enum progress clone_start(struct agent *a, struct step *s)
 
 static enum progress clone_answers(struct agent *a, struct step *s)
 {
-        return unless_backup_fails(a, s, stage_known(a, s));
+        enum progress progress = stage_known(a, s);
+
+        return unless_backup_fails(a, s, progress == STEP_WAIT && lacks_wal(a, s) ? STEP_FAILED : progress);
 }
 
 /* A delayed standby may have WAL that it must not replay yet, and streams only after that. */

@@ -10,6 +10,7 @@
 #include "actions/postgres/formats/formats.h"
 #include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/server.h"
+#include "actions/postgres/titles.h"
 
 enum {
         PROBE_TICKS = 5, /* a new connection costs the server a process, so not every time */
@@ -17,6 +18,7 @@ enum {
 
 #define LOGIN_INTERVAL (20 * USEC_PER_SEC)
 #define CONNECT_RETRY (10 * USEC_PER_MSEC)
+#define RECOVERY_PATIENCE (30 * USEC_PER_SEC) /* without progress; then its silence is a hang */
 #define REFUSED_WITHIN (300 * USEC_PER_MSEC)
 
 /* The columns of the query, in order. */
@@ -231,6 +233,7 @@ bool view_take(struct agent *a, const PGresult *result, struct instant asked)
                 crash_note_primary(a);
         v->deposed = !v->in_recovery && is_true(result, COLUMN_DEPOSED);
         v->known = true;
+        a->server->pulse.is_recovering = false;
         if (a->server->is_unchecked && !v->in_recovery)
                 server_check_copy(a);
         v->asked = asked;
@@ -244,6 +247,8 @@ static void judge(struct agent *a, bool good, const char *reason)
         const struct pulse *p = &a->server->pulse;
         bool is_silent = p->probe_bad || p->late || a->watch.stopped;
 
+        if (!good && p->is_recovering && !instant_reached(instant_after(a->moved, RECOVERY_PATIENCE), clock_now()))
+                return;
         health_note(a, good ? LOOK_GOOD : is_silent ? LOOK_SILENT : LOOK_BAD, reason);
 }
 
@@ -364,20 +369,42 @@ static void on_retry(void *userdata)
         view_hurry(a);
 }
 
+static bool has_checkpointer(const struct agent *a)
+{
+        pid_t pids[CLUSTER_PROCESSES_MAX];
+        int n = cluster_processes(&postgres_signs, a->watch.data_dir, pids);
+
+        for (int i = 0; i < n; i++)
+                if (title_is(pids[i], "checkpointer"))
+                        return true;
+        return n <= 0 || n == CLUSTER_PROCESSES_MAX; /* for all that we know */
+}
+
 /*
  * When one of its processes has crashed, the server ends all others and recovers, under the same postmaster, which
- * tells it to clients only.
+ * tells it to clients only. While it sets up a large shared memory anew, it does not even do that.
  */
 static void look_for_recovery(struct agent *a)
 {
-        if (!a->server->pulse.probe_busy || !a->server->view.known || session_is_connected(a->server->watching) ||
-            a->closing.active || a->watch.phase == PIDFILE_STOPPING)
+        struct pulse *p = &a->server->pulse;
+
+        if (!a->server->view.known || session_is_connected(a->server->watching) || a->closing.active ||
+            a->watch.phase == PIDFILE_STOPPING || (!p->probe_busy && has_checkpointer(a)))
                 return;
         agent_log(a, "warning", "one of the server's processes has crashed: the server is recovering");
         a->server->view = (struct view){ 0 };
-        a->health.healthy = false;
+        a->server->speed = (struct replay_speed){ 0 };
+        p->is_recovering = p->hurry = true;
+        loop_timer_start(&a->server->retry, CONNECT_RETRY);
+        health_wait(a, "");
         recovery_look(a);
         status_send(a, false);
+}
+
+void view_doubt(struct agent *a)
+{
+        if (a->watch.state == WATCH_ALIVE && a->server->view.known && !a->closing.active)
+                probe_ask(a->server->probe);
 }
 
 static void on_probe(enum probe_answer answer, void *userdata)
@@ -402,6 +429,7 @@ static void judge_without_session(struct agent *a)
 {
         const char *trouble = session_trouble(a->server->watching);
 
+        look_for_recovery(a);
         if (a->watch.stopped)
                 judge(a, false, "the postmaster was stopped by a signal");
         else if (a->watch.phase != PIDFILE_READY || a->server->pulse.probe_busy)

@@ -3,8 +3,13 @@
 
 #include "actions/agent/agent.h"
 #include "actions/agent/report/report.h"
+#include "system/proc.h"
 
 #define TICK_MAX USEC_PER_SEC
+#define WORK_WINDOW (400 * USEC_PER_MSEC)
+#define WORK_COUNTS (2 * USEC_PER_SEC) /* for so long after it was seen */
+
+enum { WORK_PER_SECOND = 20 }; /* by proc_work(): a fifth of a processor, or 200 KiB written */
 
 uint64_t health_ticks_per_check(const struct agent *a)
 {
@@ -20,6 +25,32 @@ void health_tick(struct agent *a)
         h->is_between_checks = h->has_result;
 }
 
+/* An overloaded server misses its health checks too, and its load would follow a failover. */
+static void measure_work(struct agent *a)
+{
+        struct health *h = &a->health;
+        struct instant now = clock_now();
+        usec_t window = instant_until(now, h->measured);
+        pid_t pids[CLUSTER_PROCESSES_MAX];
+        uint64_t work = 1; /* never 0 */
+
+        if (h->work > 0 && window < WORK_WINDOW)
+                return;
+        for (int n = cluster_processes(a->database->signs, a->watch.data_dir, pids); n > 0; n--)
+                work += proc_work(pids[n - 1]);
+        if (h->work > 0 && work >= h->work + WORK_PER_SECOND * window / USEC_PER_SEC)
+                h->worked = now;
+        h->work = work;
+        h->measured = now;
+}
+
+/* A stopped postmaster lets nobody in, however busy its children are. */
+bool health_finds_working(const struct agent *a)
+{
+        return !a->watch.stopped &&
+               !instant_reached(instant_after(a->health.worked, WORK_COUNTS), clock_now());
+}
+
 void health_note(struct agent *a, enum look look, const char *reason)
 {
         struct health *h = &a->health;
@@ -27,6 +58,12 @@ void health_note(struct agent *a, enum look look, const char *reason)
 
         if (!good && suspension_excuses(a))
                 return;
+        if (look == LOOK_SILENT)
+                measure_work(a);
+        else
+                h->work = 0;
+        if (good)
+                commits_look(a);
         /* A server that has just started need not wait for its first verdict. */
         if (h->is_between_checks && (h->healthy || h->ill))
                 return;
@@ -48,7 +85,7 @@ void health_wait(struct agent *a, const char *reason)
         struct health *h = &a->health;
 
         h->good = h->bad = 0;
-        h->healthy = h->ill = false;
+        h->healthy = h->ill = h->hung = false;
         snprintf(h->reason, sizeof(h->reason), "%s", reason);
 }
 

@@ -27,9 +27,21 @@ struct replay {
         bool was_late; /* at the goal before */
 };
 
+/* How fast replay is while it has work to do. All zero at first. */
+struct replay_speed {
+        uint64_t replayed, left; /* at the last sample */
+        struct instant at;
+        uint64_t done; /* in @took; older samples count less */
+        usec_t took;
+};
+
 struct replay_sample {
         uint64_t received, replayed;
         struct instant at;
 };
 
 enum replay_pace replay_judge(struct replay *r, const struct replay_sample *s);
+
+void replay_measure(struct replay_speed *r, const struct replay_sample *s);
+/* How long the backlog of the last sample takes. Until there is a measurement, the speed is @usual in a second. */
+usec_t replay_time_left(const struct replay_speed *r, uint64_t usual);

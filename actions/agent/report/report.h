@@ -13,6 +13,7 @@
 #include "election/base/status/facts.h"
 #include "election/base/time.h"
 #include "system/cadence.h"
+#include "system/loop.h"
 
 /* --- status.c: What the agent tells of the server, when it changes and from time to time. */
 
@@ -70,6 +71,8 @@ struct health {
         bool healthy;
         bool ill; /* neither: not enough looks yet */
         bool hung;
+        uint64_t work; /* of all its processes, at the last silent look; or 0 */
+        struct instant measured, worked; /* when that was; when they were last found to get on */
         char reason[TEXT_SIZE];
 };
 
@@ -78,10 +81,31 @@ uint64_t health_ticks_per_check(const struct agent *a);
 void health_tick(struct agent *a);
 /* What a look has found; @reason is what is wrong. */
 void health_note(struct agent *a, enum look look, const char *reason);
+/* Whether a server that does not answer is busy rather than stuck. */
+bool health_finds_working(const struct agent *a);
 /* A server that starts or stops is not well, but not ill either. */
 void health_wait(struct agent *a, const char *reason);
 /* The server is gone or a new one. */
 void health_forget(struct agent *a);
+
+/* --- commits.c: When a primary has last committed, and when a new one does so first. */
+
+struct test_commits {
+        bool is_awaited; /* the first one */
+        struct instant opened;
+        struct loop_timer timer;
+        struct instant last; /* that is known */
+        uint64_t lsn; /* at the last look */
+};
+
+void commits_init(struct agent *a);
+/* A step begins that makes the server writable. */
+void commits_expect(struct agent *a);
+/* It has ended. */
+void commits_try(struct agent *a);
+/* After each good look at the server. */
+void commits_look(struct agent *a);
+void commits_describe(const struct agent *a, struct database_facts *ret);
 
 /* --- disk.c: Whether the disks under the database take writes. */
 

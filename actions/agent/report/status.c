@@ -61,6 +61,8 @@ static void fill_alive(const struct agent *a, struct status *s)
         s->postmaster_start = a->watch.start;
         s->healthy = a->health.healthy && !a->closing.active && a->disk.state == DISK_WELL;
         s->writable = a->may_write && (a->database->role(a) != ROLE_UNKNOWN || a->health.hung);
+        commits_describe(a, &s->facts);
+        s->facts.working = a->health.hung ? health_finds_working(a) : headway_is_made(a);
         s->facts.outdated = a->upgrade.is_due;
         s->facts.unsure = !a->health.healthy && !a->health.ill;
         if (a->closing.active)
@@ -110,6 +112,7 @@ static struct status status_now(struct agent *a)
         /* The disk is behind most of what else is seen. */
         if (s.reason[0] == '\0' && a->disk.state != DISK_WELL)
                 snprintf(s.reason, sizeof(s.reason), "%s", a->disk.reason);
+        words_print(s.facts.progress, sizeof(s.facts.progress), "%s", a->progress.text);
         a->database->describe(a, &s);
         if (s.healthy && (s.reason[0] == '\0' || (a->password_warning[0] != '\0' && strstr(s.reason, REASON_NOTE_PREFIX) == s.reason)))
                 memcpy(s.reason, a->password_warning, strlen(a->password_warning) + 1);
@@ -119,7 +122,7 @@ static struct status status_now(struct agent *a)
         return s;
 }
 
-/* Positions move all the time and are no news by themselves. */
+/* Positions and durations move all the time and are no news by themselves. */
 static bool is_news(const struct status *a, const struct status *b)
 {
         struct status x, y;
@@ -127,6 +130,9 @@ static bool is_news(const struct status *a, const struct status *b)
         memcpy(&x, a, sizeof(x));
         memcpy(&y, b, sizeof(y));
         x.lsn = x.replayed = y.lsn = y.replayed = 0;
+        x.facts.replay_left = y.facts.replay_left = 0;
+        x.facts.since_commit = x.facts.since_commit > 0;
+        y.facts.since_commit = y.facts.since_commit > 0;
         memset(x.gtid, 0, sizeof(x.gtid));
         memset(y.gtid, 0, sizeof(y.gtid));
         return memcmp(&x, &y, sizeof(x)) != 0;
@@ -241,7 +247,7 @@ static bool may_leave_out(struct agent *a)
             !hold_covers(a, a->hold.epoch, 0) || a->hold.suspend_until.usec == INSTANT_NEVER.usec)
                 return false;
         s = status_now(a);
-        return !is_news(&s, &a->sent) && s.lsn == a->sent.lsn && strcmp(s.gtid, a->sent.gtid) == 0;
+        return !is_news(&s, &a->sent) && s.facts.since_commit == 0 && s.lsn == a->sent.lsn && strcmp(s.gtid, a->sent.gtid) == 0;
 }
 
 void status_repeat(struct agent *a)

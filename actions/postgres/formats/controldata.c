@@ -58,6 +58,8 @@ static bool take(struct controldata *c, const char *name, const char *value)
         else {
                 if (strcmp(name, "Minimum recovery ending location") == 0)
                         (void)lsn_parse(value, &c->recovery_end); /* 0 if not known */
+                else if (strcmp(name, "Latest checkpoint's REDO location") == 0)
+                        (void)lsn_parse(value, &c->redo);
                 else if (strcmp(name, "Min recovery ending loc's timeline") == 0)
                         c->recovery_end_timeline = (uint32_t)strtoul(value, NULL, 10);
                 else if (strcmp(name, "Latest checkpoint's NextOID") == 0)

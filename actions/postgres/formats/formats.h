@@ -72,6 +72,9 @@ int lsn_parse(const char *s, uint64_t *ret);
 /* Prints as PostgreSQL does. */
 void lsn_print(uint64_t lsn, char ret[static LSN_SIZE]);
 
+/* Where the WAL file @name begins; 0 if that is not the name of one. */
+uint64_t lsn_of_segment(const char *name, uint32_t segment_size);
+
 /* --- waldump.c */
 
 /* What the lines of pg_waldump say of transactions. It is run with TZ=UTC; versions 13 to 18 are understood. */
@@ -185,6 +188,7 @@ struct controldata {
         char system_id[24];
         uint64_t checkpoint; /* position of the last checkpoint record */
         uint32_t timeline; /* of it */
+        uint64_t redo; /* where a recovery from it begins; 0 if not known */
         uint64_t recovery_end; /* a standby is not consistent before it; 0 for none */
         uint32_t recovery_end_timeline;
         bool wal_log_hints;

@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "actions/postgres/formats/formats.h"
 
@@ -41,4 +42,14 @@ int lsn_parse(const char *s, uint64_t *ret)
 void lsn_print(uint64_t lsn, char ret[static LSN_SIZE])
 {
         snprintf(ret, LSN_SIZE, "%" PRIX32 "/%" PRIX32, (uint32_t)(lsn >> 32), (uint32_t)lsn);
+}
+
+uint64_t lsn_of_segment(const char *name, uint32_t segment_size)
+{
+        uint32_t high, low;
+
+        if (strlen(name) != 24 || strspn(name, "0123456789ABCDEF") != 24 ||
+            sscanf(name + 8, "%8" SCNx32 "%8" SCNx32, &high, &low) != 2)
+                return 0;
+        return ((uint64_t)high << 32) + (uint64_t)low * segment_size;
 }

@@ -54,6 +54,8 @@ struct details {
         bool is_paused; /* the replay of a delayed standby is */
         bool ends_pause; /* if it is not, then not because the server was restarted */
         bool tells_of_change; /* see WORK_CHANGE_ROW */
+        char segment[32]; /* of WAL, at which a recovery stands; or empty */
+        char target[NAME_SIZE]; /* of a switchover; or empty */
         struct idle_mark idle;
         const struct service_files *on_trial;
 };
@@ -123,12 +125,17 @@ work_job work_tell_recovered; /* tells where its recovery has paused */
 work_job work_end_recovery; /* ends it there, without any client, and leaves a stopped primary */
 work_job work_follow; /* points a running standby to order.primary */
 work_job work_check_source; /* whether it could follow that one; makes its slot there */
+work_job
+        work_check_wal; /* whether that one has the WAL of details->segment, or of our redo point */
 work_job work_lead; /* points it to the upstream of its standby cluster */
 work_job work_count_promotion; /* notes in the new primary that it has left its upstream */
 work_job work_depose; /* tells that upstream to stop, if it is a primary too */
 work_job work_adopt_backup; /* prepares what is here to follow only the archive */
+work_job work_prepare; /* for a shutdown: checkpoints, and the replay of details->target */
 work_job work_freeze; /* points it to nobody */
 work_job work_synchronize; /* sets whom commits wait for */
+/* For that job: acknowledges the commits behind w->sync_found.lsn for a few seconds. */
+int stand_in_run(struct work *w, pid_t checkpointer);
 work_job work_fitness; /* whether a running standby could take over */
 work_job work_probe_commit; /* PROOF_COMMIT */
 work_job work_probe_server; /* PROOF_SETTINGS, and on a standby PROOF_PROMOTION */

@@ -10,6 +10,8 @@
 #include "election/base/cleanup.h"
 #include "system/files.h"
 
+#define WAL_IS_GONE "%s no longer has the WAL that this server needs, starting at %s"
+
 /* A standby that diverged would try for ever, or worse, so it is not even pointed there. */
 static int compare(struct work *w, const struct source *s)
 {
@@ -42,8 +44,7 @@ static int check_wal(struct work *w, struct source *s)
                 return 0;
         w->found->wal_is_gone = true;
         lsn_print(w->order.details->lsn, lsn);
-        return work_fail(w, "%s no longer has the WAL that this server needs, starting at %s",
-                         w->order.primary.name, lsn);
+        return work_fail(w, WAL_IS_GONE, w->order.primary.name, lsn);
 }
 
 int work_check_source(struct work *w)
@@ -63,6 +64,28 @@ int work_check_source(struct work *w)
         if (r == 0)
                 r = source_make_slot(w, &s);
         return r < 0 ? r : check_wal(w, &s);
+}
+
+int work_check_wal(struct work *w)
+{
+        _cleanup_(source_done) struct source s = { 0 };
+        char text[LSN_SIZE];
+        uint32_t timeline;
+        uint64_t lsn;
+
+        TRY(work_look(w, w->settings->data_dir));
+        TRY(source_open(w, &s));
+        lsn = lsn_of_segment(w->order.details->segment, w->found->control.segment_size);
+        if (lsn == 0)
+                lsn = w->found->control.redo;
+        timeline = s.timeline;
+        for (size_t i = s.history.n; i > 0 && lsn < s.history.entries[i - 1].end; i--)
+                timeline = s.history.entries[i - 1].timeline;
+        if (source_has_wal(w, &s, timeline, lsn))
+                return 0;
+        w->found->wal_is_gone = true;
+        lsn_print(lsn, text);
+        return work_fail(w, WAL_IS_GONE, w->order.primary.name, text);
 }
 
 int work_follow(struct work *w)

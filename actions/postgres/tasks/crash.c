@@ -24,15 +24,35 @@ void crash_forget(struct agent *a)
         a->server->crash = (struct crash){ 0 };
 }
 
+void crash_measure(struct agent *a)
+{
+        const struct crash *c = &a->server->crash;
+        uint64_t at = lsn_of_segment(a->server->recovery.segment, c->segment_size);
+
+        if (c->end == 0 || a->server->view.known)
+                return;
+        replay_measure(&a->server->speed,
+                       &(struct replay_sample){ .received = c->end,
+                                                .replayed = at > c->redo ? at : c->redo,
+                                                .at = clock_now() });
+}
+
 static void on_read(struct agent *a, struct task *t, const struct work_result *result)
 {
+        const struct controldata *control = &result->found->control;
+        struct crash *c = &a->server->crash;
+
         (void)t;
-        if (!result->ok)
+        if (!result->ok) {
                 agent_log(a, "warning",
                           "cannot find the end of the WAL that the last primary here wrote: %s",
                           result->error);
-        else
-                a->server->crash.end = result->found->control.recovery_end;
+                return;
+        }
+        c->end = control->recovery_end;
+        c->redo = control->redo;
+        c->segment_size = control->segment_size;
+        crash_measure(a);
         status_send(a, false);
 }
 

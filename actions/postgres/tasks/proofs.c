@@ -61,6 +61,18 @@ const struct task_kind commit_probe = {
         .forget = forget_commit,
 };
 
+bool commit_probe_try(struct agent *a)
+{
+        enum proof_state state = a->proofs.list[PROOF_COMMIT].state;
+
+        if ((state == PROOF_PASSED || state == PROOF_UNPROVED) &&
+            instant_reached(a->commits.opened, a->proofs.at[PROOF_COMMIT]))
+                return true;
+        if (may_commit(a))
+                task_start(a, &commit_probe);
+        return false;
+}
+
 static void on_server(struct agent *a, struct task *t, const struct work_result *result)
 {
         if (result->ok) {
@@ -120,6 +132,7 @@ static void judge_replay(struct agent *a, const struct view *v)
         const struct replay_sample sample = { v->lsn, v->replayed, v->asked };
         enum replay_pace pace = replay_judge(&a->server->replay, &sample);
 
+        replay_measure(&a->server->speed, &sample);
         if (v->paused)
                 proof_fail(a, PROOF_REPLAY, WORK_REPLAY_PAUSED);
         else if (v->delay > 0)

@@ -13,6 +13,7 @@
 
 enum {
         WAL_NAME = 24, /* characters in the name of a segment */
+        TIMELINE_DIGITS = 8, /* the first of them */
 };
 
 #define LOOK_INTERVAL (250 * USEC_PER_MSEC)
@@ -34,20 +35,26 @@ static pid_t find_process(const struct agent *a)
         return 0;
 }
 
+/* Before a recovery, the postmaster sets up the shared memory anew. Later it only turns clients away. */
 bool recovery_does_long_work(const struct agent *a, pid_t pid)
 {
+        if (pid == a->watch.pid)
+                return a->server->pulse.is_recovering && a->server->recovery.process == 0;
         return proc_parent(pid) == a->watch.pid &&
                (title_is(pid, "startup") || title_is(pid, "checkpointer"));
 }
 
-/* Takes the segment of "recovering 00…" or "waiting for 00…". Returns whether it is a later one. */
+/* Takes the segment of "recovering 00…" or "waiting for 00…". Returns whether it is a later one, on any timeline. */
 static bool take_segment(struct recovery *r, const char *doing)
 {
         const char *name = strpbrk(doing, "0123456789ABCDEF");
 
         while (name && strspn(name, "0123456789ABCDEF") < WAL_NAME)
                 name = strpbrk(name + strspn(name, "0123456789ABCDEF"), "0123456789ABCDEF");
-        if (!name || strncmp(name, r->segment, WAL_NAME) <= 0)
+        if (!name)
+                return false;
+        if (r->segment[0] != '\0' && strncmp(name + TIMELINE_DIGITS, r->segment + TIMELINE_DIGITS,
+                                             WAL_NAME - TIMELINE_DIGITS) <= 0)
                 return false;
         snprintf(r->segment, sizeof(r->segment), "%.*s", (int)WAL_NAME, name);
         return true;
@@ -142,7 +149,6 @@ void recovery_look(struct agent *a)
         struct instant now = clock_now();
         struct recovery *r = &a->server->recovery;
         char doing[TEXT_SIZE] = "";
-        pid_t process;
 
         if (!is_of_interest(a)) {
                 recovery_forget(a);
@@ -154,13 +160,14 @@ void recovery_look(struct agent *a)
         if (!instant_reached(instant_after(r->looked, LOOK_INTERVAL), now))
                 return;
         r->looked = now;
-        process = find_process(a);
-        if (process > 0)
-                title_recovery(process, doing, sizeof(doing));
-        look_at_command(r, process, now);
+        r->process = find_process(a);
+        if (r->process > 0)
+                title_recovery(r->process, doing, sizeof(doing));
+        look_at_command(r, r->process, now);
         headway_look(a);
         if (take_segment(r, doing))
                 a->moved = now;
+        crash_measure(a);
         describe(a, r, now);
         if (a->promoting || !a->server->view.known)
                 tell(a, r, now);
@@ -177,6 +184,11 @@ bool recovery_stands_still(const struct agent *a)
 
         return r->since.usec != 0 &&
                instant_reached(instant_after(a->moved, STANDS_STILL), clock_now());
+}
+
+bool recovery_waits_for_wal(const struct agent *a)
+{
+        return recovery_stands_still(a) && !recovery_hangs_in_command(a);
 }
 
 bool recovery_hangs_in_command(const struct agent *a)

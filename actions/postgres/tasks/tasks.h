@@ -72,6 +72,8 @@ struct crash {
         uint32_t timeline; /* 0: the last server was no primary */
         uint64_t lsn; /* that it was at, by its last answer */
         uint64_t end; /* 0: not known */
+        uint64_t redo; /* where the recovery begins */
+        uint32_t segment_size;
         bool is_read;
 };
 
@@ -81,6 +83,8 @@ extern const struct task_kind crash_task;
 void crash_note_primary(struct agent *a);
 /* Looks for the end, once, when a server that was the primary recovers. */
 void crash_look(struct agent *a);
+/* Notes how far that recovery has come. */
+void crash_measure(struct agent *a);
 /* The server, or what the next one finds, is a standby. */
 void crash_forget(struct agent *a);
 
@@ -161,6 +165,8 @@ extern const struct task_kind pause_task;
 
 extern const struct task_kind commit_probe, server_probe;
 
+/* See database.try_commit. */
+bool commit_probe_try(struct agent *a);
 /* Judges a standby's receiver and replay by the answer that has just come. */
 void standby_look(struct agent *a);
 
@@ -170,6 +176,7 @@ struct recovery {
         struct instant since; /* it is looked at; NEVER: there is no need to */
         struct instant looked;
         char segment[32]; /* of WAL where it is */
+        pid_t process; /* that replays; 0: there is none yet */
         pid_t command; /* restore_command, if that runs */
         struct instant command_since;
         char text[TEXT_SIZE];
@@ -183,6 +190,8 @@ void recovery_begin_promotion(struct agent *a);
 bool recovery_does_long_work(const struct agent *a, pid_t pid);
 /* Whether nothing has moved for so long that a server which starts misses something. */
 bool recovery_stands_still(const struct agent *a);
+/* Whether it stands still with nothing to wait for but its primary. */
+bool recovery_waits_for_wal(const struct agent *a);
 /* Whether restore_command has run for so long that nothing more is expected of it. */
 bool recovery_hangs_in_command(const struct agent *a);
 /* What a server that does not answer yet, or a promotion, is doing; empty if neither is the case. */

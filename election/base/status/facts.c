@@ -22,6 +22,12 @@ const struct fact fact_table[] = {
         { FACT(failover_slots, NUMBER), .tag = 6,  .is_news = true, .is_always_sent = true },
         { FACT(delay, DURATION),        .tag = 12 },
         { FACT(pending_restart, TEXT),  .tag = 15 },
+        { FACT(awaits_commit, FLAG),    .tag = 80, .is_news = true },
+        { FACT(forgetful, FLAG),        .tag = 81 },
+        { FACT(replay_left, DURATION),  .tag = 82 },
+        { FACT(progress, TEXT),         .tag = 83 },
+        { FACT(working, FLAG),                     .is_news = false },
+        { FACT(since_commit, DURATION),            .is_news = false },
         { 0 },
 };
 /* clang-format on */

@@ -21,8 +21,16 @@ struct database_facts {
         bool has_more; /* perhaps, than its position says: it has not read all since its start */
         bool restoring; /* somebody puts a backup in its place */
         bool differs; /* from its master, as "verify" has found */
+        bool awaits_commit; /* it was made writable, and no test commit has completed since */
+        bool working; /* it recovers, shuts down or does not answer, but its processes get on */
+        /* after a power failure, this standby may lack commits that it has acknowledged */
+        bool forgetful;
         uint64_t failover_slots; /* of logical subscribers, that are ready on this standby */
         usec_t delay; /* by which a standby replays late on purpose */
+        /* an estimate, for a standby's backlog or a crash recovery; 0: none, or not known */
+        usec_t replay_left;
+        usec_t since_commit; /* the last one known, while something is wrong with a primary; or 0 */
+        char progress[FACT_TEXT_SIZE]; /* of a long step, for people */
         char pending_restart[FACT_TEXT_SIZE]; /* the settings that wait for one */
 };
 

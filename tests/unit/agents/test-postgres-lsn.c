@@ -47,11 +47,21 @@ static void what_is_no_position_is_refused(void **state)
         assert_int_equal(lsn, 7);
 }
 
+static void a_wal_file_begins_where_its_name_says(void **state)
+{
+        (void)state;
+        assert_int_equal(lsn_of_segment("0000000700000002000000FE", 16 << 20), 0x2fe000000);
+        assert_int_equal(lsn_of_segment("000000010000000000000003", 1 << 30), 0xc0000000);
+        assert_int_equal(lsn_of_segment("0000000700000002000000FE.partial", 16 << 20), 0);
+        assert_int_equal(lsn_of_segment("", 16 << 20), 0);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(position_is_read_and_printed_alike),
                 cmocka_unit_test(what_is_no_position_is_refused),
+                cmocka_unit_test(a_wal_file_begins_where_its_name_says),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -5,7 +5,6 @@
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -16,6 +15,7 @@
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
 #include "system/clock.h"
+#include "system/files.h"
 #include "system/io.h"
 
 struct request {
@@ -97,17 +97,6 @@ static int send_beginning(struct work *w, MYSQL *m, const struct transfer *t)
         return r < 0 ? work_fail_errno(w, r, "the receiver did not accept it") : 0;
 }
 
-/* The program keeps each table open. */
-static void allow_many_files(void)
-{
-        struct rlimit limit;
-
-        if (getrlimit(RLIMIT_NOFILE, &limit) < 0)
-                return;
-        limit.rlim_cur = limit.rlim_max;
-        (void)setrlimit(RLIMIT_NOFILE, &limit); /* else it complains, if it has too few */
-}
-
 /* The option files are for the administrator's own backups. The program asks the server for its settings. */
 static int begin_backup(struct work *w, int fd_out, struct backup *ret)
 {
@@ -124,7 +113,7 @@ static int begin_backup(struct work *w, int fd_out, struct backup *ret)
         snprintf(socket, sizeof(socket), "--socket=%s", s->own->socket);
         snprintf(user, sizeof(user), "--user=%s", s->user);
         snprintf(target, sizeof(target), "--target-dir=%s", scratch);
-        allow_many_files();
+        (void)file_allow_many(); /* the program keeps each table open */
         return backup_begin(w, "mariadb-backup", args, -1, fd_out, ret);
 }
 

@@ -43,6 +43,7 @@ DEFINE_CLEANUP(PGresult *, PQclear)
 #define WORK_GUARD_BESIDE ".failoverd-closed"
 /* Likewise, so that a backup that is restored elsewhere does not wait for standbys. */
 #define WORK_SYNC_CONF "sync.conf"
+#define WORK_SYNC_SETTING "synchronous_standby_names"
 /* Likewise, so that no copy of the data has it: the settings that failover slots need. */
 #define WORK_LOGICAL_CONF "failover-slots.conf"
 /* Likewise: wal_retrieve_retry_interval, which a primary with subscriptions does without. */
@@ -105,8 +106,8 @@ int work_write_replication_conf(struct work *w, const char *dir, const struct me
 /* Writes this node's settings without any that concern recovery. */
 int work_write_restore_conf(struct work *w);
 
-/* Writes @text as WORK_SYNC_CONF, and sees to it that the server reads that. */
-int work_write_sync_conf(struct work *w, const char *text);
+/* Writes WORK_SYNC_SETTING into WORK_SYNC_CONF, so that the server has that @value after its next reload. */
+int work_write_sync_setting(struct work *w, const char *value);
 
 /* Makes the server's configuration include ours at its end. */
 int work_include_conf(struct work *w, const char *dir);
@@ -190,6 +191,11 @@ int work_connect_locally(struct work *w, const char *dbname, enum refusal *ret_r
 
 /* The same for the test commit, with the synchronous_commit that clients get. */
 int work_connect_as_probe(struct work *w, PGconn **ret);
+
+#define WORK_STAND_IN_NAME "failoverd stand-in" /* no member can have this name */
+
+/* The same to a WAL sender. It is one of a database, so pg_hba.conf need not have a line for replication. */
+int work_connect_as_stand_in(struct work *w, PGconn **ret);
 
 /* The first value of what @sql gives, cut if it is long; empty if there is none. Returns 0, or fails the job. */
 int work_ask(struct work *w, PGconn *conn, const char *sql, char ret[static TEXT_SIZE]);

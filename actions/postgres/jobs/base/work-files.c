@@ -578,7 +578,7 @@ int work_write_restore_conf(struct work *w)
         return work_write_if_new(w, path, (const char *)b.bytes);
 }
 
-int work_write_sync_conf(struct work *w, const char *text)
+static int write_sync_conf(struct work *w, const char *text)
 {
         _cleanup_(buffer_done)
         struct buffer b = { 0 };
@@ -601,6 +601,19 @@ int work_write_sync_conf(struct work *w, const char *text)
         text_setting_put(&b, "include_if_exists", path);
         buffer_put_u8(&b, '\0');
         return work_write_if_new(w, includer, (const char *)b.bytes);
+}
+
+int work_write_sync_setting(struct work *w, const char *value)
+{
+        static const char *const names[] = { WORK_SYNC_SETTING, NULL };
+        _cleanup_(buffer_done) struct buffer b = { 0 };
+
+        buffer_put_text(&b, WORK_FILE_HEAD
+                        ", by the option `replication` of the service; changes here are lost.\n");
+        text_setting_put(&b, WORK_SYNC_SETTING, value);
+        buffer_put_u8(&b, '\0');
+        TRY(write_sync_conf(w, (const char *)b.bytes));
+        return work_clean_auto_conf(w, w->settings->data_dir, names);
 }
 
 int work_restore_includes(struct work *w, const char *dir)

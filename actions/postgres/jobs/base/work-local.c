@@ -12,6 +12,7 @@
 
 struct login {
         const char *name, *options, *dbname;
+        bool is_for_replication;
 };
 
 /* libpq names only the socket that it misses. Returns @error. */
@@ -36,7 +37,7 @@ static int connect_as(struct work *w, const struct login *login, enum refusal *r
         char port[8];
         int r;
 
-        if (w->order.loan.connection && !login->dbname) {
+        if (w->order.loan.connection && !login->dbname && !login->is_for_replication) {
                 *ret = TAKE_PTR(w->order.loan.connection);
                 return 0;
         }
@@ -48,6 +49,8 @@ static int connect_as(struct work *w, const struct login *login, enum refusal *r
                 &b, "options",
                 work_text("%s%s", login->options, version_session_options(s->own->facts)));
         text_conninfo_put(&b, "application_name", login->name);
+        if (login->is_for_replication)
+                text_conninfo_put(&b, "replication", "database");
         buffer_put_u8(&b, '\0');
         if (login->dbname)
                 r = work_connect(w, "the server", (const char *)b.bytes, login->dbname, ret_refusal,
@@ -78,6 +81,15 @@ int work_connect_as_probe(struct work *w, PGconn **ret)
                 .options =
                         "-c search_path=pg_catalog -c lc_messages=C -c statement_timeout=0" SESSION_PROBE_OPTIONS,
         };
+
+        return connect_as(w, &login, NULL, ret);
+}
+
+int work_connect_as_stand_in(struct work *w, PGconn **ret)
+{
+        const struct login login = { .name = WORK_STAND_IN_NAME,
+                                     .options = "-c lc_messages=C",
+                                     .is_for_replication = true };
 
         return connect_as(w, &login, NULL, ret);
 }

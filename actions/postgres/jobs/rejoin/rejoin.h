@@ -117,3 +117,19 @@ bool wal_keep(struct work *w, const struct wal_span *span, const char *dir);
 
 /* Removes the files of timelines behind @timeline. */
 void wal_remove_later(const struct work *w, uint32_t timeline);
+
+/* --- wal-hold.c: The WAL that a rewound server begins with, which pg_rewind may remove. */
+
+struct wal_hold {
+        struct held_file {
+                char name[32];
+                int fd;
+        } *files;
+        size_t n;
+};
+
+/* Before the rewind. Holds the files that are part of @history, the primary's. work_look() comes first. */
+void wal_hold(struct work *w, const struct history *history, struct wal_hold *ret);
+
+/* After it, and lets go of all. If it @has_succeeded, those that are needed and missing are written again. */
+void wal_put_back(struct work *w, struct wal_hold *h, bool has_succeeded);

@@ -70,20 +70,18 @@ static bool is_hopeless(const char *output)
  * Tells in @ret whether there is something to rewind. -EBADMSG: the directory is of no use now; -ENODATA: it is as it
  * was, and no rewind can help.
  */
-static int run_rewind(struct work *w, const char *conninfo, bool dry_run, bool *ret)
+static int run_rewind(struct work *w, const char *conninfo, bool *ret)
 {
         const struct settings *s = w->settings;
         char target[PATH_SIZE + 32], config[PATH_SIZE + 32];
         _cleanup_(freep)
         char *output = NULL;
-        const char *args[] = { target, NULL, NULL, NULL, NULL };
+        const char *args[] = { target, NULL, NULL, NULL };
         size_t n_args = 1;
         int r;
 
         snprintf(target, sizeof(target), "--target-pgdata=%s", s->data_dir);
         args[n_args++] = work_text("--source-server=%s", conninfo);
-        if (dry_run)
-                args[n_args++] = "--dry-run";
         if (s->own->config_file[0] != '\0' && s->own->facts->rewind_config_file) {
                 snprintf(config, sizeof(config), "--config-file=%s", s->own->config_file);
                 args[n_args++] = config;
@@ -100,20 +98,14 @@ static int run_rewind(struct work *w, const char *conninfo, bool dry_run, bool *
         return r;
 }
 
-static int run_dry_rewind(struct work *w, bool *ret)
-{
-        _cleanup_(freep) char *conninfo = work_conninfo_for_program(w, w->settings->own->primary_dbname);
-
-        return run_rewind(w, conninfo, true, ret);
-}
-
 /*
  * A rewind that was cut off leaves old and new pages side by side, which no server may ever start
  * on, whoever starts it. The mark is there from before the first change until the last one.
  */
-static int rewind_marked(struct work *w, bool *ret)
+static int rewind_marked(struct work *w, const struct source *source, bool *ret)
 {
         const char *conninfo = NULL;
+        struct wal_hold held;
         char mark[PATH_SIZE];
         int r;
 
@@ -124,9 +116,11 @@ static int rewind_marked(struct work *w, bool *ret)
         r = file_touch(mark);
         if (r < 0)
                 return work_fail_errno(w, r, "cannot write %s", mark);
+        wal_hold(w, &source->history, &held);
         r = own_files_shelter(w, &conninfo);
         if (r == 0)
-                r = run_rewind(w, conninfo, false, ret);
+                r = run_rewind(w, conninfo, ret);
+        wal_put_back(w, &held, r == 0);
         TRY(own_files_return(w));
         if (r == -EBADMSG)
                 return r;
@@ -178,19 +172,12 @@ static int prepare_rewind(struct work *w, const struct source *source)
 static int rewind_server(struct work *w, void *userdata)
 {
         const struct source *source = userdata;
-        const struct controldata *c = &w->found->control;
-        const struct history_entry *left = history_find(&source->history, c->timeline);
         char control[PATH_SIZE], copy[PATH_SIZE], evidence[WAL_EVIDENCE_SIZE];
-        bool rewound = true, kept, is_history;
+        bool rewound = true, kept;
         struct stat st;
         int r;
 
-        /* A primary that was closed cleanly, and whose last record has become history, is not changed. */
-        is_history = left && c->state == CONTROL_SHUT_DOWN && c->checkpoint < left->end;
-        if (is_history)
-                archive_save_some(w, source);
-        else
-                TRY(archive_save(w, source));
+        TRY(archive_save(w, source));
         kept = keep_evidence(w, source, evidence);
         work_path(w, "global/pg_control", control);
         work_state_path(w, "pg_control.before-rewind", copy);
@@ -198,10 +185,7 @@ static int rewind_server(struct work *w, void *userdata)
         if (r < 0)
                 return work_fail_errno(w, r, "cannot copy %s", control);
         work_log("info", "rewinding to %s", w->order.primary.name);
-        /* After a switchover, no files are moved, and a power failure costs no clone. */
-        r = is_history ? run_dry_rewind(w, &rewound) : 0;
-        if (r == 0 && rewound)
-                r = rewind_marked(w, &rewound);
+        r = rewind_marked(w, source, &rewound);
         /* A server that was closed cleanly and had sent everything lost nothing. */
         if (r == 0 && !rewound && kept)
                 (void)dir_remove(evidence); /* then it is more than needed */
@@ -270,6 +254,19 @@ static bool was_rewind_interrupted(const struct work *w)
         return file_exists(mark);
 }
 
+/*
+ * A primary that was closed cleanly, as in a switchover, ends with its checkpoint record. A timeline is left between
+ * two records, so if this one begins before that point, all of it has become history.
+ */
+static bool has_become_history(const struct work *w, const struct source *s)
+{
+        const struct controldata *c = &w->found->control;
+        const struct history_entry *left = history_find(&s->history, c->timeline);
+
+        return left && c->state == CONTROL_SHUT_DOWN && c->checkpoint < left->end && !w->order.details->force &&
+               source_compare(s, w->settings->data_dir, c->timeline, c->checkpoint) == ANCESTRY_CHILD_FOLLOWS;
+}
+
 static enum need decide(const struct work *w, const struct source *s)
 {
         if (w->found->absent || w->order.details->clone_now || w->order.details->copy || was_rewind_interrupted(w))
@@ -336,18 +333,6 @@ static bool copy_may_help(const struct work *w, int error)
                (w->found->cause == CAUSE_REWIND && w->order.details->n_rewinds >= REWINDS_MAX);
 }
 
-/* A server that was closed cleanly and had sent everything is no ancestor by numbers alone. */
-static bool rewind_is_needed(struct work *w, const struct source *s)
-{
-        bool needed = true;
-
-        if (source_wait_for_checkpoint(w, s) < 0 || run_dry_rewind(w, &needed) < 0)
-                needed = true;
-        w->error[0] = '\0';
-        w->found->cause = CAUSE_ANY;
-        return needed;
-}
-
 static int rejoin(struct work *w)
 {
         _cleanup_(source_done)
@@ -375,12 +360,14 @@ static int rejoin(struct work *w)
         case NEED_REWIND:
                 break;
         }
+        if (has_become_history(w, &s)) {
+                archive_save_some(w, &s);
+                return source_make_slot(w, &s);
+        }
         /* If only this server knows the names of tables, it is started and compared first, as after a crash. */
         if (w->order.details->force || !controldata_was_primary(&w->found->control))
                 lost_tell(w, &s);
         else if (!lost_tell_if_named(w, &s))
-                return source_make_slot(w, &s);
-        if (!w->order.details->rewind && !w->order.details->force && !rewind_is_needed(w, &s))
                 return source_make_slot(w, &s);
         if (!w->order.details->rewind) {
                 (void)work_fail(w, "this server has diverged, but rejoin does not allow a rewind");

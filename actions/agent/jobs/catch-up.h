@@ -1,0 +1,32 @@
+/*
+ * Before a switchover, while clients are still served, the target replays what it is behind with:
+ * it cannot be opened before that. There is no time limit as long as it gains on the master.
+ */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "actions/agent/work.h"
+
+/* In bytes or transactions. */
+struct backlog {
+        uint64_t unreceived, unapplied; /* of what the master had at the mark */
+        uint64_t whole; /* that is not applied, of all that the master has now */
+        bool is_held; /* only its promotion makes it go on, and then it needs no time worth a wait */
+};
+
+struct catch_up {
+        const char *target;
+        const char *unit; /* in the plural; NULL: bytes */
+        void *userdata;
+        /* These return 0, or fail the job. */
+        int (*mark)(struct work *w, void *userdata); /* notes what the master has now */
+        int (*measure)(struct work *w, void *userdata, struct backlog *ret);
+};
+
+/*
+ * Returns 0 once the target is close; @ret_took says how long that has taken. If it does not get closer, the job fails
+ * with an error that calls the switchover off.
+ */
+int catch_up_await(struct work *w, const struct catch_up *how, usec_t *ret_took);

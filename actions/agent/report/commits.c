@@ -1,0 +1,76 @@
+/*
+ * When a primary commits, which is what its clients care about. An outage lasts from the last commit
+ * that is known of one primary to the first test commit on the next.
+ */
+#include <sys/param.h>
+
+#include "actions/agent/agent.h"
+
+/* The tries get rarer as the wait goes on, so each adds little to what is measured. */
+#define TRY_PART 20
+#define TRY_MIN (3 * USEC_PER_MSEC)
+#define TRY_MAX USEC_PER_SEC
+
+static void on_try(void *userdata)
+{
+        struct agent *a = userdata;
+        struct test_commits *c = &a->commits;
+        usec_t pause = instant_until(clock_now(), c->opened) / TRY_PART;
+
+        if (!c->is_awaited || a->database->role(a) != ROLE_PRIMARY)
+                return;
+        if (a->suspension.is_active || !a->database->try_commit(a)) {
+                loop_timer_start(&c->timer, MIN(MAX(pause, TRY_MIN), TRY_MAX));
+                return;
+        }
+        c->is_awaited = false;
+        c->last = clock_now();
+        status_send(a, false);
+}
+
+void commits_init(struct agent *a)
+{
+        loop_timer_init(&a->commits.timer, a->base, on_try, a);
+}
+
+void commits_expect(struct agent *a)
+{
+        if (a->database->try_commit && a->database->role(a) != ROLE_PRIMARY)
+                a->commits.is_awaited = true;
+}
+
+void commits_try(struct agent *a)
+{
+        a->commits.opened = clock_now();
+        loop_timer_trigger(&a->commits.timer);
+}
+
+static bool has_failed(const struct agent *a)
+{
+        return a->proofs.list[PROOF_COMMIT].state == PROOF_FAILED;
+}
+
+void commits_look(struct agent *a)
+{
+        struct test_commits *c = &a->commits;
+        struct position here;
+
+        a->database->position(a, &here);
+        /* The log also grows by commits that then wait. */
+        if (here.lsn != c->lsn && !has_failed(a))
+                c->last = clock_now();
+        c->lsn = here.lsn;
+        if (a->proofs.list[PROOF_COMMIT].state == PROOF_PASSED)
+                c->last = instant_later(c->last, a->proofs.at[PROOF_COMMIT]);
+}
+
+/* A server that was well at its last look is taken to have committed until it ended. */
+void commits_describe(const struct agent *a, struct database_facts *ret)
+{
+        bool is_in_doubt = a->health.bad > 0 || a->disk.state != DISK_WELL || has_failed(a);
+
+        ret->awaits_commit = a->commits.is_awaited && a->may_write;
+        if (is_in_doubt && a->database->role(a) == ROLE_PRIMARY && !ret->awaits_commit &&
+            a->commits.last.usec != INSTANT_NEVER.usec)
+                ret->since_commit = instant_until(clock_now(), a->commits.last);
+}
