@@ -50,7 +50,9 @@ def make_lab(kind, n_databases, build):
 
 
 def throughput(load):
-    return [float(found[1]) for found in map(re.compile(r"\[ \d+s \].* tps: ([\d.]+)").match, load.lines) if found]
+    """For each second so far."""
+    figures = (re.findall(r"\[ \d+s \].* tps: ([\d.]+)", "\n".join(program.lines)) for program in load)
+    return [sum(map(float, second)) for second in zip(*figures)]
 
 
 def find_outage(writers, primary, since):
@@ -75,20 +77,22 @@ def measure(manager, work, event, shows_journal):
     for node in set(lab.databases()) - {primary}:
         work.await_replay(primary, node)
     with contextlib.ExitStack() as stack:
-        def running(program):
-            stack.callback(program.stop)
-            return program
+        def running(programs):
+            for program in programs:
+                stack.callback(program.stop)
+            return programs
 
-        idlers, load = running(work.start_idlers(primary)), running(work.start_load(primary))
-        writers = {node: running(lab.write_to(node, unused_numbers())) for node in lab.databases()}
+        idlers, load = running([work.start_idlers(primary)]), running(work.start_load(primary))
+        writers = {node: lab.write_to(node, unused_numbers()) for node in lab.databases()}
+        running(writers.values())
         wait_for("the busy clients", lambda: len(throughput(load)) >= LOAD_SECONDS, poll=0.2)
         primary, standby = manager.ready()
         found = {"dirty": work.dirty_mib(primary), "tps": statistics.median(throughput(load))}
         n_changes, since = len(manager.history()), now()
         EVENTS[event](manager, work, primary, standby)
         last, first = wait_for("commits after the event", lambda: find_outage(writers, primary, since), LIMIT, 0.2)
-        idlers.stop()
-        load.stop()
+        for program in idlers + load:
+            program.stop()
         running(work.start_load(max(writers, key=lambda node: writers[node].last_ack())))
         if event == "machine":
             manager.boot(primary)

@@ -6,8 +6,9 @@ import mysqllab
 from expect import kill_pids, run, wait_for
 from managers import LIMIT, Patroni
 
-TABLES, ROWS = 2000, 1500  # of 1 kB each
-DIRTY_SHARE = 0.4  # of the tables, whose pages are all dirty at each event
+TABLES, ROWS = 2000, 250  # of 1 kB each
+LARGE_TABLES, LARGE_ROWS = 20, 130000  # the first ones have these rows instead
+DIRTY_TABLES = 10  # large ones, whose pages are all dirty at each event
 CACHE_MIB, LOG_MIB = 2048, 6144
 IDLE_CONNECTIONS, CONNECTIONS_MAX, BUSY_CLIENTS = 200, 500, 4
 
@@ -17,27 +18,28 @@ class Workload:
 
     def __init__(self, lab, scale, rate):
         self.lab, self.rate = lab, rate
-        self.tables = range(1, int(TABLES * scale) + 1)
+        self.tables, self.large_rows = range(1, int(TABLES * scale) + 1), int(LARGE_ROWS * scale)
         self.cache_mib, self.log_mib = int(CACHE_MIB * scale), int(LOG_MIB * scale)
 
     def each(self, node, statement, tables):
-        for first in range(0, len(tables), 20):
-            node.sql("".join(statement.format(table="sbtest%d" % n) for n in tables[first:first + 20]))
+        for group in [[n] for n in tables[:LARGE_TABLES]] + [tables[n:n + 50] for n in range(LARGE_TABLES, len(tables), 50)]:
+            node.sql("".join(statement.format(table="sbtest%d" % n, rows=self.large_rows if n <= LARGE_TABLES else ROWS)
+                             for n in group))
 
-    def dirty_tables(self):
-        return self.tables[:int(len(self.tables) * DIRTY_SHARE)]
-
-    def sysbench(self, node, *words):
-        return self.lab.follow_program(self.lab.client, "sysbench", "oltp_write_only", *self.login(node), "--time=0",
-                                       "--tables=%d" % len(self.tables), "--table-size=%d" % ROWS, "--db-ps-mode=disable",
-                                       "--rand-type=uniform", "--report-interval=1", *words, "run")
+    def sysbench(self, node, n_tables, n_rows, n_clients, rate):
+        return self.lab.follow_program(
+            self.lab.client, "sysbench", "oltp_write_only", *self.login(node), "--time=0", "--db-ps-mode=disable",
+            "--rand-type=uniform", "--report-interval=1", "--tables=%d" % n_tables, "--table-size=%d" % n_rows,
+            "--threads=%d" % n_clients, "--rate=%d" % rate, "run")
 
     def start_load(self, node):
-        return self.sysbench(node, "--threads=%d" % BUSY_CLIENTS, "--rate=%d" % self.rate)
+        """Half of it is spread over all pages, and half over all tables."""
+        return [self.sysbench(node, *reach, BUSY_CLIENTS // 2, self.rate // 2)
+                for reach in ((LARGE_TABLES, self.large_rows), (len(self.tables), ROWS))]
 
     def start_idlers(self, node):
         """Together they send one transaction a second."""
-        idlers = self.sysbench(node, "--threads=%d" % IDLE_CONNECTIONS, "--rate=1")
+        idlers = self.sysbench(node, LARGE_TABLES, ROWS, IDLE_CONNECTIONS, 1)
         wait_for("the idle connections", lambda: "Threads started!" in idlers.lines)
         return idlers
 
@@ -66,8 +68,8 @@ class Postgres(Workload):
         node.sql("CREATE TABLE ledger (n bigint PRIMARY KEY); CREATE EXTENSION pg_buffercache")
         self.each(node, "CREATE TABLE {table} (id int PRIMARY KEY, k int, c char(120), pad char(60),"
                         " filler char(760) DEFAULT '') WITH (fillfactor = 90);"
-                        "INSERT INTO {table} SELECT n, n, '', '' FROM generate_series(1, %d) n;"
-                        "CREATE INDEX ON {table} (k);" % ROWS, self.tables)
+                        "INSERT INTO {table} SELECT n, n, '', '' FROM generate_series(1, {rows}) n;"
+                        "CREATE INDEX ON {table} (k);", self.tables)
         self.each(node, "ANALYZE {table};", self.tables)
         node.sql("CHECKPOINT")  # Patroni's clone would wait for a spread one
 
@@ -77,7 +79,7 @@ class Postgres(Workload):
     def make_dirty(self, node):
         """As between two timed checkpoints. A page has seven rows."""
         node.sql("CHECKPOINT")
-        self.each(node, "UPDATE {table} SET pad = random()::text WHERE id % 6 = 0;", self.dirty_tables())
+        self.each(node, "UPDATE {table} SET pad = random()::text WHERE id % 6 = 0;", self.tables[:DIRTY_TABLES])
 
     def dirty_mib(self, node):
         return int(node.sql("SELECT count(*) / 128 FROM pg_buffercache WHERE isdirty"))
@@ -112,17 +114,19 @@ class MariaDB(Workload):
                  "CREATE USER app@'10.77.0.%'; GRANT ALL ON test.* TO app@'10.77.0.%';"
                  "CREATE TABLE test.model (id INT PRIMARY KEY, k INT, c CHAR(120), pad CHAR(60),"
                  " filler BINARY(255) DEFAULT '', filler2 BINARY(255) DEFAULT '', filler3 BINARY(150) DEFAULT '', KEY (k));"
-                 "INSERT INTO test.model (id, k, c, pad) VALUES " + ",".join("(%d,%d,'','')" % (n, n)
-                                                                             for n in range(1, ROWS + 1)))
+                 "CREATE TABLE test.numbers (n INT PRIMARY KEY);"
+                 "INSERT INTO test.numbers VALUES " + ",".join("(%d)" % n for n in range(1000)))
         self.each(node, "SET sql_log_bin = OFF; CREATE TABLE test.{table} LIKE test.model;"
-                        "INSERT INTO test.{table} SELECT * FROM test.model;", self.tables)
+                        "INSERT INTO test.{table} (id, k, c, pad) SELECT a.n * 1000 + b.n + 1 AS id, b.n, '', ''"
+                        " FROM test.numbers a, test.numbers b WHERE a.n * 1000 < {rows} AND b.n < {rows} ORDER BY id;",
+                  self.tables)
 
     def login(self, node):
         return "--db-driver=mysql", "--mysql-host=" + node.address, "--mysql-user=app", "--mysql-db=test"
 
     def make_dirty(self, node):
         """A page has about fifteen rows."""
-        self.each(node, "UPDATE test.{table} SET pad = rand() WHERE id % 12 = 0;", self.dirty_tables())
+        self.each(node, "UPDATE test.{table} SET pad = rand() WHERE id % 12 = 0;", self.tables[:DIRTY_TABLES])
 
     def dirty_mib(self, node):
         return int(node.sql("SHOW GLOBAL STATUS LIKE 'Innodb_buffer_pool_pages_dirty'").split()[1]) // 64
