@@ -175,6 +175,12 @@ void describe_note(const struct node_note *note, const struct describe_names *na
                 say(&t, "the restart of this node's database %s: %s",
                     note->ok ? "is done" : "failed", note->text);
                 break;
+        case NODE_NOTE_SERVED:
+                say_service(&t, note, names);
+                say(&t, note->ok ? "clients are served" : "no test commit has completed on this master");
+                if (note->took > 0)
+                        say(&t, " after an outage of %" PRIu64 " ms", note->took / USEC_PER_MSEC);
+                break;
         case NODE_NOTE_INTRUDER:
                 say_service(&t, note, names);
                 say_member(&t, names, note->member);

@@ -35,15 +35,16 @@ static json_t *service_json(const struct api *a, size_t service, struct instant 
         holder = v.lease == FAILOVER_LEASE_FREE || v.lease == FAILOVER_LEASE_UNUSED
                          ? NULL
                          : api_member_name(a, v.holder);
-        return json_pack("{s:s, s:s, s:o, s:o, s:o, s:o, s:b}", "service", conf->name, "state",
-                         failover_state_name(v.state), "holder", api_json_string(holder),
+        return json_pack("{s:s, s:s, s:o, s:o, s:o, s:o, s:b, s:o*}", "service", conf->name,
+                         "state", failover_state_name(v.state), "holder", api_json_string(holder),
                          "holder_state",
                          holder && master->known ? json_string(failover_state_name(master->state))
                                                  : json_null(),
                          "stays", v.stays[0] ? api_json_string(v.stays) : json_null(), "database",
                          conf->database ? json_string(failover_database_state_name(own->database))
                                         : json_null(),
-                         "streaming", own->streaming);
+                         "streaming", own->streaming, "progress",
+                         own->facts.progress[0] ? api_json_string(own->facts.progress) : NULL);
 }
 
 static void reply_progress(const struct api *a, struct http_request *r, int status)

@@ -109,6 +109,7 @@ static int priority_of(const struct node_note *note)
         case NODE_NOTE_ETCD_REPAIRED:
                 return LOG_NOTICE;
         case NODE_NOTE_RESTARTED:
+        case NODE_NOTE_SERVED:
                 return note->ok ? LOG_NOTICE : LOG_WARNING;
         case NODE_NOTE_STEP_ENDED:
                 return note->ok ? LOG_INFO : LOG_WARNING;

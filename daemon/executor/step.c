@@ -213,7 +213,7 @@ void step_cancel(struct service *s, uint64_t id)
         if (s->fence.step.id == id)
                 fence_cancel(s);
         if (service_database(s))
-                steps_cancel(&service_database(s)->steps, id);
+                agent_cancel(service_database(s), id);
 }
 
 void step_forget(struct service *s)

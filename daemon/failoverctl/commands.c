@@ -33,7 +33,7 @@ static const struct ctl_command daily[] = {
           "Exit status with NODE: 0 it could take over, 1 it could not." },
         { "history", "[SERVICE]", "list past changes of master and other events",
           0, 1, CTL_OPTION_AUDIT, false, true, ctl_history, "history orders",
-          "OUTAGE is how long the service had no master. JSON always includes the audit lines." },
+          "OUTAGE lasts from the last known commit to the first test commit behind the change. JSON always includes the audit lines." },
         { "maintenance", "begin|end [NODE]", "keep all services away from this node, or end that",
           1, 2, CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_maintenance, "maintenance begin",
           "begin drains this node, and keeps it from taking over, even after a reboot. It is refused if the cluster "
@@ -54,7 +54,9 @@ static const struct ctl_command moving[] = {
           "Use this if the master is lost and no node can take over automatically. Run why-not first. Asks for "
           "confirmation." },
         { "cancel", "SERVICE", "cancel a switchover or failover that has not begun",
-          1, 1, 0, false, true, ctl_cancel, "cancel orders", NULL },
+          1, 1, 0, false, true, ctl_cancel, "cancel orders",
+          "Works until the master begins to shut down, so also during its checkpoints and the wait for the target. "
+          "On the node concerned, it also cancels a drain, a failback or a restart that has not come so far." },
         { "pause", "SERVICE", "suspend automatic failover and repairs of the service",
           1, 1, CTL_OPTION_KEEP_MASTER | CTL_OPTION_FORCE, false, true, ctl_pause_service, "pause orders",
           "With --keep-master, waits until the master has confirmed it. No other node can then take over until the "

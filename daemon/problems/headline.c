@@ -157,8 +157,10 @@ static void judge_master(struct headline *h)
         else if (bool_at(h->service, "database") && !is_at(master, "database", "running"))
                 deny(h, is_at(master, "database", "unknown") ? UNKNOWN : NOT_SERVED,
                      "the database on ", " does not answer");
-        else if (obstacle)
+        else if (obstacle && (obstacle->serving == NOT_SERVED || !bool_at(master, "awaits_commit")))
                 deny(h, obstacle->serving, obstacle->before, obstacle->after);
+        else if (bool_at(master, "awaits_commit"))
+                deny(h, NOT_SERVED, "", " has not committed anything yet");
         else
                 say(h->title, "%s is served%s by %s.", name,
                     bool_at(h->service, "standby_cluster") ? " read-only" : "", holder);
@@ -251,7 +253,8 @@ static void tell_change(struct headline *h)
         if (has_moved && has_value(change, "outage_ms")) {
                 say(h->text, ", after");
                 say_length(h->text, integer_at(change, "outage_ms"));
-                say(h->text, " without a master");
+                say(h->text,
+                    bool_at(h->service, "database") ? " without a commit" : " without a master");
         }
         say(h->text, ".");
 }

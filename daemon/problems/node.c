@@ -245,6 +245,9 @@ static void judge_database(const struct subject *s, const json_t *service, const
                             s->node, colon, reason);
         else if (holds_without_serving(s, node))
                 add_not_serving(s, node, reason);
+        else if (s->is_master && bool_at(node, "awaits_commit") && !commits_wait)
+                problem_add(s, PROBLEM_MASTER_NOT_SERVING, "%s has not committed anything yet%s%s",
+                            s->node, colon, reason);
         else if (s->is_master && !bool_at(node, "writable") && !commits_wait &&
                  !bool_at(service, "standby_cluster"))
                 problem_add(s, PROBLEM_NOT_WRITABLE, "the database on %s is not writable%s%s",

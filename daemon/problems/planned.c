@@ -18,7 +18,7 @@ const json_t *problems_node_named(const json_t *service, const char *name)
 static bool is_taking_over(const json_t *node)
 {
         return is_at(node, "state", "candidate") || is_at(node, "state", "campaigning") ||
-               is_at(node, "state", "promoting");
+               is_at(node, "state", "promoting") || bool_at(node, "awaits_commit");
 }
 
 static bool has_reconnecting_standby(const json_t *service)
@@ -37,7 +37,7 @@ static bool has_reconnecting_standby(const json_t *service)
 static bool is_expected_on(const json_t *problem, const json_t *worker)
 {
         /* A database that has just started counts as healthy only after several checks. */
-        if (is_at(worker, "state", "master"))
+        if (is_at(worker, "state", "master") && !bool_at(worker, "awaits_commit"))
                 return problem_is(problem, PROBLEM_DATABASE_UNHEALTHY) &&
                        !has_text(worker, "reason");
         if (problem_is(problem, PROBLEM_DATABASE_DOWN))

@@ -52,13 +52,21 @@ json_int_t problems_outage_msec(const json_t *change)
         const json_t *steps = json_object_get(change, "steps");
         const json_t *expiry = find_by(steps, "name", "lease_expiry");
         const json_t *release = find_by(steps, "name", "release_lease");
+        const json_t *commit = find_by(steps, "name", "first_commit");
         const json_t *closing = first_closing_step(steps, text_at(release, "node"));
         json_int_t takeover = integer_at(change, "took_ms"), began = integer_at(closing, "at_ms");
 
-        if (is_at(change, "cause", "restart"))
-                return takeover;
         if (is_at(change, "cause", "first"))
                 return -1;
+        if (has_value(change, "outage_ms"))
+                return integer_at(change, "outage_ms");
+        /* The new master writes its steps after its first commit. */
+        if (!find_by(steps, "node", text_at(change, "node")) || (commit && !bool_at(commit, "ok")))
+                return -1;
+        /* A master of version 1.0, or one that never saw the last one serve, leaves only the steps. */
+        takeover += integer_at(commit, "took_ms");
+        if (is_at(change, "cause", "restart"))
+                return takeover;
         if (expiry)
                 return integer_at(expiry, "took_ms") + takeover;
         if (!closing)

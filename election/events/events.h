@@ -255,6 +255,8 @@ enum node_note_type {
         NODE_NOTE_FAILOVER, /* @text; @ok if it tells of the promotion of a standby cluster */
         /* the restart that was ordered here is over: @ok, @took without the database, @text */
         NODE_NOTE_RESTARTED,
+        /* behind a change of master: @ok if it has committed, after an outage of @took, if that is not 0 */
+        NODE_NOTE_SERVED,
         /* @member writes without the lease of @service; @ok: no more, after @took */
         NODE_NOTE_INTRUDER,
         NODE_NOTE_TWIN, /* two machines run as @member; @ok: no more */

@@ -1,7 +1,7 @@
 /*
- * A switchover is done when clients reach the new master. With elastic addresses that is later than
- * the promotion, so the order stays open until the cloud confirms them. If the cloud refuses, the
- * service is handed back, and the next master ends the order.
+ * A switchover is done when clients can commit on the new master, which is later than the promotion.
+ * The order stays open until the first test commit, and until the cloud confirms the elastic
+ * addresses. If the cloud refuses, the service is handed back, and the next master ends the order.
  */
 #include "election/failover/failover-internal.h"
 
@@ -65,19 +65,59 @@ static bool could_arrive_elsewhere(const struct failover *f, const struct failov
         return false;
 }
 
-void arrival_look(struct failover *f, const struct failover_view *v)
+/* Others may have been faster than its target. */
+void arrival_begin(struct failover *f, const struct failover_view *v)
+{
+        const char *self = failover_member(&f->config, f->config.self);
+        const struct failover_order *order = &v->order;
+        bool is_undone = order->epoch == f->handover.last_epoch &&
+                         order->type == FAILOVER_ORDER_SWITCHOVER;
+        node_id refused = arrival_failed_on(f, v);
+
+        f->orders.has_arrived = false;
+        if (order->type == FAILOVER_ORDER_NONE || order->epoch >= v->epoch ||
+            arrival_is_awaited(f, v))
+                return;
+        if (is_undone && refused != NODE_NOBODY)
+                end_order(f, order, OUTCOME_UNDONE,
+                          "%s could not get the elastic IP, and %s is the master again",
+                          failover_member(&f->config, refused), self);
+        else if (is_undone)
+                end_order(f, order, OUTCOME_UNDONE,
+                          "the target did not take over, and %s is the master again", self);
+        else if (order->target == NODE_NOBODY || order->target == f->config.self)
+                f->orders.has_arrived = true;
+        else
+                end_order(f, order, OUTCOME_OVERTAKEN, "%s has become the master", self);
+}
+
+static void look_at_elastic(struct failover *f, const struct failover_view *v)
 {
         const struct failover_elastic *own = &own_report(f, v)->elastic;
         struct instant limit = instant_after(f->since, arrival_limit(&f->config));
 
-        if (f->state != FAILOVER_MASTER || !arrival_is_awaited(f, v))
-                return;
         if (is_current(f, v) && own->state == FAILOVER_ELASTIC_HELD)
-                end_order(f, v, OUTCOME_DONE, "%s", "");
+                f->orders.has_arrived = true;
         else if (instant_reached(limit, v->now) ||
                  (arrival_has_failed(f, v) && !could_arrive_elsewhere(f, v)))
-                end_order(f, v, OUTCOME_FAILED, "%s is the master, but lacks the elastic IP: %s",
+                end_order(f, &v->order, OUTCOME_FAILED,
+                          "%s is the master, but lacks the elastic IP: %s",
                           failover_member(&f->config, f->config.self), own->reason);
         else
                 f->wake = instant_earlier(f->wake, limit);
+}
+
+void arrival_look(struct failover *f, const struct failover_view *v)
+{
+        char outage[FAILOVER_REASON_SIZE];
+
+        if (f->state != FAILOVER_MASTER)
+                return;
+        if (!f->orders.has_arrived && arrival_is_awaited(f, v))
+                look_at_elastic(f, v);
+        if (!f->orders.has_arrived || outage_holds_answer(f, v))
+                return;
+        f->orders.has_arrived = false;
+        if (v->order.type != FAILOVER_ORDER_NONE && v->order.epoch < v->epoch)
+                end_order(f, &v->order, OUTCOME_DONE, "%s", outage_describe(f, outage));
 }

@@ -67,7 +67,8 @@ bool look_at_failback(struct failover *f, const struct failover_view *v)
         if (b->penalty > 0 && has_lasted(f, v))
                 b->penalty = 0;
         if (!f->config.options.failback || !f->config.options.automatic || v->paused ||
-            f->state != FAILOVER_MASTER || f->restart.stage != RESTART_NONE) {
+            f->state != FAILOVER_MASTER || f->restart.stage != RESTART_NONE ||
+            failover_is_preparing(f)) {
                 memset(b->ready_since, 0, sizeof(b->ready_since));
                 return false;
         }

@@ -25,10 +25,6 @@
 #define FAILOVER_COLD_WAIT (20 * USEC_PER_SEC) /* for databases that start, and may have more */
 #define FAILOVER_FENCE_RETRY (1 * USEC_PER_SEC)
 #define FAILOVER_RELEASE_RETRY (200 * USEC_PER_MSEC)
-/* Crash recovery of the master's database, until another one that has all of its data takes over, */
-#define FAILOVER_RECOVERY_PATIENCE (5 * USEC_PER_SEC)
-/* or one that lacks no more than max_loss. */
-#define FAILOVER_RECOVERY_PATIENCE_MAX (30 * USEC_PER_SEC)
 /* Without its addresses a master is of no use, but a cable or a network manager may bring them back. */
 #define FAILOVER_ADDRESS_PATIENCE (2 * USEC_PER_SEC)
 /* Each hand-over that came to nothing doubles the wait, up to this one. */
@@ -69,7 +65,7 @@ enum master_event {
         MASTER_TARGET_LOST, /* before anything was closed */
         MASTER_VETOED, /* a hand-over, by a hook, before anything was closed */
         MASTER_TARGET_READY, /* it has everything */
-        MASTER_CHECKPOINT_LATE, /* that of a hand-over, before anything was closed */
+        MASTER_HOOK_LATE, /* that of a hand-over, before anything was closed */
         MASTER_CLOSE_LATE, /* that of a hand-over */
         MASTER_CLOSED, /* the hands let go by themselves, and proved it */
         MASTER_UNPROVED, /* nobody can say whether something still serves */
@@ -114,7 +110,7 @@ bool is_stopping(const struct failover *f, const struct failover_view *v);
 void set_deadline(struct failover *f, const struct failover_view *v, usec_t limit);
 __attribute__((format(printf, 2, 3))) void set_stays(struct failover *f, const char *format, ...);
 __attribute__((format(printf, 4, 5))) void end_order(struct failover *f,
-                                                     const struct failover_view *v,
+                                                     const struct failover_order *order,
                                                      enum outcome outcome, const char *format, ...);
 
 /* suspension.c */
@@ -128,19 +124,17 @@ void suspension_ended(struct failover *f, const struct failover_view *v,
                       const struct failover_effect *moved);
 
 /* handover.c. For all look_at_…() functions, see the list in triggers.c. */
-enum handover_reason {
-        HANDOVER_DRAIN,
-        HANDOVER_STOP,
-        HANDOVER_ORDER,
-        HANDOVER_ADDRESSES,
-        HANDOVER_HEALTH,
-        HANDOVER_CHECKS,
-        HANDOVER_UPGRADE,
-        HANDOVER_FAILBACK,
-};
-/* The only way from FAILOVER_MASTER to FAILOVER_SWITCHING. Returns what happen() does. */
+/* Prepares it first, if clients are served. Returns whether something has changed. */
 bool handover_begin(struct failover *f, const struct failover_view *v, enum handover_reason reason,
                     node_id target, const char *detail);
+/* The only way from FAILOVER_MASTER to FAILOVER_SWITCHING. Returns what happen() does. */
+bool handover_close(struct failover *f, const struct failover_view *v);
+/* Whoever wanted the hand-over is told that it came to nothing. */
+void handover_end_in_vain(struct failover *f, enum outcome outcome, const char *why);
+/* Nothing keeps the service on a node that cannot serve it, or against an operator who insists. */
+bool handover_may_be_vetoed(const struct failover *f, const struct failover_view *v);
+/* In what way the target cannot be the next master any more; NULL if it can. */
+const char *handover_target_trouble(const struct failover *f, const struct failover_view *v);
 /* Whether a hand-over is under way, but has not turned clients away yet. */
 bool handover_still_serves(const struct failover *f);
 bool look_at_order(struct failover *f, const struct failover_view *v);
@@ -152,6 +146,34 @@ bool look_at_checks(struct failover *f, const struct failover_view *v);
 bool look_at_target(struct failover *f, const struct failover_view *v);
 bool look_at_late_handover(struct failover *f, const struct failover_view *v);
 void ask_for_addresses_again(struct failover *f, const struct failover_view *v);
+
+/* preparation.c */
+#define PREPARATION_CANCELLED "the operator has cancelled it, and nothing was shut down"
+#define TARGET_LOST "the target failed before anything was shut down"
+void preparation_begin(struct failover *f, const struct failover_view *v);
+/* @error is NULL if it has succeeded. */
+void preparation_step_ended(struct failover *f, const struct failover_view *v, const char *error);
+/* The hand-over goes on without the rest of it. */
+void preparation_drop(struct failover *f);
+/* The hand-over ends with it. Returns whether there was one. */
+bool preparation_call_off(struct failover *f, const char *why, const char *detail);
+bool look_at_preparation(struct failover *f, const struct failover_view *v);
+
+/* patience.c */
+enum patience_verdict { PATIENCE_WAIT, PATIENCE_RESTART, PATIENCE_FAIL_OVER };
+void patience_look(struct failover *f, const struct failover_view *v);
+/* For a master whose database does not run. */
+enum patience_verdict patience_judge(struct failover *f, const struct failover_view *v);
+
+/* outage.c */
+void outage_change_is_complete(struct failover *f);
+/* The state is about to change. */
+void outage_moved(struct failover *f, const struct failover_view *v);
+void outage_look(struct failover *f, const struct failover_view *v);
+/* Whether the operator's command should wait for the first commit a little longer. */
+bool outage_holds_answer(struct failover *f, const struct failover_view *v);
+/* What that command says of the outage; may be empty. Returns @ret. */
+const char *outage_describe(const struct failover *f, char ret[static FAILOVER_REASON_SIZE]);
 
 /* fencing.c */
 /* Starts the plan of a promotion, as soon as the last master is harmless. */
@@ -278,9 +300,10 @@ void restart_begin(struct failover *f, const struct failover_view *v);
 /* On a master: the preparation is over, and it can close. */
 bool restart_is_ready(const struct failover *f);
 void restart_close(struct failover *f, const struct failover_view *v);
-/* The state changes: that is its end, one way or the other. */
-void restart_moved(struct failover *f, const struct failover_view *v,
-                   const struct failover_effect *moved);
+/* On a master whose database runs again: ends it at the first commit. */
+void restart_look(struct failover *f, const struct failover_view *v);
+/* The state changes, which only the start of the master's database may do. */
+void restart_moved(struct failover *f, const struct failover_effect *moved);
 /* On a standby: a step of care has ended. Returns whether the restart goes on with another one. */
 bool restart_step_ended(struct failover *f, const struct failover_view *v, bool ok,
                         const char *text);
@@ -296,9 +319,9 @@ bool intruder_is_own(const struct failover_view *v, const struct failover_report
 bool candidate_may_run(const struct failover *f, const struct failover_view *v);
 bool candidate_is_chosen(struct failover *f, const struct failover_view *v);
 
-/* arrival.c: the wait for the elastic addresses at the end of a switchover. */
+/* arrival.c: the wait for the first commit and the elastic addresses at the end of a switchover. */
 usec_t arrival_limit(const struct failover_config *c);
-/* Whether the order in the view is a switchover to this node that is not answered yet. */
+/* Whether the order in the view is a switchover to this node that waits for the addresses. */
 bool arrival_is_awaited(const struct failover *f, const struct failover_view *v);
 /* Whether this node has given up getting them under the lease that it holds. */
 bool arrival_has_failed(const struct failover *f, const struct failover_view *v);
@@ -306,6 +329,8 @@ bool arrival_has_failed(const struct failover *f, const struct failover_view *v)
 node_id arrival_failed_on(const struct failover *f, const struct failover_view *v);
 /* Whether this node has handed over by the open order, and the new master cannot get them. */
 bool arrival_needs_old_master(const struct failover *f, const struct failover_view *v);
+/* This node has become the master: the order for the mastership before is its own to end. */
+void arrival_begin(struct failover *f, const struct failover_view *v);
 void arrival_look(struct failover *f, const struct failover_view *v);
 
 /* target.c: to whom a master can hand over. */
@@ -349,6 +374,13 @@ static inline bool holds_lease(const struct failover_view *v)
 static inline bool order_is_current(const struct failover_view *v, enum failover_order_type type)
 {
         return v->order.type == type && v->order.epoch == v->epoch;
+}
+
+/* Whether there is one for this mastership that has not been answered. */
+static inline bool order_is_open(const struct failover *f, const struct failover_view *v)
+{
+        return v->order.type != FAILOVER_ORDER_NONE && v->order.epoch == v->epoch &&
+               f->orders.answered != v->order.id;
 }
 
 /* Whether the operator wants @node to be the next master, whatever may be lost. */

@@ -215,6 +215,8 @@ struct failover_report {
         unsigned conditions; /* enum condition; includes those of @checks */
         struct proof proofs[PROOF_KINDS]; /* with their age at @heard */
         enum failover_cause yielded; /* see failover_yielded() */
+        usec_t outage; /* see failover_outage() */
+        uint64_t followed; /* see failover_followed() */
 };
 
 /* How long a candidate waits for the last master, which has more, if it has not seen that fail. */
@@ -311,6 +313,7 @@ enum failover_event_type {
         FAILOVER_EVENT_CLONE, /* the operator wants a copy of the master here */
         /* he wants the database here restarted; see failover_restart_objection() */
         FAILOVER_EVENT_RESTART,
+        FAILOVER_EVENT_CANCEL, /* he calls off what is being prepared; see failover_may_cancel() */
 };
 
 struct failover_event {
@@ -334,10 +337,12 @@ enum failover_effect_type {
         FAILOVER_FOLLOWS, /* @ok is to be stored as whether the service is a standby cluster */
         FAILOVER_FENCING_RECORD, /* @fencing replaces the version that it names */
         FAILOVER_FENCING_RESULT, /* @peer was powered off, if @ok: @took, @text */
-        FAILOVER_END_ORDER, /* the operator's order has ended: @text begins with its outcome */
+        FAILOVER_END_ORDER, /* the operator's @order has ended: @text begins with its outcome */
         /* the restart that was ordered here has ended: @ok, @took without the database, @text */
         FAILOVER_RESTARTED,
         FAILOVER_HISTORY, /* a change of master is complete: @cause and @text say why, @took how long */
+        /* follows each FAILOVER_HISTORY: @ok if the master has committed, after an outage of @took, if known */
+        FAILOVER_SERVED,
         FAILOVER_SUSPENSION, /* one has ended after @took: @ok if the master continues, @text */
         FAILOVER_MOVED, /* state changed from @from to @to because of @text */
         FAILOVER_NOTE, /* @text for the journal */
@@ -357,6 +362,7 @@ struct failover_effect {
         enum failover_state to;
         struct sync_record record;
         struct fencing_record fencing;
+        struct failover_order order;
         enum failover_cause cause;
         usec_t took;
         bool ok;
@@ -464,8 +470,18 @@ enum failover_cause failover_yielded(const struct failover *f);
 /* Why a master that is drained stays where it is; empty if it does not, or that is not known yet. */
 const char *failover_stays(const struct failover *f);
 
-/* Whether a stop waits for the database's checkpoint or shutdown, for as long as that advances. */
+/* Whether a checkpoint or a shutdown is running that its agent lets run for as long as it advances. */
 bool failover_is_flushing(const struct failover *f);
+/* Whether a hand-over is being prepared, in the state FAILOVER_MASTER. */
+bool failover_is_preparing(const struct failover *f);
+/* Whether this master is working on the order in the view, which must not expire meanwhile. */
+bool failover_carries_order(const struct failover *f);
+/* Whether a restart is being prepared here, or a hand-over that neither an order nor a stop asks for. */
+bool failover_may_cancel(const struct failover *f, const struct failover_view *v);
+/* On the last holder of the lease: for how long the service has not been known to commit; or 0. */
+usec_t failover_outage(const struct failover *f, const struct failover_view *v);
+/* The last mastership that the database here has caught up with since it was started, or 0. */
+uint64_t failover_followed(const struct failover *f);
 /* For whom a candidate or a new holder waits, and why; empty if it does not. */
 const char *failover_waits(const struct failover *f);
 /* Why this node is no candidate for a while (CONDITION_BARRED), or empty. */

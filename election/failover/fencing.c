@@ -213,7 +213,7 @@ static void fail_earlier_order(struct failover *f, const struct failover_view *v
 {
         if (v->order.type != FAILOVER_ORDER_NONE && v->order.epoch < v->epoch &&
             v->order.id != f->orders.answered)
-                end_order(f, v, OUTCOME_FAILED, "%s %s",
+                end_order(f, &v->order, OUTCOME_FAILED, "%s %s",
                           failover_member(&f->config, f->config.self), f->waits);
 }
 
@@ -294,7 +294,7 @@ static void end_promotion(struct failover *f, const struct failover_view *v)
         cancel_attempt(f);
         if (p->victim != NODE_NOBODY && f->state == FAILOVER_MASTER &&
             order_forces(v, f->config.self))
-                end_order(f, v, OUTCOME_DONE, "%s", "");
+                end_order(f, &v->order, OUTCOME_DONE, "%s", "");
         f->fencing.promotion = (struct fencing_promotion){ 0 };
 }
 

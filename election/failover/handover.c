@@ -1,9 +1,10 @@
 /* The reasons for which a master hands over, and the target's progress while it does. */
 #include <assert.h>
 
+#include "election/base/words.h"
 #include "election/failover/failover-internal.h"
 
-/* All hand-overs run the same plan. The list in triggers.c says which reason goes first. */
+/* All hand-overs run the same plan. */
 /* clang-format off */
 static const struct handover_kind {
         enum master_event event;
@@ -21,17 +22,52 @@ static const struct handover_kind {
 };
 /* clang-format on */
 
+bool handover_close(struct failover *f, const struct failover_view *v)
+{
+        preparation_drop(f);
+        return happen(f, v, handovers[f->handover.reason].event, f->handover.detail);
+}
+
+/* A database that does not answer makes no checkpoint, and without clients there is nothing to wait for. */
 bool handover_begin(struct failover *f, const struct failover_view *v, enum handover_reason reason, node_id target,
                     const char *detail)
 {
         const struct handover_kind *kind = &handovers[reason];
+        struct failover_handover *h = &f->handover;
 
         assert(f->state == FAILOVER_MASTER);
-        f->handover.target = target;
-        f->handover.is_ordered = kind->is_ordered;
         if (kind->fault != FAILOVER_CAUSE_NONE)
                 f->change.yielded = kind->fault;
-        return happen(f, v, kind->event, detail);
+        if (failover_is_preparing(f) && h->target != NODE_NOBODY) /* a fault cuts it short */
+                return handover_close(f, v);
+        h->reason = reason;
+        words_print(h->detail, sizeof(h->detail), "%s", detail);
+        h->target = target;
+        h->is_ordered = kind->is_ordered;
+        h->order = v->order;
+        f->change.began = v->now;
+        if (!f->config.has_database || kind->fault != FAILOVER_CAUSE_NONE || !health_is_good(f, v))
+                return handover_close(f, v);
+        preparation_begin(f, v);
+        return true;
+}
+
+void handover_end_in_vain(struct failover *f, enum outcome outcome, const char *why)
+{
+        if (f->handover.is_ordered)
+                end_order(f, &f->handover.order, outcome, "%s", why);
+        else
+                set_stays(f, "%s: %s", outcome_name(outcome), why);
+}
+
+bool handover_may_be_vetoed(const struct failover *f, const struct failover_view *v)
+{
+        return health_is_good(f, v) && !is_stopping(f, v) && !order_forces(v, f->handover.target);
+}
+
+bool failover_carries_order(const struct failover *f)
+{
+        return f->handover.is_ordered && (failover_is_preparing(f) || f->state == FAILOVER_SWITCHING);
 }
 
 /* The old master is about to follow, or streams already and is known to be healthy only after some looks. */
@@ -54,13 +90,12 @@ bool look_at_order(struct failover *f, const struct failover_view *v)
         node_id target = v->order.target;
         char why_not[FAILOVER_REASON_SIZE];
 
-        if (f->state != FAILOVER_MASTER || v->order.type == FAILOVER_ORDER_NONE ||
-            v->order.epoch != v->epoch || f->orders.answered == v->order.id)
+        if (f->state != FAILOVER_MASTER || failover_is_preparing(f) || !order_is_open(f, v))
                 return false;
         if (!(target == NODE_NOBODY ? target_find(f, v, &target, why_not)
                                     : target_is_fit(f, v, target, why_not))) {
                 if (!order_may_wait(f, v))
-                        end_order(f, v, OUTCOME_REFUSED, "%s", why_not);
+                        end_order(f, &v->order, OUTCOME_REFUSED, "%s", why_not);
                 return false;
         }
         return handover_begin(f, v, HANDOVER_ORDER, target, "");
@@ -110,7 +145,7 @@ bool look_at_drain(struct failover *f, const struct failover_view *v)
         char why_not[FAILOVER_REASON_SIZE] = "the service is in manual mode";
         bool is_new = f->drain.tried != v->drain_id;
 
-        if (f->state != FAILOVER_MASTER || v->drain == FAILOVER_DRAIN_NONE)
+        if (f->state != FAILOVER_MASTER || failover_is_preparing(f) || v->drain == FAILOVER_DRAIN_NONE)
                 return false;
         if (is_new)
                 f->drain.stays[0] = '\0';
@@ -142,7 +177,7 @@ bool look_at_upgrade(struct failover *f, const struct failover_view *v)
         char why_not[FAILOVER_REASON_SIZE];
         node_id target;
 
-        if (f->state != FAILOVER_MASTER || !own_report(f, v)->facts.outdated) {
+        if (f->state != FAILOVER_MASTER || failover_is_preparing(f) || !own_report(f, v)->facts.outdated) {
                 f->primary.upgrade_at = INSTANT_NEVER;
                 return false;
         }
@@ -237,13 +272,12 @@ bool look_at_checks(struct failover *f, const struct failover_view *v)
         return handover_begin(f, v, HANDOVER_CHECKS, target, own_report(f, v)->checks.problem);
 }
 
-/* In what way the target of a hand-over cannot be the next master any more; NULL if it can. */
-static const char *target_trouble(const struct failover *f, const struct failover_view *v)
+const char *handover_target_trouble(const struct failover *f, const struct failover_view *v)
 {
         const struct failover_report *r = &v->reports[f->handover.target];
         struct instant grace = instant_after(f->handover.closed_at, FAILOVER_TARGET_GRACE + v->slack);
 
-        assert(f->state == FAILOVER_SWITCHING && f->handover.target != NODE_NOBODY);
+        assert(f->handover.target != NODE_NOBODY);
         if (!rank_is_fresh(&f->config, v, f->handover.target))
                 return "it stopped reporting";
         if (v->may_acquire_at[f->handover.target].usec == INSTANT_FOREVER.usec)
@@ -252,6 +286,8 @@ static const char *target_trouble(const struct failover *f, const struct failove
                 return NULL;
         if (r->database != FAILOVER_DATABASE_RUNNING)
                 return "its database is not running";
+        if (f->state != FAILOVER_SWITCHING)
+                return NULL;
         /* We have closed: what it does not receive now, it never will. */
         if (f->plan.is_done && !r->streaming && position_missing(&r->position, &f->handover.closed) > 0 &&
             instant_reached(grace, r->heard))
@@ -280,8 +316,7 @@ static bool target_has_everything(const struct failover *f, const struct failove
 bool handover_still_serves(const struct failover *f)
 {
         return f->state == FAILOVER_SWITCHING && f->plan.current < f->plan.n &&
-               (f->plan.steps[f->plan.current] == FAILOVER_STEP_CHECKPOINT ||
-                f->plan.steps[f->plan.current] == FAILOVER_STEP_BEFORE_DEMOTE);
+               f->plan.steps[f->plan.current] == FAILOVER_STEP_BEFORE_DEMOTE;
 }
 
 bool look_at_target(struct failover *f, const struct failover_view *v)
@@ -290,7 +325,7 @@ bool look_at_target(struct failover *f, const struct failover_view *v)
 
         if (f->state != FAILOVER_SWITCHING || f->handover.target == NODE_NOBODY)
                 return false;
-        trouble = target_trouble(f, v);
+        trouble = handover_target_trouble(f, v);
         if (trouble && handover_still_serves(f))
                 return happen(f, v, MASTER_TARGET_LOST, trouble);
         if (trouble && is_stopping(f, v)) {
@@ -300,12 +335,6 @@ bool look_at_target(struct failover *f, const struct failover_view *v)
         }
         if (trouble)
                 return happen(f, v, MASTER_TIMED_OUT, trouble);
-        if (f->handover.awaits_target &&
-            position_missing(&v->reports[f->handover.target].position, &f->handover.goal) == 0) {
-                f->handover.awaits_target = false;
-                set_deadline(f, v, FAILOVER_SWITCH_LIMIT);
-                plan_next(f, v);
-        }
         return f->plan.is_done && target_has_everything(f, v) && happen(f, v, MASTER_TARGET_READY, "");
 }
 
@@ -316,13 +345,18 @@ static bool target_is_behind(const struct failover *f, const struct failover_vie
                                                    &own_report(f, v)->position) > 0;
 }
 
-/* A stop goes on when the time for one thing is over; an order is given up as long as that costs nothing. */
+/*
+ * A stop goes on when the time for one thing is over; an order is given up as long as that costs nothing. To give up a
+ * shutdown that advances would cost a crash recovery, which takes longer.
+ */
 bool look_at_late_handover(struct failover *f, const struct failover_view *v)
 {
-        if (f->handover.awaits_target)
-                return happen(f, v, MASTER_TARGET_LOST, "it does not receive the master's changes in time");
+        if (failover_is_flushing(f) && own_report(f, v)->facts.working && !is_stopping(f, v)) {
+                set_deadline(f, v, FAILOVER_SWITCH_LIMIT);
+                return false;
+        }
         if (!is_stopping(f, v))
-                return happen(f, v, handover_still_serves(f) ? MASTER_CHECKPOINT_LATE
+                return happen(f, v, handover_still_serves(f) ? MASTER_HOOK_LATE
                                     : target_is_behind(f, v) ? MASTER_TIMED_OUT
                                                              : MASTER_CLOSE_LATE, "");
         if (handover_still_serves(f)) {

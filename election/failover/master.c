@@ -110,7 +110,7 @@ static void end_following(struct failover *f, const struct failover_view *v)
 }
 
 /* Each order is answered once, though it stays in sight until its end is committed. */
-void end_order(struct failover *f, const struct failover_view *v, enum outcome outcome, const char *format, ...)
+void end_order(struct failover *f, const struct failover_order *order, enum outcome outcome, const char *format, ...)
 {
         struct failover_effect *e = failover_add(f, FAILOVER_END_ORDER);
         char why[FAILOVER_REASON_SIZE];
@@ -119,31 +119,10 @@ void end_order(struct failover *f, const struct failover_view *v, enum outcome o
         va_start(ap, format);
         words_vprint(why, sizeof(why), format, ap);
         va_end(ap);
-        f->orders.answered = v->order.id;
+        f->orders.answered = order->id;
+        e->order = *order;
         e->ok = outcome == OUTCOME_DONE;
         failover_text(e, "%s%s%s", outcome_name(outcome), why[0] ? ": " : "", why);
-}
-
-/* The order for the mastership before this one; others may have been faster than its target. */
-static void end_earlier_order(struct failover *f, const struct failover_view *v)
-{
-        const char *self = failover_member(&f->config, f->config.self);
-        const struct failover_order *order = &v->order;
-        bool is_undone = order->epoch == f->handover.last_epoch && order->type == FAILOVER_ORDER_SWITCHOVER;
-        node_id refused = arrival_failed_on(f, v);
-
-        if (order->type == FAILOVER_ORDER_NONE || order->epoch >= v->epoch || arrival_is_awaited(f, v))
-                return;
-        if (is_undone && refused != NODE_NOBODY)
-                end_order(f, v, OUTCOME_UNDONE, "%s could not get the elastic IP, and %s is the master again",
-                          failover_member(&f->config, refused), self);
-        else if (is_undone)
-                end_order(f, v, OUTCOME_UNDONE,
-                          "the target did not take over, and %s is the master again", self);
-        else if (order->target == NODE_NOBODY || order->target == f->config.self)
-                end_order(f, v, OUTCOME_DONE, "%s", "");
-        else
-                end_order(f, v, OUTCOME_OVERTAKEN, "%s has become the master", self);
 }
 
 static void rule(struct failover *f, const struct failover_view *v)
@@ -157,10 +136,11 @@ static void rule(struct failover *f, const struct failover_view *v)
                 e->ok = true;
                 e->cause = f->change.cause_code;
                 failover_text(e, "%s", f->change.cause);
+                outage_change_is_complete(f);
         }
         f->change.cause[0] = '\0';
         f->change.is_resuming = false;
-        end_earlier_order(f, v);
+        arrival_begin(f, v);
         f->change.began = INSTANT_NEVER;
 }
 
@@ -173,22 +153,12 @@ void set_stays(struct failover *f, const char *format, ...)
         va_end(ap);
 }
 
-/* Whoever wanted the hand-over is told that it came to nothing. */
-static void end_in_vain(struct failover *f, const struct failover_view *v, enum outcome outcome)
-{
-        if (f->handover.is_ordered)
-                end_order(f, v, outcome, "%s", f->why);
-        else
-                set_stays(f, "%s: %s", outcome_name(outcome), f->why);
-}
-
 /* This master closes whatever becomes of the target. */
 bool is_stopping(const struct failover *f, const struct failover_view *v)
 {
         return !f->handover.is_ordered && v->drain == FAILOVER_DRAIN_STOP;
 }
 
-/* The checkpoint comes first, while clients are still served: a stop leaves half of its time for the rest. */
 static void hand_over(struct failover *f, const struct failover_view *v)
 {
         bool is_wanted = f->handover.is_ordered || v->drain != FAILOVER_DRAIN_NONE;
@@ -196,14 +166,12 @@ static void hand_over(struct failover *f, const struct failover_view *v)
         assert(holds_lease(v) && f->handover.target != f->config.self);
         f->change.began = v->now;
         f->handover.closed = (struct failover_position){ 0 };
-        f->handover.awaits_target = false;
         planned_begin(f, v, is_wanted && f->handover.target != NODE_NOBODY ? CONDITION_SWITCHOVER : 0);
         plan_handover(f, v);
-        set_deadline(f, v, FAILOVER_STEP_LIMIT);
         if (is_stopping(f, v))
-                f->deadline = instant_earlier(
-                        f->deadline,
-                        instant_after(v->now, instant_until(v->drain_until, v->now) / 2));
+                f->deadline = v->drain_until;
+        else
+                set_deadline(f, v, health_is_good(f, v) ? FAILOVER_SWITCH_LIMIT : FAILOVER_STEP_LIMIT);
 }
 
 static void give_to_target(struct failover *f, const struct failover_view *v)
@@ -244,7 +212,7 @@ static void renew(struct failover *f, const struct failover_view *v)
 
 static void undo_handover(struct failover *f, const struct failover_view *v)
 {
-        end_in_vain(f, v, OUTCOME_UNDONE);
+        handover_end_in_vain(f, OUTCOME_UNDONE, f->why);
         set_cause(f, FAILOVER_CAUSE_UNDONE, "a switchover was undone");
         f->change.began = v->now;
         plan_undo(f, v);
@@ -253,9 +221,10 @@ static void undo_handover(struct failover *f, const struct failover_view *v)
 
 static void stay(struct failover *f, const struct failover_view *v)
 {
+        (void)v;
         assert(f->state == FAILOVER_SWITCHING);
         plan_drop(f);
-        end_in_vain(f, v, OUTCOME_UNDONE);
+        handover_end_in_vain(f, OUTCOME_UNDONE, f->why);
 }
 
 /*
@@ -272,7 +241,7 @@ static void demote(struct failover *f, const struct failover_view *v)
                 mode = FAILOVER_MODE_KILL;
         f->handover.is_reserved = false;
         if (f->state == FAILOVER_SWITCHING)
-                end_in_vain(f, v, OUTCOME_FAILED);
+                handover_end_in_vain(f, OUTCOME_FAILED, f->why);
         plan_demotion(f, v, mode);
         set_deadline(f, v, FAILOVER_STEP_LIMIT);
 }
@@ -358,10 +327,9 @@ static const struct master_rule rules[] = {
 
         { FAILOVER_SWITCHING,   MASTER_TARGET_READY,   give_to_target, FAILOVER_RELEASING,   "shut down, and the target has all data" },
         { FAILOVER_SWITCHING,   MASTER_STEPS_DONE,     release,        FAILOVER_RELEASING,   "shut down cleanly, ready for the next master" },
-        { FAILOVER_SWITCHING,   MASTER_TARGET_LOST,    stay,           FAILOVER_MASTER,      "the target failed before anything was shut down" },
-        { FAILOVER_SWITCHING,   MASTER_DATABASE_RESTARTABLE, stay,     FAILOVER_MASTER,      "the database failed before the switchover had shut it down" },
+        { FAILOVER_SWITCHING,   MASTER_TARGET_LOST,    stay,           FAILOVER_MASTER,      TARGET_LOST },
         { FAILOVER_SWITCHING,   MASTER_VETOED,         stay,           FAILOVER_MASTER,      "before_demote failed, and nothing was shut down" },
-        { FAILOVER_SWITCHING,   MASTER_CHECKPOINT_LATE, stay,          FAILOVER_MASTER,      "the checkpoint or the wait for the target took too long, and nothing was shut down" },
+        { FAILOVER_SWITCHING,   MASTER_HOOK_LATE,       stay,          FAILOVER_MASTER,      "before_demote took too long, and nothing was shut down" },
         { FAILOVER_SWITCHING,   MASTER_STEPS_FAILED,   demote,         FAILOVER_DEMOTING,    "the switchover failed during the shutdown" },
         { FAILOVER_SWITCHING,   MASTER_TIMED_OUT,      undo_handover,  FAILOVER_RESTARTING,  "the target did not receive all data in time" },
         { FAILOVER_SWITCHING,   MASTER_CLOSE_LATE,     undo_handover,  FAILOVER_RESTARTING,  "the database did not shut down in time" },
@@ -436,11 +404,13 @@ static void move(struct failover *f, const struct failover_view *v, const struct
                 rule->action(f, v);
                 return;
         }
+        outage_moved(f, v);
         *failover_add(f, FAILOVER_MOVED) = moved;
         if (f->state == FAILOVER_SUSPENDED)
                 suspension_ended(f, v, &moved);
+        (void)preparation_call_off(f, moved.text, "");
         if (rule->event != MASTER_RESTART_ORDERED)
-                restart_moved(f, v, &moved);
+                restart_moved(f, &moved);
         if (rule->action)
                 rule->action(f, v);
         f->state = rule->next;

@@ -40,15 +40,16 @@ static struct instant deadline_of(const struct failover *f, const struct failove
         return f->plan.demote_mode == FAILOVER_MODE_FAST ? v->drain_until : instant_earlier(limit, v->drain_until);
 }
 
-static bool is_watched_checkpoint(const struct failover *f, enum failover_step step)
+/* The agent ends it when it stands still. */
+static bool is_watched_shutdown(const struct failover *f, enum failover_step step)
 {
-        return f->config.watches_progress && !f->plan.is_urgent &&
-               (step == FAILOVER_STEP_CHECKPOINT || (step == FAILOVER_STEP_DEMOTE && f->plan.demote_mode == FAILOVER_MODE_FAST));
+        return f->config.watches_progress && !f->plan.is_urgent && step == FAILOVER_STEP_DEMOTE &&
+               f->plan.demote_mode == FAILOVER_MODE_FAST;
 }
 
 bool failover_is_flushing(const struct failover *f)
 {
-        return f->plan.step != 0 && f->plan.is_flushing;
+        return (f->preparation.step != 0 && f->config.watches_progress) || (f->plan.step != 0 && f->plan.is_flushing);
 }
 
 void plan_run_step(struct failover *f, const struct failover_view *v)
@@ -59,8 +60,8 @@ void plan_run_step(struct failover *f, const struct failover_view *v)
         assert(f->plan.current < f->plan.n);
         assert(!opens(step) || !f->change.leads); /* a standby cluster takes no writes */
         f->plan.is_due_again = false;
-        f->plan.is_flushing = is_watched_checkpoint(f, step) && is_stopping(f, v) && v->drain_is_patient;
-        if (f->plan.is_flushing || (is_watched_checkpoint(f, step) && f->restart.stage == RESTART_CLOSING))
+        f->plan.is_flushing = is_watched_shutdown(f, step) && (v->drain != FAILOVER_DRAIN_STOP || v->drain_is_patient);
+        if (f->plan.is_flushing)
                 deadline = instant_after(v->now, STEP_UNLIMITED);
         f->plan.step = failover_run(f, step, deadline, f->handover.target);
         f->effects[f->n_effects - 1].mode = f->plan.demote_mode;
@@ -157,20 +158,14 @@ void plan_renewal(struct failover *f, const struct failover_view *v)
         close_and_open(f, v, FAILOVER_MODE_FAST);
 }
 
-/*
- * The checkpoint runs while clients are still served, so that the stop behind it is short. A database that
- * does not answer makes none, and without clients there is nothing to wait for.
- */
 void plan_handover(struct failover *f, const struct failover_view *v)
 {
-        static const enum failover_step steps[] = { FAILOVER_STEP_CHECKPOINT, FAILOVER_STEP_BEFORE_DEMOTE,
-                                                    FAILOVER_STEP_ADDRESS_REMOVE, FAILOVER_STEP_DEMOTE,
-                                                    FAILOVER_STEP_AFTER_DEMOTE };
-        unsigned first = health_is_good(f, v) ? 0 : 1;
+        static const enum failover_step steps[] = { FAILOVER_STEP_BEFORE_DEMOTE, FAILOVER_STEP_ADDRESS_REMOVE,
+                                                    FAILOVER_STEP_DEMOTE, FAILOVER_STEP_AFTER_DEMOTE };
 
         assert(f->state == FAILOVER_MASTER);
         f->plan.demote_mode = FAILOVER_MODE_FAST;
-        plan_start(f, v, steps + first, 5 - first);
+        plan_start(f, v, steps, 4);
 }
 
 void plan_demotion(struct failover *f, const struct failover_view *v, enum failover_mode mode)

@@ -5,7 +5,7 @@
  */
 #include "election/failover/failover-internal.h"
 
-#define PLANNED_LIMIT (10 * USEC_PER_SEC) /* for the checkpoint, and again for the rest */
+#define PLANNED_LIMIT (10 * USEC_PER_SEC) /* for before_demote, and again for the rest */
 
 void planned_begin(struct failover *f, const struct failover_view *v, unsigned condition)
 {
@@ -37,7 +37,7 @@ static bool goes_on(const struct failover *f, const struct failover_view *v)
                f->repair.n_failures == 0 && !is_next_master_lost && !is_standby_again(f, v);
 }
 
-/* Until the checkpoint is done, clients are served. */
+/* Until that hook has ended, clients are served. */
 static bool prepares(const struct failover *f, const struct failover_view *v)
 {
         return f->state == FAILOVER_SWITCHING && v->reports[f->config.self].writable;

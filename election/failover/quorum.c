@@ -4,6 +4,8 @@
  *
  * That takes members which keep what they have acknowledged. A database that has been stopped may have been restored
  * or cloned meanwhile, so it is unconfirmed until it has caught up with a master again.
+ *
+ * The node itself need not be a member: whoever has more than one that vouches has what that one has.
  */
 #include <assert.h>
 #include <stdio.h>
@@ -55,6 +57,11 @@ unsigned failover_sync_conditions(const struct failover *f)
         return f->sync.conditions;
 }
 
+uint64_t failover_followed(const struct failover *f)
+{
+        return f->confirmation.is_given ? f->stream.streamed_epoch : 0;
+}
+
 /* Whether @other has nothing that @node lacks. While there is a master: whether it could say so afterwards. */
 static bool vouches(const struct failover_config *c, const struct failover_view *v, node_id other,
                     node_id node)
@@ -62,6 +69,10 @@ static bool vouches(const struct failover_config *c, const struct failover_view 
         const struct failover_report *r = &v->reports[other];
         const struct failover_position *position = &v->reports[node].position;
 
+        /* It may have been started because the power had failed. */
+        if (r->facts.forgetful && (r->conditions & CONDITION_UNCONFIRMED) &&
+            other != v->sync.master)
+                return false;
         if (other == node)
                 return true;
         if (!rank_is_fresh(c, v, other) || r->database != FAILOVER_DATABASE_RUNNING ||
@@ -106,6 +117,28 @@ static bool is_covered(const struct sync_record *r, unsigned copies, node_set do
         return !node_set_has(doubtful, r->master) || node_set_count(doubtful) <= copies;
 }
 
+/*
+ * A member that was promoted would have to rewind such a standby, while commits wait for it. Positions
+ * prove that only within one history, so it must have had its data from the master of the record.
+ */
+static bool is_ahead_of_member(const struct failover_config *c, const struct failover_view *v,
+                               node_id node)
+{
+        const struct failover_report *r = &v->reports[node];
+
+        if (v->lease != FAILOVER_LEASE_FREE || v->sync.copies == 0 ||
+            r->followed != v->sync.epoch || r->n_errant > 0)
+                return false;
+        for (node_id other = 1; other <= (node_id)MEMBERS_MAX; other++) {
+                const struct failover_position *there = &v->reports[other].position;
+
+                if (node_set_has(v->sync.members, other) && vouches(c, v, other, node) &&
+                    position_compare(&r->position, there, NULL) == POSITION_AHEAD)
+                        return true;
+        }
+        return false;
+}
+
 bool quorum_admits(const struct failover_config *c, const struct failover_view *v, node_id node,
                    char ret_why_not[static FAILOVER_REASON_SIZE])
 {
@@ -116,7 +149,7 @@ bool quorum_admits(const struct failover_config *c, const struct failover_view *
         node_set doubtful = 0;
 
         assert(sync_exists(r));
-        if (!node_set_has(r->members, node)) {
+        if (!node_set_has(r->members, node) && !is_ahead_of_member(c, v, node)) {
                 (void)snprintf(
                         ret_why_not, FAILOVER_REASON_SIZE,
                         "not a synchronous standby: it may lack commits that %s has acknowledged",
@@ -131,7 +164,6 @@ bool quorum_admits(const struct failover_config *c, const struct failover_view *
         for (node_id other = 1; other <= (node_id)MEMBERS_MAX; other++)
                 if (node_set_has(r->members, other) && !vouches(c, v, other, node))
                         doubtful |= node_set_of(other);
-        assert(!node_set_has(doubtful, node));
         if (!is_covered(r, copies, doubtful)) {
                 name_doubtful(c, doubtful, ret_why_not);
                 if (has_foreign_acks)

@@ -48,7 +48,8 @@ const char *failover_restart_objection(const struct failover *f, const struct fa
                 return "the service has never had a master: bootstrap it first";
         if (f->restart.stage != RESTART_NONE)
                 return "the database here is already being restarted";
-        if (f->state != FAILOVER_MASTER && f->state != FAILOVER_STANDBY)
+        if ((f->state != FAILOVER_MASTER && f->state != FAILOVER_STANDBY) ||
+            failover_is_preparing(f))
                 return "this node is busy with a change of master";
         if (f->repair.step != 0)
                 return "the database here is being repaired or cloned; see failoverctl status";
@@ -78,27 +79,41 @@ void restart_fail(struct failover *f, const char *text)
 {
         if (f->restart.stage == RESTART_NONE)
                 return;
+        if (f->restart.stage == RESTART_PREPARING && f->state == FAILOVER_MASTER)
+                plan_drop(f);
         (void)end(f, text);
         f->planned.condition = 0;
 }
 
-static void succeed(struct failover *f, const struct failover_view *v, const char *who)
+static void succeed_as_standby(struct failover *f, const struct failover_view *v)
 {
         usec_t took = instant_until(v->now, f->restart.down_since);
         struct failover_effect *e = end(f, "");
 
         e->ok = true;
         e->took = took;
-        failover_text(e, "%s for %" PRIu64 ".%03u s", who, took / USEC_PER_SEC,
+        failover_text(e, "the standby was down for %" PRIu64 ".%03u s", took / USEC_PER_SEC,
                       (unsigned)(took % USEC_PER_SEC / USEC_PER_MSEC));
 }
 
-void restart_moved(struct failover *f, const struct failover_view *v,
-                   const struct failover_effect *moved)
+void restart_look(struct failover *f, const struct failover_view *v)
+{
+        char outage[FAILOVER_REASON_SIZE];
+        struct failover_effect *e;
+
+        if (f->state != FAILOVER_MASTER || f->restart.stage != RESTART_STARTING ||
+            outage_holds_answer(f, v))
+                return;
+        e = end(f, outage_describe(f, outage));
+        e->ok = true;
+        e->took = instant_until(v->now, f->restart.down_since);
+}
+
+void restart_moved(struct failover *f, const struct failover_effect *moved)
 {
         if (f->restart.stage == RESTART_CLOSING && moved->from == FAILOVER_RESTARTING &&
             moved->to == FAILOVER_MASTER)
-                succeed(f, v, "the database was unavailable to clients");
+                f->restart.stage = RESTART_STARTING;
         else
                 restart_fail(f, moved->text);
 }
@@ -192,7 +207,7 @@ bool restart_step_ended(struct failover *f, const struct failover_view *v, bool 
                 start(f, v);
                 return true;
         case RESTART_STARTING:
-                succeed(f, v, "the standby was down");
+                succeed_as_standby(f, v);
                 return false;
         case RESTART_NONE:
         case RESTART_LEAVING:

@@ -40,18 +40,22 @@ static void assert_change_of_role(const struct failover *f)
         if (promotion->is_held_back)
                 assert(f->state == FAILOVER_PROMOTING && plan->step == 0);
 
-        /* Only a stop does without a target, and the wait for the target costs clients nothing. */
-        if (f->state == FAILOVER_SWITCHING && handover->is_ordered)
+        /* Only a stop does without a target. */
+        if (failover_carries_order(f))
                 assert(handover->target != NODE_NOBODY);
-        if (f->state == FAILOVER_SWITCHING && handover->awaits_target)
-                assert(handover->is_ordered && plan->step == 0 && handover_still_serves(f));
         if (handover->is_reserved)
                 assert(f->state == FAILOVER_RELEASING && handover->target != NODE_NOBODY);
+
+        if (f->outage.is_ending)
+                assert(f->state == FAILOVER_MASTER);
 }
 
 static void assert_master(const struct failover *f, const struct failover_view *v)
 {
-        if (is_set(f->primary.recovers_since))
+        if (failover_is_preparing(f))
+                assert(f->state == FAILOVER_MASTER && f->restart.stage == RESTART_NONE);
+
+        if (is_set(f->primary.ailing_since))
                 assert(f->state == FAILOVER_MASTER || f->state == FAILOVER_RESTARTING);
         if (is_set(f->primary.upgrade_at))
                 assert(f->state == FAILOVER_MASTER);

@@ -31,7 +31,7 @@ struct failover_plan {
         uint64_t step; /* id of the running one, or 0 */
         bool is_done;
         bool is_urgent; /* a demotion after a failure */
-        bool is_flushing; /* the running one is part of a stop, and has no time limit */
+        bool is_flushing; /* the running one is a shutdown without a time limit */
         bool is_due_again; /* the current one has failed, and is repeated at the state's deadline */
         enum failover_mode demote_mode; /* chosen before the plan starts */
 };
@@ -64,23 +64,54 @@ struct failover_fencing {
         } promotion;
 };
 
+/* The list in triggers.c says which one goes first. */
+enum handover_reason {
+        HANDOVER_DRAIN,
+        HANDOVER_STOP,
+        HANDOVER_ORDER,
+        HANDOVER_ADDRESSES,
+        HANDOVER_HEALTH,
+        HANDOVER_CHECKS,
+        HANDOVER_UPGRADE,
+        HANDOVER_FAILBACK,
+};
+
 /* Who gets the service, and does it have all data? See handover.c. */
 struct failover_handover {
+        enum handover_reason reason;
+        char detail[FAILOVER_REASON_SIZE];
         node_id target; /* nobody: it closes for whoever comes next */
-        bool is_ordered; /* an operator waits for its end */
-        bool awaits_target; /* clients are served until the target has reached @goal */
-        struct failover_position goal;
+        bool is_ordered; /* an operator waits for its end, */
+        struct failover_order order; /* and may have withdrawn this */
         struct failover_position closed; /* where the clean stop ended */
         struct instant closed_at; /* when that was known */
         bool is_reserved; /* the lease is being released for the target */
         uint64_t last_epoch; /* the last mastership that this node handed over */
 };
 
+/* Since when do clients wait? See outage.c. */
+struct failover_outage {
+        struct instant served_at; /* the last moment that is known; or NEVER */
+        bool is_well; /* this node was serving at the last look */
+        bool is_ending; /* a change is complete, and its first commit is awaited */
+        usec_t took; /* the last one; 0: not known */
+};
+
 /* --- As the master */
 
-/* Is the database recovering, outdated, or just out of a pause? See triggers.c and handover.c. */
+/* Is all ready for a hand-over? See preparation.c. All zero if none is being prepared. */
+struct failover_preparation {
+        uint64_t step; /* id of the running checkpoint, or 0 */
+        bool awaits_target; /* behind it, */
+        bool has_ended; /* if it has ended in time, */
+        struct failover_position goal; /* until the target has this; unknown: no need */
+        struct instant limit;
+        bool is_hurried; /* that was shortened for a stop */
+};
+
+/* Is the database recovering, outdated, or just out of a pause? See patience.c, handover.c and triggers.c. */
 struct failover_primary {
-        struct instant recovers_since; /* NEVER: it does not */
+        struct instant ailing_since; /* it recovers or hangs; NEVER: it does not */
         /* a hand-over for new programs is not tried before; NEVER: no need */
         struct instant upgrade_at;
         bool was_paused; /* in the last view */
@@ -213,6 +244,7 @@ struct failover_orders {
         uint64_t answered; /* id of the last one */
         uint64_t seen; /* id of the last one that found no fit target */
         struct instant seen_at;
+        bool has_arrived; /* it has made this node the master, and only the first commit is missing */
 };
 
 /* What has been tried for a drain of this node? See handover.c. */
@@ -229,7 +261,7 @@ enum restart_stage {
         RESTART_PREPARING,
         RESTART_LEAVING, /* a standby waits until commits no longer wait for it */
         RESTART_CLOSING,
-        RESTART_STARTING, /* of a standby; a master has a plan */
+        RESTART_STARTING, /* a master has started by then, and waits for its first commit */
 };
 
 /* How far is a restart of the database? See restart.c. */
@@ -271,8 +303,10 @@ struct failover {
         struct failover_hooks hooks;
         struct failover_fencing fencing;
         struct failover_handover handover;
+        struct failover_outage outage;
 
         /* As the master */
+        struct failover_preparation preparation;
         struct failover_primary primary;
         struct failover_addresses addresses;
         struct failover_health health;

@@ -59,8 +59,10 @@ void suspension_resume(struct failover *f, const struct failover_view *v)
         if (v->epoch == f->suspension.epoch)
                 return;
         f->sync.resumed_epoch = v->epoch;
-        if (v->order.type != FAILOVER_ORDER_NONE && v->order.epoch < v->epoch)
-                end_order(f, v, OUTCOME_REFUSED, "%s", "the master was suspended meanwhile");
+        if (v->order.type != FAILOVER_ORDER_NONE && v->order.epoch < v->epoch &&
+            !f->orders.has_arrived)
+                end_order(f, &v->order, OUTCOME_REFUSED, "%s",
+                          "the master was suspended meanwhile");
 }
 
 void suspension_ended(struct failover *f, const struct failover_view *v,

@@ -154,15 +154,12 @@ static bool must_keep_restarting(const struct failover *f, const struct failover
 
 static bool look_at_database(struct failover *f, const struct failover_view *v)
 {
-        const char *trouble;
-        node_id other;
+        const char *trouble = database_trouble(own_report(f, v));
 
         if (f->primary.was_paused && !v->paused)
                 f->primary.resumed_at = v->now;
         f->primary.was_paused = v->paused;
-        trouble = database_trouble(own_report(f, v));
-        if (f->state == FAILOVER_SWITCHING && f->handover.awaits_target && trouble)
-                return happen(f, v, MASTER_DATABASE_RESTARTABLE, trouble);
+        patience_look(f, v);
         if ((f->state != FAILOVER_MASTER && !resumes_hung_server(f, v) && !restarts_hung_server(f, v)) ||
             !f->config.has_database)
                 return false;
@@ -174,9 +171,15 @@ static bool look_at_database(struct failover *f, const struct failover_view *v)
                 return false;
         if (!trouble || has_just_resumed(f, v))
                 return false;
-        if (f->config.options.crash_restart || !f->config.options.automatic || !rank_finds_other(f, v, &other))
+        switch (patience_judge(f, v)) {
+        case PATIENCE_RESTART:
                 return f->state == FAILOVER_MASTER && happen(f, v, MASTER_DATABASE_RESTARTABLE, trouble);
-        return happen(f, v, MASTER_DATABASE_LOST, trouble);
+        case PATIENCE_FAIL_OVER:
+                return happen(f, v, MASTER_DATABASE_LOST, trouble);
+        case PATIENCE_WAIT:
+                break;
+        }
+        return false;
 }
 
 static bool look_at_observed(struct failover *f, const struct failover_view *v)
@@ -186,43 +189,13 @@ static bool look_at_observed(struct failover *f, const struct failover_view *v)
         return observed_is_lost(f, v, why) && happen(f, v, MASTER_NOT_PRIMARY, why);
 }
 
-/* Whether the database of @node has all that was written here before the crash. */
-static bool has_all_of_ours(const struct failover *f, const struct failover_view *v, node_id node)
-{
-        const struct failover_position *own = &own_report(f, v)->position;
-        enum position_relation relation = position_compare(&v->reports[node].position, own, NULL);
-
-        return position_is_known(own) && (relation == POSITION_SAME || relation == POSITION_AHEAD);
-}
-
-/*
- * A database that recovers will come back, with all that it had, and nobody knows when. As long as it takes nobody
- * is served, so another one takes over, the sooner the less is lost by that.
- */
 static bool look_at_recovery(struct failover *f, const struct failover_view *v)
 {
-        struct instant limit;
-        node_id other;
-        bool has_all;
+        const struct failover_report *own = own_report(f, v);
 
-        if ((f->state != FAILOVER_MASTER && f->state != FAILOVER_RESTARTING) ||
-            own_report(f, v)->database != FAILOVER_DATABASE_STARTING) {
-                f->primary.recovers_since = INSTANT_NEVER;
-                return false;
-        }
-        if (f->primary.recovers_since.usec == 0)
-                f->primary.recovers_since = v->now;
-        if (v->paused || !f->config.options.automatic || !rank_finds_other(f, v, &other))
-                return false;
-        has_all = has_all_of_ours(f, v, other);
-        if (!has_all && f->config.options.crash_restart)
-                return false;
-        limit = instant_after(f->primary.recovers_since, has_all ? FAILOVER_RECOVERY_PATIENCE
-                                                                 : FAILOVER_RECOVERY_PATIENCE_MAX);
-        if (instant_reached(limit, v->now))
-                return happen(f, v, MASTER_RECOVERY_LONG, own_report(f, v)->reason);
-        f->wake = instant_earlier(f->wake, limit);
-        return false;
+        return (f->state == FAILOVER_MASTER || f->state == FAILOVER_RESTARTING) &&
+               own->database == FAILOVER_DATABASE_STARTING && !v->paused && patience_judge(f, v) == PATIENCE_FAIL_OVER &&
+               happen(f, v, MASTER_RECOVERY_LONG, own->reason);
 }
 
 static const struct failover_verdict *verdict_of(const struct failover_verdict *verdicts,
@@ -256,7 +229,7 @@ static bool look_at_forced_order(struct failover *f, const struct failover_view 
         if (!own || own->eligible)
                 return false;
         if (instant_reached(limit, v->now))
-                end_order(f, v, OUTCOME_REFUSED, "%s cannot take over: %s",
+                end_order(f, &v->order, OUTCOME_REFUSED, "%s cannot take over: %s",
                           failover_member(&f->config, f->config.self), own->reason);
         else
                 f->wake = instant_earlier(f->wake, limit);
@@ -273,7 +246,7 @@ static bool look_at_clock(struct failover *f, const struct failover_view *v)
 {
         if (!instant_reached(f->deadline, v->now))
                 return false;
-        if (f->plan.is_due_again || failover_is_flushing(f)) {
+        if (f->plan.is_due_again || (failover_is_flushing(f) && is_stopping(f, v))) {
                 set_deadline(f, v, STEP_UNLIMITED);
                 if (f->plan.is_due_again)
                         plan_run_step(f, v);
@@ -306,6 +279,7 @@ static bool (*const triggers[])(struct failover *, const struct failover_view *)
         look_at_database,
         look_at_observed,
         look_at_recovery,
+        look_at_preparation,
 
         /* The operator's choice of a target goes before ours. */
         look_at_order,
@@ -345,7 +319,9 @@ static void look(struct failover *f, const struct failover_view *v)
 
         /* The state is final: none of these changes it. */
         ask_for_addresses_again(f, v);
-        arrival_look(f, v);
+        outage_look(f, v);
+        arrival_look(f, v); /* this and the next one tell what outage_look() has found */
+        restart_look(f, v);
         hooks_look(f, v);
         errant_look(f, v);
         sync_look(f, v);
@@ -355,22 +331,17 @@ static void look(struct failover *f, const struct failover_view *v)
         planned_look(f, v);
 }
 
-/* A hand-over counts its time from the first thing that clients notice. */
+/* Hooks and a shutdown that advances have time of their own. */
 static void handover_step_ended(struct failover *f, const struct failover_event *event,
                                 const struct failover_view *v, enum failover_step step)
 {
-        bool had_own_time = step == FAILOVER_STEP_CHECKPOINT || failover_step_is_hook(step) || f->plan.is_flushing;
+        bool had_own_time = failover_step_is_hook(step) || f->plan.is_flushing;
 
         assert(f->state == FAILOVER_SWITCHING);
         if (had_own_time && is_stopping(f, v))
                 f->deadline = v->drain_until;
         else if (had_own_time)
                 set_deadline(f, v, FAILOVER_SWITCH_LIMIT);
-        /* A standby can look connected and receive nothing. */
-        if (step == FAILOVER_STEP_CHECKPOINT && f->handover.is_ordered && !order_forces(v, f->handover.target)) {
-                f->handover.awaits_target = true;
-                f->handover.goal = own_report(f, v)->position;
-        }
         if (step == FAILOVER_STEP_DEMOTE) {
                 f->handover.closed = event->position;
                 f->handover.closed_at = v->now;
@@ -378,19 +349,13 @@ static void handover_step_ended(struct failover *f, const struct failover_event 
 }
 
 /*
- * Without the checkpoint before it, the stop of a hand-over is only slower. Addresses that could not be set are tried
- * again by the hands: to close a database for them, and to open it again, would help nobody.
+ * Addresses that could not be set are tried again by the hands: to close a database for them, and to open it again,
+ * would help nobody.
  */
 static bool may_fail(const struct failover_view *v, enum failover_step step)
 {
-        return step == FAILOVER_STEP_CHECKPOINT || step == FAILOVER_STEP_BEFORE_DEMOTE ||
-               step == FAILOVER_STEP_AFTER_DEMOTE || (step == FAILOVER_STEP_ADDRESS_ADD && v->has_address_problem);
-}
-
-/* No hook keeps the service on a node that cannot serve it, or against an operator who insists. */
-static bool may_veto(const struct failover *f, const struct failover_view *v)
-{
-        return health_is_good(f, v) && !is_stopping(f, v) && !order_forces(v, f->handover.target);
+        return step == FAILOVER_STEP_BEFORE_DEMOTE || step == FAILOVER_STEP_AFTER_DEMOTE ||
+               (step == FAILOVER_STEP_ADDRESS_ADD && v->has_address_problem);
 }
 
 /* Its progress may be invisible, or the agent have died. To close the server would only make it begin again. */
@@ -405,7 +370,6 @@ static bool recovers_alone(const struct failover *f, const struct failover_view 
 static void step_ended(struct failover *f, const struct failover_event *event,
                        const struct failover_view *v)
 {
-        const char *refusal = text_after(event->text, ERROR_REFUSAL_PREFIX);
         bool ok = event->type == FAILOVER_EVENT_STEP_DONE;
         enum failover_step step;
 
@@ -415,6 +379,10 @@ static void step_ended(struct failover *f, const struct failover_event *event,
         }
         if (event->id != 0 && event->id == f->fencing.promotion.step) {
                 fencing_step_ended(f, v, ok ? NULL : event->text ? event->text : "");
+                return;
+        }
+        if (event->id != 0 && event->id == f->preparation.step) {
+                preparation_step_ended(f, v, ok ? NULL : event->text ? event->text : "");
                 return;
         }
         if (event->id == 0 || event->id != f->plan.step)
@@ -427,14 +395,9 @@ static void step_ended(struct failover *f, const struct failover_event *event,
                 restart_fail(f, event->text ? event->text : "");
                 return;
         }
-        if (!ok && step == FAILOVER_STEP_BEFORE_DEMOTE && may_veto(f, v)) {
+        if (!ok && step == FAILOVER_STEP_BEFORE_DEMOTE && handover_may_be_vetoed(f, v)) {
                 f->plan.step = 0;
                 (void)happen(f, v, MASTER_VETOED, event->text ? event->text : "");
-                return;
-        }
-        if (!ok && step == FAILOVER_STEP_CHECKPOINT && refusal && may_veto(f, v)) {
-                f->plan.step = 0;
-                (void)happen(f, v, MASTER_TARGET_LOST, refusal);
                 return;
         }
         if (!ok && v->paused && step == FAILOVER_STEP_PROMOTE && resumes_hung_server(f, v) && holds_lease(v)) {
@@ -456,10 +419,21 @@ static void step_ended(struct failover *f, const struct failover_event *event,
                 return; /* that is looked at next */
         if (f->state == FAILOVER_SWITCHING)
                 handover_step_ended(f, event, v, step);
-        if (f->state == FAILOVER_SWITCHING && f->handover.awaits_target)
-                f->plan.step = 0;
-        else
-                plan_next(f, v);
+        plan_next(f, v);
+}
+
+bool failover_may_cancel(const struct failover *f, const struct failover_view *v)
+{
+        return f->restart.stage == RESTART_PREPARING ||
+               (failover_is_preparing(f) && !f->handover.is_ordered && !is_stopping(f, v));
+}
+
+static void cancel(struct failover *f, const struct failover_view *v)
+{
+        if (!failover_may_cancel(f, v) || preparation_call_off(f, PREPARATION_CANCELLED, ""))
+                return;
+        restart_fail(f, "the operator has cancelled it");
+        care_drop(f);
 }
 
 void failover_step(struct failover *f, const struct failover_event *event,
@@ -485,6 +459,9 @@ void failover_step(struct failover *f, const struct failover_event *event,
                 break;
         case FAILOVER_EVENT_RESTART:
                 restart_begin(f, view);
+                break;
+        case FAILOVER_EVENT_CANCEL:
+                cancel(f, view);
                 break;
         }
         look(f, view);

@@ -78,7 +78,8 @@ static bool is_settled(const struct service_node *n, const struct node_service *
         case FAILOVER_FENCED:
                 return true;
         case FAILOVER_MASTER:
-                return failover_stays(s->failover)[0] != '\0';
+                return !failover_is_preparing(s->failover) &&
+                       failover_stays(s->failover)[0] != '\0';
         case FAILOVER_RELEASING:
                 return !service_store_is_reachable(n);
         case FAILOVER_CAMPAIGNING:
@@ -96,7 +97,8 @@ static bool is_settled(const struct service_node *n, const struct node_service *
 static bool is_flushing(const struct service_node *n)
 {
         for (size_t i = 0; i < n->config.n_services; i++)
-                if (n->services[i].failover && failover_is_flushing(n->services[i].failover))
+                if (n->drain.reserve > 0 && service_drain_of(n, i) != FAILOVER_DRAIN_NONE &&
+                    n->services[i].failover && failover_is_flushing(n->services[i].failover))
                         return true;
         return false;
 }

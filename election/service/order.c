@@ -16,7 +16,8 @@
 #define STALE_RETRY USEC_PER_SEC
 #define END_RETRY (2 * USEC_PER_SEC)
 #define FAILOVER_TTL (60 * USEC_PER_SEC)
-#define SWITCHOVER_TTL (80 * USEC_PER_SEC) /* its checkpoint may take a minute, and it must be there for its result */
+#define SWITCHOVER_TTL (80 * USEC_PER_SEC) /* it must be there for its result */
+#define ORDER_RENEWAL (15 * USEC_PER_SEC) /* while the master works on it */
 #define RESTART_TTL (2 * 3600 * USEC_PER_SEC)
 
 static struct service_value system_key(const struct service_node *n, enum service_key key, const struct node_service *s)
@@ -123,6 +124,26 @@ void service_order_follows(struct service_node *n, const struct node_service *s,
                 write_system(n, s, SERVICE_KEY_FOLLOWS, follows ? SERVICE_PUT : SERVICE_DELETE, "1", 0);
 }
 
+/* A renewal gives the key a new version, but it is the same order. */
+static void read_order(const struct service_node *n, struct node_service *s)
+{
+        struct service_value key = system_key(n, SERVICE_KEY_ORDER, s);
+        struct node_deferred *d = &s->deferred;
+        struct failover_order before = s->view.order, *order = &s->view.order;
+
+        if (key.version == d->order_version)
+                return;
+        *order = (struct failover_order){ 0 };
+        if (service_order_parse(key.text, order))
+                order->id = d->is_renewing && order->type == before.type && order->epoch == before.epoch &&
+                                            order->target == before.target
+                                    ? before.id
+                                    : key.version;
+        d->order_version = key.version;
+        d->is_renewing = false;
+        d->renew_at = instant_after(n->now, ORDER_RENEWAL);
+}
+
 void service_order_read_all(struct service_node *n)
 {
         if (n->has_read_keys)
@@ -131,12 +152,9 @@ void service_order_read_all(struct service_node *n)
         service_maintenance_read(n);
         for (size_t i = 0; i < n->config.n_services; i++) {
                 struct node_service *s = &n->services[i];
-                struct service_value order = system_key(n, SERVICE_KEY_ORDER, s);
                 struct service_value pause = system_key(n, SERVICE_KEY_PAUSED, s);
 
-                s->view.order = (struct failover_order){ 0 };
-                if (service_order_parse(order.text, &s->view.order))
-                        s->view.order.id = order.version;
+                read_order(n, s);
                 s->view.paused = pause.text != NULL;
                 service_pause_read(n, s, pause.text);
                 service_removal_read(n, s);
@@ -152,9 +170,9 @@ void service_order_read_all(struct service_node *n)
 }
 
 /* The audit log knows only that the order was accepted, and one that succeeds leaves a change of master. */
-static void record_setback(struct service_node *n, const struct node_service *s, const char *result)
+static void record_setback(struct service_node *n, const struct node_service *s, const struct failover_order *order,
+                           const char *result)
 {
-        const struct failover_order *order = &s->view.order;
         const char *command = order->type == FAILOVER_ORDER_FAILOVER ? "failover" : "switchover";
         bool has_target = order->target != NODE_NOBODY;
         char text[HISTORY_TEXT_SIZE], details[2 * NAME_SIZE];
@@ -174,8 +192,9 @@ static void write_end(struct service_node *n, struct node_service *s)
         struct node_deferred *d = &s->deferred;
 
         d->ended_written_at = n->now;
-        service_key_write(n, s, SERVICE_KEY_ORDER,
-                          (struct service_write){ .action = SERVICE_DELETE, .value = "", .if_version = d->ended_id });
+        if (s->view.order.type != FAILOVER_ORDER_NONE && s->view.order.id == d->ended_id)
+                service_key_write(n, s, SERVICE_KEY_ORDER,
+                                  (struct service_write){ .action = SERVICE_DELETE, .value = "", .if_version = d->order_version });
         write_system(n, s, SERVICE_KEY_RESULT, SERVICE_PUT, d->ended_result, HISTORY_TTL);
 }
 
@@ -190,13 +209,13 @@ static void look_at_ended_order(struct service_node *n, struct node_service *s)
 
 void service_order_ended(struct service_node *n, struct node_service *s, const struct failover_effect *f)
 {
-        const struct service_result result = { .epoch = s->view.order.epoch, .ok = f->ok, .text = f->text };
+        const struct service_result result = { .epoch = f->order.epoch, .ok = f->ok, .text = f->text };
 
-        s->deferred.ended_id = s->view.order.id;
+        s->deferred.ended_id = f->order.id;
         service_result_print(&result, s->deferred.ended_result);
         write_end(n, s);
         if (!f->ok)
-                record_setback(n, s, f->text);
+                record_setback(n, s, &f->order, f->text);
 }
 
 void service_order_history(struct service_node *n, const struct node_service *s,
@@ -213,6 +232,11 @@ void service_order_history(struct service_node *n, const struct node_service *s,
 
 /* Orders that come. */
 
+static usec_t order_ttl(const struct node_service *s, enum failover_order_type type)
+{
+        return (type == FAILOVER_ORDER_SWITCHOVER ? SWITCHOVER_TTL : FAILOVER_TTL) + failover_hooks_limit(&s->config.failover);
+}
+
 /* An order that is carried out by whoever is or becomes master goes into the store. */
 static void store_order(struct service_node *n, const struct node_event *event,
                         enum failover_order_type type)
@@ -221,12 +245,26 @@ static void store_order(struct service_node *n, const struct node_event *event,
         const struct failover_order order = { .type = type,
                                               .epoch = s->view.epoch,
                                               .target = event->order.target };
-        usec_t ttl = (type == FAILOVER_ORDER_SWITCHOVER ? SWITCHOVER_TTL : FAILOVER_TTL) +
-                     failover_hooks_limit(&s->config.failover);
         char value[SERVICE_KEY_VALUE_SIZE];
 
         service_order_print(&order, value);
-        create_key(n, event, SERVICE_KEY_ORDER, value, ttl);
+        create_key(n, event, SERVICE_KEY_ORDER, value, order_ttl(s, type));
+}
+
+static void renew_order(struct service_node *n, struct node_service *s)
+{
+        const struct failover_order *order = &s->view.order;
+        struct node_deferred *d = &s->deferred;
+        char value[SERVICE_KEY_VALUE_SIZE];
+
+        if (order->type == FAILOVER_ORDER_NONE || !failover_carries_order(s->failover) || !instant_reached(d->renew_at, n->now))
+                return;
+        d->is_renewing = true;
+        d->renew_at = instant_after(n->now, ORDER_RENEWAL);
+        service_order_print(order, value);
+        service_key_write(n, s, SERVICE_KEY_ORDER,
+                          (struct service_write){ .action = SERVICE_PUT, .value = value, .ttl = order_ttl(s, order->type),
+                                                  .if_version = d->order_version });
 }
 
 static void set_key(struct service_node *n, const struct node_event *event, enum service_key key,
@@ -417,17 +455,23 @@ void service_order_restarted(struct service_node *n, struct node_service *s, con
 void service_order_look(struct service_node *n, size_t service)
 {
         look_at_ended_order(n, &n->services[service]);
+        renew_order(n, &n->services[service]);
         look_at_schedule(n, service);
         look_at_restart(n, service);
         leave_stale(n, &n->services[service]);
 }
 
-/* An order under way comes first. */
+/* What is under way comes first. */
 static void cancel(struct service_node *n, const struct node_event *event)
 {
         const struct node_service *s = &n->services[event->order.service];
         bool is_scheduled = s->view.order.type == FAILOVER_ORDER_NONE && s->deferred.schedule_id != 0;
 
+        if (s->view.order.type == FAILOVER_ORDER_NONE && s->failover && n->current && failover_may_cancel(s->failover, &s->view)) {
+                answer(n, event, NULL);
+                service_step(n, event->order.service, &(struct failover_event){ .type = FAILOVER_EVENT_CANCEL });
+                return;
+        }
         set_key(n, event, is_scheduled ? SERVICE_KEY_SCHEDULE : SERVICE_KEY_ORDER, SERVICE_DELETE);
 }
 

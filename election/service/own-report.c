@@ -146,6 +146,9 @@ void service_own_report(struct service_node *n, struct node_service *s)
                 .can_leave = true,
                 .vips_digest = s->config.failover.options.vips_digest,
                 .yielded = failover_yielded(s->failover),
+                .outage = failover_outage(s->failover, &s->view),
+                .followed = s->view.lease == FAILOVER_LEASE_FREE ? failover_followed(s->failover)
+                                                                 : 0,
                 .upstream = d->upstream,
                 .priority = s->config.failover.options.priority
         };
@@ -161,6 +164,8 @@ void service_own_report(struct service_node *n, struct node_service *s)
                 r->proofs[kind] = d->proofs[kind];
                 r->proofs[kind].age += instant_until(n->now, s->status_at);
         }
+        if (r->facts.since_commit > 0)
+                r->facts.since_commit += instant_until(n->now, s->status_at);
         /* Whoever is no master has closed it, or does so now: an old answer is no reason for an alarm elsewhere. */
         if ((r->state == FAILOVER_STANDBY || r->state == FAILOVER_CANDIDATE) &&
             service_status_is_outdated(n, s))

@@ -27,6 +27,8 @@ enum extension {
         EXTENSION_KEPT = 31,
         EXTENSION_CAN_FOLLOW = 32,
         EXTENSION_CAN_LEAVE = 48,
+        EXTENSION_OUTAGE = 84,
+        EXTENSION_FOLLOWED = 85,
 };
 
 static void put_text(struct buffer *b, uint8_t tag, const char *text)
@@ -208,6 +210,8 @@ static void put_extensions(struct buffer *b, const struct failover_report *r)
         put_number(b, EXTENSION_CAN_LEAVE, r->can_leave);
         put_number(b, EXTENSION_VIPS_DIGEST, r->vips_digest);
         put_number(b, EXTENSION_SYNC_ID, r->sync_id);
+        put_number(b, EXTENSION_OUTAGE, r->outage);
+        put_number(b, EXTENSION_FOLLOWED, r->followed);
 }
 
 static void get_extension(struct reader *r, struct failover_report *ret)
@@ -263,6 +267,12 @@ static void get_extension(struct reader *r, struct failover_report *ret)
                 break;
         case EXTENSION_SYNC_ID:
                 ret->sync_id = get_number(r);
+                break;
+        case EXTENSION_OUTAGE:
+                ret->outage = get_number(r);
+                break;
+        case EXTENSION_FOLLOWED:
+                ret->followed = get_number(r);
                 break;
         default:
                 get_fact(r, tag, &ret->facts);

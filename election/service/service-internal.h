@@ -63,6 +63,9 @@ struct node_deferred {
         uint64_t schedule_id, schedule_taken; /* 0: there is none */
         uint64_t restart_id, restart_taken;
         bool is_restarting; /* and the outcome is to be written into that key */
+        uint64_t order_version; /* of the key of the order in the view */
+        struct instant renew_at;
+        bool is_renewing; /* the next version may be ours */
         uint64_t ended_id; /* of the last order that has ended here, */
         char ended_result[SERVICE_KEY_VALUE_SIZE]; /* and how */
         struct instant ended_written_at;

@@ -254,6 +254,9 @@ static bool carry_out(struct service_node *n, size_t service, const struct failo
                 service_order_history(n, s, f);
                 note_text(n, service, f);
                 return false;
+        case FAILOVER_SERVED:
+                add_note(n, service, (struct node_note){ .type = NODE_NOTE_SERVED, .ok = f->ok, .took = f->took }, NULL);
+                return true;
         case FAILOVER_SUSPENSION:
                 service_suspend_ended(n, s, f);
                 note_text(n, service, f);

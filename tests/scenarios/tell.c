@@ -137,6 +137,7 @@ static bool is_worth_telling(struct world *w, struct machine *m, const struct no
         case NODE_NOTE_STEP_ENDED:
         case NODE_NOTE_FAILOVER:
         case NODE_NOTE_RESTARTED:
+        case NODE_NOTE_SERVED:
         case NODE_NOTE_INTRUDER:
         case NODE_NOTE_BAD_MESSAGE:
                 return true;

@@ -79,6 +79,10 @@ void database_status(const struct sim *s, const struct machine *m, size_t servic
                 .facts.differs = d->differs,
         };
         name_transactions(s, service, d, &ret->position.gtids);
+        if (s->plan.has_own_agents && d->running && d->recovering && d->recovered_at > s->now) {
+                ret->facts.working = true;
+                ret->facts.replay_left = d->recovered_at - s->now;
+        }
         if (!s->plan.has_database) {
                 ret->state = FAILOVER_DATABASE_RUNNING;
                 ret->healthy = true;
@@ -313,6 +317,7 @@ void database_recover(struct sim *s, struct machine *m, size_t service, usec_t l
         STORY(s, m, "its database recovers for %llu ms",
               (unsigned long long)(length / USEC_PER_MSEC));
         d->recovering = true;
+        d->recovered_at = s->now + length;
         d->open = false;
         s->tally.recoveries++;
         check_resources(s, m, service);

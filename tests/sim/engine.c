@@ -308,6 +308,7 @@ static void note_taken(struct sim *s, struct machine *m, const struct node_note 
         case NODE_NOTE_ETCD_REPAIRED:
                 s->tally.etcd_repairs += note->index > 1;
                 return;
+        case NODE_NOTE_SERVED:
         case NODE_NOTE_ETCD:
         case NODE_NOTE_MEMBERS:
         case NODE_NOTE_DEPOSED:

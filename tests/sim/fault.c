@@ -386,11 +386,20 @@ static void swizzle(struct sim *s, struct machine *m)
 
 /* People. Random numbers are drawn one after the other: arguments have no order of their own. */
 
+/* @number: the service. */
+static void order_cancel(struct sim *s, struct occurrence *o)
+{
+        if (!s->faults_stopped)
+                client_order(s, o->machine, NODE_ORDER_CANCEL, o->number, NODE_NOBODY);
+}
+
 static void order_switchover(struct sim *s, struct machine *m)
 {
         size_t service = some_service(s);
 
         client_order(s, m, NODE_ORDER_SWITCHOVER, service, some_target(s));
+        if (sim_chance(s, 200))
+                sim_plan_at(s, s->now + sim_between(s, 0, s->plan.step_max / 4), order_cancel, m)->number = service;
 }
 
 static void order_failover(struct sim *s, struct machine *m)

@@ -133,6 +133,7 @@ struct sim_plan {
         bool has_database;
         bool has_address;
         bool crash_restart;
+        bool has_own_agents; /* they watch long work, and estimate a recovery */
         bool priorities; /* later nodes are preferred */
         uint64_t max_loss;
         struct sync_policy sync;
@@ -247,6 +248,7 @@ struct database {
         bool crashed; /* it ended without being told to */
         bool noticed; /* the agent knows that it hangs */
         bool recovering; /* the server repairs itself, and serves nobody */
+        usec_t recovered_at;
         bool leads; /* a standby cluster */
         bool guarded; /* a primary by its files that has come back without writes */
         node_id upstream;

@@ -372,7 +372,7 @@ const struct metric metrics_own[] = {
         { "failoverd_failovers_total", OF_SERVICE, NULL, put_changes,
           "Changes of master, by reason: handover, released, expired, check, unhealthy, address, unknown." },
         { "failoverd_failover_duration_seconds", OF_SERVICE, NULL, put_change_times,
-          "Time from the end of a lease until the next master serves." },
+          "Time from the last known commit of one master to the first test commit on the next." },
         { "failoverd_last_failover_timestamp_seconds", OF_SERVICE, "last_failover.time_ms", NULL,
           "When the master last changed other than by a planned switchover." },
         { "failoverd_database_disk_writable", OF_SERVICE, "disk_here.state=well", NULL,

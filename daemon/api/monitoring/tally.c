@@ -6,6 +6,7 @@
 
 #include <stdio.h>
 
+#include "daemon/api/status/steps.h"
 #include "election/service/keys.h"
 
 void tally_note(struct tally *t, const struct node_note *note, struct instant now)
@@ -20,13 +21,22 @@ void tally_note(struct tally *t, const struct node_note *note, struct instant no
         }
 }
 
-static void take_change(struct tally *t, const struct service_change *change)
+static void observe_outage(struct tally *t)
 {
+        if (t->pending.index != 0)
+                histogram_observe(&t->changes, t->pending.outage);
+        t->pending.index = 0;
+}
+
+static void take_change(struct tally *t, const struct service_change *change, uint64_t index)
+{
+        observe_outage(t); /* that master has never committed */
         if (!failover_cause_changes_master(change->cause))
                 return;
         if (t->has_read_history) {
                 t->n_changes[change->cause]++;
-                histogram_observe(&t->changes, change->took);
+                t->pending.index = index;
+                t->pending.outage = change->took;
         }
         if (change->cause != FAILOVER_CAUSE_HANDOVER && change->wall > t->failover_wall) {
                 t->failover_wall = change->wall;
@@ -50,7 +60,7 @@ static void read_history(struct tally *t, struct store *store, const char *servi
                 if (!service_change_parse(store_node_view(c).value, &change) ||
                     change.epoch <= epoch_before)
                         continue;
-                take_change(t, &change);
+                take_change(t, &change, store_node_view(c).created);
                 if (change.epoch > t->epoch_read)
                         t->epoch_read = change.epoch;
         }
@@ -95,6 +105,9 @@ void tally_look(struct tally *t, const struct node *n, size_t service, struct in
         if (v.epoch > t->epoch_read)
                 read_history(t, node_store(n), v.name);
         t->has_read_history = true;
+        if (t->pending.index != 0 &&
+            steps_find_outage(node_store(n), v.name, t->pending.index, &t->pending.outage))
+                observe_outage(t);
         for (unsigned id = 1; id <= MEMBERS_MAX; id++) {
                 sample_clock(&t->clocks[id], &v.reports[id]);
                 note_position(&t->standstills[id], &v.reports[id]);

@@ -19,7 +19,11 @@ struct tally {
         bool has_read_history; /* what it held at the start is not counted */
         uint64_t epoch_read; /* the newest one in it */
         uint64_t n_changes[FAILOVER_CAUSES];
-        struct histogram changes;
+        struct histogram changes; /* their outages */
+        struct {
+                uint64_t index; /* of a change whose first commit is awaited; or 0 */
+                usec_t outage; /* at least */
+        } pending;
         uint64_t failover_wall; /* of the last change that was not planned; 0: none is known */
         char failover_text[NAME_SIZE + FAILOVER_REASON_SIZE + 16];
         struct histogram steps[FAILOVER_STEPS];

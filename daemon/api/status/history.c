@@ -56,6 +56,8 @@ static void add_outages(json_t *changes)
 
                 if (outage >= 0)
                         (void)json_object_set_new(change, "outage_ms", json_integer(outage));
+                else
+                        (void)json_object_del(change, "outage_ms"); /* the first master ends none */
         }
 }
 

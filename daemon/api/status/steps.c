@@ -2,9 +2,16 @@
 #include "daemon/api/status/steps.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "election/base/buffer.h"
+#include "election/base/cleanup.h"
+#include "election/base/memory.h"
+#include "election/service/history-keys.h"
+
+#define CHECKPOINT_COUNTS                                                                          \
+        (10 * USEC_PER_SEC) /* as part of a hand-over that closes so soon after it */
 
 static void drop_oldest(struct steps *s)
 {
@@ -48,6 +55,33 @@ static json_t *finish(struct steps *s, const char *key, uint64_t epoch)
         return json_pack("{s:I, s:o}", key, (json_int_t)epoch, "steps", list);
 }
 
+/* A master prepares its hand-over before its state changes. */
+static void begin_release(struct steps *s, const struct node_note *note, struct steps_moment at)
+{
+        const struct step *last = s->n > 0 ? &s->list[s->n - 1] : NULL;
+        bool is_prepared = last && note->state_to == FAILOVER_SWITCHING &&
+                           strcmp(last->name, failover_step_name(FAILOVER_STEP_CHECKPOINT)) == 0 &&
+                           at.wall <= last->began + last->took + CHECKPOINT_COUNTS;
+
+        while (s->n > (is_prepared ? 1 : 0))
+                drop_oldest(s);
+        s->releasing = note->epoch;
+}
+
+static json_t *note_served(struct steps *s, const struct node_note *note, struct steps_moment at)
+{
+        usec_t waited = instant_until(at.now, s->moved);
+        json_t *details;
+
+        if (waited >= USEC_PER_MSEC || !note->ok)
+                add(s, (struct step){ "first_commit", .took = waited, .ok = note->ok }, at.wall);
+        details = finish(s, "acquired", s->acquired);
+        if (note->took > 0)
+                (void)json_object_set_new(details, "outage_ms",
+                                          json_integer((json_int_t)(note->took / USEC_PER_MSEC)));
+        return details;
+}
+
 static json_t *note_move(struct steps *s, const struct node_note *note, struct steps_moment at)
 {
         const char *name = wait_name(note->state_from);
@@ -56,10 +90,8 @@ static json_t *note_move(struct steps *s, const struct node_note *note, struct s
                 add(s, (struct step){ name, .took = instant_until(at.now, s->moved), .ok = true },
                     at.wall);
         s->moved = at.now;
-        if (note->state_from == FAILOVER_MASTER) {
-                s->n = 0;
-                s->releasing = note->epoch;
-        }
+        if (note->state_from == FAILOVER_MASTER)
+                begin_release(s, note, at);
         if (note->state_to == FAILOVER_MASTER)
                 s->releasing = 0;
         return note->state_to == FAILOVER_STANDBY && s->releasing
@@ -95,7 +127,11 @@ json_t *steps_note(struct steps *s, const struct node_note *note, struct steps_m
         case NODE_NOTE_MOVED:
                 return note_move(s, note, at);
         case NODE_NOTE_FAILOVER:
-                return note->is_change ? finish(s, "acquired", note->epoch) : NULL;
+                if (note->is_change)
+                        s->acquired = note->epoch;
+                return NULL;
+        case NODE_NOTE_SERVED:
+                return note_served(s, note, at);
         default:
                 return NULL;
         }
@@ -124,6 +160,39 @@ char *steps_describe(const json_t *details)
         }
         buffer_put_u8(&b, '\0');
         return (char *)b.bytes;
+}
+
+static json_t *details_of(const char *value)
+{
+        _cleanup_(freep) char *copy = must_copy(value, strlen(value) + 1);
+        struct history_event event;
+
+        return history_event_parse(copy, &event) && event.details
+                       ? json_loads(event.details, 0, NULL)
+                       : NULL;
+}
+
+bool steps_find_outage(struct store *store, const char *service, uint64_t index, usec_t *ret)
+{
+        char kinds[HISTORY_PATH_SIZE], path[HISTORY_PATH_SIZE + sizeof(STEPS_KIND)];
+        const struct store_node *directory;
+
+        history_directory(service, kinds);
+        (void)snprintf(path, sizeof(path), "%s/%s", kinds, STEPS_KIND);
+        if (store_get(store, path, &directory) != STORE_OK)
+                return false;
+        for (const struct store_node *c = store_node_first(directory); c; c = store_node_next(c)) {
+                const struct store_view key = store_node_view(c);
+                json_auto_t *details = key.value && key.created > index ? details_of(key.value)
+                                                                        : NULL;
+
+                if (number_at(details, "acquired") == 0)
+                        continue;
+                if (json_object_get(details, "outage_ms"))
+                        *ret = (usec_t)number_at(details, "outage_ms") * USEC_PER_MSEC;
+                return true;
+        }
+        return false;
 }
 
 static const char *time_of(const json_t *entry)
@@ -164,10 +233,13 @@ static void insert(json_t *change, json_t *step)
 
 static void attach(json_t *change, const json_t *event)
 {
+        const json_t *details = json_object_get(event, "details");
         json_t *step;
         size_t i;
 
-        json_array_foreach(json_object_get(json_object_get(event, "details"), "steps"), i, step) {
+        if (json_object_get(details, "outage_ms"))
+                (void)json_object_set(change, "outage_ms", json_object_get(details, "outage_ms"));
+        json_array_foreach(json_object_get(details, "steps"), i, step) {
                 (void)json_object_set(step, "node", json_object_get(event, "node"));
                 insert(change, json_incref(step));
         }

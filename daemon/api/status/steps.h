@@ -4,7 +4,8 @@
  *
  *      { "released": EPOCH, "steps": [ { "name", "at_ms", "took_ms", "ok" } ] }
  *
- * The new master writes "acquired" in place of "released", just after it has recorded the change.
+ * The new master writes "acquired" in place of "released", after its first commit, with "outage_ms" if
+ * it knows that. Version 1.0 wrote it just after it had recorded the change, without an outage.
  */
 #pragma once
 
@@ -26,6 +27,7 @@ struct steps {
         } list[STEPS_MAX];
         size_t n;
         uint64_t releasing; /* the epoch that this node is giving up; 0: none */
+        uint64_t acquired; /* the epoch of the last change to this node */
         struct instant moved; /* when its state last changed */
 };
 
@@ -41,5 +43,8 @@ json_t *steps_note(struct steps *s, const struct node_note *note, struct steps_m
 /* The text of the event with these @details, which members of earlier versions show. To be freed. */
 char *steps_describe(const json_t *details);
 
-/* Adds the key "steps" to those of the @changes, oldest first, that one of the @events is about. */
+/* Whether the change that was stored at @index has its event. @ret is changed only if that has the outage. */
+bool steps_find_outage(struct store *store, const char *service, uint64_t index, usec_t *ret);
+
+/* Adds the keys "steps" and "outage_ms" to those of the @changes, oldest first, that one of the @events is about. */
 void steps_attach(json_t *changes, const json_t *events);

@@ -94,7 +94,7 @@ static json_t *proofs_json(const struct failover_report *r, struct instant now)
 }
 
 /*
- * A server whose commits wait is not writable for its clients. But those commits may complete at
+ * A server whose commits wait, or that has made none yet, is not writable for its clients. But those commits may complete at
  * any moment, so "may_write" stays true, like the report that guards against two masters.
  */
 static void add_proofs(json_t *node, const struct failover_report *r, struct instant now)
@@ -103,6 +103,8 @@ static void add_proofs(json_t *node, const struct failover_report *r, struct ins
 
         set(node, "proofs", proofs_json(r, now));
         set(node, "may_write", json_boolean(r->writable));
+        if (r->facts.awaits_commit)
+                set(node, "writable", json_false());
         if (!r->writable || commit->state != PROOF_FAILED || commit->wait == COMMIT_WAIT_NONE)
                 return;
         set(node, "writable", json_false());

@@ -152,6 +152,12 @@ void agent_run(struct agent *a, const struct step *step, json_t *args)
         send_steps(a);
 }
 
+void agent_cancel(struct agent *a, uint64_t id)
+{
+        if (steps_cancel(&a->steps, id) && conf_database_is_ours(a->conf))
+                tell(a, json_pack("{s:s, s:I}", "type", "cancel", "id", (json_int_t)id));
+}
+
 void agent_demote(struct agent *a, const char *mode, uint64_t epoch, struct instant deadline)
 {
         const struct step demote = { .name = "demote", .epoch = epoch, .deadline = deadline };

@@ -58,6 +58,9 @@ void agent_kill(struct agent *a, const char *why);
 /* Gives it a step, with @args, which it takes over. There must be room among those that wait. */
 void agent_run(struct agent *a, const struct step *step, json_t *args);
 
+/* The engine does not want step @id any more. */
+void agent_cancel(struct agent *a, uint64_t id);
+
 /* Has the agent close the database until @deadline: "fast", "immediate" or "kill". */
 void agent_demote(struct agent *a, const char *mode, uint64_t epoch, struct instant deadline);
 

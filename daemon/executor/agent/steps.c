@@ -101,19 +101,22 @@ bool steps_done(struct steps *q, json_t *message, struct step *ret)
         return true;
 }
 
-void steps_cancel(struct steps *q, uint64_t id)
+bool steps_cancel(struct steps *q, uint64_t id)
 {
         struct step *step = id < STEP_ID_OURS ? step_by_id(q, id) : NULL;
 
         if (!step)
-                return;
+                return false;
         if (!step->is_sent) {
                 fail(q, step, "cancelled");
-                return;
+                return false;
         }
+        if (strcmp(step->name, "checkpoint") == 0)
+                return true;
         /* The agent ends it at its deadline at the latest, or for a demotion, and answers then. */
         log_debug("step %s of %s was cancelled, and ends by itself", step->name,
                   q->service->conf->name);
+        return false;
 }
 
 bool steps_has(const struct steps *q, const char *name)

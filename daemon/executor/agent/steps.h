@@ -59,8 +59,8 @@ struct step *steps_next(struct steps *q);
  */
 bool steps_done(struct steps *q, json_t *message, struct step *ret);
 
-/* The engine does not want @id any more. */
-void steps_cancel(struct steps *q, uint64_t id);
+/* The engine does not want @id any more. Returns whether the agent is running it, and could end it early. */
+bool steps_cancel(struct steps *q, uint64_t id);
 
 /* Whether one named @name is under way or waits. */
 bool steps_has(const struct steps *q, const char *name);

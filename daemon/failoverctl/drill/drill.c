@@ -19,7 +19,7 @@
 
 #define OUTAGE_METHOD                                                                              \
         "The outage lasts from the fault until a master passes the health check /primary, and "    \
-        "has the standbys that strict replication needs. Clients also need time to reconnect."
+        "has made its first test commit. Clients also need time to reconnect."
 #define LOSS_METHOD                                                                                \
         "The loss is what the old master found in its own log, but not on the new master, when "   \
         "it rejoined. \"failoverctl lost\" lists it."

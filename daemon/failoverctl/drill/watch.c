@@ -57,8 +57,8 @@ static const char *find_master(struct drill *d, const struct drill_service *s,
         return NULL;
 }
 
-/* With strict replication, the health check passes while all commits wait for standbys. */
-static bool lacks_standbys(const struct drill_service *s, const json_t *service)
+/* The health check passes while commits still wait. Custom agents make no test commits. */
+static bool commits_wait(const struct drill_service *s, const json_t *service)
 {
         const json_t *node;
         unsigned n = 0;
@@ -66,7 +66,8 @@ static bool lacks_standbys(const struct drill_service *s, const json_t *service)
 
         json_array_foreach(json_object_get(service, "nodes"), i, node)
                 n += is_standby(node) && is_at(node, "upstream", s->master);
-        return s->conf->replication == CONF_STRICT && n < s->conf->sync_standbys.number;
+        return (s->conf->replication == CONF_STRICT && n < s->conf->sync_standbys.number) ||
+               bool_at(ctl_node_in(service, s->master), "awaits_commit");
 }
 
 /* After a blip the master can still be suspended, so the first answer does not settle it. */
@@ -76,7 +77,7 @@ static void look_at(struct drill *d, struct drill_service *s, const json_t *serv
                 s->master = find_master(d, s, service);
                 s->outage = 0;
         }
-        if (s->master && s->outage == 0 && !lacks_standbys(s, service)) {
+        if (s->master && s->outage == 0 && !commits_wait(s, service)) {
                 char news[NAME_SIZE + 16];
 
                 s->outage = elapsed(d);

@@ -20,6 +20,7 @@
 #define SILENCE_MAX (2 * USEC_PER_SEC) /* of the member here: one that hangs stops nothing */
 #define ABSENCE_MAX (500 * USEC_PER_MSEC) /* one that has died is started again at once */
 #define FOLLOW_MAX (10 * USEC_PER_SEC) /* until the database here is a standby of the new master */
+#define PROGRESS_INTERVAL (3 * USEC_PER_SEC)
 #define POLL_INTERVAL (20 * USEC_PER_MSEC)
 
 /* On a busy machine, a restart of failoverd takes longer than a shorter lease allows. */
@@ -29,6 +30,7 @@ struct draining {
         struct ctl *c;
         usec_t began;
         usec_t timeout; /* of all */
+        usec_t shown; /* progress, last */
         int64_t number; /* of this drain */
         json_t *held; /* names of the services that were here, as an array */
         char only[CTL_SERVICE_LIST_SIZE]; /* the services to drain; empty: all */
@@ -187,10 +189,26 @@ static void extend(struct draining *d)
                          d->timeout + d->timeout / 4); /* there may be none */
 }
 
+static void show_progress(struct draining *d, const json_t *answer)
+{
+        const json_t *service;
+        size_t i;
+
+        if (d->c->options.json || ctl_now() - d->shown < PROGRESS_INTERVAL)
+                return;
+        d->shown = ctl_now();
+        json_array_foreach(json_object_get(answer, "services"), i, service)
+                if (is_at(service, "state", "master") && has_text(service, "progress"))
+                        printf("%s is still served here: %s\n", text_at(service, "service"),
+                               text_at(service, "progress"));
+        (void)fflush(stdout); /* for people who watch */
+}
+
 static enum ctl_exit follow(struct draining *d)
 {
         usec_t settled = 0;
 
+        d->shown = ctl_now();
         for (;;) {
                 enum ctl_exit exit_status = CTL_TIMED_OUT;
                 struct ctl_answer a;
@@ -199,6 +217,7 @@ static enum ctl_exit follow(struct draining *d)
                 ask_here(d, CTL_GET, "/v1/drain", &a);
                 if (bool_at(a.body, "flushing"))
                         extend(d);
+                show_progress(d, a.body);
                 ends = true;
                 if (a.status != 200)
                         exit_status = ctl_complain(d->c, &a);

@@ -1,10 +1,14 @@
 /* switchover and failover. The result of such an order is a key with an index of its own. */
+#include <string.h>
+
 #include "daemon/failoverctl/orders/orders.h"
+#include "daemon/problems/problems.h"
 #include "election/base/status/outcome.h"
 #include "election/base/words.h"
 #include "system/clock.h"
 
 #define MOVE_TIMEOUT (90 * USEC_PER_SEC) /* longer than the order itself lives */
+#define QUICK USEC_PER_SEC /* a preparation that ends by then is not worth a line */
 #define RESULT_GRACE (2 * USEC_PER_SEC)
 
 static void get_result(struct waiting *w, struct ctl_answer *ret)
@@ -26,15 +30,16 @@ int64_t move_result_number(struct waiting *w)
 /* What was begun and had to be undone is a failure; what was not begun was refused. */
 static enum ctl_exit print_result(struct waiting *w, const json_t *result)
 {
-        const char *text = text_at(result, "text");
+        const char *text = text_at(result, "text"), *outage = strstr(text, ": ");
         enum outcome outcome = outcome_parse(text);
         bool was_begun = outcome == OUTCOME_UNDONE || outcome == OUTCOME_FAILED;
-        char done[NAME_SIZE + 64];
+        char done[2 * NAME_SIZE + 256];
 
         if (!bool_at(result, "ok"))
                 return waiting_end(w, was_begun ? CTL_NO : CTL_REFUSED, text);
-        (void)snprintf(done, sizeof(done), "done: %s is the master of %s",
-                       text_at(waiting_fetch(w), "holder"), w->service);
+        (void)snprintf(done, sizeof(done), "done: %s is the master of %s%s%s",
+                       text_at(waiting_fetch(w), "holder"), w->service, outage ? ";" : "",
+                       outage ? outage + 1 : "");
         return waiting_end(w, CTL_YES, done);
 }
 
@@ -54,10 +59,32 @@ bool move_has_ended(struct waiting *w, enum ctl_exit *ret)
         return ended;
 }
 
+/* What the master does before it shuts down, if that takes a while. Returns whether it is at work. */
+static bool show_preparation(struct waiting *w, const json_t *service)
+{
+        const json_t *master = ctl_node_in(service, text_at(service, "holder"));
+        bool prepares = is_at(master, "state", "master") && has_text(master, "progress");
+        char text[256];
+
+        if (problems_node_is_silent(service, master))
+                return false;
+        if (prepares && !w->c->options.json && waiting_elapsed(w) >= QUICK) {
+                words_print(text, sizeof(text),
+                            "%s is still serving; \"failoverctl cancel %s\" keeps it the master",
+                            text_at(master, "node"), w->service);
+                if (!w->has_told_of_cancel)
+                        waiting_tell(w, text);
+                w->has_told_of_cancel = true;
+                waiting_show_figure(w, text_at(master, "progress"));
+                (void)fflush(stdout); /* for people who watch */
+        }
+        return prepares || is_at(master, "state", "switching");
+}
+
 static enum ctl_exit follow_move(struct waiting *w)
 {
         enum ctl_exit exit_status;
-        usec_t gone_since = 0;
+        usec_t gone_since = 0, timeout = w->timeout;
 
         while (!waiting_is_late(w)) {
                 const json_t *service = waiting_fetch(w);
@@ -65,6 +92,8 @@ static enum ctl_exit follow_move(struct waiting *w)
                 bool has_moved = integer_at(service, "epoch") > w->epoch;
 
                 waiting_show_progress(w, service);
+                if (show_preparation(w, service) && !w->c->options.timeout)
+                        w->timeout = waiting_elapsed(w) + timeout;
                 if (move_has_ended(w, &exit_status))
                         return exit_status;
                 /* The result is written behind the end of the order: it may still be on its way. */

@@ -3,11 +3,13 @@
 
 #include <inttypes.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "daemon/problems/problems.h"
 
 /* Until a member that was just started knows what the cluster has decided. */
 #define START_MAX (10 * USEC_PER_SEC)
+#define FIGURE_INTERVAL (10 * USEC_PER_SEC)
 
 void order_url(char url[static CTL_URL_SIZE], const char *service, const char *verb)
 {
@@ -107,6 +109,20 @@ void waiting_begin_line(struct waiting *w)
                 fputs("\r\033[K", stdout);
         w->is_open = false;
         printf("%8.3f s  ", (double)waiting_elapsed(w) / USEC_PER_SEC);
+}
+
+void waiting_show_figure(struct waiting *w, const char *text)
+{
+        bool is_terminal = isatty(STDOUT_FILENO);
+
+        if (!is_terminal && w->figure_at != 0 && ctl_now() - w->figure_at < FIGURE_INTERVAL)
+                return;
+        w->figure_at = ctl_now();
+        waiting_begin_line(w);
+        fputs(text, stdout);
+        if (!is_terminal)
+                putchar('\n');
+        w->is_open = is_terminal;
 }
 
 void waiting_tell(struct waiting *w, const char *obstacle)

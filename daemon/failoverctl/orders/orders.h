@@ -25,6 +25,7 @@ struct waiting {
         char seen[512]; /* states as they were last shown */
         int64_t said; /* number of the agent's last line that was shown */
         bool is_open; /* the cursor stands behind a figure that will be replaced */
+        bool has_told_of_cancel;
         usec_t figure_at; /* when one was last shown */
         usec_t unhealthy_since; /* of the restarted database, or 0 */
 };
@@ -50,6 +51,8 @@ bool waiting_is_late(const struct waiting *w);
 /* Begins a line of progress, with the time. */
 void waiting_begin_line(struct waiting *w);
 void waiting_tell(struct waiting *w, const char *obstacle);
+/* A figure stays on its line on a terminal, and comes seldom elsewhere. */
+void waiting_show_figure(struct waiting *w, const char *text);
 /* A line whenever the states of the nodes have changed. */
 void waiting_show_progress(struct waiting *w, const json_t *service);
 /* The member here may have been started by the command before this one. If it takes longer, its answer says why. */

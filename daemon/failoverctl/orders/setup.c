@@ -1,12 +1,10 @@
 /* bootstrap, restore, clone, restart. The end of their step shows in the status of this node. */
 #include <string.h>
-#include <unistd.h>
 
 #include "daemon/failoverctl/machine/disown.h"
 #include "daemon/failoverctl/orders/orders.h"
 #include "daemon/problems/problems.h"
 
-#define FIGURE_INTERVAL (10 * USEC_PER_SEC)
 #define ADMISSION_MAX (10 * USEC_PER_SEC) /* until the master's database lets a new member in */
 #define UNHEALTHY_MAX (10 * USEC_PER_SEC) /* of a restarted standby that is no longer rejoining */
 
@@ -106,21 +104,6 @@ static bool stays_unhealthy(struct waiting *w, const json_t *status, const json_
         return ctl_now() - w->unhealthy_since >= UNHEALTHY_MAX;
 }
 
-/* A figure stays on its line on a terminal, and comes seldom elsewhere. */
-static void show_figure(struct waiting *w, const char *text)
-{
-        bool is_terminal = isatty(STDOUT_FILENO);
-
-        if (!is_terminal && w->figure_at != 0 && ctl_now() - w->figure_at < FIGURE_INTERVAL)
-                return;
-        w->figure_at = ctl_now();
-        waiting_begin_line(w);
-        fputs(text, stdout);
-        if (!is_terminal)
-                putchar('\n');
-        w->is_open = is_terminal;
-}
-
 /* What the agent here has said since the last look; only counted, unless @show. */
 static void hear_agent(struct waiting *w, bool show)
 {
@@ -138,7 +121,7 @@ static void hear_agent(struct waiting *w, bool show)
                 if (!show || w->c->options.json)
                         continue;
                 if (bool_at(line, "passing")) {
-                        show_figure(w, text_at(line, "text"));
+                        waiting_show_figure(w, text_at(line, "text"));
                 } else {
                         waiting_begin_line(w);
                         puts(text_at(line, "text"));

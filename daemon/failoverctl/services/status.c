@@ -150,8 +150,10 @@ static void put_database(struct ctl_cell *row, const json_t *service, const json
                  bool_at(json_object_get(service, "replication"), "waits"))
                 ctl_cell(&row[7], CTL_RED, "commits wait");
         else if (ctl_is_holder(service, node))
-                ctl_cell(&row[7], CTL_PLAIN, "%s",
-                         bool_at(node, "writable") ? "writable" : "not writable");
+                ctl_cell(&row[7], CTL_PLAIN, "%s%s%s", bool_at(node, "writable") ? "writable" : "not writable",
+                         has_text(node, "progress") ? "; " : "", text_at(node, "progress"));
+        else if (has_text(node, "progress"))
+                ctl_cell(&row[7], CTL_YELLOW, "%s", text_at(node, "progress"));
         else if (problems_node_has(node, CONDITION_REJOINING))
                 ctl_cell(&row[7], CTL_YELLOW, "rejoining");
 }

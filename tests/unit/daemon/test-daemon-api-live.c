@@ -123,11 +123,13 @@ static void a_takeover_begins_with_the_last_renewal(void **state)
         assert_null(move(&s, 9004, FAILOVER_CAMPAIGNING, FAILOVER_PROMOTING));
         assert_null(note(&s, 9005, (struct node_note){ .type = NODE_NOTE_FAILOVER }));
         assert_null(move(&s, 9020, FAILOVER_PROMOTING, FAILOVER_MASTER));
-        expect(note(&s, 9020,
-                    (struct node_note){ NODE_NOTE_FAILOVER, .epoch = 9, .is_change = true }),
+        assert_null(note(&s, 9020,
+                         (struct node_note){ NODE_NOTE_FAILOVER, .epoch = 9, .is_change = true }));
+        expect(note(&s, 9520, (struct node_note){ NODE_NOTE_SERVED, .ok = true, .took = 3400000 }),
                "{'acquired':9,'steps':[{'name':'freeze','at_ms':7990,'took_ms':10,'ok':true},"
                "{'name':'lease_expiry','at_ms':6000,'took_ms':3000,'ok':true},"
-               "{'name':'acquire_lease','at_ms':9000,'took_ms':4,'ok':true}]}");
+               "{'name':'acquire_lease','at_ms':9000,'took_ms':4,'ok':true},"
+               "{'name':'first_commit','at_ms':9020,'took_ms':500,'ok':true}],'outage_ms':3400}");
 }
 
 static void an_old_master_records_its_part_when_it_is_a_standby(void **state)

@@ -678,8 +678,8 @@ static void texts_name_their_service_once_if_there_are_several(void **state)
 static const struct example headlines[] = {
         { "served|s is served by a.|||All is well.", .service = QUIET },
         { "served|s is served by a.||This member's older version does not report losses here.|No fault is known.", .service = "" },
-        { "served|s is served by a.||It failed over 15 s ago, after 3.4 s without a master. No loss is on record.|All is well.", .service = FAILED_OVER },
-        { "served|s is served by a.||It failed over 15 s ago, after 3.4 s without a master. Whether it lost transactions is not known until b rejoins. "
+        { "served|s is served by a.||It failed over 15 s ago, after 3.4 s without a commit. No loss is on record.|All is well.", .service = FAILED_OVER },
+        { "served|s is served by a.||It failed over 15 s ago, after 3.4 s without a commit. Whether it lost transactions is not known until b rejoins. "
           "With synchronous replication, an automatic failover keeps all acknowledged commits. "
           "There is no standby now.|1 critical problem, 1 warning.", .service = FAILED_OVER ", " NO_STANDBY, .standby = "'age_ms': 9000, 'streaming': false" },
         { "served|s is served by a.||Whether it lost transactions is not known until b rejoins.", .service = "'recent': {'deposed': {'b': 0}}", .standby = "'streaming': false" },
@@ -702,6 +702,7 @@ static const struct example headlines[] = {
         { "not_served|s is NOT served: commits on a are blocked.", .service = "'replication': {'waits': true}" },
         { "unknown|s may be down: a virtual IP does not work on a.", .service = "'addresses_here': false" },
         { "unknown|s may be down: its master a does not answer.", .master = "'age_ms': 3001" },
+        { "not_served|s is NOT served: a has not committed anything yet.", .master = "'awaits_commit': true, 'writable': false" },
         { "unknown|s may be down: its master a does not answer.", .status = "'node': 'b', " MEMBER("a", "'up': false") },
         { "unknown|a cannot tell whether s is served.||It has no quorum", .status = NO_QUORUM, .master = "'state': 'suspended'" },
         { "unknown|a cannot tell whether s is served.|3 transactions", .status = "'raft': {'current': false}", .service = LOST(THREE) },
@@ -709,7 +710,7 @@ static const struct example headlines[] = {
 };
 
 #define STEP(name, node, at, took) "{'name': '" name "', 'node': '" node "', 'at_ms': " #at ", 'took_ms': " #took "}"
-#define HANDED_OVER "'steps': [" STEP("checkpoint", "a", 0, 5000) "," STEP("demote", "a", 5000, 200) "," STEP("release_lease", "a", 5200, 5) "]"
+#define HANDED_OVER "'steps': [" STEP("checkpoint", "a", 0, 5000) "," STEP("demote", "a", 5000, 200) "," STEP("release_lease", "a", 5200, 5) "," STEP("promote", "b", 5210, 300) "]"
 
 static const struct {
         json_int_t msec;
@@ -718,7 +719,10 @@ static const struct {
         { 3414,  "'cause': 'expired', 'steps': [" STEP("lease_expiry", "b", 0, 3100) "]" },
         { 520,   "'at': '1970-01-01T00:00:05.520Z', " HANDED_OVER },
         { 514,   "'at': '1970-01-01T00:00:01.000Z', " HANDED_OVER }, /* the new master's clock is behind */
-        { 314,   "'cause': 'restart'" },
+        { 314,   "'cause': 'restart', 'steps': [" STEP("restart", "b", 0, 300) "]" },
+        { 9000,  "'cause': 'expired', 'outage_ms': 9000, 'steps': [" STEP("lease_expiry", "b", 0, 3100) "]" },
+        { -1,    "'steps': [" STEP("demote", "a", 5000, 200) "," STEP("release_lease", "a", 5200, 5) "]" }, /* no commit yet */
+        { -1,    "'cause': 'restart', 'steps': [" STEP("first_commit", "b", 0, 300) "]" }, /* nor ever */
         { -1,    "'cause': 'expired'" },
 };
 /* clang-format on */
@@ -746,7 +750,8 @@ static void an_outage_begins_when_the_old_master_stops(void **state)
 {
         (void)state;
         for (size_t i = 0; i < sizeof(outages) / sizeof(outages[0]); i++) {
-                json_auto_t *change = parse("{'took_ms': 314, ", outages[i].change, "}");
+                json_auto_t *change = parse("{'node': 'b', 'took_ms': 314, ", outages[i].change,
+                                            "}");
 
                 assert_int_equal(problems_outage_msec(change), outages[i].msec);
         }

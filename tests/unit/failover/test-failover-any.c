@@ -103,7 +103,7 @@ static struct failover_event draw_event(struct world *w)
         struct failover_event e = { .type = FAILOVER_EVENT_VIEW, .ok = toss(w), .text = "text" };
 
         if (toss(w))
-                e.type = (enum failover_event_type)draw(w, FAILOVER_EVENT_RESTART + 1);
+                e.type = (enum failover_event_type)draw(w, FAILOVER_EVENT_CANCEL + 1);
         if (w->n_ids > 0)
                 e.id = w->ids[(w->n_ids - 1 - draw(w, w->n_ids < 4 ? w->n_ids : 4)) % 64];
         e.position.lsn = draw(w, 3);

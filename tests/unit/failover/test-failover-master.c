@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "election/failover/failover-internal.h"
-#include "tests/lib/failover-rig.h"
+#include "tests/lib/failover-pair.h"
 
 #define MISSING_RULES "tests/unit/failover/failover-pairs-without-a-rule.txt"
 
@@ -41,7 +41,7 @@ static const char *const event_names[MASTER_EVENTS] = {
         [MASTER_TARGET_LOST] = "target_lost",
         [MASTER_VETOED] = "vetoed",
         [MASTER_TARGET_READY] = "target_ready",
-        [MASTER_CHECKPOINT_LATE] = "checkpoint_late",
+        [MASTER_HOOK_LATE] = "hook_late",
         [MASTER_CLOSE_LATE] = "close_late",
         [MASTER_CLOSED] = "closed",
         [MASTER_UNPROVED] = "unproved",
@@ -140,72 +140,6 @@ static void no_state_is_without_an_exit(void **state)
                         left |= rule->state == s && rule->next != s;
                 assert_true(left);
         }
-}
-
-/* A service of two databases. */
-static struct failover_config config(void)
-{
-        return (struct failover_config){ .self = 1,
-                                         .members = { 1, 2 },
-                                         .n_members = 2,
-                                         .names = { NULL, "db1", "db2" },
-                                         .has_database = true,
-                                         .has_address = true,
-                                         .options.automatic = true,
-                                         .options.max_loss = 1000,
-                                         .ttl = 3 * USEC_PER_SEC,
-                                         .report_interval = 300 * USEC_PER_MSEC };
-}
-
-static void setup_with(struct world *w, struct failover_config c)
-{
-        *w = (struct world){ 0 };
-        w->view.now = (struct instant){ USEC_PER_SEC };
-        w->view.epoch = 10;
-        w->view.has_recorded = true;
-        w->view.recorded = (struct failover_position){ .system_id = 7, .timeline = 1, .lsn = 5000 };
-        w->f = failover_new(&c, w->view.now);
-}
-
-static void setup(struct world *w)
-{
-        setup_with(w, config());
-}
-
-static const struct failover_effect *find(const struct world *w, enum failover_effect_type type)
-{
-        for (size_t i = 0; i < w->effects.n; i++) {
-                if (w->effects.list[i].type == type)
-                        return &w->effects.list[i];
-        }
-        return NULL;
-}
-
-static void have_lease(struct world *w)
-{
-        w->view.lease = FAILOVER_LEASE_OURS;
-        w->view.holder = 1;
-        w->view.epoch = 20;
-        w->view.demote_at = (struct instant){ w->view.now.usec + 2 * USEC_PER_SEC };
-        w->view.valid_until = (struct instant){ w->view.now.usec + 3 * USEC_PER_SEC };
-}
-
-static void make_master_with(struct world *w, struct failover_config c)
-{
-        setup_with(w, c);
-        w->view.reports[1] = standby(2, 5000);
-        w->view.reports[2] = standby(1, 5000);
-        have_lease(w);
-        look(w);
-        end_step(w, FAILOVER_STEP_PROMOTE, true, 0);
-        w->view.reports[1] = primary(20, 5000);
-        end_step(w, FAILOVER_STEP_ADDRESS_ADD, true, 0);
-        assert_int_equal(failover_state(w->f), FAILOVER_MASTER);
-}
-
-static void make_master(struct world *w)
-{
-        make_master_with(w, config());
 }
 
 static void address_comes_after_the_database(void **state)
@@ -662,7 +596,6 @@ static void switchover_gives_the_lease_only_when_the_target_has_everything(void 
         make_master(&w);
         w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100 };
         look(&w);
-        assert_int_equal(failover_state(w.f), FAILOVER_SWITCHING);
         end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 0);
         end_step(&w, FAILOVER_STEP_ADDRESS_REMOVE, true, 0);
         end_step(&w, FAILOVER_STEP_DEMOTE, true, 6000);
@@ -770,15 +703,6 @@ static void switchover_whose_target_is_lost_while_closing_is_undone_at_once(void
         failover_free(w.f);
 }
 
-/* Time goes on for a master with its lease, and for the one who follows it. */
-static void pass(struct world *w, usec_t length)
-{
-        w->view.now = instant_after(w->view.now, length);
-        w->view.demote_at = instant_after(w->view.now, USEC_PER_SEC);
-        w->view.reports[1].heard = w->view.reports[2].heard = w->view.now;
-        look(w);
-}
-
 static void switchover_counts_as_planned_until_it_hangs_or_fails(void **state)
 {
         struct world w;
@@ -787,13 +711,13 @@ static void switchover_counts_as_planned_until_it_hangs_or_fails(void **state)
         make_master(&w);
         w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100 };
         look(&w);
-        assert_int_equal(failover_planned(w.f, &w.view), CONDITION_SWITCHOVER);
+        assert_int_equal(failover_planned(w.f, &w.view), 0); /* nothing needs an excuse yet */
         w.view.now = instant_after(w.view.now, 10 * USEC_PER_SEC);
         w.view.demote_at = instant_after(w.view.now, USEC_PER_SEC);
         w.view.reports[1].heard = w.view.reports[2].heard = w.view.now;
         end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 0);
         assert_int_equal(failover_state(w.f), FAILOVER_SWITCHING);
-        assert_int_equal(failover_planned(w.f, &w.view), 0);
+        assert_int_equal(failover_planned(w.f, &w.view), CONDITION_SWITCHOVER);
 
         end_step(&w, FAILOVER_STEP_ADDRESS_REMOVE, true, 0);
         w.view.reports[1].writable = false;
@@ -953,14 +877,6 @@ static void switchover_goes_on_after_another_error_of_its_checkpoint(void **stat
         failover_free(w.f);
 }
 
-static void drain(struct world *w, enum failover_drain drain)
-{
-        w->view.drain = drain;
-        w->view.drain_id++;
-        w->view.drain_until = instant_after(w->view.now, 60 * USEC_PER_SEC);
-        look(w);
-}
-
 /* As long as its own reports come, @length later. */
 static void wait_for_target(struct world *w, usec_t length)
 {
@@ -983,7 +899,6 @@ static void stop_waits_briefly_for_a_node_to_reconnect_to_etcd(void **state)
                 wait_for_target(&w, 5 * USEC_PER_SEC);
                 w.view.may_acquire_at[2] = reconnects ? INSTANT_NEVER : INSTANT_FOREVER;
                 look(&w);
-                assert_int_equal(failover_state(w.f), FAILOVER_SWITCHING);
                 assert_int_equal(find_step(&w, FAILOVER_STEP_CHECKPOINT)->peer, reconnects ? 2 : 0);
                 failover_free(w.f);
         }
@@ -1057,7 +972,6 @@ static void drain_that_was_undone_is_tried_once(void **state)
         (void)state;
         make_master(&w);
         drain(&w, FAILOVER_DRAIN_MOVE);
-        assert_int_equal(failover_state(w.f), FAILOVER_SWITCHING);
         end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 0);
         end_step(&w, FAILOVER_STEP_ADDRESS_REMOVE, true, 0);
         end_step(&w, FAILOVER_STEP_DEMOTE, true, 6000);
@@ -1072,7 +986,7 @@ static void drain_that_was_undone_is_tried_once(void **state)
         assert_string_equal(failover_stays(w.f),
                             "undone: the target did not receive all data in time");
         drain(&w, FAILOVER_DRAIN_MOVE);
-        assert_int_equal(failover_state(w.f), FAILOVER_SWITCHING);
+        assert_non_null(find_step(&w, FAILOVER_STEP_CHECKPOINT));
         failover_free(w.f);
 }
 
@@ -1527,7 +1441,7 @@ static void second_order_in_the_same_mastership_is_answered_too(void **state)
         w.view.reports[2].streaming = true;
         w.view.order.id = 101;
         look(&w);
-        assert_int_equal(failover_state(w.f), FAILOVER_SWITCHING);
+        assert_non_null(find_step(&w, FAILOVER_STEP_CHECKPOINT));
         failover_free(w.f);
 }
 

@@ -136,6 +136,57 @@ static void a_restarted_standby_with_less_than_the_master_needs_an_operator(void
         assert_true(best(&v).eligible);
 }
 
+/* db3 has waited for db1 only, and db2 has received more. */
+static struct failover_view with_the_other_one_ahead(void)
+{
+        struct failover_view v = after_the_master();
+
+        v.sync.members = ONE | THREE;
+        v.sync.order.standbys = ONE;
+        v.reports[2].position.lsn++;
+        v.reports[2].followed = v.sync.epoch;
+        return v;
+}
+
+static void a_standby_that_is_ahead_of_the_synchronous_one_wins(void **state)
+{
+        struct failover_view v = with_the_other_one_ahead();
+
+        (void)state;
+        assert_true(best(&v).eligible);
+        assert_int_equal(best(&v).node, 2);
+
+        v.reports[1].frozen = false; /* it may still receive what was acknowledged */
+        assert_int_equal(best(&v).node, 1);
+
+        v = with_the_other_one_ahead();
+        v.reports[2].followed = 0; /* restored from anywhere */
+        assert_int_equal(best(&v).node, 1);
+
+        v = with_the_other_one_ahead();
+        v.reports[2].position.lsn--;
+        v.reports[2].priority = 100;
+        assert_int_equal(best(&v).node, 1);
+
+        v = with_the_other_one_ahead();
+        v.reports[1].database = FAILOVER_DATABASE_CRASHED;
+        assert_false(best(&v).eligible);
+}
+
+static void a_standby_that_does_not_sync_vouches_for_nothing_after_a_restart(void **state)
+{
+        struct failover_view v = after_the_master();
+
+        (void)state;
+        v.recorded = v.reports[1].position;
+        v.reports[1].facts.forgetful = v.reports[2].facts.forgetful = true;
+        assert_true(best(&v).eligible);
+        v.reports[2].conditions = CONDITION_UNCONFIRMED;
+        assert_false(best(&v).eligible);
+        v.reports[3] = v.reports[2]; /* the last master is back */
+        assert_true(best(&v).eligible);
+}
+
 static void a_database_is_confirmed_when_it_has_reached_its_master(void **state)
 {
         struct world w = { .view = after_the_master() };
@@ -291,7 +342,7 @@ static void a_switchover_does_not_keep_commits_waiting_for_its_target(void **sta
         answer(&w);
         w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, w.view.epoch, 2, 100 };
         assert_false(writes_after(&w, 0));
-        assert_int_equal(failover_state(w.f), FAILOVER_SWITCHING);
+        assert_true(failover_is_preparing(w.f));
         assert_true(writes_after(&w, config.ttl));
         failover_free(w.f);
 }
@@ -568,6 +619,8 @@ int main(void)
                         commits_wait_for_no_excluded_standby_and_last_for_a_never_promoted_one),
                 cmocka_unit_test(data_from_a_backup_need_an_operator),
                 cmocka_unit_test(a_restarted_standby_with_less_than_the_master_needs_an_operator),
+                cmocka_unit_test(a_standby_that_is_ahead_of_the_synchronous_one_wins),
+                cmocka_unit_test(a_standby_that_does_not_sync_vouches_for_nothing_after_a_restart),
                 cmocka_unit_test(a_database_is_confirmed_when_it_has_reached_its_master),
                 cmocka_unit_test(foreign_acknowledgements_count_before_they_are_recorded),
                 cmocka_unit_test(a_flaw_counts_after_the_data_and_before_the_priority),

@@ -1,0 +1,142 @@
+/*
+ * The slow part of a planned hand-over: the database writes its dirty pages, and the target replays
+ * its backlog. That can take minutes, so it happens while this node is a master like any other.
+ * Calling it off costs nothing, and every change of state does so.
+ */
+#include <assert.h>
+
+#include "election/base/words.h"
+#include "election/failover/failover-internal.h"
+
+bool failover_is_preparing(const struct failover *f)
+{
+        return f->preparation.step != 0 || f->preparation.awaits_target;
+}
+
+/* An operator who forces a target does not want to wait for it. */
+void preparation_begin(struct failover *f, const struct failover_view *v)
+{
+        node_id target = f->handover.target;
+        usec_t limit = f->config.watches_progress ? STEP_UNLIMITED : FAILOVER_STEP_LIMIT;
+        struct failover_preparation *p = &f->preparation;
+
+        assert(f->state == FAILOVER_MASTER && !failover_is_preparing(f));
+        restart_fail(f, "the service is being handed over");
+        failover_note(f, "preparing to %s%s; clients are still served",
+                      target == NODE_NOBODY ? "shut down" : "hand over to ",
+                      target == NODE_NOBODY ? "" : failover_member(&f->config, target));
+        *p = (struct failover_preparation){ .limit = instant_after(v->now, limit) };
+        p->step = failover_run(f, FAILOVER_STEP_CHECKPOINT, p->limit,
+                               order_forces(v, target) ? NODE_NOBODY : target);
+}
+
+void preparation_drop(struct failover *f)
+{
+        if (f->preparation.step != 0)
+                failover_add(f, FAILOVER_CANCEL)->id = f->preparation.step;
+        f->preparation = (struct failover_preparation){ 0 };
+}
+
+bool preparation_call_off(struct failover *f, const char *why, const char *detail)
+{
+        char text[FAILOVER_REASON_SIZE];
+
+        if (!failover_is_preparing(f))
+                return false;
+        words_print(text, sizeof(text), "%s%s%s", why, detail[0] ? ": " : "", detail);
+        preparation_drop(f);
+        if (!f->handover.is_ordered)
+                failover_note(f, "the hand-over is called off: %s", text);
+        handover_end_in_vain(f, OUTCOME_UNDONE, text);
+        return true;
+}
+
+/* Without the checkpoint the shutdown is only slower, so a failure stops nothing unless it is a refusal. */
+void preparation_step_ended(struct failover *f, const struct failover_view *v, const char *error)
+{
+        const char *refusal = text_after(error, ERROR_REFUSAL_PREFIX);
+        struct failover_preparation *p = &f->preparation;
+        bool has_waited = !error && f->config.watches_progress;
+
+        p->step = 0;
+        p->awaits_target = true;
+        if (refusal && handover_may_be_vetoed(f, v)) {
+                (void)preparation_call_off(f, TARGET_LOST, refusal);
+                return;
+        }
+        if (error && instant_reached(p->limit, v->now))
+                return;
+        /* A standby can look connected and receive nothing. Our own agents have seen to that. */
+        if (f->handover.is_ordered && !has_waited && !order_forces(v, f->handover.target))
+                p->goal = own_report(f, v)->position;
+        p->limit = instant_after(v->now, FAILOVER_SWITCH_LIMIT);
+        p->has_ended = true;
+}
+
+/* Why the reason for the hand-over is gone, or NULL. */
+static const char *find_change_of_mind(const struct failover *f, const struct failover_view *v)
+{
+        if (f->handover.is_ordered)
+                return v->order.type == FAILOVER_ORDER_NONE || v->order.id != f->handover.order.id
+                               ? PREPARATION_CANCELLED
+                               : NULL;
+        if (is_stopping(f, v))
+                return NULL;
+        if (f->handover.reason == HANDOVER_DRAIN || f->handover.reason == HANDOVER_STOP)
+                return v->drain == FAILOVER_DRAIN_NONE ? "the drain has run out of time" : NULL;
+        if (v->paused)
+                return "the service is paused";
+        return order_is_open(f, v) ? "the operator has ordered another one" : NULL;
+}
+
+/* A stop that is not put off for us leaves half of its time for the rest. */
+static void hurry_for_stop(struct failover *f, const struct failover_view *v)
+{
+        struct failover_preparation *p = &f->preparation;
+
+        if (v->drain != FAILOVER_DRAIN_STOP || p->is_hurried ||
+            (v->drain_is_patient && failover_is_flushing(f)))
+                return;
+        p->is_hurried = true;
+        p->limit = instant_earlier(
+                p->limit, instant_after(v->now, instant_until(v->drain_until, v->now) / 2));
+}
+
+static bool is_complete(const struct failover *f, const struct failover_view *v)
+{
+        const struct failover_preparation *p = &f->preparation;
+
+        return p->has_ended &&
+               (!position_is_known(&p->goal) ||
+                position_missing(&v->reports[f->handover.target].position, &p->goal) == 0);
+}
+
+bool look_at_preparation(struct failover *f, const struct failover_view *v)
+{
+        struct failover_preparation *p = &f->preparation;
+        const char *why;
+
+        if (!failover_is_preparing(f))
+                return false;
+        why = find_change_of_mind(f, v);
+        if (why)
+                return preparation_call_off(f, why, "");
+        why = f->handover.target == NODE_NOBODY ? NULL : handover_target_trouble(f, v);
+        if (why)
+                return preparation_call_off(f, TARGET_LOST, why);
+        hurry_for_stop(f, v);
+        if (is_complete(f, v))
+                return handover_close(f, v);
+        f->wake = instant_earlier(f->wake, p->limit);
+        if (!instant_reached(p->limit, v->now))
+                return false;
+        if (is_stopping(f, v))
+                return handover_close(f, v);
+        if (p->has_ended)
+                return preparation_call_off(f, TARGET_LOST,
+                                            "it does not receive the master's changes in time");
+        return preparation_call_off(
+                f,
+                "the checkpoint or the wait for the target took too long, and nothing was shut down",
+                "");
+}

@@ -1,0 +1,189 @@
+/* A planned hand-over does its slow work while this node is a master like any other. */
+#include <string.h>
+
+#include "tests/lib/failover-pair.h"
+
+static const struct failover_order order = { FAILOVER_ORDER_SWITCHOVER, 20, 2, 100 };
+
+static void make_watched_master(struct world *w)
+{
+        struct failover_config c = config();
+
+        c.watches_progress = true;
+        c.options.suspend_timeout = 30 * USEC_PER_SEC;
+        make_master_with(w, c);
+}
+
+/* Returns the id of the checkpoint. */
+static uint64_t prepare(struct world *w)
+{
+        make_watched_master(w);
+        w->view.order = order;
+        look(w);
+        assert_int_equal(failover_state(w->f), FAILOVER_MASTER);
+        assert_true(failover_carries_order(w->f));
+        return find_step(w, FAILOVER_STEP_CHECKPOINT)->id;
+}
+
+static void happen(struct world *w, struct failover_event event)
+{
+        failover_step(w->f, &event, &w->view, &w->effects);
+}
+
+static void assert_called_off(const struct world *w, uint64_t step, const char *text)
+{
+        assert_false(failover_is_preparing(w->f));
+        assert_int_equal(find(w, FAILOVER_CANCEL)->id, step);
+        assert_non_null(strstr(find(w, FAILOVER_END_ORDER)->text, text));
+        assert_int_equal(find(w, FAILOVER_END_ORDER)->order.id, order.id);
+}
+
+static void it_has_no_time_limit_while_the_agent_watches_it(void **state)
+{
+        struct world w;
+        uint64_t step = prepare(&w);
+
+        (void)state;
+        pass(&w, 3600 * USEC_PER_SEC);
+        assert_true(failover_is_preparing(w.f));
+        happen(&w, (struct failover_event){ .type = FAILOVER_EVENT_STEP_DONE, .id = step });
+        assert_int_equal(failover_state(w.f), FAILOVER_SWITCHING);
+        failover_free(w.f);
+}
+
+static void a_custom_agent_gets_a_minute(void **state)
+{
+        struct world w;
+        uint64_t step;
+
+        (void)state;
+        make_master(&w);
+        w.view.order = order;
+        look(&w);
+        step = find_step(&w, FAILOVER_STEP_CHECKPOINT)->id;
+        pass(&w, 60 * USEC_PER_SEC);
+        assert_called_off(&w, step,
+                          "undone: the checkpoint or the wait for the target took too long");
+        failover_free(w.f);
+}
+
+static void a_withdrawn_order_ends_it(void **state)
+{
+        struct world w;
+        uint64_t step = prepare(&w);
+
+        (void)state;
+        w.view.order = (struct failover_order){ 0 };
+        look(&w);
+        assert_called_off(&w, step, "undone: the operator has cancelled it");
+        happen(&w, (struct failover_event){ .type = FAILOVER_EVENT_STEP_DONE, .id = step });
+        assert_int_equal(failover_state(w.f), FAILOVER_MASTER);
+        failover_free(w.f);
+}
+
+static void a_late_lease_suspends_the_master_as_at_any_other_time(void **state)
+{
+        struct world w;
+        uint64_t step = prepare(&w);
+
+        (void)state;
+        w.view.tenure = (struct failover_tenure){ .epoch = 20, .suspend_until = INSTANT_FOREVER };
+        w.view.now = w.view.demote_at;
+        look(&w);
+        assert_int_equal(failover_state(w.f), FAILOVER_SUSPENDED);
+        assert_called_off(&w, step, "undone: cannot renew the lease");
+        failover_free(w.f);
+}
+
+static void a_crash_is_answered_at_once(void **state)
+{
+        struct world w;
+        uint64_t step = prepare(&w);
+
+        (void)state;
+        w.view.reports[1].database = FAILOVER_DATABASE_CRASHED;
+        look(&w);
+        assert_int_equal(failover_state(w.f), FAILOVER_DEMOTING);
+        assert_called_off(&w, step, "undone: the database failed");
+        failover_free(w.f);
+}
+
+static void lost_health_cuts_it_short(void **state)
+{
+        struct failover_config c = config();
+        struct world w;
+
+        (void)state;
+        c.watches_progress = c.options.health_failover = true;
+        make_master_with(&w, c);
+        w.view.order = order;
+        look(&w);
+        w.view.reports[1].unhealthy = true;
+        pass(&w, USEC_PER_SEC);
+        assert_int_equal(failover_state(w.f), FAILOVER_MASTER);
+        pass(&w, 10 * USEC_PER_SEC);
+        assert_non_null(find_step(&w, FAILOVER_STEP_ADDRESS_REMOVE));
+        assert_true(failover_carries_order(w.f));
+        failover_free(w.f);
+}
+
+static void a_drain_and_a_restart_can_be_cancelled_but_no_stop(void **state)
+{
+        const struct failover_event cancel = { .type = FAILOVER_EVENT_CANCEL };
+        struct world w;
+
+        (void)state;
+        make_watched_master(&w);
+        drain(&w, FAILOVER_DRAIN_MOVE);
+        happen(&w, cancel);
+        assert_false(failover_is_preparing(w.f));
+        assert_non_null(strstr(failover_stays(w.f), "cancelled"));
+
+        w.view.drain = FAILOVER_DRAIN_NONE;
+        happen(&w, (struct failover_event){ .type = FAILOVER_EVENT_RESTART });
+        happen(&w, cancel);
+        assert_non_null(find(&w, FAILOVER_CANCEL));
+        assert_string_equal(find(&w, FAILOVER_RESTARTED)->text,
+                            "nothing was shut down: the operator has cancelled it");
+
+        drain(&w, FAILOVER_DRAIN_STOP);
+        happen(&w, cancel);
+        assert_true(failover_is_preparing(w.f));
+        failover_free(w.f);
+}
+
+static void a_shutdown_is_undone_only_when_it_stands_still(void **state)
+{
+        struct world w;
+
+        (void)state;
+        (void)prepare(&w);
+        end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 0);
+        end_step(&w, FAILOVER_STEP_ADDRESS_REMOVE, true, 0);
+        assert_true(instant_until(find_step(&w, FAILOVER_STEP_DEMOTE)->deadline, w.view.now) >
+                    3600 * USEC_PER_SEC);
+        w.view.reports[1].facts.working = true;
+        for (int i = 0; i < 100; i++)
+                pass(&w, 10 * USEC_PER_SEC);
+        assert_int_equal(failover_state(w.f), FAILOVER_SWITCHING);
+        w.view.reports[1].facts.working = false;
+        pass(&w, 10 * USEC_PER_SEC);
+        assert_int_equal(failover_state(w.f), FAILOVER_RESTARTING);
+        failover_free(w.f);
+}
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                cmocka_unit_test(it_has_no_time_limit_while_the_agent_watches_it),
+                cmocka_unit_test(a_custom_agent_gets_a_minute),
+                cmocka_unit_test(a_withdrawn_order_ends_it),
+                cmocka_unit_test(a_late_lease_suspends_the_master_as_at_any_other_time),
+                cmocka_unit_test(a_crash_is_answered_at_once),
+                cmocka_unit_test(lost_health_cuts_it_short),
+                cmocka_unit_test(a_drain_and_a_restart_can_be_cancelled_but_no_stop),
+                cmocka_unit_test(a_shutdown_is_undone_only_when_it_stands_still),
+        };
+
+        return cmocka_run_group_tests(tests, NULL, NULL);
+}
