@@ -156,6 +156,7 @@ struct conf_database {
         usec_t disk_timeout;
         unsigned rise;
         unsigned fall;
+        uint64_t clone_max_rate; /* bytes a second; 0: no limit */
         bool keep_diverged; /* the data directory is renamed, not removed, before a clone */
 };
 
@@ -196,6 +197,7 @@ struct conf_mysql {
         char *config_file; /* "": the server's usual option files */
         char *socket;
         uint16_t copy_port;
+        bool sync_relay_log;
         char *replication_user;
         char *passfile; /* "": none */
         unsigned sslmode; /* see type_mysql_sslmode */

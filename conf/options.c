@@ -116,6 +116,9 @@ const struct conf_section conf_sections[] = {
           .meaning = "How many successful health checks in a row make the database healthy." }, \
         { (kind), "fall", &type_number, AGENT(fall), BY_RELOAD, RANGE(1, 100), .defaults = { "3" }, \
           .meaning = "How many failed health checks in a row make the database unhealthy." }
+#define CLONE_MAX_RATE(kind) \
+        { (kind), "clone_max_rate", &type_size, AGENT(clone_max_rate), BY_RELOAD, RANGE(0, MIB(1024)), .defaults = { "0" }, \
+          .meaning = "How much a clone may copy in a second. 0 means no limit. A change applies to the next clone." }
 #define KEEP_DIVERGED(kind) \
         { (kind), "keep_diverged", &type_bool, AGENT(keep_diverged), BY_RELOAD, .defaults = { "true" }, \
           .meaning = "Whether to keep what a rejoin discards: the old data directory after a clone, and the evidence of lost transactions." }
@@ -315,6 +318,7 @@ const struct conf_option conf_options[] = {
         { "postgres", "rejoin", &type_rejoin, POSTGRES(rejoin), BY_RELOAD, .defaults = { "rewind,clone" },
           .meaning = "How a former master becomes a standby again: with pg_rewind (rewind), with a new base backup (clone), with the first of these that works (rewind,clone), or by hand (manual)." },
         KEEP_DIVERGED("postgres"),
+        CLONE_MAX_RATE("postgres"),
 
         { "mysql", "data_dir", &type_path, MYSQL(database.data_dir), BY_STANDBY, .defaults = { "/var/lib/mysql" },
           .meaning = "The data directory of the database." },
@@ -350,6 +354,9 @@ const struct conf_option conf_options[] = {
         { "mysql", "rejoin", &type_mysql_rejoin, MYSQL(rejoin), BY_RELOAD, .defaults = { "clone" },
           .meaning = "How a former master discards transactions that the new one lacks: by a clone, by undoing them (flashback, MariaDB only), by the first of these that works, or by hand." },
         KEEP_DIVERGED("mysql"),
+        CLONE_MAX_RATE("mysql"),
+        { "mysql", "sync_relay_log", &type_bool, MYSQL(sync_relay_log), BY_RELOAD, .defaults = { "true" },
+          .meaning = "Whether a synchronous standby syncs its relay log before it acknowledges a commit. Without that, commits are much faster, but a standby that has restarted does not take over until it has caught up." },
 
         { "mysql_cluster", "user", &type_name, MYSQL_CLUSTER(database.user), BY_RESTART, .defaults = { "mysql" },
           .meaning = "The system user that monitors the server. The server must accept an account with the same name through its socket." },

@@ -9,8 +9,8 @@ static void read_setting(const struct conf_option *o, const void *field, struct 
         (void)snprintf(ret->name, sizeof(ret->name), "%s%s", o->key,
                        o->type == &type_duration ? "_usec" : "");
         ret->form = CONF_NUMBER;
-        if (o->type == &type_duration) {
-                ret->number = *(const usec_t *)field;
+        if (o->type == &type_duration || o->type == &type_size) {
+                ret->number = *(const uint64_t *)field;
         } else if (o->type == &type_port) {
                 ret->number = *(const uint16_t *)field;
         } else if (o->type == &type_number || o->type == &type_version) {

@@ -51,6 +51,7 @@ static const struct setting table[] = {
         { "health_timeout_usec",  FORM_DURATION, FIELD(health_timeout),   .reloads = true },
         { "disk_timeout_usec",    FORM_DURATION, FIELD(disk_timeout),     .reloads = true },
         { "keep_diverged",        FORM_FLAG,     FIELD(keep_diverged),    .reloads = true },
+        { "clone_max_rate",       FORM_BYTES,    FIELD(clone_max_rate),   .reloads = true },
         { "max_loss",             FORM_BYTES,    FIELD(max_loss),         .is_outer = true, .reloads = true },
         { "start_command",        FORM_COMMAND,  FIELD(start_command),    .reloads = true },
         { "stop_command",         FORM_COMMAND,  FIELD(stop_command),     .reloads = true },

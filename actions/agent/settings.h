@@ -58,6 +58,7 @@ struct settings {
         bool may_clone;
         bool may_flash_back;
         bool keep_diverged;
+        uint64_t clone_max_rate; /* bytes a second; 0: no limit */
         struct member members[MEMBERS_MAX];
         size_t n_members;
         struct own_settings *own;

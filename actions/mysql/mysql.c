@@ -213,6 +213,7 @@ const struct database mysql = {
 
         .lend = login_lend,
         .take_back = login_take_back,
+        .try_commit = probe_try,
         .stamp = work_stamp_server,
         .try_login = work_try_login,
         .find_streaming = work_find_streaming,

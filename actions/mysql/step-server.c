@@ -6,6 +6,18 @@
 /* for the shutdown before a copy is taken: commits may wait for that */
 #define REPLACED_LIMIT (5 * USEC_PER_SEC)
 
+/* The stage before the one that waits for the server is the one that starts it. */
+static enum progress start_again_if_mended(struct step *s, enum progress progress,
+                                           unsigned stages_back)
+{
+        if (progress != STEP_FAILED || !s->found->is_mended || s->stage < stages_back)
+                return progress;
+        s->found->is_mended = s->notes->explaining = false;
+        s->error[0] = '\0';
+        s->stage -= stages_back;
+        return STEP_AGAIN;
+}
+
 enum progress stage_start(struct agent *a, struct step *s)
 {
         /* A unit may have started one just now. A second server would wait for its locks. */
@@ -14,7 +26,7 @@ enum progress stage_start(struct agent *a, struct step *s)
         if (s->fresh && a->watch.state != WATCH_NONE)
                 return a->watch.state == WATCH_ALIVE ? STEP_NEXT : STEP_AGAIN;
         a->starts_standby = true;
-        return stage_work(a, s, work_start);
+        return start_again_if_mended(s, stage_work(a, s, work_start), 0);
 }
 
 static enum progress explain(struct agent *a, struct step *s)
@@ -23,7 +35,7 @@ static enum progress explain(struct agent *a, struct step *s)
                 s->notes->explaining = true;
                 return STEP_AGAIN;
         }
-        return stage_work(a, s, work_explain);
+        return start_again_if_mended(s, stage_work(a, s, work_explain), 1);
 }
 
 enum progress stage_known(struct agent *a, struct step *s)

@@ -161,6 +161,19 @@ static void add_divergence(const struct subject *s, const json_t *service, const
                                 : "by itself, unless rejoin is manual; if this lasts, read the journal on that node");
 }
 
+static void add_lag(const struct subject *s, const json_t *service, const json_t *node)
+{
+        json_t *problem = problem_add(s, PROBLEM_STANDBY_LAGS, "%s is %.0f s behind the master",
+                                      s->node, (double)integer_at(node, "lag_ms") / 1000);
+
+        if (has_text(node, "gtid") && integer_at(service, "replication.wanted") > 0 &&
+            !bool_at(node, "forgetful"))
+                problem_advise(
+                        problem,
+                        "check the network and the standby's disk, which syncs for each event of the "
+                        "relay log; see the option sync_relay_log");
+}
+
 static void judge_standby(const struct subject *s, const json_t *service, const json_t *node)
 {
         bool is_stall_said = is_at(proof_at(node, PROOF_RECEIVER), "state", "failed");
@@ -178,8 +191,7 @@ static void judge_standby(const struct subject *s, const json_t *service, const 
                         (double)MIN(integer_at(node, "lag_ms"), integer_at(node, "still_ms")) /
                                 1000);
         if (integer_at(node, "lag_ms") > LAG_MAX_MSEC)
-                problem_add(s, PROBLEM_STANDBY_LAGS, "%s is %.0f s behind the master", s->node,
-                            (double)integer_at(node, "lag_ms") / 1000);
+                add_lag(s, service, node);
 }
 
 static void add_not_serving(const struct subject *s, const json_t *node, const char *reason)

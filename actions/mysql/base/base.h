@@ -37,6 +37,8 @@ void acks_note(struct acks *a, const struct acks_sample *sample);
  * lists the files, those of @data_dir without a directory.
  */
 bool binlog_is_open(const char *data_dir, const char *index);
+/* Makes it so, as a crash leaves it. Returns 0, -EALREADY or another negative errno. */
+int binlog_reopen(const char *data_dir, const char *index);
 
 /* All transactions of a log that was closed. @base is its path without a number. Returns 0 or a negative errno. */
 int binlog_read_end(const char *base, struct gtid_set *ret);
@@ -99,6 +101,7 @@ struct own_settings {
         char server[PATH_SIZE]; /* the program; empty: none was found */
         char socket[PATH_SIZE];
         char config_file[PATH_SIZE]; /* read instead of the usual option files; or empty */
+        bool syncs_relay_log; /* while this standby acknowledges commits */
         uint16_t copy_port; /* where this member takes a copy of the primary */
 };
 

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "election/base/cleanup.h"
+#include "election/base/try.h"
 #include "system/files.h"
 #include "system/io.h"
 
@@ -52,6 +53,22 @@ bool binlog_is_open(const char *data_dir, const char *index)
                 return false;
         fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
         return fd >= 0 && pread(fd, &flags, 1, FLAGS_OFFSET) == 1 && (flags & FLAG_IN_USE) != 0;
+}
+
+int binlog_reopen(const char *data_dir, const char *index)
+{
+        char path[PATH_MAX];
+        _cleanup_(closep) int fd = -1;
+        uint8_t flags = 0;
+
+        TRY(find_last(data_dir, index, path));
+        fd = open(path, O_RDWR | O_CLOEXEC | O_NONBLOCK);
+        if (fd < 0 || pread(fd, &flags, 1, FLAGS_OFFSET) != 1)
+                return -EIO;
+        if (flags & FLAG_IN_USE)
+                return -EALREADY;
+        flags |= FLAG_IN_USE;
+        return pwrite(fd, &flags, 1, FLAGS_OFFSET) == 1 && fsync(fd) == 0 ? 0 : -EIO;
 }
 
 /* The server writes them into a file of its own, a line each. */

@@ -77,8 +77,8 @@ static const struct dialect dialects[] = {
                 .network_timeout = "slave_net_timeout",
 
                 /* A receiver that stops first tries to take leave of its source, which may be dead. */
-                .keep_acknowledged = "SET GLOBAL sync_relay_log = 1, GLOBAL sync_relay_log_info = 1,"
-                                     " GLOBAL rpl_semi_sync_slave_kill_conn_timeout = 1",
+                .end_quickly = "SET GLOBAL rpl_semi_sync_slave_kill_conn_timeout = 1",
+                .keep_acknowledged = "SET GLOBAL sync_relay_log = 1, GLOBAL sync_relay_log_info = 1",
 
                 /* Directories in a data directory are databases; these hold a copy, or what it has replaced. */
                 .start_args = { "--ignore-db-dirs=" SWAP_MADE, "--ignore-db-dirs=" SWAP_REPLACED,

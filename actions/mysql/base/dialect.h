@@ -130,6 +130,7 @@ struct dialect {
         /* Semi-synchronous replication. */
         bool has_semi_sync_plugins;
         bool counts_standbys; /* a commit can wait for more than one */
+        const char *end_quickly; /* a statement for a semi-synchronous receiver; or NULL */
         const char *keep_acknowledged; /* a statement: what a standby acknowledges is on its disk */
 
         /* The program, and its option files. */

@@ -50,6 +50,7 @@ static int read_tls(const json_t *config, struct tls_files *ret, char *why)
 static void follow_own(struct own_settings *own, const struct own_settings *next)
 {
         own->tls = next->tls;
+        own->syncs_relay_log = next->syncs_relay_log;
 }
 
 static int read_own(const json_t *config, struct settings *s, char *why)
@@ -59,6 +60,7 @@ static int read_own(const json_t *config, struct settings *s, char *why)
         int r;
 
         snprintf(own->socket, sizeof(own->socket), "%s", distribution_find("")->mysql_socket);
+        own->syncs_relay_log = !json_is_false(json_object_get(config, "sync_relay_log"));
         s->own = own;
         TRY(read_tls(config, &own->tls, why));
         r = settings_path(config, "socket", own->socket, why);

@@ -41,6 +41,7 @@ struct delayed {
 
 struct findings {
         bool is_not_the_data; /* what keeps a server from starting: a copy would not, either */
+        bool is_mended; /* it is out of the way now */
         bool has_server_id; /* its option files give it one */
         bool runs_events, waits_for_standbys; /* they say so */
         bool absent; /* there is no data directory */

@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "actions/agent/jobs/catch-up.h"
 #include "actions/mysql/jobs/base/base.h"
 #include "actions/mysql/jobs/data/data.h"
 #include "actions/mysql/jobs/jobs.h"
@@ -16,55 +17,59 @@
 #include "system/clock.h"
 
 #define REFUSED ERROR_REFUSAL_PREFIX
-#define LAG_SHORT (100 * USEC_PER_MSEC) /* clients may wait for that */
-#define LAG_BEARABLE (5 * USEC_PER_SEC) /* and for this, if it does not get shorter */
-#define LAG_TOLD USEC_PER_SEC
 /* InnoDB refreshes its list only after 100 ms in which nobody has read it. */
 #define TRANSACTIONS_INTERVAL (250 * USEC_PER_MSEC)
 
 enum { LARGE_ROWS = 50000 }; /* their rollback takes about a second */
 
-/* Until the target has applied what is here now. A stopped or delayed applier waits for its promotion. */
-static int await_present(struct work *w, MYSQL *here, MYSQL *there)
-{
-        const char *name = w->order.details->target.name;
-        struct instant tell_at = instant_after(clock_now(), LAG_TOLD);
-        struct survey_answer target;
-        struct gtid_set written;
-        int r = replica_get_written(w, here, "the local server", &written);
+struct chase {
+        MYSQL *here, *there;
+        struct gtid_set mark;
+};
 
-        while (r == 0 && (r = survey_server(w, there, &target)) == 0) {
-                if (!target.applies || !target.receives ||
-                    survey_has_reached(&target.applied, &written))
-                        break;
-                if (instant_reached(tell_at, clock_now())) {
-                        work_log("info",
-                                 "the switchover is waiting for %s to apply what it has received; "
-                                 "the primary keeps running",
-                                 name);
-                        tell_at = INSTANT_FOREVER;
-                }
-                if (!work_wait(w))
-                        return work_fail(w, "%s has not applied what it has received", name);
-        }
-        return r;
+static int mark(struct work *w, void *userdata)
+{
+        struct chase *p = userdata;
+
+        return replica_get_written(w, p->here, "the local server", &p->mark);
 }
 
-/*
- * Each round is for what was written during the last one. With a target that stays far behind, the
- * step times out, which cancels the switchover.
- */
+/* It is not 0 unless @standby has all of @master. */
+static uint64_t count_missing(const struct gtid_set *standby, const struct gtid_set *master)
+{
+        if (survey_has_reached(standby, master))
+                return 0;
+        return gtid_count(master) > gtid_count(standby) ? gtid_count(master) - gtid_count(standby)
+                                                        : 1;
+}
+
+/* A stopped or delayed applier waits for its promotion. */
+static int measure(struct work *w, void *userdata, struct backlog *ret)
+{
+        const struct chase *p = userdata;
+        struct survey_answer target;
+        struct gtid_set written;
+
+        TRY(survey_server(w, p->there, &target));
+        TRY(replica_get_written(w, p->here, "the local server", &written));
+        *ret = (struct backlog){ .unreceived = count_missing(&target.received, &p->mark),
+                                 .unapplied = count_missing(&target.applied, &p->mark),
+                                 .whole = count_missing(&target.applied, &written),
+                                 .is_held = !target.applies };
+        return 0;
+}
+
 static int await_backlog(struct work *w, MYSQL *here, MYSQL *there)
 {
-        for (usec_t before = USEC_INFINITY;;) {
-                struct instant begun = clock_now();
-                int r = await_present(w, here, there);
-                usec_t lag = instant_until(clock_now(), begun);
+        struct chase chase = { .here = here, .there = there };
+        const struct catch_up how = { .target = w->order.details->target.name,
+                                      .unit = "transactions",
+                                      .userdata = &chase,
+                                      .mark = mark,
+                                      .measure = measure };
+        usec_t took;
 
-                if (r < 0 || lag <= LAG_SHORT || (lag >= before && lag <= LAG_BEARABLE))
-                        return r;
-                before = lag;
-        }
+        return catch_up_await(w, &how, &took);
 }
 
 /*
@@ -95,6 +100,7 @@ static int await_large_writes(struct work *w, MYSQL *here, bool *ret_waited)
                                 "info",
                                 "the switchover is waiting for the large transaction of connection %s; clients are still being served",
                                 session);
+                work_log("progress", "waiting for the large transaction of connection %s", session);
                 while (!instant_reached(again, clock_now()))
                         if (!work_wait(w))
                                 return work_fail(
@@ -148,7 +154,9 @@ int work_catch_up(struct work *w)
                 if (r == 0)
                         r = await_large_writes(w, here, &has_waited);
         }
-        /* Also after a failed wait, which does not stop the switchover. */
+        if (r < 0 && text_after(w->error, REFUSED))
+                return r;
+        /* Also after a wait that has failed otherwise, which does not stop the switchover. */
         if (differences_find(w, here, target->name) > 0)
                 return work_fail(
                         w,

@@ -191,6 +191,9 @@ static int shorten_end(struct work *w, MYSQL *m, bool is_still)
         /* The next start reads the redo log instead. It takes SUPER, and can be done without. */
         (void)mysql_query(m, "SET GLOBAL innodb_fast_shutdown = 2");
         w->found->is_flushed = is_kill_better(w, m, is_still) && flush(w, m);
+        /* MariaDB closes its binary log first, and then needs it if it is killed; see mend_half_shutdown(). */
+        if (!w->found->is_flushed)
+                (void)mysql_query(m, "FLUSH LOCAL ENGINE LOGS");
         return w->found->is_flushed || !sql_dialect(m)->turn_away ? 0 : turn_away(w, m);
 }
 

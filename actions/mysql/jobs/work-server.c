@@ -138,6 +138,22 @@ static void find_reason(struct work *w, const char *log, off_t from, char ret[st
                 read_reason(w, log, from, ret);
 }
 
+/*
+ * MariaDB closes its binary log before InnoDB has all commits on disk. If it dies in between, it finds prepared
+ * transactions, takes the closed log for no help, and refuses to start. A log that counts as open settles them.
+ */
+static void mend_half_shutdown(struct work *w, const char *reason)
+{
+        struct options o;
+
+        if (!strstr(reason, " prepared transactions!") || options_read(w, &o) < 0 ||
+            binlog_reopen(w->settings->data_dir, o.log_index) < 0)
+                return;
+        work_log("warning",
+                 "the server died during its last shutdown: it will recover as after a crash");
+        w->found->is_not_the_data = w->found->is_mended = true;
+}
+
 static int open_log(struct work *w, char path[static PATH_SIZE])
 {
         char old[PATH_SIZE];
@@ -184,6 +200,7 @@ static int wait_for_server(struct work *w, pid_t pid, const char *log, off_t log
         while (!lets_in(w) && !instant_reached(late, clock_now())) {
                 if (waitpid(pid, NULL, WNOHANG) == pid) {
                         find_reason(w, log, log_size, reason);
+                        mend_half_shutdown(w, reason);
                         return work_fail(w, "the server did not start: %s", reason);
                 }
                 if (!work_wait(w))
@@ -258,5 +275,6 @@ int work_explain(struct work *w)
         char reason[TEXT_SIZE];
 
         find_reason(w, work_state_file(w, SERVER_LOG), 0, reason);
+        mend_half_shutdown(w, reason);
         return work_fail(w, "the server exited during startup: %.200s", reason);
 }

@@ -185,6 +185,7 @@ int work_synchronize(struct work *w)
         if (w->sync->id == 0) {
                 TRY(semi_sync_end(w, m));
                 overrides_end(w, m, OVERRIDE_SYNC);
+                overrides_end(w, m, OVERRIDE_RELAY_LOG);
                 return 0;
         }
         return is_standby ? synchronize_standby(w, m) : synchronize_master(w, m, has_waited);

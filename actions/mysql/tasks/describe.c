@@ -4,6 +4,8 @@
 
 #include "actions/mysql/server.h"
 
+#define USUAL_SPEED 2000 /* transactions that are applied in a second */
+
 #define PATIENCE (5 * USEC_PER_SEC) /* with an applier that stands still */
 
 enum { REASON_SHOWN = 159 }; /* bytes; the daemon cuts off the rest */
@@ -163,6 +165,9 @@ void server_describe(const struct agent *a, struct status *ret)
                 ret->facts.unsure = true;
         }
         ret->facts.delay = v->is_read_only ? v->delay : 0;
+        if (v->is_read_only && v->delay == 0)
+                ret->facts.replay_left = replay_time_left(&a->server->pulse.speed, USUAL_SPEED);
+        ret->facts.forgetful = !a->settings.own->syncs_relay_log;
         ret->timeline = v->timeline;
         /* Partial sets are ranked by these numbers, so errant transactions must not count. */
         n_errant = a->server->errant.n <= v->applied ? a->server->errant.n : 0;

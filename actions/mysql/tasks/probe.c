@@ -74,6 +74,8 @@ static void on_answer(MYSQL_RES *result, int error, const char *why, void *userd
                 return;
         }
         p->has_committed = p->is_calm = error == 0;
+        if (error == 0 || is_denial(refusal))
+                p->written = p->begun;
         p->prepared_id = session_id(p->session);
         p->refusal = refusal;
         snprintf(p->refusal_text, sizeof(p->refusal_text), "%s", why);
@@ -123,6 +125,33 @@ void probe_tend(struct agent *a)
         if (p->error[0] == '\0')
                 p->excused = instant_before(now, pause); /* so the pause delays no verdict */
         ask(a, p->prepared_id == session_id(p->session) ? 1 : 0);
+}
+
+/* Our write does not wait for standbys as the commits of clients do, so these are counted. */
+static bool has_standbys(const struct agent *a)
+{
+        const struct dialect *d = session_dialect(a->server->watching);
+        const struct view *v = &a->server->view;
+
+        if (a->sync.wanted.number == 0)
+                return a->sync.found.id == a->sync.wanted.id;
+        return d && v->n_standbys >= (d->counts_standbys ? a->sync.wanted.number : 1) &&
+               !v->waits_for_standby;
+}
+
+bool probe_try(struct agent *a)
+{
+        struct probe *p = &a->server->probe;
+
+        if (!instant_reached(a->commits.opened, p->written)) {
+                if (session_is_free(p->session))
+                        p->begun = INSTANT_NEVER;
+                probe_tend(a);
+                return false;
+        }
+        if (!has_standbys(a) && !a->server->pulse.hurry)
+                view_hurry(a);
+        return has_standbys(a);
 }
 
 static bool is_under_way(const struct probe *p)

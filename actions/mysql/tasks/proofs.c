@@ -49,6 +49,7 @@ void replay_look(struct agent *a)
         const struct replay_sample sample = { v->lsn, v->applied, v->asked };
         enum replay_pace pace = replay_judge(&a->server->pulse.replay, &sample);
 
+        replay_measure(&a->server->pulse.speed, &sample);
         if (v->upstream[0] == '\0')
                 proof_forget(a, PROOF_REPLAY);
         else if (trouble[0] != '\0')

@@ -155,6 +155,8 @@ struct probe {
         unsigned long prepared_id; /* the connection that has our settings */
         bool is_calm; /* the last write has committed, and its result is not needed again soon */
         bool has_committed; /* since probe_prove() last looked */
+        struct instant
+                written; /* when the last one began that has committed, or that we may not make */
         unsigned refusal; /* of the last write, even for a good reason; or 0 */
         char refusal_text[TEXT_SIZE];
 };
@@ -164,6 +166,8 @@ void probe_done(struct agent *a);
 
 /* Begins the next write if it is time. */
 void probe_tend(struct agent *a);
+/* See database.try_commit. */
+bool probe_try(struct agent *a);
 
 /* Closes its connection, and forgets what was found. */
 void probe_forget(struct agent *a);
@@ -264,7 +268,7 @@ struct view {
         /* a commit does, to be confirmed; false while others are committed */
         bool waits_for_standby;
         bool has_counted; /* the semi-synchronous standbys; only while nothing is committed */
-        unsigned long n_standbys;
+        unsigned long n_standbys; /* semi-synchronous ones */
         bool is_semi_sync; /* commits need an acknowledgement; only then, too */
         uint32_t semi_sync_sum; /* changes with the replicas, and if a commit does not wait */
         bool wants_copy; /* another member, of this server */
@@ -278,6 +282,7 @@ struct pulse {
         char *written; /* the GTIDs among them, as the server prints them; or NULL */
         struct heartbeat heartbeat;
         struct replay replay;
+        struct replay_speed speed;
         struct instant stirred; /* a look last differed from the one before */
         uint32_t stamp; /* of changes_probe, at the last look */
         char *digest; /* the answer to digest_sql before the last whole look; or NULL */

@@ -175,11 +175,12 @@ static void on_waiting(MYSQL_RES *result, int error, const char *why, void *user
         while (result && (row = mysql_fetch_row(result)) && row[0] && row[1]) {
                 if (!strstr(row[0], "_wait_sessions"))
                         v->semi_sync_sum = crc32c(v->semi_sync_sum, row[1], strlen(row[1]) + 1);
+                if (strstr(row[0], "_clients"))
+                        v->n_standbys = strtoul(row[1], NULL, 10);
                 if (v->lsn != a->server->view.lsn)
                         continue;
                 if (strstr(row[0], "_clients")) {
                         v->has_counted = true;
-                        v->n_standbys = strtoul(row[1], NULL, 10);
                 } else if (strstr(row[0], "_status")) {
                         v->is_semi_sync = strcmp(row[1], "ON") == 0;
                 } else if (strstr(row[0], "_wait_sessions")) {

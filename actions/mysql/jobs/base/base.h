@@ -232,7 +232,7 @@ int options_find_dialect(struct work *w, const struct dialect **ret);
 
 /* --- overrides.c: The settings in which failoverd overrules the administrator. */
 
-enum override_need { OVERRIDE_OTHER, OVERRIDE_STANDBY, OVERRIDE_SYNC };
+enum override_need { OVERRIDE_OTHER, OVERRIDE_STANDBY, OVERRIDE_SYNC, OVERRIDE_RELAY_LOG };
 
 /* Puts back the configured values of those that were set for @need. A failure is only logged. */
 void overrides_end(const struct work *w, MYSQL *m, enum override_need need);

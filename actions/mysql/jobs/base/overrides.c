@@ -13,6 +13,7 @@
 #define QUICK_LOOKUPS "timeout:1 attempts:1"
 
 #define SYNC "under synchronous replication"
+#define RELAY_LOG "on a standby " SYNC ", unless sync_relay_log = false"
 
 enum { MARIADB = 1 << FAMILY_MARIADB, ORACLE = 1 << FAMILY_MYSQL, BOTH = MARIADB | ORACLE };
 
@@ -43,8 +44,8 @@ static const struct override {
         { "rpl_semi_sync_slave_enabled",           NULL,               BOTH,    OVERRIDE_SYNC,    "on a standby " SYNC },
         { "rpl_semi_sync_replica_enabled",         NULL,               ORACLE,  OVERRIDE_SYNC,    "on a standby " SYNC },
         { "rpl_semi_sync_slave_kill_conn_timeout", "1",                MARIADB, OVERRIDE_SYNC,    "on a standby " SYNC },
-        { "sync_relay_log",                        "1",                BOTH,    OVERRIDE_SYNC,    "on a standby " SYNC },
-        { "sync_relay_log_info",                   "1",                MARIADB, OVERRIDE_SYNC,    "on a standby " SYNC },
+        { "sync_relay_log",                        "1",                BOTH,    OVERRIDE_RELAY_LOG, RELAY_LOG },
+        { "sync_relay_log_info",                   "1",                MARIADB, OVERRIDE_RELAY_LOG, RELAY_LOG },
         { "max_connections",                       NULL,               BOTH,    OVERRIDE_OTHER,   "while waiting commits fill the server" },
         { "innodb_fast_shutdown",                  "2",                BOTH,    OVERRIDE_OTHER,   "for a master's shutdown" },
         { "offline_mode",                          "ON",               ORACLE,  OVERRIDE_OTHER,   "for a master's shutdown" },

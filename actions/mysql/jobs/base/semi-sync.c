@@ -233,6 +233,11 @@ int semi_sync_acknowledge(struct work *w, MYSQL *m)
         TRY(install(w, m, SEMI_SYNC_REPLICA));
         /* A promotion is too late to find out that it cannot. */
         TRY(install(w, m, SEMI_SYNC_SOURCE));
-        TRY(sql_run(w, m, "%s", d->keep_acknowledged));
+        if (d->end_quickly)
+                TRY(sql_run(w, m, "%s", d->end_quickly));
+        if (w->settings->own->syncs_relay_log)
+                TRY(sql_run(w, m, "%s", d->keep_acknowledged));
+        else
+                overrides_end(w, m, OVERRIDE_RELAY_LOG);
         return set_enabled(w, m, SEMI_SYNC_REPLICA, true);
 }

@@ -7,6 +7,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -143,6 +144,9 @@ static int copy(struct work *w, const struct helper *h, MYSQL *m, const char *di
         struct pollfd wait = { .fd = mysql_get_socket(m), .events = POLLIN };
 
         TRY(sql_run(w, m, "SET GLOBAL clone_valid_donor_list = '%s:%u'", p->address, p->port));
+        if (w->settings->clone_max_rate > 0) /* whole MiB a second */
+                TRY(sql_run(w, m, "SET GLOBAL clone_max_data_bandwidth = greatest(1, %" PRIu64 ")",
+                            w->settings->clone_max_rate >> 20));
         TRY(set_path(w, m, "ca", tls->mode == TLS_VERIFY ? tls->rootcert : ""));
         TRY(set_path(w, m, "cert", tls->cert));
         TRY(set_path(w, m, "key", tls->key));

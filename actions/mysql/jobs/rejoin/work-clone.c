@@ -47,6 +47,7 @@ static int sync_all(struct work *w, const char *dir)
 {
         _cleanup_(closep) int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
+        work_log("info", "writing the clone to disk");
         return fd < 0 || syncfs(fd) < 0 ? work_fail_errno(w, -errno, "cannot sync %s", dir) : 0;
 }
 

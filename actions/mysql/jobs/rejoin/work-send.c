@@ -5,6 +5,7 @@
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -17,6 +18,8 @@
 #include "system/clock.h"
 #include "system/files.h"
 #include "system/io.h"
+
+#define PACE_SLACK (100 * USEC_PER_MSEC)
 
 struct request {
         const struct member *member;
@@ -61,8 +64,8 @@ static int refuse(struct work *w, MYSQL *m, const struct request *q)
         return work_fail(w, "cannot send a base backup to %s: %.180s", q->name, error);
 }
 
-/* Of the files in @path that go into a copy: all of each database, and what InnoDB has beside them. */
-static uint64_t size_of(const char *path, bool is_database)
+/* Of the files in @path that go into a copy: those of each database whose names contain @part, and what InnoDB has beside them. */
+static uint64_t size_of(const char *path, bool is_database, const char *part)
 {
         _cleanup_(closedirp) DIR *d = opendir(path);
         char inside[PATH_SIZE + 256];
@@ -75,10 +78,10 @@ static uint64_t size_of(const char *path, bool is_database)
                         continue;
                 snprintf(inside, sizeof(inside), "%s/%s", path, entry->d_name);
                 if (S_ISDIR(st.st_mode) && !is_database)
-                        size += size_of(inside, true);
-                else if (S_ISREG(st.st_mode) &&
-                         (is_database || strncmp(entry->d_name, "ibdata", 6) == 0 ||
-                          strncmp(entry->d_name, "undo", 4) == 0))
+                        size += size_of(inside, true, part);
+                else if (S_ISREG(st.st_mode) && ((is_database && strstr(entry->d_name, part)) ||
+                                                 strncmp(entry->d_name, "ibdata", 6) == 0 ||
+                                                 strncmp(entry->d_name, "undo", 4) == 0))
                         size += (uint64_t)st.st_size;
         }
         return size;
@@ -91,7 +94,7 @@ static int send_beginning(struct work *w, MYSQL *m, const struct transfer *t)
         int r;
 
         TRY(sql_get(w, m, "SELECT @@global.gtid_binlog_state", gtids, sizeof(gtids)));
-        snprintf(text, sizeof(text), "%" PRIu64 " %s", size_of(w->settings->data_dir, false),
+        snprintf(text, sizeof(text), "%" PRIu64 " %s", size_of(w->settings->data_dir, false, ""),
                  gtids);
         r = transfer_send(t, TRANSFER_BEGIN, text, strlen(text));
         return r < 0 ? work_fail_errno(w, r, "the receiver did not accept it") : 0;
@@ -103,8 +106,16 @@ static int begin_backup(struct work *w, int fd_out, struct backup *ret)
         const struct settings *s = w->settings;
         char dir[PATH_SIZE + 20], socket[PATH_SIZE + 20], user[NAME_SIZE + 20];
         char scratch[PATH_SIZE], target[PATH_SIZE + 20];
-        const char *args[] = { "--no-defaults", "--backup", "--stream=mbstream", dir, socket, user,
-                               target,          NULL };
+        /* Under heavy writes, the redo log can wrap around within its default interval of a second. */
+        const char *args[] = { "--no-defaults",
+                               "--backup",
+                               "--stream=mbstream",
+                               "--log-copy-interval=50",
+                               dir,
+                               socket,
+                               user,
+                               target,
+                               NULL };
 
         work_state_path(w, "sending", scratch); /* stays empty */
         if (mkdir(scratch, 0700) < 0 && errno != EEXIST)
@@ -126,10 +137,27 @@ static int await_data(int fd_in, int fd_out)
         return poll(fds, 2, -1) > 0 && fds[1].revents ? -ECONNRESET : 0;
 }
 
-/* Until the program has said all. */
+/* Sleeps for the rest of the time that @n bytes may take at @rate. Time that was lost is not made up for. */
+static void keep_pace(struct instant *due, uint64_t rate, size_t n)
+{
+        struct instant now = clock_now();
+
+        *due = instant_after(instant_later(*due, instant_before(now, PACE_SLACK)),
+                             n * USEC_PER_SEC / rate);
+        (void)usleep((useconds_t)MIN(instant_until(*due, now),
+                                     USEC_PER_SEC)); /* the next one sleeps the rest */
+}
+
+/*
+ * Until the program has said all. It holds up commits while it copies what comes behind InnoDB's files,
+ * so only so much is slowed down.
+ */
 static int pass_on(struct work *w, int fd_in, const struct transfer *t)
 {
         _cleanup_(freep) char *bytes = must_malloc(TRANSFER_BYTES_MAX);
+        uint64_t rate = w->settings->clone_max_rate, sent = 0;
+        uint64_t paced = rate > 0 ? size_of(w->settings->data_dir, false, ".ibd") : 0;
+        struct instant due = INSTANT_NEVER;
         ssize_t n;
         int r = 0;
 
@@ -137,8 +165,12 @@ static int pass_on(struct work *w, int fd_in, const struct transfer *t)
                (n = read(fd_in, bytes, TRANSFER_BYTES_MAX)) != 0) {
                 if (n < 0 && errno != EINTR)
                         return work_fail_errno(w, -errno, "cannot read the base backup");
-                if (n > 0)
-                        r = transfer_send(t, TRANSFER_DATA, bytes, (size_t)n);
+                if (n < 0)
+                        continue;
+                r = transfer_send(t, TRANSFER_DATA, bytes, (size_t)n);
+                sent += (size_t)n;
+                if (sent < paced)
+                        keep_pace(&due, rate, (size_t)n);
         }
         return r < 0 ? work_fail_errno(w, r, "the receiver stopped accepting data") : 0;
 }

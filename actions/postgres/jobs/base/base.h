@@ -213,6 +213,7 @@ struct source {
         unsigned version; /* major */
         uint32_t timeline;
         uint64_t flushed; /* the end of its WAL */
+        bool has_new_slot; /* this job has made ours, so nobody uses it */
         struct history history;
 };
 

@@ -174,7 +174,8 @@ static int make_slot(struct work *w, struct source *s, const char *slot)
 
         snprintf(sql, sizeof(sql), "CREATE_REPLICATION_SLOT \"%s\" PHYSICAL RESERVE_WAL", slot);
         result = PQexec(s->replication, sql);
-        if (PQresultStatus(result) == PGRES_TUPLES_OK)
+        s->has_new_slot = PQresultStatus(result) == PGRES_TUPLES_OK;
+        if (s->has_new_slot)
                 return 0;
         state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
         if (state && strcmp(state, "42710") == 0)

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 
 #include "actions/agent/jobs/place.h"
@@ -16,6 +17,8 @@
 #include "election/base/cleanup.h"
 #include "election/base/units.h"
 #include "system/files.h"
+
+enum { RATE_MIN_KIB = 32 }; /* that pg_basebackup accepts */
 
 /* pg_basebackup says once a second, on a line: " 1234/5678 kB (21%), 0/1 tablespace". */
 static void show_progress(const char *output)
@@ -47,16 +50,22 @@ static void put_mapping(struct buffer *b, const char *dir)
 }
 
 /* What the data directory has elsewhere is made in SWAP_NEW there. */
-static int back_up(struct work *w, const struct place *p, const struct parts *parts)
+static int back_up(struct work *w, const struct source *s, const struct place *p, const struct parts *parts)
 {
         _cleanup_(freep)
         char *conninfo = work_conninfo_for_program(w, NULL);
-        const char *args[12 + PARTS_MAX + 1] = { "-D",     p->made, "-d",   conninfo, "-X",
+        const char *args[14 + PARTS_MAX + 1] = { "-D",     p->made, "-d",   conninfo, "-X",
                                                  "stream", "-c",    "fast", "-w",     "-P" };
         struct buffer options[PARTS_MAX] = { 0 };
+        char slot[SLOT_NAME_SIZE];
         size_t n = 10;
         int r;
 
+        /* An idle slot would keep all WAL of a long clone on the primary, or be given up for that. */
+        if (s->has_new_slot && work_slot_on(w, &w->order.primary, slot))
+                args[n++] = work_text("--slot=%s", slot);
+        if (w->settings->clone_max_rate > 0)
+                args[n++] = work_text("--max-rate=%" PRIu64 "k", MAX(w->settings->clone_max_rate / 1024, RATE_MIN_KIB));
         for (size_t i = 0; i < parts->n; i++) {
                 const struct part *part = &parts->list[i];
 
@@ -78,13 +87,13 @@ static int back_up(struct work *w, const struct place *p, const struct parts *pa
         return r;
 }
 
-static int copy(struct work *w, const struct place *p, const struct parts *parts)
+static int copy(struct work *w, const struct source *s, const struct place *p, const struct parts *parts)
 {
         const char *const verify[] = { "-q", p->made, NULL };
         int r;
 
         work_log("info", "copying %s into %s", w->order.primary.name, p->made);
-        r = back_up(w, p, parts);
+        r = back_up(w, s, p, parts);
         if (r < 0)
                 return r;
         work_log("info", "verifying the checksums of the base backup");
@@ -115,7 +124,7 @@ static int make(struct work *w, const struct place *p, const struct parts *parts
 {
         int r;
 
-        r = w->found->from_backup ? 0 : copy(w, p, parts);
+        r = w->found->from_backup ? 0 : copy(w, s, p, parts);
         if (r == 0)
                 r = own_files_copy(w, s, p->made);
         if (r == 0)
