@@ -45,7 +45,7 @@ def test_a_clone_of_the_only_standby_acknowledges_nothing(lab):
     lab.follow_program(standby.namespace, standby.build + "/failoverctl", "-c", standby.conf, "clone", SERVICE,
                        "--force")
     streamer = ("SELECT sync_state FROM pg_stat_replication JOIN pg_replication_slots ON pid = active_pid"
-                " WHERE temporary AND flush_lsn IS NOT NULL")
+                " WHERE flush_lsn IS NOT NULL AND application_name <> '%s'" % standby.name)
     equal(wait_for("the WAL stream of the base backup", lambda: primary.sql(streamer), LIMIT, POLL), "async")
     lab.follow_program(lab.client, "psql", "-h", VIP, "-U", "app", "postgres", "-c", "INSERT INTO ledger VALUES (1)")
     waiting = "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND wait_event = 'SyncRep'"

@@ -111,6 +111,22 @@ def test_a_master_that_went_on_alone_has_no_successor(lab):
     nothing_is_missing(lab, writer)
 
 
+def test_the_standby_that_is_ahead_takes_over_without_a_rewind(lab):
+    primary, *standbys = lab.wait_whole()
+    configure(lab, ["replication = strict"])
+    chosen, = [lab.nodes[name] for name in wait_protected(primary)["standbys"]]
+    ahead, = set(standbys) - {chosen}
+    writer, n_rewinds = write(lab), chosen.log().count("rewinding")
+    firewall(chosen, NO_WAL)
+    primary.sql("SET synchronous_commit = local; INSERT INTO ledger VALUES (-1)")
+    wait_for("the other standby", lambda: ahead.sql("SELECT n FROM ledger WHERE n = -1"), poll=0.01)
+    primary.die()
+    firewall(chosen)
+    nothing_is_missing(lab, writer)
+    check(ahead.is_primary() and chosen.log().count("rewinding") == n_rewinds, "the synchronous standby was preferred")
+    primary.boot()
+
+
 def test_a_quorum_waits_for_the_standby_that_may_have_more(lab):
     primary, ahead, behind = lab.wait_whole()
     configure(lab, ["replication = strict", "sync_standbys = ANY 1"])

@@ -86,7 +86,8 @@ static void the_agent_of_postgres_is_told_all_of_its_block(void **state)
                                   "rise 2\n"
                                   "fall 3\n"
                                   "rejoin \"clone\"\n"
-                                  "keep_diverged truth 1\n");
+                                  "keep_diverged truth 1\n"
+                                  "clone_max_rate 0\n");
         free(list);
 }
 

@@ -1,0 +1,83 @@
+"""What a large, busy MariaDB or MySQL needs: a cheaper relay log, clones under load, and a shutdown that may be cut off."""
+import os
+import signal
+from pathlib import Path
+
+from expect import now, wait_for
+from mysql.servers import POLL, has_told, on_both, on_mariadb
+from mysql.steps import insert, numbers_in
+
+STRICT = {"id": 1, "number": 1, "standbys": ["db-2"]}
+BACK = {"id": 2, "number": 1, "standbys": ["db1"]}
+
+
+@on_both
+def test_a_promotion_opens_the_server_only_when_commits_wait(w):
+    """The window would be too short for a client to hit, so the server's own log of statements is the witness."""
+    one, a1, two, a2 = w.pair()
+    log = Path(os.path.dirname(two.data), "statements")
+    two.sql("SET GLOBAL general_log_file = '%s', GLOBAL general_log = ON" % log, user="root")
+    a1.run("demote", 1, mode="fast", target=two.name)
+    a1.let_go()
+    a2.hold(2)
+    a2.run("promote", 2, sync=BACK)
+    side = "source" if w.is_mysql else "master"
+    before = log.read_text(errors="replace").split("SET GLOBAL read_only = OFF")[0]
+    assert before.split("SET GLOBAL rpl_semi_sync_%s_enabled = " % side)[-1].startswith("1")
+
+    a2.wait_reports(3)
+    assert all(status.get("awaits_commit") for status in a2.all("status") if status["writable"])
+    a1.run("rejoin", 2, primary=two.member(), sync=BACK)
+    wait_for("the first commit", lambda: not a2.status().get("awaits_commit"))
+
+
+@on_both
+def test_the_relay_log_is_synced_unless_the_operator_does_without(w):
+    one, a1, two, a2 = w.pair()
+    for agent in (a1, a2):
+        agent.send({"type": "sync", "sync": STRICT})
+    wait_for("the setting", lambda: two.sql("SELECT @@sync_relay_log") == "1", poll=POLL)
+    assert not a2.status().get("forgetful")
+    a2.send(two.hello(sync_relay_log=False))
+    wait_for("the server's own setting", lambda: two.sql("SELECT @@sync_relay_log") == "10000", poll=POLL)
+    a2.wait_status(forgetful=True)
+    insert(one, 1)
+
+
+@on_mariadb
+def test_a_server_that_dies_during_its_shutdown_starts_again(w):
+    """It has closed its binary log, and InnoDB has the last commit only as prepared."""
+    one, a1, _ = w.primary()
+    one.sql("SET GLOBAL innodb_flush_log_at_timeout = 2700", user="root")
+    insert(one, 1)
+    a1.kill()
+    os.kill(one.server(), signal.SIGKILL)
+    wait_for("its end", lambda: not one.server())
+    with open(sorted(Path(one.data).glob("mysql-bin.0*"))[-1], "r+b") as log:
+        log.seek(21)  # the flag that says that it is in use
+        log.write(b"\0")
+    a1 = one.start_agent()
+    a1.hold(2)
+    a1.run("promote", 2)
+    assert has_told(a1, "died during its last shutdown") and numbers_in(one) == [1]
+
+
+@on_both
+def test_a_clone_keeps_to_its_rate_under_writes(w):
+    rate = 8 << 20
+    one, a1, _ = w.primary()
+    a1.send(one.hello(clone_max_rate=rate))
+    one.sql("CREATE TABLE test.wide (id int AUTO_INCREMENT PRIMARY KEY, s varchar(4000));"
+            "INSERT INTO test.wide (s) VALUES (repeat('x', 4000));" + "INSERT INTO test.wide (s) SELECT s FROM test.wide;" * 13)
+    size = os.path.getsize(one.data + "/test/wide.ibd")
+    one.sql("DELIMITER //\nCREATE PROCEDURE test.churn() LOOP"
+            " UPDATE test.wide SET s = repeat(left(md5(rand()), 1), 4000) WHERE id < 10; DO sleep(0.02); END LOOP", user="root")
+    one.client("CALL test.churn()")
+    two = w.nodes[1]
+    a2 = two.start_agent(clone_max_rate=rate)
+    a1.run("slots", 1)
+    began = now()
+    a2.run("clone", 1, seconds=300, primary=one.member())
+    assert now() - began > 0.8 * size / rate and has_told(a2, "copied (")
+    w.caught_up(one, two)
+    assert two.sql("SELECT count(*) FROM test.wide") == "8192"

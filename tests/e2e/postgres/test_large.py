@@ -1,0 +1,180 @@
+"""What only a large, busy database shows. A small one stands in for it: the process that would take long is slowed."""
+import contextlib
+import signal
+import threading
+import time
+from pathlib import Path
+
+import pytest
+
+from expect import LIMIT, check, equal, kill_pids, now, wait_for
+from harness.labs import shared_lab
+from lab import SERVICE, Lab
+from observer import unused_numbers
+from pairlab import fit_pair, hold_fault, in_background, reported
+from synclab import POLL, configure, get, service, wait_for_writes, wait_protected
+
+pytestmark = [pytest.mark.needs("postgresql-common"), pytest.mark.own_lab]
+
+
+@shared_lab
+def lab(build):
+    with Lab(build=build, profile="cloud") as made:
+        yield made.start_pair()
+
+
+def process(node, title):
+    def find():
+        for pid in node.database_pids():
+            with contextlib.suppress(OSError):
+                if Path("/proc/%d/cmdline" % pid).read_bytes().startswith(b"postgres: " + title.encode()):
+                    return pid
+        return None
+    return wait_for("the process " + title, find, poll=0.002)
+
+
+@contextlib.contextmanager
+def slowed(pid, share):
+    """The process runs for @share of the time."""
+    is_over = threading.Event()
+
+    def brake():
+        while not is_over.is_set():
+            kill_pids([pid], signal.SIGSTOP)
+            is_over.wait(0.1 * (1 - share))
+            kill_pids([pid], signal.SIGCONT)
+            time.sleep(0.1 * share)
+
+    thread = threading.Thread(target=brake)
+    thread.start()
+    try:
+        yield
+    finally:
+        is_over.set()
+        thread.join()
+
+
+def send_wal(primary, standby, mib):
+    """Many small records, which take their time to replay."""
+    primary.sql("CREATE TABLE bulk (n int, s char(100));"
+                "INSERT INTO bulk SELECT n, '' FROM generate_series(1, %d) n" % (mib * 6400))
+    end = primary.sql("SELECT pg_current_wal_flush_lsn()")
+    wait_for("the receiver", lambda: primary.sql("SELECT '%s' >= '%s'::pg_lsn" % (reported(primary, standby)["lsn"], end)) == "t",
+             poll=POLL)
+
+
+def write(lab):
+    writer = lab.write_by_address(unused_numbers(), patience_msec=1000)
+    wait_for_writes(writer)
+    return writer
+
+
+def changes(node):
+    return get(node, "/v1/services/%s/history" % SERVICE)[1]["history"]
+
+
+def kill_backend(node):
+    kill_pids([int(node.sql("SELECT pid FROM pg_stat_activity WHERE backend_type = 'walwriter'"))])
+
+
+def test_a_switchover_serves_clients_while_its_target_replays(lab):
+    primary, standby = fit_pair(lab)
+    writer = write(lab)
+    with slowed(process(standby, "startup"), 0.002):
+        send_wal(primary, standby, 80)
+        command = in_background(primary, "switchover", SERVICE)
+        wait_for("the progress", lambda: command.poll() is not None or
+                 "left to replay" in reported(standby, primary).get("progress", ""), poll=POLL)
+        assert command.poll() is None, command.communicate()[0]
+        wait_for_writes(writer, 2)
+        equal(get(primary, "/primary")[0], 200, "the health check")
+        standby.ctl("cancel", SERVICE)
+        said = command.communicate(timeout=LIMIT)[0]
+        check(command.returncode == 1 and "cancelled" in said and "failoverctl cancel" in said, said)
+        wait_for("the end of the work", lambda: "progress" not in reported(primary, primary), poll=POLL)
+        command = in_background(primary, "switchover", SERVICE)
+        wait_for("the progress", lambda: "progress" in reported(standby, primary), poll=POLL)
+        equal(writer.errors(0), [], "errors of the client")
+    said = command.communicate(timeout=LIMIT)[0]
+    check(command.returncode == 0 and "unavailable to clients for" in said, said)
+    wait_for_writes(writer)
+    equal(lab.missing(writer.acks()), [], "acknowledged values that are missing")
+
+
+@pytest.mark.long
+def test_a_switchover_outlasts_its_order_and_ends_if_the_target_stops_gaining(lab):
+    primary, standby = fit_pair(lab)
+    replay = process(standby, "startup")
+    with slowed(replay, 0.0005):
+        send_wal(primary, standby, 400)
+        command = in_background(primary, "switchover", SERVICE)
+        hold_fault(100, lambda: command.poll() is not None)
+        check(command.poll() is None and service(primary)["order"], "the switchover has ended")
+    kill_pids([replay], signal.SIGSTOP)
+    said = command.communicate(timeout=2 * LIMIT)[0]
+    kill_pids([replay], signal.SIGCONT)
+    check(command.returncode == 1 and "does not catch up" in said, said)
+    check(primary.is_primary() and "demote begins" not in primary.log(), "the master was shut down")
+
+
+def test_a_slow_reinitialization_is_no_hang(lab):
+    """The postmaster answers nobody while it sets up a large shared memory anew."""
+    primary, standby = fit_pair(lab)
+    n_changes, postmaster = len(changes(primary)), primary.postmaster()
+    receiver = process(standby, "walreceiver")
+    kill_pids([receiver], signal.SIGSTOP)
+    straggler = process(primary, "logical")  # the postmaster waits five seconds for it
+    kill_pids([process(primary, "walsender"), straggler], signal.SIGSTOP)
+    primary.sql("INSERT INTO ledger VALUES (-1)")
+    kill_backend(primary)
+    wait_for("the recovery", lambda: "the server is recovering" in primary.log(), poll=POLL)
+    kill_pids([postmaster], signal.SIGSTOP)
+    hold_fault(6)
+    kill_pids([postmaster, receiver, straggler], signal.SIGCONT)
+    kill_pids([process(primary, "walsender")], signal.SIGCONT)
+    wait_for("the restart", lambda: changes(primary)[n_changes:], poll=POLL)
+    equal([change["cause"] for change in changes(primary)[n_changes:]], ["restart"])
+    equal(primary.sql("SELECT n FROM ledger WHERE n = -1"), "-1", "the commit that only this node had")
+
+
+def test_a_short_recovery_goes_before_a_long_replay(lab):
+    primary, standby = fit_pair(lab)
+    n_changes = len(changes(primary))
+    with slowed(process(standby, "startup"), 0.002):
+        send_wal(primary, standby, 120)
+        primary.sql("CHECKPOINT")
+        wait_for("the estimate", lambda: reported(primary, standby).get("replay_left_ms", 0) > 20000, poll=POLL)
+        kill_pids([primary.postmaster()])
+        wait_for("the next change", lambda: changes(primary)[n_changes:], poll=POLL)
+        equal([change["cause"] for change in changes(primary)[n_changes:]], ["restart"])
+        wait_for_writes(write(lab))
+
+
+def test_the_history_counts_the_time_to_notice_a_hang(lab):
+    primary, standby = fit_pair(lab)
+    configure(lab, ["replication = sync"])
+    wait_protected(primary)
+    writer, since = write(lab), now()
+    stopped = primary.database_pids()
+    kill_pids(stopped, signal.SIGSTOP)
+    wait_for("the failover", standby.is_primary, poll=POLL)
+    wait_for_writes(writer)
+    recorded = wait_for("the outage", lambda: changes(standby)[-1].get("outage_ms"), poll=POLL) / 1000
+    seen = writer.outage(since)
+    # The client needs up to two seconds to give up its connections.
+    check(seen - 2.5 < recorded < seen + 1.5, "the history has %.2f s, the client saw %.2f s" % (recorded, seen))
+
+
+def test_a_master_whose_commits_wait_is_not_shown_as_serving(lab):
+    primary, standby = fit_pair(lab)
+    configure(lab, ["replication = strict"])
+    wait_protected(primary)
+    primary.die()
+    wait_for("the promotion", lambda: reported(standby, standby).get("state") == "master", poll=0.02)
+    status = standby.ctl_json("status")
+    equal(status["headline"]["state"], "not_served")
+    check(not reported(standby, standby)["writable"] and "outage_ms" not in changes(standby)[-1], "it is said to serve")
+    began = now()
+    primary.boot()
+    recorded = wait_for("the outage", lambda: changes(standby)[-1].get("outage_ms"), poll=POLL) / 1000
+    check(recorded > now() - began - 2, "the history has only %.2f s" % recorded)
