@@ -79,7 +79,7 @@ void outage_look(struct failover *f, const struct failover_view *v)
         o->is_well = is_open(f, v) && own->since_commit == 0;
         if (o->is_well)
                 o->served_at = v->now;
-        else if (own->since_commit > 0 && v->holder == f->config.self)
+        else if (own->since_commit > 0 && (was_well || is_open(f, v)))
                 o->served_at = instant_before(v->now, own->since_commit);
         else if (v->holder != f->config.self && v->holder != NODE_NOBODY)
                 listen_to_master(f, v);

@@ -8,7 +8,7 @@ from managers import LIMIT, Patroni
 
 TABLES, ROWS = 2000, 250  # of 1 kB each
 LARGE_TABLES, LARGE_ROWS = 20, 130000  # the first ones have these rows instead
-DIRTY_TABLES = 10  # large ones, whose pages are all dirty at each event
+DIRTY_TABLES, DIRTY_MIB = 10, 1200  # large ones, whose pages are all dirty at each event
 CACHE_MIB, LOG_MIB = 2048, 6144
 IDLE_CONNECTIONS, CONNECTIONS_MAX, BUSY_CLIENTS = 200, 500, 4
 
@@ -20,6 +20,7 @@ class Workload:
         self.lab, self.rate = lab, rate
         self.tables, self.large_rows = range(1, int(TABLES * scale) + 1), int(LARGE_ROWS * scale)
         self.cache_mib, self.log_mib = int(CACHE_MIB * scale), int(LOG_MIB * scale)
+        self.dirty_goal = DIRTY_MIB * scale
 
     def each(self, node, statement, tables):
         for group in [[n] for n in tables[:LARGE_TABLES]] + [tables[n:n + 50] for n in range(LARGE_TABLES, len(tables), 50)]:
@@ -43,6 +44,14 @@ class Workload:
         wait_for("the idle connections", lambda: "Threads started!" in idlers.lines)
         return idlers
 
+    def make_dirty(self, node):
+        """As between two timed checkpoints. While the cache fills, the server writes pages to make room."""
+        self.checkpoint(node)
+        for _ in range(3):
+            self.each(node, self.touch_each_page, self.tables[:DIRTY_TABLES])
+            if self.dirty_mib(node) >= self.dirty_goal:
+                return
+
     def size_mib(self, node):
         logs = ("pg_wal", "*bin*", "ib_logfile*", "#innodb_redo")
         return int(run("du", "-sm", *("--exclude=" + name for name in logs), node.data_dir, check=False).split()[-2])
@@ -50,6 +59,7 @@ class Workload:
 
 class Postgres(Workload):
     lab_class = postgres_lab.Lab
+    touch_each_page = "UPDATE {table} SET pad = random()::text WHERE id % 6 = 0;"  # it has seven rows
 
     def configure(self):
         pass
@@ -76,10 +86,8 @@ class Postgres(Workload):
     def login(self, node):
         return "--db-driver=pgsql", "--pgsql-host=" + node.address, "--pgsql-user=app", "--pgsql-db=postgres"
 
-    def make_dirty(self, node):
-        """As between two timed checkpoints. A page has seven rows."""
+    def checkpoint(self, node):
         node.sql("CHECKPOINT")
-        self.each(node, "UPDATE {table} SET pad = random()::text WHERE id % 6 = 0;", self.tables[:DIRTY_TABLES])
 
     def dirty_mib(self, node):
         return int(node.sql("SELECT count(*) / 128 FROM pg_buffercache WHERE isdirty"))
@@ -94,6 +102,7 @@ class Postgres(Workload):
 
 class MariaDB(Workload):
     lab_class = marialab.Lab
+    touch_each_page = "UPDATE test.{table} SET pad = rand() WHERE id % 12 = 0;"  # it has about fifteen rows
     kill_backend = None  # the server is one process
     log_size = "innodb_log_file_size"
     appliers = "slave_parallel_threads = 4\n"
@@ -124,9 +133,8 @@ class MariaDB(Workload):
     def login(self, node):
         return "--db-driver=mysql", "--mysql-host=" + node.address, "--mysql-user=app", "--mysql-db=test"
 
-    def make_dirty(self, node):
-        """A page has about fifteen rows."""
-        self.each(node, "UPDATE test.{table} SET pad = rand() WHERE id % 12 = 0;", self.tables[:DIRTY_TABLES])
+    def checkpoint(self, node):
+        """InnoDB makes its own, all the time."""
 
     def dirty_mib(self, node):
         return int(node.sql("SHOW GLOBAL STATUS LIKE 'Innodb_buffer_pool_pages_dirty'").split()[1]) // 64
