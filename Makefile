@@ -255,6 +255,7 @@ help:
 	@echo 'make sim         the simulator; SEEDS=1-2000, or SEED=7 for one story'
 	@echo 'make fuzz        the fuzzers; FUZZ=wal FUZZ_SECONDS=60'
 	@echo 'make bench       outages as a client sees them, beside Patroni (root)'
+	@echo 'make bench-large the same with a large, busy database (root, some hours)'
 	@echo
 	@echo 'Variables: V=1 prints commands; SAN=1, CC=clang, WERROR=1, BUILD=FOLDER'
 	@echo 'More: CONTRIBUTING.md (tests), docs/design/measurements.md (benchmarks)'

@@ -66,7 +66,7 @@ const struct problem_kind problem_kinds[PROBLEM_CODES] = {
         [PROBLEM_MASTER_NOT_SERVING]  = { "master_not_serving",  CRITICAL, "if this lasts, read the journal on that node",
                                           "The node holds the lease, but is promoting, switching over, restarting, shutting down or suspended." },
         [PROBLEM_HANDOVER_PENDING]    = { "handover_pending",    WARNING,  "if this lasts, read the journal on that node",
-                                          "The master is still writable, and waits to switch over, usually for a checkpoint or a before_demote hook." },
+                                          "The master is still writable, and waits for a before_demote hook to switch over." },
         [PROBLEM_PAUSED]              = { "paused",              WARNING,  "resume it when the maintenance is over",
                                           "The service is paused, so there is no automatic failover." },
         [PROBLEM_CANNOT_FAIL_OVER]    = { "cannot_fail_over",    CRITICAL, "make a standby ready, or bring back the missing member; \"failoverctl why-not\" has the details",
