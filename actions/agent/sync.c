@@ -28,7 +28,8 @@ void sync_take(struct agent *a, const json_t *order)
         struct sync_wanted wanted = {
                 .is_known = true,
                 .id = (uint64_t)json_integer_value(json_object_get(order, "id")),
-                .number = (unsigned)json_integer_value(json_object_get(order, "number"))
+                .number = (unsigned)json_integer_value(json_object_get(order, "number")),
+                .is_spare = json_is_true(json_object_get(order, "spare")),
         };
 
         /* A step may have waited in the executor while a later order passed. */

@@ -23,6 +23,7 @@ struct sync_wanted {
         /* on a standby its own name, if it is to acknowledge */
         char standbys[MEMBERS_MAX][NAME_SIZE];
         unsigned n_standbys;
+        bool is_spare; /* on a standby: the master's commits wait for nobody now */
 };
 
 /* What a job of MariaDB or MySQL leaves for the next one. */
@@ -31,6 +32,7 @@ struct sync_memo {
         uint64_t n_times_off, n_unacknowledged;
         uint64_t quiet_place,
                 n_quiet; /* of a standby: runs at this place in the log with no commit stuck */
+        bool was_spare; /* and replicating */
 };
 
 /* What the job has achieved. It begins with what the last one said of the same server, or zeros. */

@@ -139,16 +139,31 @@ const struct step_kind step_demote = { .stages = demote_stages,
 
 /* --- checkpoint */
 
-/* The last shutdown of a mastership leaves the data as they are, so only its target has something to prepare. */
 static enum progress checkpoint_check(struct agent *a, struct step *s)
 {
-        if (s->notes->before_restart)
-                return stage_work(a, s, work_inspect);
+        return s->notes->before_restart ? stage_work(a, s, work_inspect) : STEP_NEXT;
+}
+
+/* Without it, only the next start is slower. */
+static enum progress checkpoint_flush(struct agent *a, struct step *s)
+{
+        if (s->fresh && (server_role(a) != ROLE_PRIMARY || a->health.ill))
+                return STEP_NEXT;
+        if (s->fresh) {
+                task_reset(a, &settle_task);
+                a->server->is_settled = false;
+        }
+        return stage_try(a, s, work_flush);
+}
+
+static enum progress checkpoint_target(struct agent *a, struct step *s)
+{
         return s->notes->details.has_target && !a->health.ill ? stage_work(a, s, work_catch_up)
                                                               : STEP_DONE;
 }
 
-static step_stage *const checkpoint_stages[] = { checkpoint_check, NULL };
+static step_stage *const checkpoint_stages[] = { checkpoint_check, checkpoint_flush,
+                                                 checkpoint_target, NULL };
 
 const struct step_kind step_checkpoint = { .stages = checkpoint_stages,
                                            .limit = 60 * USEC_PER_SEC,

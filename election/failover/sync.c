@@ -28,7 +28,8 @@ struct sync_order sync_order_for(const struct sync_record *r, node_id node)
                 return r->order;
         return (struct sync_order){ .id = r->order.id,
                                     .standbys = is_left_out ? 0 : node_set_of(node),
-                                    .number = 1 };
+                                    .number = 1,
+                                    .is_spare = r->order.number == 0 };
 }
 
 static unsigned least(unsigned a, unsigned b)

@@ -53,6 +53,7 @@ struct sync_order {
         uint64_t id;
         node_set standbys;
         unsigned number;
+        bool is_spare; /* for a standby: the master's commits wait for nobody now */
 };
 
 /*

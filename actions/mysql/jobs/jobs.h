@@ -74,6 +74,7 @@ work_job work_explain; /* fails with the reason why the server ended */
 work_job work_apply; /* waits until all that was received is applied */
 work_job work_fetch; /* receives what another standby has more */
 work_job work_open; /* makes the running server the primary */
+work_job work_flush; /* writes the dirty pages of a running master */
 work_job work_catch_up; /* waits until the target has little left to apply */
 work_job work_quiet; /* ends all writing, and waits until the standbys have everything */
 work_job work_freeze; /* receives nothing more */

@@ -170,7 +170,7 @@ static void apply_acknowledged(struct work *w, MYSQL *m)
 static int prepare(struct work *w, MYSQL *m)
 {
         TRY(events_disable(w, m));
-        TRY(semi_sync_acknowledge(w, m));
+        TRY(semi_sync_acknowledge(w, m, sync_names(w->sync, w->settings->node)));
         /* A server that others have started may let administrators write. */
         return sql_run(w, m, "%s", sql_dialect(m)->close);
 }

@@ -152,23 +152,38 @@ static int repeat_acknowledgement(struct work *w, MYSQL *m, const struct replica
         return r;
 }
 
+/*
+ * A standby that syncs each event may never catch up with a master that commits alone. If that has not
+ * chosen it between two of these runs, it neither acknowledges nor syncs until commits are to wait for it.
+ */
+static bool takes_time_off(struct work *w, const struct replica *here)
+{
+        bool *was_spare = &w->sync_found.memo.was_spare, is_second_run = *was_spare;
+
+        *was_spare = w->sync->is_spare && here->is_connected && here->applies;
+        return *was_spare && is_second_run;
+}
+
 static int synchronize_standby(struct work *w, MYSQL *m)
 {
         unsigned long acknowledges;
         struct replica here;
+        bool is_wanted;
 
-        TRY(semi_sync_acknowledge(w, m));
-        TRY(check_durability(w, m));
         TRY(replica_read(w, m, &here));
         TRY(semi_sync_get_status(w, m, SEMI_SYNC_REPLICA, "status", &acknowledges));
+        is_wanted = !takes_time_off(w, &here) && sync_names(w->sync, w->settings->node);
+        TRY(semi_sync_acknowledge(w, m, is_wanted));
+        TRY(check_durability(w, m));
         /* With both threads stopped, the relay log would be thrown away. */
         if (!here.is_connected || !here.applies)
                 return 0;
-        if ((acknowledges != 0) != sync_names(w->sync, w->settings->node)) {
-                TRY(replica_run(w, m, "STOP REPLICA IO_THREAD"));
-                return replica_run(w, m, "START REPLICA IO_THREAD");
-        }
-        return acknowledges ? repeat_acknowledgement(w, m, &here) : 0;
+        if ((acknowledges != 0) == is_wanted)
+                return is_wanted ? repeat_acknowledgement(w, m, &here) : 0;
+        TRY(replica_run(w, m, "STOP REPLICA IO_THREAD"));
+        if (!is_wanted)
+                overrides_end(w, m, OVERRIDE_RELAY_LOG);
+        return replica_run(w, m, "START REPLICA IO_THREAD");
 }
 
 int work_synchronize(struct work *w)

@@ -11,6 +11,12 @@ STRICT = {"id": 1, "number": 1, "standbys": ["db-2"]}
 BACK = {"id": 2, "number": 1, "standbys": ["db1"]}
 
 
+def fill(node, doublings):
+    node.sql("CREATE TABLE test.wide (id int AUTO_INCREMENT PRIMARY KEY, s varchar(4000));"
+             "INSERT INTO test.wide (s) VALUES (repeat('x', 4000));" +
+             "INSERT INTO test.wide (s) SELECT s FROM test.wide;" * doublings)
+
+
 @on_both
 def test_a_promotion_opens_the_server_only_when_commits_wait(w):
     """The window would be too short for a client to hit, so the server's own log of statements is the witness."""
@@ -67,8 +73,7 @@ def test_a_clone_keeps_to_its_rate_under_writes(w):
     rate = 8 << 20
     one, a1, _ = w.primary()
     a1.send(one.hello(clone_max_rate=rate))
-    one.sql("CREATE TABLE test.wide (id int AUTO_INCREMENT PRIMARY KEY, s varchar(4000));"
-            "INSERT INTO test.wide (s) VALUES (repeat('x', 4000));" + "INSERT INTO test.wide (s) SELECT s FROM test.wide;" * 13)
+    fill(one, 13)
     size = os.path.getsize(one.data + "/test/wide.ibd")
     one.sql("DELIMITER //\nCREATE PROCEDURE test.churn() LOOP"
             " UPDATE test.wide SET s = repeat(left(md5(rand()), 1), 4000) WHERE id < 10; DO sleep(0.02); END LOOP", user="root")
@@ -81,3 +86,37 @@ def test_a_clone_keeps_to_its_rate_under_writes(w):
     assert now() - began > 0.8 * size / rate and has_told(a2, "copied (")
     w.caught_up(one, two)
     assert two.sql("SELECT count(*) FROM test.wide") == "8192"
+
+
+@on_both
+def test_a_standby_that_is_not_waited_for_catches_up_without_syncs(w):
+    one, a1, two, a2 = w.pair()
+    a2.send({"type": "sync", "sync": STRICT})
+    wait_for("the answer", lambda: a2.status().get("sync", {}).get("id") == 1)
+    a2.send({"type": "sync", "sync": {**STRICT, "id": 2, "spare": True}})
+    state = "SELECT @@sync_relay_log, @@rpl_semi_sync_%s_enabled" % ("replica" if w.is_mysql else "slave")
+    wait_for("its time off", lambda: two.sql(state, ok=False) == "10000\t0", poll=POLL)
+    for agent in (a1, a2):
+        agent.send({"type": "sync", "sync": {**STRICT, "id": 3}})
+    wait_for("the promise", lambda: a1.status().get("sync", {}).get("number") == 1)
+    insert(one, 2)
+    assert two.sql(state) == "1\t1"
+
+
+@on_both
+def test_dirty_pages_are_written_before_a_shutdown_and_the_settings_come_back(w):
+    w.nodes[0].configure("innodb_buffer_pool_size = 256M\nloose_innodb_log_file_size = 512M\ninnodb_io_capacity = 123\n"
+                         "loose_innodb_redo_log_capacity = 512M\nloose_innodb_idle_flush_pct = 0")
+    one, a1, _ = w.primary()
+    a1.send({"type": "sync"})
+    settings = "SELECT @@innodb_io_capacity, @@innodb_io_capacity_max, @@innodb_max_dirty_pages_pct, @@innodb_max_dirty_pages_pct_lwm"
+    before = one.sql(settings)
+    fill(one, 14)
+
+    def dirty_mib():
+        return int(one.sql("SHOW GLOBAL STATUS LIKE 'Innodb_buffer_pool_bytes_dirty'").split()[1]) >> 20
+
+    assert dirty_mib() > 40
+    a1.run("checkpoint", 1)
+    assert dirty_mib() <= 32 and has_told(a1, "writing dirty pages")
+    wait_for("the administrator's settings", lambda: one.sql(settings) == before, poll=POLL)

@@ -165,6 +165,11 @@ int lost_each_event(const struct lost_run *run, int (*take)(struct log_event *e,
 /* A checksum of the files and all that they include, continued from @crc. */
 uint32_t option_files_checksum(const struct settings *s, uint32_t crc);
 
+/* --- flush.c: Writing a master's dirty pages before its shutdown. */
+
+/* Takes back the settings of work_flush(), if that has run. */
+int flush_end(struct work *w, MYSQL *m);
+
 /* --- options.c: What a server would be started with: its option files, read by its own program. */
 
 enum { LAYOUT_OPTIONS = 3 };
@@ -409,8 +414,8 @@ int semi_sync_follow(struct work *w, MYSQL *m, bool is_wanted);
 /* On a master, or one that is about to be: puts the order in force, if there is one. */
 int semi_sync_enforce(struct work *w, MYSQL *m);
 
-/* On a standby: from the next start of its receiver on it acknowledges or not, as the order says, if there is one. */
-int semi_sync_acknowledge(struct work *w, MYSQL *m);
+/* On a standby: from the next start of its receiver on it acknowledges or not, if there is an order. */
+int semi_sync_acknowledge(struct work *w, MYSQL *m, bool is_wanted);
 
 /* The number in Rpl_semi_sync_@side_@name of SHOW STATUS; ON is 1, and one that is not there 0. */
 int semi_sync_get_status(struct work *w, MYSQL *m, enum semi_sync_side side, const char *name,

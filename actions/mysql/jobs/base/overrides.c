@@ -47,6 +47,8 @@ static const struct override {
         { "sync_relay_log",                        "1",                BOTH,    OVERRIDE_RELAY_LOG, RELAY_LOG },
         { "sync_relay_log_info",                   "1",                MARIADB, OVERRIDE_RELAY_LOG, RELAY_LOG },
         { "max_connections",                       NULL,               BOTH,    OVERRIDE_OTHER,   "while waiting commits fill the server" },
+        { "innodb_io_capacity*",                   NULL,               BOTH,    OVERRIDE_OTHER,   "for a master's shutdown" },
+        { "innodb_max_dirty_pages_pct",            "0",                BOTH,    OVERRIDE_OTHER,   "for a master's shutdown" },
         { "innodb_fast_shutdown",                  "2",                BOTH,    OVERRIDE_OTHER,   "for a master's shutdown" },
         { "offline_mode",                          "ON",               ORACLE,  OVERRIDE_OTHER,   "for a master's shutdown" },
         { 0 },

@@ -222,13 +222,13 @@ int semi_sync_enforce(struct work *w, MYSQL *m)
         return set_enabled(w, m, SEMI_SYNC_SOURCE, true);
 }
 
-int semi_sync_acknowledge(struct work *w, MYSQL *m)
+int semi_sync_acknowledge(struct work *w, MYSQL *m, bool is_wanted)
 {
         const struct dialect *d = sql_dialect(m);
 
         if (w->sync->id == 0)
                 return 0;
-        if (!sync_names(w->sync, w->settings->node))
+        if (!is_wanted)
                 return set_enabled(w, m, SEMI_SYNC_REPLICA, false);
         TRY(install(w, m, SEMI_SYNC_REPLICA));
         /* A promotion is too late to find out that it cannot. */

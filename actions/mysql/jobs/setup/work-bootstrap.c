@@ -100,6 +100,8 @@ int work_settle(struct work *w)
 
         r = sql_connect_here(w, &m);
         if (r == 0)
+                r = flush_end(w, m);
+        if (r == 0)
                 r = semi_sync_follow(w, m, w->order.details->waits_for_standbys);
         if (r == 0)
                 r = look_for_global_lock(w, m);
