@@ -167,23 +167,27 @@ static bool takes_time_off(struct work *w, const struct replica *here)
 static int synchronize_standby(struct work *w, MYSQL *m)
 {
         unsigned long acknowledges;
+        bool is_off, is_wanted;
         struct replica here;
-        bool is_wanted;
 
         TRY(replica_read(w, m, &here));
-        TRY(semi_sync_get_status(w, m, SEMI_SYNC_REPLICA, "status", &acknowledges));
-        is_wanted = !takes_time_off(w, &here) && sync_names(w->sync, w->settings->node);
+        is_off = takes_time_off(w, &here);
+        is_wanted = !is_off && sync_names(w->sync, w->settings->node);
         TRY(semi_sync_acknowledge(w, m, is_wanted));
         TRY(check_durability(w, m));
+        TRY(semi_sync_get_status(w, m, SEMI_SYNC_REPLICA, "status", &acknowledges));
         /* With both threads stopped, the relay log would be thrown away. */
         if (!here.is_connected || !here.applies)
                 return 0;
-        if ((acknowledges != 0) == is_wanted)
-                return is_wanted ? repeat_acknowledgement(w, m, &here) : 0;
-        TRY(replica_run(w, m, "STOP REPLICA IO_THREAD"));
-        if (!is_wanted)
+        if ((acknowledges != 0) != is_wanted) {
+                TRY(replica_run(w, m, "STOP REPLICA IO_THREAD"));
+                TRY(replica_run(w, m, "START REPLICA IO_THREAD"));
+        } else if (acknowledges) {
+                TRY(repeat_acknowledgement(w, m, &here));
+        }
+        if (is_off)
                 overrides_end(w, m, OVERRIDE_RELAY_LOG);
-        return replica_run(w, m, "START REPLICA IO_THREAD");
+        return 0;
 }
 
 int work_synchronize(struct work *w)
