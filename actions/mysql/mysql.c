@@ -137,6 +137,15 @@ static void tend(struct agent *a)
         probe_tend(a);
 }
 
+static bool try_commit(struct agent *a)
+{
+        if (probe_try(a))
+                return true;
+        if (!a->server->pulse.hurry)
+                view_hurry(a);
+        return false;
+}
+
 static void appeared(struct agent *a)
 {
         a->server->is_quiet = a->server->is_flushed = false;
@@ -213,7 +222,7 @@ const struct database mysql = {
 
         .lend = login_lend,
         .take_back = login_take_back,
-        .try_commit = probe_try,
+        .try_commit = try_commit,
         .stamp = work_stamp_server,
         .try_login = work_try_login,
         .find_streaming = work_find_streaming,

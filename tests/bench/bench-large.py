@@ -99,12 +99,14 @@ def measure(manager, work, event, shows_journal):
         wait_for("the protection", manager.is_protected, LIMIT, 0.2)
         found.update(outage=first - last, protected=now() - since)
     manager.ready()
-    if shows_journal and isinstance(manager, Failoverd):
-        print_journal(lab, now() - since)
     acks = [ack for writer in writers.values() for ack in writer.acks()]
     times = sorted(at for _, at in acks)
     change = (manager.history()[n_changes:] or [{}])[-1]
-    return {**found, "other": max(b - a for a, b in zip(times, times[1:]) if b >= since and a != last),
+    other, other_began = max((b - a, a) for a, b in zip(times, times[1:]) if b >= since and a != last)
+    if shows_journal and isinstance(manager, Failoverd):
+        print_journal(lab, now() - since)
+        print("    %7.3f the client waits for %.3f s" % (other_began - since, other))
+    return {**found, "other": other,
             "history": change.get("outage_ms", float("nan")) / 1000, "steps": change.get("steps", []),
             "lost": len(lab.missing(acks))}
 

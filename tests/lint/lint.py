@@ -27,7 +27,7 @@ ROOMS = {
     "conf": ("conf", ["conf.h"], ["base", "system"]),
     "cloud": ("actions/cloud", [], ["system", "base"]),
     "fence": ("actions/fence", [], ["system", "base"]),
-    "agent": ("actions/agent", ["jobs/advice.h", "agent.h", "attempts.h", "cluster.h", "jobs/evidence.h",
+    "agent": ("actions/agent", ["jobs/advice.h", "jobs/catch-up.h", "agent.h", "attempts.h", "cluster.h", "jobs/evidence.h",
                                 "jobs/place.h", "own-log.h", "report/loss.h", "report/replay.h", "settings.h",
                                 "jobs/environment.h", "jobs/swap.h", "jobs/tree.h", "passwords.h", "work.h"],
               ["system", "base"]),

@@ -24,7 +24,7 @@ static void on_try(void *userdata)
                 return;
         }
         c->is_awaited = false;
-        c->last = clock_now();
+        c->last = c->answered = clock_now();
         status_send(a, false);
 }
 
@@ -45,32 +45,17 @@ void commits_try(struct agent *a)
         loop_timer_trigger(&a->commits.timer);
 }
 
-static bool has_failed(const struct agent *a)
-{
-        return a->proofs.list[PROOF_COMMIT].state == PROOF_FAILED;
-}
-
 void commits_look(struct agent *a)
 {
         struct test_commits *c = &a->commits;
         struct position here;
 
+        c->answered = a->database->role(a) == ROLE_PRIMARY ? clock_now() : INSTANT_NEVER;
         a->database->position(a, &here);
         /* The log also grows by commits that then wait. */
-        if (here.lsn != c->lsn && !has_failed(a))
+        if (here.lsn != c->lsn && a->proofs.list[PROOF_COMMIT].state != PROOF_FAILED)
                 c->last = clock_now();
         c->lsn = here.lsn;
         if (a->proofs.list[PROOF_COMMIT].state == PROOF_PASSED)
                 c->last = instant_later(c->last, a->proofs.at[PROOF_COMMIT]);
-}
-
-/* A server that was well at its last look is taken to have committed until it ended. */
-void commits_describe(const struct agent *a, struct database_facts *ret)
-{
-        bool is_in_doubt = a->health.bad > 0 || a->disk.state != DISK_WELL || has_failed(a);
-
-        ret->awaits_commit = a->commits.is_awaited && a->may_write;
-        if (is_in_doubt && a->database->role(a) == ROLE_PRIMARY && !ret->awaits_commit &&
-            a->commits.last.usec != INSTANT_NEVER.usec)
-                ret->since_commit = instant_until(clock_now(), a->commits.last);
 }

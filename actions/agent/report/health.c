@@ -39,16 +39,9 @@ static void measure_work(struct agent *a)
         for (int n = cluster_processes(a->database->signs, a->watch.data_dir, pids); n > 0; n--)
                 work += proc_work(pids[n - 1]);
         if (h->work > 0 && work >= h->work + WORK_PER_SECOND * window / USEC_PER_SEC)
-                h->worked = now;
+                h->busy_until = instant_after(now, WORK_COUNTS);
         h->work = work;
         h->measured = now;
-}
-
-/* A stopped postmaster lets nobody in, however busy its children are. */
-bool health_finds_working(const struct agent *a)
-{
-        return !a->watch.stopped &&
-               !instant_reached(instant_after(a->health.worked, WORK_COUNTS), clock_now());
 }
 
 void health_note(struct agent *a, enum look look, const char *reason)

@@ -72,7 +72,8 @@ struct health {
         bool ill; /* neither: not enough looks yet */
         bool hung;
         uint64_t work; /* of all its processes, at the last silent look; or 0 */
-        struct instant measured, worked; /* when that was; when they were last found to get on */
+        struct instant measured; /* when that was */
+        struct instant busy_until; /* a server that does not answer is working rather than stuck */
         char reason[TEXT_SIZE];
 };
 
@@ -81,8 +82,6 @@ uint64_t health_ticks_per_check(const struct agent *a);
 void health_tick(struct agent *a);
 /* What a look has found; @reason is what is wrong. */
 void health_note(struct agent *a, enum look look, const char *reason);
-/* Whether a server that does not answer is busy rather than stuck. */
-bool health_finds_working(const struct agent *a);
 /* A server that starts or stops is not well, but not ill either. */
 void health_wait(struct agent *a, const char *reason);
 /* The server is gone or a new one. */
@@ -95,6 +94,7 @@ struct test_commits {
         struct instant opened;
         struct loop_timer timer;
         struct instant last; /* that is known */
+        struct instant answered; /* a look at the primary was last good; NEVER: it is a standby */
         uint64_t lsn; /* at the last look */
 };
 
@@ -105,7 +105,6 @@ void commits_expect(struct agent *a);
 void commits_try(struct agent *a);
 /* After each good look at the server. */
 void commits_look(struct agent *a);
-void commits_describe(const struct agent *a, struct database_facts *ret);
 
 /* --- disk.c: Whether the disks under the database take writes. */
 

@@ -55,14 +55,38 @@ static const char *disk_name_of_state(enum disk_state state)
         return names[state];
 }
 
+/*
+ * A large server takes long to die, and a hang is noticed later still. Either has begun between the
+ * last good look and the next one, so half of that time counts.
+ */
+static void fill_commits(const struct agent *a, struct database_facts *ret)
+{
+        const struct test_commits *c = &a->commits;
+        bool answers = a->watch.state == WATCH_ALIVE && a->database->role(a) == ROLE_PRIMARY && a->health.bad == 0;
+        usec_t silence = instant_until(clock_now(), c->answered);
+
+        ret->awaits_commit = c->is_awaited && a->may_write && a->watch.state != WATCH_NONE;
+        if (c->is_awaited || c->answered.usec == INSTANT_NEVER.usec)
+                return;
+        if (a->disk.state != DISK_WELL || a->proofs.list[PROOF_COMMIT].state == PROOF_FAILED)
+                ret->since_commit = instant_until(clock_now(), c->last);
+        else if (!answers)
+                ret->since_commit = silence - usec_shorter(silence, a->settings.health_interval) / 2;
+}
+
+/* A stopped postmaster lets nobody in, however busy its children are. */
+static bool is_busy(const struct agent *a)
+{
+        return !a->watch.stopped && !instant_reached(a->health.busy_until, clock_now());
+}
+
 static void fill_alive(const struct agent *a, struct status *s)
 {
         s->postmaster = a->watch.pid;
         s->postmaster_start = a->watch.start;
         s->healthy = a->health.healthy && !a->closing.active && a->disk.state == DISK_WELL;
         s->writable = a->may_write && (a->database->role(a) != ROLE_UNKNOWN || a->health.hung);
-        commits_describe(a, &s->facts);
-        s->facts.working = a->health.hung ? health_finds_working(a) : headway_is_made(a);
+        s->facts.working = a->health.hung ? is_busy(a) : headway_is_made(a);
         s->facts.outdated = a->upgrade.is_due;
         s->facts.unsure = !a->health.healthy && !a->health.ill;
         if (a->closing.active)
@@ -112,6 +136,7 @@ static struct status status_now(struct agent *a)
         /* The disk is behind most of what else is seen. */
         if (s.reason[0] == '\0' && a->disk.state != DISK_WELL)
                 snprintf(s.reason, sizeof(s.reason), "%s", a->disk.reason);
+        fill_commits(a, &s.facts);
         words_print(s.facts.progress, sizeof(s.facts.progress), "%s", a->progress.text);
         a->database->describe(a, &s);
         if (s.healthy && (s.reason[0] == '\0' || (a->password_warning[0] != '\0' && strstr(s.reason, REASON_NOTE_PREFIX) == s.reason)))

@@ -149,8 +149,6 @@ bool probe_try(struct agent *a)
                 probe_tend(a);
                 return false;
         }
-        if (!has_standbys(a) && !a->server->pulse.hurry)
-                view_hurry(a);
         return has_standbys(a);
 }
 

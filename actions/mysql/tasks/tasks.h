@@ -166,7 +166,7 @@ void probe_done(struct agent *a);
 
 /* Begins the next write if it is time. */
 void probe_tend(struct agent *a);
-/* See database.try_commit. */
+/* See database.try_commit. It goes by the last view. */
 bool probe_try(struct agent *a);
 
 /* Closes its connection, and forgets what was found. */
