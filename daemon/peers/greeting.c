@@ -53,6 +53,8 @@ void conn_greet(struct conn *conn, node_id to, const char *refusal)
                 .twin = conn->twin,
                 .boot = p->config.boot,
                 .is_kept_out = is_kept_out(p),
+                .takes_bulk = p->callbacks.receive_bulk != NULL,
+                .is_bulk = conn->is_bulk,
                 .standing = conn->standing,
                 .seal = conn->seal,
         };
@@ -165,6 +167,7 @@ static void adopt(struct conn *conn, struct peer *peer, const struct peers_greet
                 peer_lose_out(peer, "it has moved");
         if (peer->status.is_up && peer->out->boot != conn->boot)
                 peer_lose_out(peer, "it has booted again");
+        bulk_close(&peer->bulk_in);
         if (peer->aside && peer->aside->boot != conn->boot) /* it is judged when it returns */
                 conn_free(TAKE_PTR(peer->aside));
         /* What has kept it from taking our TLS may be over. */
@@ -251,7 +254,9 @@ static void hear_greeting(struct conn *conn, const struct peers_greeting *greeti
 
         if (!conn_tls_check(conn, peer))
                 return;
-        if (!peer) {
+        if (greeting->is_bulk) {
+                bulk_greeted(conn, greeting);
+        } else if (!peer) {
                 (void)dismiss(conn, greeting); /* or it is only refused */
                 (void)refuse(reason, "there is no other member %u: it was removed, or not added yet", greeting->from);
                 conn_refuse(conn, greeting, reason);
@@ -348,6 +353,7 @@ static void hear_answer(struct conn *conn, const struct peers_greeting *greeting
         }
         if (conn == peer->successor)
                 succession_complete(peer);
+        conn->takes_bulk = greeting->takes_bulk;
         peer->succession_problem[0] = '\0';
         peer->incarnation = greeting->incarnation;
         peer->backoff = BACKOFF_MIN_USEC;
@@ -393,6 +399,8 @@ void conn_greeted(struct conn *conn, const uint8_t *bytes, size_t n)
                 conn_lose(conn, reason);
         } else if (r < 0) {
                 conn_lose(conn, "the peer does not speak failoverd's protocol");
+        } else if (conn->is_bulk) {
+                bulk_answered(conn, &greeting);
         } else if (conn->is_ours) {
                 hear_answer(conn, &greeting);
         } else {

@@ -13,6 +13,7 @@
 struct bufferevent;
 struct evbuffer;
 struct event;
+struct peers_greeting;
 
 enum {
         BACKOFF_MIN_USEC = 50000,
@@ -32,6 +33,8 @@ struct conn {
         struct peers *p;
         struct peer *peer; /* NULL: it has not introduced itself */
         bool is_ours; /* we connected */
+        bool is_bulk; /* see bulk.c */
+        bool takes_bulk; /* the other side does */
         enum conn_state state;
         /* what the other side has on its disk is an older copy, so it is refused */
         bool is_outdated;
@@ -70,6 +73,9 @@ struct peer {
         struct pace handshakes; /* from its address */
         struct conn *in; /* what it sends comes here */
         struct conn *aside; /* it has come from where the list does not have it */
+        struct conn *bulk_out, *bulk_in;
+        uint64_t bulk_number; /* of bulk_out, once it is open */
+        struct instant bulk_retry_at;
         /* where it lived or comes from, in place of the list's; or port 0 */
         struct endpoint elsewhere;
         unsigned n_tries; /* to connect */
@@ -111,6 +117,7 @@ struct peers {
         struct peer peers[MEMBERS_MAX]; /* without a node: free */
         struct conn *pending;
         unsigned n_pending;
+        uint64_t n_bulk_opened;
         struct instant stranger_next; /* not before then is the next one told */
         struct buffer scratch;
         struct tls_output records; /* in which all sessions work */
@@ -128,7 +135,7 @@ void peers_tell(struct peers *p, enum peers_event_type type, node_id node, const
 void peers_tell_refusal(struct peer *peer, enum peers_event_type type, const char *reason);
 void peers_tell_stranger(struct peers *p, const struct address *from, const char *what);
 /* Begins a connection for what we send. NULL, and why, if it cannot. */
-struct conn *peer_connect(struct peer *peer, const struct endpoint *to,
+struct conn *peer_connect(struct peer *peer, const struct endpoint *to, bool is_bulk,
                           char reason[static PEERS_REASON_SIZE]);
 /* Lets the patience of both connections follow the round trip of ours. */
 void peer_follow_round_trip(struct peer *peer);
@@ -146,6 +153,9 @@ void conn_queue(struct conn *conn, const void *bytes, size_t n);
 void conn_transmit(struct conn *conn, const struct buffer *b);
 /* Sends a frame, before messages may be sent. */
 void conn_write(struct conn *conn, const void *bytes, size_t n);
+/* Sends one message at once, as far as the socket takes it. */
+void conn_send(struct conn *conn, const void *bytes, size_t n);
+size_t conn_bytes_queued(const struct conn *conn);
 /* From now on messages come, not greetings. */
 void conn_open(struct conn *conn);
 void conn_ended(struct bufferevent *bev, short what, void *userdata);
@@ -170,6 +180,15 @@ void succession_try(struct peer *peer);
 bool succession_is_near(const struct peer *peer);
 void succession_complete(struct peer *peer);
 void succession_fail(struct peer *peer, const char *reason);
+
+/* bulk.c */
+
+/* Ends the bulk connection that @conn points to, if there is one. */
+void bulk_close(struct conn **conn);
+void bulk_lose(struct conn *conn);
+/* The greeting of a bulk connection to us, and the answer on one of ours. @conn may be gone afterwards. */
+void bulk_greeted(struct conn *conn, const struct peers_greeting *greeting);
+void bulk_answered(struct conn *conn, const struct peers_greeting *greeting);
 
 /* greeting.c */
 

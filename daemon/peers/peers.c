@@ -114,6 +114,7 @@ void peer_lose_out(struct peer *peer, const char *reason)
                 conn_free(TAKE_PTR(peer->out));
         if (peer->successor)
                 conn_free(TAKE_PTR(peer->successor));
+        bulk_close(&peer->bulk_out);
         half = peer->backoff / 2;
         pause = half + random_below(&peer->p->random, half + 1);
         /* An attempt that has waited in vain was a pause too. */
@@ -137,6 +138,7 @@ static void lose_in(struct peer *peer, const char *reason)
                                            .has_hung_up = peer->in->has_hung_up };
 
         conn_free(TAKE_PTR(peer->in));
+        bulk_close(&peer->bulk_in);
         peer->status.is_heard = false;
         peer->p->callbacks.event(peer->p->callbacks.userdata, &event);
 }
@@ -146,7 +148,9 @@ void conn_lose(struct conn *conn, const char *reason)
         struct peers *p = conn->p;
         struct address from = conn->from;
 
-        if (conn->is_ours && conn == conn->peer->successor) {
+        if (conn->is_bulk) {
+                bulk_lose(conn);
+        } else if (conn->is_ours && conn == conn->peer->successor) {
                 succession_fail(conn->peer, reason);
         } else if (conn->is_ours && succession_is_near(conn->peer)) {
                 succession_complete(conn->peer); /* the other side has done so already */
@@ -208,7 +212,7 @@ void conn_write(struct conn *conn, const void *bytes, size_t n)
         buffer_done(&frame);
 }
 
-static size_t bytes_queued(const struct conn *conn)
+size_t conn_bytes_queued(const struct conn *conn)
 {
         return conn->corked.n + evbuffer_get_length(bufferevent_get_output(conn->bev));
 }
@@ -236,6 +240,12 @@ static void conn_flush(struct conn *conn)
                 buffer_done(&conn->p->records.wire);
         }
         buffer_clear(&conn->corked);
+}
+
+void conn_send(struct conn *conn, const void *bytes, size_t n)
+{
+        put_frame(&conn->corked, bytes, n);
+        conn_flush(conn);
 }
 
 void conn_ended(struct bufferevent *bev, short what, void *userdata)
@@ -283,6 +293,10 @@ static void receive(const struct conn *conn, const uint8_t *bytes, size_t n)
         const struct peers_callbacks *c = &conn->p->callbacks;
         struct peer *peer = conn->peer;
 
+        if (conn->is_bulk) {
+                c->receive_bulk(c->userdata, peer->member.node, bytes, n);
+                return;
+        }
         if (conn == peer->aside && !(c->is_for_all && c->is_for_all(bytes, n)))
                 return;
         peer->status.n_received++;
@@ -473,7 +487,7 @@ static usec_t connect_timeout(const struct peer *peer, bool has_tls)
         return timeout + 2 * peer->round_trip;
 }
 
-struct conn *peer_connect(struct peer *peer, const struct endpoint *to,
+struct conn *peer_connect(struct peer *peer, const struct endpoint *to, bool is_bulk,
                           char reason[static PEERS_REASON_SIZE])
 {
         struct peers *p = peer->p;
@@ -493,6 +507,7 @@ struct conn *peer_connect(struct peer *peer, const struct endpoint *to,
         conn = conn_new(p, fd, connect_timeout(peer, has_tls));
         conn->state = CONN_GREETING;
         conn->is_ours = true;
+        conn->is_bulk = is_bulk;
         conn->peer = peer;
         conn->own = own;
         conn->to = *to;
@@ -511,7 +526,7 @@ static void start_connecting(struct peer *peer)
 
         peer->tried = to;
         peer->tried_at = clock_now();
-        peer->out = peer_connect(peer, &to, reason);
+        peer->out = peer_connect(peer, &to, false, reason);
         if (!peer->out)
                 peer_lose_out(peer, reason);
 }
@@ -641,6 +656,8 @@ static void drop_peer(struct peer *peer)
                 conn_free(peer->in);
         if (peer->aside)
                 conn_free(peer->aside);
+        bulk_close(&peer->bulk_out);
+        bulk_close(&peer->bulk_in);
         loop_timer_done(&peer->retry);
         *peer = (struct peer){ 0 };
 }
@@ -815,7 +832,7 @@ int peers_send(struct peers *p, node_id to, const void *bytes, size_t n)
                 return -EMSGSIZE;
         if (!peer->status.is_up)
                 r = -ENOTCONN;
-        else if (bytes_queued(peer->out) + n > PEERS_QUEUE_MAX)
+        else if (conn_bytes_queued(peer->out) + n > PEERS_QUEUE_MAX)
                 r = -ENOBUFS;
         if (r < 0) {
                 peer->status.n_dropped++;
@@ -846,6 +863,6 @@ bool peers_status(const struct peers *p, node_id node, struct peers_status *ret)
         *ret = peer->status;
         ret->incarnation = peer->incarnation;
         if (peer->out)
-                ret->bytes_queued = bytes_queued(peer->out);
+                ret->bytes_queued = conn_bytes_queued(peer->out);
         return true;
 }

@@ -106,6 +106,8 @@ struct peers_callbacks {
                           struct peers_standing *ret);
         /* The member @by, on the disk that we know it by, has said that of us. May be NULL. */
         void (*dismissed)(void *userdata, node_id by, struct peers_standing standing);
+        /* Gets what peers_send_bulk() has sent. NULL: no bulk connection is accepted. */
+        void (*receive_bulk)(void *userdata, node_id from, const uint8_t *bytes, size_t n);
 };
 
 /*
@@ -134,6 +136,15 @@ int peers_send(struct peers *p, node_id to, const void *bytes, size_t n);
 
 /* Lets what was sent since the last flush go, without waiting: once a turn of the loop. */
 void peers_flush(struct peers *p);
+
+/*
+ * Bulk messages have a connection of their own, so that they delay no others. This begins to make it,
+ * if @to accepts one. Returns 0 unless it is open, and otherwise a number that no other connection
+ * has had. When the number changes, messages may have been lost.
+ */
+uint64_t peers_open_bulk(struct peers *p, node_id to);
+/* Sends at once. -ENOTCONN, -EMSGSIZE; -ENOBUFS while earlier messages are still waiting. */
+int peers_send_bulk(struct peers *p, node_id to, const void *bytes, size_t n);
 
 /*
  * Ends connections that TLS does not allow any more, and replaces those that are not as it would make

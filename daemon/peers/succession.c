@@ -25,7 +25,7 @@ void succession_try(struct peer *peer)
                 return;
         peer->succession_due = instant_after(clock_now(), RETRY_INTERVAL);
         peer->succession_generation = tls_generation(peer->p->config.tls);
-        peer->successor = peer_connect(peer, &peer->out->to, peer->succession_problem);
+        peer->successor = peer_connect(peer, &peer->out->to, false, peer->succession_problem);
 }
 
 bool succession_is_near(const struct peer *peer)
@@ -41,6 +41,7 @@ void succession_complete(struct peer *peer)
         peer->out->corked = old->corked;
         old->corked = (struct buffer){ 0 };
         conn_free(old);
+        bulk_close(&peer->bulk_out); /* it is outdated too */
 }
 
 void succession_fail(struct peer *peer, const char *reason)
@@ -72,6 +73,8 @@ void peers_review(struct peers *p)
                 review(peer->out);
                 review(peer->in);
                 review(peer->aside);
+                review(peer->bulk_out);
+                review(peer->bulk_in);
 
                 if (peer->succession_generation != tls_generation(tls) ||
                     instant_reached(peer->succession_due, clock_now()))

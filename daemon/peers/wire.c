@@ -18,6 +18,8 @@ enum { REFUSAL_UNLISTED = 2, REFUSAL_VERDICT = 3 /* plus an enum twin */ };
 /* Earlier versions allow no further field, but ignore the reason of what is no refusal. */
 #define BOOT_WORD "boot "
 #define KEPT_OUT_WORD " out"
+#define TAKES_BULK_WORD " takes-bulk"
+#define IS_BULK_WORD " is-bulk"
 
 static uint8_t refusal_of(const struct peers_greeting *greeting)
 {
@@ -30,12 +32,13 @@ static void put_reason(struct buffer *b, const struct peers_greeting *greeting)
 {
         char text[PEERS_REASON_SIZE];
 
-        if (refusal_of(greeting) != 0 || greeting->boot == BOOT_UNKNOWN) {
+        if (refusal_of(greeting) != 0 || (greeting->boot == BOOT_UNKNOWN && !greeting->takes_bulk)) {
                 buffer_put_string(b, greeting->reason);
                 return;
         }
-        (void)snprintf(text, sizeof(text), BOOT_WORD "%" PRIx32 "%s", greeting->boot,
-                       greeting->is_kept_out ? KEPT_OUT_WORD : ""); /* fits */
+        (void)snprintf(text, sizeof(text), BOOT_WORD "%" PRIx32 "%s%s%s", greeting->boot,
+                       greeting->is_kept_out ? KEPT_OUT_WORD : "", greeting->takes_bulk ? TAKES_BULK_WORD : "",
+                       greeting->is_bulk ? IS_BULK_WORD : ""); /* fits */
         buffer_put_string(b, text);
 }
 
@@ -44,11 +47,13 @@ static void take_boot(struct peers_greeting *greeting)
         char *end;
 
         greeting->boot = BOOT_UNKNOWN;
-        greeting->is_kept_out = false;
+        greeting->is_kept_out = greeting->takes_bulk = greeting->is_bulk = false;
         if (greeting->is_refusal || strncmp(greeting->reason, BOOT_WORD, strlen(BOOT_WORD)) != 0)
                 return;
         greeting->boot = (uint32_t)strtoul(greeting->reason + strlen(BOOT_WORD), &end, 16);
         greeting->is_kept_out = strncmp(end, KEPT_OUT_WORD, strlen(KEPT_OUT_WORD)) == 0;
+        greeting->takes_bulk = strstr(end, TAKES_BULK_WORD) != NULL;
+        greeting->is_bulk = strstr(end, IS_BULK_WORD) != NULL;
         greeting->reason[0] = '\0';
 }
 

@@ -31,6 +31,8 @@ struct peers_greeting {
         enum twin twin;
         uint32_t boot; /* of the sender; not in a refusal, as the next */
         bool is_kept_out; /* the sender wants a verdict, and no connection */
+        bool takes_bulk; /* the sender accepts a bulk connection */
+        bool is_bulk; /* this is one */
         /* With is_unlisted, if that list is committed: up to where; else 0. Earlier versions send 0. */
         struct peers_standing standing;
         uint64_t seal; /* with a standing: shows the sender's disk to one who knows it already */

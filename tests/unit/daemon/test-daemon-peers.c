@@ -45,6 +45,9 @@ struct member {
         char reason[KINDS][256]; /* the last one of a kind */
         uint64_t n_received[N + 1];
         size_t bytes_received;
+        bool takes_bulk;
+        size_t bulk_bytes_received;
+        size_t bulk_bytes_before; /* the last other message */
         bool is_out_of_order;
         struct peers_standing dismissal; /* the last one that it was told */
         bool doubts[N + 1]; /* takes the log of that member for an older copy */
@@ -162,6 +165,7 @@ static void on_receive(void *userdata, node_id from, const uint8_t *bytes, size_
         uint64_t number;
 
         m->bytes_received += n;
+        m->bulk_bytes_before = m->bulk_bytes_received;
         if (n < sizeof(number))
                 return;
         memcpy(&number, bytes, sizeof(number));
@@ -238,6 +242,12 @@ static void on_dismissed(void *userdata, node_id by, struct peers_standing stand
         ((struct member *)userdata)->dismissal = standing;
 }
 
+static void on_bulk(void *userdata, node_id from, const uint8_t *bytes, size_t n)
+{
+        (void)from, (void)bytes;
+        ((struct member *)userdata)->bulk_bytes_received += n;
+}
+
 static int start_with(struct fixture *f, node_id node, const struct peers_config *config)
 {
         struct peers_callbacks callbacks = { .receive = on_receive,
@@ -249,7 +259,8 @@ static int start_with(struct fixture *f, node_id node, const struct peers_config
                                              .is_kept_out = is_kept_out,
                                              .dismisses = dismisses,
                                              .dismissed = on_dismissed,
-                                             .is_for_all = is_for_all };
+                                             .is_for_all = is_for_all,
+                                             .receive_bulk = f->members[node].takes_bulk ? on_bulk : NULL };
 
         f->members[node].f = f;
         f->members[node].node = node;
@@ -1137,6 +1148,85 @@ static void taken_port_is_waited_for(void **state)
         assert_true(wait_until(f, is_up, 2, 1));
 }
 
+static bool has_bulk(struct fixture *f, const struct wait *w)
+{
+        return peers_open_bulk(f->members[w->a].p, (node_id)w->b) != 0;
+}
+
+static bool has_bulk_received(struct fixture *f, const struct wait *w)
+{
+        return f->members[w->a].bulk_bytes_received >= w->b;
+}
+
+static void bulk_is_bounded_and_holds_up_no_other_message(void **state)
+{
+        static const uint8_t bytes[PEERS_FRAME_MAX + 1];
+        struct fixture *f = *state;
+        unsigned n_sent = 0;
+        uint64_t first;
+
+        f->members[1].takes_bulk = f->members[2].takes_bulk = true;
+        start_all(f);
+        assert_int_equal(peers_send_bulk(f->members[1].p, 2, bytes, 1), -ENOTCONN);
+        assert_true(wait_until(f, has_bulk, 1, 2));
+        assert_int_equal(peers_send_bulk(f->members[1].p, 2, bytes, sizeof(bytes)), -EMSGSIZE);
+        while (n_sent < 100 && peers_send_bulk(f->members[1].p, 2, bytes, PEERS_FRAME_MAX) == 0)
+                n_sent++;
+        assert_int_equal(peers_send_bulk(f->members[1].p, 2, bytes, 1), -ENOBUFS);
+        assert_int_equal(send_number(f, 1, 2, 0, 100), 0);
+        assert_true(wait_until(f, has_heard, 2, 1));
+        assert_true(f->members[2].bulk_bytes_before < n_sent * PEERS_FRAME_MAX);
+        assert_true(wait_until(f, has_bulk_received, 2, n_sent * PEERS_FRAME_MAX));
+        assert_int_equal(f->members[1].n_events[PEERS_DOWN][2], 0);
+
+        first = peers_open_bulk(f->members[1].p, 2);
+        stop(f, 2);
+        assert_true(wait_until(f, is_down, 1, 2));
+        assert_int_equal(peers_open_bulk(f->members[1].p, 2), 0);
+        start(f, 2);
+        assert_true(wait_until(f, has_bulk, 1, 2));
+        assert_int_not_equal(peers_open_bulk(f->members[1].p, 2), first);
+}
+
+/* An earlier version would give up its first connection for it. */
+static void member_that_offers_no_bulk_connection_gets_none(void **state)
+{
+        struct fixture *f = *state;
+        struct peers_greeting answer = greeting_from(3);
+        int listener = raw_listen(f, 3);
+
+        f->members[1].takes_bulk = true;
+        start(f, 1);
+        raw_greet(raw_accept(f, listener), &answer);
+        assert_true(wait_until(f, is_up, 1, 3));
+        assert_int_equal(peers_open_bulk(f->members[1].p, 3), 0);
+        assert_false(has_visitor(f, &(struct wait){ .fd = listener })); /* on loopback, it would be there */
+}
+
+static void bulk_connection_needs_a_first_one_from_the_same_machine(void **state)
+{
+        struct fixture *f = *state;
+        struct peers_greeting greeting = greeting_from(2), bulk;
+        int fd;
+
+        f->members[1].takes_bulk = greeting.takes_bulk = true;
+        greeting.boot = 5;
+        bulk = greeting;
+        bulk.is_bulk = true;
+        start(f, 1);
+        raw_greet(fd = raw_visit(f, 2), &bulk);
+        assert_true(wait_until_closed(f, fd));
+        raw_greet(fd = raw_visit(f, 2), &greeting);
+        assert_true(raw_answer(f, fd).takes_bulk);
+        bulk.boot = 6;
+        raw_greet(fd = raw_visit(f, 2), &bulk);
+        assert_true(wait_until_closed(f, fd));
+        bulk.boot = 5;
+        raw_greet(fd = raw_visit(f, 2), &bulk);
+        assert_true(raw_answer(f, fd).is_bulk);
+        assert_int_equal(f->members[1].n_events[PEERS_LOST][2], 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -1173,6 +1263,9 @@ int main(void)
                 TEST(members_talk_over_ipv6),
                 TEST(wrong_configuration_is_refused),
                 TEST(taken_port_is_waited_for),
+                TEST(bulk_is_bounded_and_holds_up_no_other_message),
+                TEST(member_that_offers_no_bulk_connection_gets_none),
+                TEST(bulk_connection_needs_a_first_one_from_the_same_machine),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
