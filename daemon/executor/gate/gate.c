@@ -155,8 +155,7 @@ static int carry_out(struct service *s)
         struct service_gate *g = &s->gate;
         bool is_over = instant_reached(g->closes_at, clock_now());
         struct netlink_gate rules;
-        /* A database's clients are reset before its release is reported, and a new hold cannot wait. */
-        int r = pay_reset(s, g->is_held || g->rules.n_ports > 0 ? SIZE_MAX : RESETS_PER_TURN);
+        int r = pay_reset(s, g->is_held ? SIZE_MAX : RESETS_PER_TURN); /* a new hold cannot wait */
 
         if (r < 0)
                 return r;
@@ -282,26 +281,28 @@ static void held(struct holding *h)
 static void let_go(struct holding *h, enum let_go how)
 {
         (void)how;
-        h->service->gate.is_lost = true;
         h->service->gate.keeps_connections = false;
         service_gate_update(h->service);
 }
 
 /*
- * G3: the sockets go before the gate. An orderly handover has held nothing back, so it spares other
- * programs' connections, which continue if the address returns. Readers would wait in vain.
+ * G3: the sockets go before the gate. Other programs' connections at the virtual IPs have been spared
+ * until now, because they continue if a switchover is undone.
  */
 static void released(struct holding *h)
 {
         struct service_gate *g = &h->service->gate;
-        bool resets_all = g->is_lost || h->service->conf->reads_from[0] != '\0';
 
         g->is_held = g->guards_server = false;
         g->keeps_connections = g->stops_members = false;
         g->n_listeners = 0;
+        /* A database's clients are reset before its release is reported. After an error, they stay owed. */
+        if (g->is_present && g->rules.n_ports > 0) {
+                g->owed |= GATE_SCOPE_PORTS;
+                (void)pay_reset(h->service, SIZE_MAX);
+        }
         if (g->is_present)
-                g->owed |= GATE_SCOPE_PORTS | (resets_all ? GATE_SCOPE_VIPS : 0);
-        g->is_lost = false;
+                g->owed |= GATE_SCOPE_VIPS;
         g->retry_at = INSTANT_NEVER;
         /* The addresses of other services may have the same deadline. */
         if (g->rules.n_ports == 0 && (g->owed & GATE_SCOPE_VIPS))

@@ -20,7 +20,6 @@ struct service_gate {
         struct instant closes_at;
         bool keeps_connections; /* it is closed for a suspension */
         bool stops_members; /* the server is frozen, so there is nothing to replicate */
-        bool is_lost; /* the hold does not end in an orderly handover */
         bool guards_server; /* it may have become writable under this hold */
         struct endpoint listeners[GATE_LISTENERS_MAX]; /* the server's, as last reported */
         size_t n_listeners;

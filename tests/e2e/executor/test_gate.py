@@ -257,13 +257,16 @@ def suspend(engine):
     catch_up(engine)
 
 
-@pytest.mark.parametrize("end", ["suspension", "suspension without neighbors", "lost lease"])
-def test_addresses_alone_reset_their_clients_when_the_lease_is_lost(host, connect, end):
+@pytest.mark.parametrize("end", ["suspension", "suspension without neighbors", "lost lease", "switchover"])
+def test_addresses_alone_reset_their_clients_when_they_are_released(host, connect, end):
     engine = serve_addresses(host)
     connections = [connect(), connect(FAR), connect(NEAR6, VIP6)]
     direct = connect(address=OWN)
     if end == "lost lease":
         let_run_out(engine)
+    elif end == "switchover":
+        run(engine, "address_remove", number=2)
+        engine.say(type="release", service="orders", epoch=5)
     else:
         suspend(engine)
         for _, backend in connections:
@@ -295,11 +298,9 @@ def test_addresses_alone_keep_their_connections_while_the_lease_is_not_lost(host
     reload(host, engine, "debug", "info")
     host.stop()
     engine = host.start().accept("engine")
-    run(engine, "address_remove", number=2)  # a switchover, and back
+    run(engine, "address_remove", number=2)  # a switchover that is undone
     engine.hear("done", id=2, ok=True)
-    engine.say(type="release", service="orders", epoch=5)
-    hold(engine, epoch=7)
-    run(engine, "address_add", number=3, epoch=7)
+    run(engine, "address_add", number=3)
     engine.hear("done", id=3, ok=True)
     check(not select.select([client for client, _ in connections], [], [], 0)[0], "a client was reset")
     for connection in connections:
