@@ -101,6 +101,39 @@ static int destroy(struct netlink_filter *f, uint8_t family, const struct inet_d
         return r == -ENOENT || r == -ESTALE ? 0 : r;
 }
 
+/* For a connection that it does not have, the kernel names a listener, which must not be destroyed. */
+static int take_established(const struct nlmsghdr *header, void *userdata)
+{
+        const struct inet_diag_msg *found = mnl_nlmsg_get_payload(header);
+
+        if (mnl_nlmsg_get_payload_len(header) < sizeof(*found))
+                return -EBADMSG;
+        if (!(STATES_SENDING & 1U << found->idiag_state))
+                return -ENOENT;
+        *(struct inet_diag_sockid *)userdata = found->id;
+        return 0;
+}
+
+int netlink_reset_connection(struct netlink_filter *f, const struct endpoint *local,
+                             const struct endpoint *remote)
+{
+        uint8_t family = (uint8_t)local->address.family;
+        struct inet_diag_sockid id = { .idiag_sport = htons(local->port),
+                                       .idiag_dport = htons(remote->port),
+                                       .idiag_cookie = { INET_DIAG_NOCOOKIE, INET_DIAG_NOCOOKIE } };
+        struct netlink_message m;
+        int r;
+
+        memcpy(id.idiag_src, &local->address.v6, address_size(&local->address));
+        memcpy(id.idiag_dst, &remote->address.v6, address_size(&remote->address));
+        init_request(&m, SOCK_DIAG_BY_FAMILY, family)->id = id;
+        netlink_message_header(&m)->nlmsg_flags = NLM_F_REQUEST; /* no dump */
+        r = netlink_request(f->sockets, &m, take_established, &id);
+        if (r < 0)
+                return r == -ENOENT ? 0 : r;
+        return destroy(f, family, &id);
+}
+
 /* Port 0 stands for every port. */
 static int find_at_port(struct netlink_filter *f, struct search *s, uint16_t port)
 {

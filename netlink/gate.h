@@ -105,6 +105,10 @@ int netlink_reset_clients(struct netlink_filter *f, struct gate_clients *c, size
  */
 int netlink_gate_reset_clients(struct netlink_filter *f, const struct netlink_gate *g);
 
+/* Ends the TCP connection from @local to @remote, if this host has it. */
+int netlink_reset_connection(struct netlink_filter *f, const struct endpoint *local,
+                             const struct endpoint *remote);
+
 /* Succeeds also if there is no such gate. */
 int netlink_gate_remove(struct netlink_filter *f, const char *name);
 

@@ -155,7 +155,7 @@ int packet_socket_open(void);
 int packet_socket_send(int fd, unsigned ifindex, uint16_t protocol, const uint8_t mac_to[ETH_ALEN],
                        const void *bytes, size_t n);
 
-/* --- packet.c: Packets that tell who owns an address: their bytes, as pure functions. */
+/* --- packet.c: Packets that tell who owns an address, and tickles: their bytes, as pure functions. */
 
 /*
  * An ARP packet that claims @address for @mac. @operation is ARPOP_REQUEST or ARPOP_REPLY. Neighbours
@@ -183,6 +183,11 @@ struct neighbour_advert neighbour_advert(const struct in6_addr *address,
 /* The question for @address has the same layout. It comes from a link-local address made of @mac. */
 struct neighbour_advert neighbour_solicitation(const struct in6_addr *address,
                                                const uint8_t mac[ETH_ALEN]);
+
+enum { TICKLE_SIZE_MAX = 40 + 20 };
+
+/* Writes the IP packet of @t, and returns its size. */
+size_t tickle_packet(const struct tickle *t, uint8_t ret[static TICKLE_SIZE_MAX]);
 
 /* --- audit.c: netlink_gate_is_audited() with the socket @fd. */
 bool audit_records_filter(int fd);

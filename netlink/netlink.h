@@ -1,8 +1,8 @@
 /*
  * The room netlink/: service addresses on this host's interfaces, by the kernel's own interface.
  * It sets, renews, removes, reads and watches addresses and links, and tells the neighbours who
- * owns an address now (ARP, neighbour discovery). It may touch: netlink and packet sockets of the
- * network namespace it is called in. It knows no event loop, configuration, clock or log: whoever
+ * owns an address now (ARP, neighbour discovery). It may touch: netlink, packet and raw sockets of
+ * the network namespace it is called in. It knows no event loop, configuration, clock or log: whoever
  * calls it decides whether an address is to be held and until when, and says what errors mean.
  *
  * All functions answer 0 or a negative errno unless they say more. None waits longer than
@@ -279,6 +279,26 @@ int rivals_ask(struct netlink *nl, int fd, const struct vip *vip);
 bool rivals_next(int fd, struct rival *ret);
 /* A second interface on the same network answers too. */
 bool rival_is_this_host(const struct rival *r);
+
+/*
+ * A TCP segment out of sequence, for a connection that another host had at our address. The client
+ * answers with the number that it expects, and the kernel resets the connection with that number.
+ *
+ * A bare ACK would do, but connection tracking takes it for a new connection from the server, and
+ * then finds the client's next SYN from that port invalid. So it has FIN or SYN, with which no
+ * tracking begins. A stateful firewall on the way may drop the first kind as out of its window. It
+ * passes the second, to which Linux before 6.0 gives only 1000 answers a second.
+ */
+struct tickle {
+        struct endpoint from, to;
+        unsigned ifindex; /* where a link-local client is */
+        bool has_syn; /* instead of FIN */
+};
+
+/* Returns a socket for tickles to addresses of @family; or a negative errno. */
+int tickle_open(int family);
+/* This host must have the address that @t comes from. Does not wait. */
+int tickle_send(int fd, const struct tickle *t);
 
 /* Whether each renewal of a gate would be in the kernel's audit log. Only root can find that out. May wait. */
 bool netlink_gate_is_audited(void);

@@ -1,7 +1,9 @@
-/* Packets that tell who owns an address: their bytes, as pure functions. */
+/* Packets that tell who owns an address, and tickles: their bytes, as pure functions. */
 #include "netlink/internal.h"
 
 #include <arpa/inet.h>
+#include <netinet/ip.h>
+#include <netinet/tcp.h>
 #include <stddef.h>
 #include <string.h>
 
@@ -118,4 +120,52 @@ struct neighbour_advert neighbour_solicitation(const struct in6_addr *address, c
         memcpy(s.mac, mac, ETH_ALEN);
         s.advert.nd_na_cksum = htons(icmpv6_checksum(&s.ip, &s.advert, n));
         return s;
+}
+
+/* Any sequence number will do: a client whose window happens to have it answers as well. */
+static struct tcphdr tickle_segment(const struct tickle *t)
+{
+        const size_t size = address_size(&t->from.address);
+        struct tcphdr tcp = {
+                .th_sport = htons(t->from.port),
+                .th_dport = htons(t->to.port),
+                .th_seq = htonl(t->has_syn ? 1U << 31 : 0),
+                .th_off = sizeof(tcp) / 4,
+                .th_flags = TH_ACK | (t->has_syn ? TH_SYN : TH_FIN),
+                .th_win = htons(UINT16_MAX),
+        };
+        uint32_t sum = sizeof(tcp) + IPPROTO_TCP; /* the pseudo header has the same sum in both families */
+
+        sum = checksum_add(sum, &t->from.address.v6, size);
+        sum = checksum_add(sum, &t->to.address.v6, size);
+        tcp.th_sum = htons(checksum_end(checksum_add(sum, &tcp, sizeof(tcp))));
+        return tcp;
+}
+
+/* The kernel fills in the length, the id and the checksum of IPv4: raw(7). */
+size_t tickle_packet(const struct tickle *t, uint8_t ret[static TICKLE_SIZE_MAX])
+{
+        const struct tcphdr tcp = tickle_segment(t);
+        const struct ip v4 = {
+                .ip_v = IPVERSION,
+                .ip_hl = sizeof(v4) / 4,
+                .ip_ttl = IPDEFTTL,
+                .ip_p = IPPROTO_TCP,
+                .ip_src = t->from.address.v4,
+                .ip_dst = t->to.address.v4,
+        };
+        const struct ip6_hdr v6 = {
+                .ip6_flow = htonl(6u << 28),
+                .ip6_plen = htons(sizeof(tcp)),
+                .ip6_nxt = IPPROTO_TCP,
+                .ip6_hlim = IPDEFTTL,
+                .ip6_src = t->from.address.v6,
+                .ip6_dst = t->to.address.v6,
+        };
+        bool is_v4 = t->from.address.family == AF_INET;
+        size_t size = is_v4 ? sizeof(v4) : sizeof(v6);
+
+        memcpy(ret, is_v4 ? (const void *)&v4 : &v6, size);
+        memcpy(ret + size, &tcp, sizeof(tcp));
+        return size + sizeof(tcp);
 }

@@ -31,6 +31,16 @@ static int read_answer(int netlink, tcp_diag_visitor *visit, void *userdata)
         }
 }
 
+static int send_question(const struct nlmsghdr *question, tcp_diag_visitor *visit, void *userdata)
+{
+        _cleanup_(closep) int netlink = socket(
+                AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_SOCK_DIAG);
+
+        if (netlink < 0 || send(netlink, question, question->nlmsg_len, 0) < 0)
+                return -errno;
+        return read_answer(netlink, visit, userdata);
+}
+
 static int ask(const struct inet_diag_req_v2 *request, uint16_t flags, tcp_diag_visitor *visit,
                void *userdata)
 {
@@ -43,12 +53,8 @@ static int ask(const struct inet_diag_req_v2 *request, uint16_t flags, tcp_diag_
                   .nlmsg_flags = NLM_F_REQUEST | flags },
                 *request,
         };
-        _cleanup_(closep) int netlink = socket(
-                AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_SOCK_DIAG);
 
-        if (netlink < 0 || send(netlink, &question, sizeof(question), 0) < 0)
-                return -errno;
-        return read_answer(netlink, visit, userdata);
+        return send_question(&question.head, visit, userdata);
 }
 
 int tcp_diag_list_listeners(uint8_t family, tcp_diag_visitor *visit, void *userdata)
@@ -58,6 +64,44 @@ int tcp_diag_list_listeners(uint8_t family, tcp_diag_visitor *visit, void *userd
                                                   .idiag_states = 1U << TCP_LISTEN };
 
         return ask(&request, NLM_F_DUMP, visit, userdata);
+}
+
+/* The older form of the question covers both families with one walk through the kernel's table. */
+int tcp_diag_list_connections(tcp_diag_visitor *visit, void *userdata)
+{
+        const struct {
+                struct nlmsghdr head;
+                struct inet_diag_req body;
+        } question = {
+                { .nlmsg_len = sizeof(question),
+                  .nlmsg_type = TCPDIAG_GETSOCK,
+                  .nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP },
+                { .idiag_states = 1U << TCP_ESTABLISHED | 1U << TCP_SYN_RECV |
+                                  1U << TCP_CLOSE_WAIT | 1U << TCP_FIN_WAIT1 | 1U << TCP_CLOSING |
+                                  1U << TCP_LAST_ACK },
+        };
+
+        return send_question(&question.head, visit, userdata);
+}
+
+static struct endpoint endpoint_of(uint8_t family, const uint32_t words[static 4], uint16_t port)
+{
+        struct endpoint e = { .address.family = family, .port = ntohs(port) };
+
+        memcpy(&e.address.v6, words, address_size(&e.address));
+        if (family == AF_INET6 && IN6_IS_ADDR_V4MAPPED(&e.address.v6))
+                e.address = (struct address){ .family = AF_INET, .v4 = { words[3] } };
+        return e;
+}
+
+struct endpoint tcp_diag_local(const struct inet_diag_msg *found)
+{
+        return endpoint_of(found->idiag_family, found->id.idiag_src, found->id.idiag_sport);
+}
+
+struct endpoint tcp_diag_remote(const struct inet_diag_msg *found)
+{
+        return endpoint_of(found->idiag_family, found->id.idiag_dst, found->id.idiag_dport);
 }
 
 static void copy_socket(const struct inet_diag_msg *found, void *userdata)

@@ -11,6 +11,13 @@ typedef void tcp_diag_visitor(const struct inet_diag_msg *found, void *userdata)
 /* Calls @visit for each listener of @family. Returns 0 or a negative errno. */
 int tcp_diag_list_listeners(uint8_t family, tcp_diag_visitor *visit, void *userdata);
 
+/* The same for each connection of either family whose other end may still be waiting for data. */
+int tcp_diag_list_connections(tcp_diag_visitor *visit, void *userdata);
+
+/* The ends of a connection. An IPv4 client of an IPv6 listener gets IPv4 addresses. */
+struct endpoint tcp_diag_local(const struct inet_diag_msg *found);
+struct endpoint tcp_diag_remote(const struct inet_diag_msg *found);
+
 /* The socket at @local that is connected to @remote, or else a listener at @local. -ENOENT if there is neither. */
 int tcp_diag_find(const struct endpoint *local, const struct endpoint *remote,
                   struct inet_diag_msg *ret);

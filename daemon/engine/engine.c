@@ -635,6 +635,8 @@ static void on_alive(void *userdata)
         engine_settings_second(e);
         engine_hosts_second(e);
         engine_etcd_second(e);
+        clients_list_send(e);
+        clients_reset_second(e);
         engine_default_service_look(e);
         e->calls->second(e->api);
 }
@@ -676,7 +678,8 @@ static int start_peers(struct engine *e)
                                                    .is_kept_out = is_kept_out,
                                                    .dismisses = dismisses,
                                                    .dismissed = on_dismissed,
-                                                   .is_for_all = node_message_is_for_all };
+                                                   .is_for_all = node_message_is_for_all,
+                                                   .receive_bulk = clients_reset_heard };
 
         config.tls = e->tls = tls_new(e->conf);
         config.n_members = engine_members_peers(e, config.members);
@@ -757,12 +760,16 @@ static void on_message(struct link *l, const char *type, json_t *message, void *
                 engine_vitals_keep(&e->vitals.fences, message, "devices");
         else if (strcmp(type, "watchdog") == 0)
                 engine_watchdog_heard(e, message);
+        else if (strcmp(type, "tickled") == 0)
+                clients_reset_answered(e, message);
         else if (strcmp(type, "reload") == 0)
                 engine_reload(e, message_get_string(message, "path"));
         else if (hands_read_event(e->conf, type, message, &hands)) {
                 engine_vitals_heard(e, &hands.event, message);
                 engine_fence_step_ended(e, &hands.event);
                 engine_feed(e, &hands.event);
+                if (strcmp(type, "addresses") == 0)
+                        clients_list_follow(e, hands.event.service, hands.event.ok);
         }
 }
 
@@ -849,6 +856,8 @@ static void done(struct engine *e)
         e->calls->close(e->api);
         engine_gossip_done(e);
         engine_checks_done(e);
+        clients_list_done(&e->client_listing);
+        clients_reset_done(&e->client_resets);
         peers_free(e->peers);
         if (e->tls_files.worker)
                 worker_free(e->tls_files.worker);

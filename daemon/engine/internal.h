@@ -7,6 +7,7 @@
 #include "conf/conf.h"
 #include "daemon/disk/snapshots.h"
 #include "daemon/disk/wal.h"
+#include "daemon/engine/clients.h"
 #include "daemon/engine/engine.h"
 #include "daemon/peers/peers.h"
 #include "election/describe.h"
@@ -142,6 +143,8 @@ struct engine {
         struct engine_prospect prospects[SERVICES_MAX];
         struct engine_vitals vitals;
         struct engine_fencing fencing;
+        struct client_listing client_listing;
+        struct client_resets client_resets;
         struct engine_settings settings[SERVICES_MAX];
 
         /* Of the start. */

@@ -109,6 +109,12 @@ static void on_check(struct executor *x, struct service *s, json_t *message)
         plugins_take(s, message);
 }
 
+static void on_tickle(struct executor *x, struct service *s, json_t *message)
+{
+        (void)x;
+        addresses_tickle(s, message);
+}
+
 static void on_sync(struct executor *x, struct service *s, json_t *message)
 {
         (void)x;
@@ -207,7 +213,7 @@ static const struct {
         { "alive", false, on_alive },      { "reloaded", false, on_reloaded },
         { "members", false, on_members },  { "received", false, on_received },
         { "remove", true, on_remove },     { "check", true, on_check },
-        { "settings", true, on_settings },
+        { "settings", true, on_settings }, { "tickle", true, on_tickle },
 };
 
 void engine_said(struct executor *x, const char *type, json_t *message)

@@ -98,6 +98,11 @@ void addresses_change_end(struct service *s, bool is_taken);
 /* On a witness, tells the engine which services have a virtual IP on this host. */
 void addresses_tell_strays(struct executor *x);
 
+/* address-tickle.c: the connections that the previous master has left open. */
+
+/* The engine's message "tickle", which is always answered. Entries for other addresses are skipped. */
+void addresses_tickle(struct service *s, const json_t *message);
+
 /* address-conflict.c: other hosts that have our addresses. */
 
 /* Starts zeroed. */
