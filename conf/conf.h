@@ -236,6 +236,7 @@ enum conf_hook_point {
         CONF_AFTER_PROMOTE,
         CONF_BEFORE_DEMOTE,
         CONF_AFTER_DEMOTE,
+        CONF_BEFORE_RESTART,
 };
 
 extern const char *const conf_hook_points[]; /* their names */

@@ -467,7 +467,7 @@ const struct conf_option conf_options[] = {
         { "hook", "timeout", &type_duration, HOOK(timeout), BY_RELOAD, RANGE(MSEC(100), SEC(600)), .defaults = { "10s" },
           .meaning = "How long the command may run before it is killed and counts as failed." },
         { "hook", "must_succeed", &type_bool, HOOK(must_succeed), BY_RELOAD, .defaults = { "false" },
-          .meaning = "If true, a failed before_demote hook cancels the switchover, unless the node is failing or stopping. A failed before_promote hook cancels the promotion. A failed after_demote or after_promote hook is retried." },
+          .meaning = "If true, a failed before_demote hook cancels the switchover, unless the node is failing or stopping. A failed before_promote hook cancels the promotion, and a failed before_restart hook the restart. A failed after_demote or after_promote hook is retried." },
 
         { "fence", "agent", &type_text, FENCE(agent), BY_RELOAD,
           .meaning = "The fence agent: a name in /usr/sbin, such as fence_ipmilan, or an absolute path." },

@@ -414,7 +414,7 @@ static const char *const profiles[] = { "fast", "lan", "cloud", "fastest", NULL 
 static const char *const needs[] = { "required", "optional", NULL };
 static const char *const roles[] = { "member", "witness", "observer", NULL };
 static const char *const whens[] = { "always", "master", "standby", NULL };
-const char *const conf_hook_points[] = { "before_promote", "after_promote", "before_demote", "after_demote", NULL };
+const char *const conf_hook_points[] = { "before_promote", "after_promote", "before_demote", "after_demote", "before_restart", NULL };
 static const char *const gates[] = { "on", "off", NULL };
 static const char *const fencings[] = { "unverified", "always", "off", NULL };
 static const char *const fence_failures[] = { "promote", "wait", NULL };
@@ -520,7 +520,7 @@ const struct conf_type type_role = {
         .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = roles, .is_bare = true,
 };
 const struct conf_type type_hook_point = {
-        .noun = "a point in a change of master", .accepted = "before_promote, after_promote, before_demote or after_demote",
+        .noun = "a point in a change of master", .accepted = "before_promote, after_promote, before_demote, after_demote or before_restart",
         .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = conf_hook_points, .is_bare = true,
 };
 const struct conf_type type_when = {

@@ -17,6 +17,7 @@ static const enum failover_step steps[] = {
         [CONF_AFTER_PROMOTE] = FAILOVER_STEP_AFTER_PROMOTE,
         [CONF_BEFORE_DEMOTE] = FAILOVER_STEP_BEFORE_DEMOTE,
         [CONF_AFTER_DEMOTE] = FAILOVER_STEP_AFTER_DEMOTE,
+        [CONF_BEFORE_RESTART] = FAILOVER_STEP_BEFORE_RESTART,
 };
 
 void engine_hooks_configure(const struct conf_service *s, struct failover_config *ret)

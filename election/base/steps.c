@@ -22,6 +22,7 @@ const struct step_spec step_specs[FAILOVER_STEPS] = {
         [FAILOVER_STEP_BEFORE_PROMOTE] = { "before_promote", .runner = RUN_BY_HOOKS, .needs_hold = true },
         [FAILOVER_STEP_AFTER_PROMOTE]  = { "after_promote",  .runner = RUN_BY_HOOKS, .needs_hold = true },
         [FAILOVER_STEP_BEFORE_DEMOTE]  = { "before_demote",  .runner = RUN_BY_HOOKS, .needs_hold = true },
+        [FAILOVER_STEP_BEFORE_RESTART] = { "before_restart", .runner = RUN_BY_HOOKS, .needs_hold = true },
         [FAILOVER_STEP_AFTER_DEMOTE]   = { "after_demote",   .runner = RUN_BY_HOOKS, .needs_hold = true },
         [FAILOVER_STEP_POWER_OFF]      = { "power_off",      .runner = RUN_BY_FENCE, .needs_hold = true },
         [FAILOVER_STEP_FOLLOW]         = { "follow",         .runner = RUN_BY_AGENT, .needs_primary = true, .is_protocol_only = true },

@@ -29,6 +29,7 @@ enum failover_step {
         FAILOVER_STEP_BEFORE_PROMOTE, /* the operator's hooks: all of that point */
         FAILOVER_STEP_AFTER_PROMOTE,
         FAILOVER_STEP_BEFORE_DEMOTE,
+        FAILOVER_STEP_BEFORE_RESTART,
         FAILOVER_STEP_AFTER_DEMOTE,
         FAILOVER_STEP_POWER_OFF, /* the machine of @peer, by its fence device */
         FAILOVER_STEP_FOLLOW,

@@ -76,7 +76,8 @@ void hooks_look(struct failover *f, const struct failover_view *v)
 {
         struct failover_hooks *h = &f->hooks;
 
-        if (f->state == FAILOVER_MASTER)
+        /* after_promote undoes before_restart, so it waits until the restart is over or called off. */
+        if (f->state == FAILOVER_MASTER && f->restart.stage != RESTART_PREPARING)
                 settle(f, v);
         if (f->plan.step != 0 && failover_step_is_hook(f->plan.steps[f->plan.current]))
                 f->deadline = instant_later(f->deadline, instant_after(h->deadline, ANSWER_GRACE));

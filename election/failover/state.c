@@ -31,7 +31,7 @@ static void assert_change_of_role(const struct failover *f)
                 assert(!failover_stands_by(f->state) && f->state != FAILOVER_SUSPENDED);
         }
 
-        if (f->state == FAILOVER_MASTER)
+        if (f->state == FAILOVER_MASTER && f->restart.stage != RESTART_PREPARING)
                 assert(!f->hooks.owes_after_promote && f->hooks.bar[0] == '\0');
 
         /* F1: nothing opens while the last master may be serving. */

@@ -55,7 +55,7 @@ struct hooks {
 
 static bool is_before(enum conf_hook_point point)
 {
-        return point == CONF_BEFORE_PROMOTE || point == CONF_BEFORE_DEMOTE;
+        return point != CONF_AFTER_PROMOTE && point != CONF_AFTER_DEMOTE;
 }
 
 /* Rounds. */
