@@ -92,8 +92,8 @@ suite.e2e-checks            = $(call e2e,scripts,checks) -s
 suite.e2e-hooks             = $(call e2e,scripts,hooks)
 suite.wrong-plugins         = $(call e2e,scripts,wrong_plugins) -s
 env.wrong-plugins           = INTERVAL=5 MINUTES=$(or $(MINUTES),60)
-suite.pgbouncer-switchovers = $(call e2e,scripts,pgbouncer) -s
-env.pgbouncer-switchovers   = SWITCHOVERS=$(or $(SWITCHOVERS),50)
+suite.pgbouncer-switchovers = $(call e2e,scripts,pgbouncer) -k planned_action -s
+env.pgbouncer-switchovers   = ROUNDS=$(or $(ROUNDS),$(SWITCHOVERS),20) RATE=$(or $(RATE),0)
 suite.e2e-monitoring        = tests/e2e/monitoring
 suite.incidents             = $(call e2e,monitoring,incidents*) -s
 env.incidents               = NAMED_WITHIN=15

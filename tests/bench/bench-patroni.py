@@ -149,4 +149,5 @@ def main():
             compare(kind, options)
 
 
-main()
+if __name__ == "__main__":
+    main()

@@ -1,50 +1,59 @@
-"""pgbench through PgBouncer, with the hooks of docs/examples: a switchover is a pause and no error."""
+"""Clients that never retry, behind PgBouncer as the manual sets it up."""
 
 import os
 import pathlib
 import re
+import shutil
 import signal
 import statistics
 import time
 
 import pytest
 
+import poolers
+from addresses.holders import start_node, stop_node, without_service_manager
 from expect import LIMIT, check, equal, kill_pids, run, wait_for
 from harness.labs import shared_lab
 from lab import SERVICE, VIP
-from scripts.scriptlab import ScriptLab, verdict, write
+from pairlab import Journal, in_background
+from scripts.scriptlab import ScriptLab, verdict
 
-pytestmark = [pytest.mark.needs("pgbouncer"), pytest.mark.own_lab]
+pytestmark = pytest.mark.needs("pgbouncer")
 
-SWITCHOVERS = int(os.environ.get("SWITCHOVERS", 2))
-EXAMPLES = pathlib.Path(__file__).resolve().parents[3] / "docs/examples"
-BOUNCER = "10.77.0.50"
-SHOP = "host=%s port=6432 user=app dbname=shop" % BOUNCER
-INI = """[databases]
-shop = host=%s dbname=postgres
-[pgbouncer]
-listen_addr = %s
-unix_socket_dir =
-auth_type = trust
-auth_file = %s/users
-admin_users = failoverd
-pool_mode = transaction
-"""
+ROUNDS = int(os.environ.get("ROUNDS", 1))
+RATE = int(os.environ.get("RATE", 100))  # transactions a second; 0: as many as possible
 
 
 class BouncerLab(ScriptLab):
+    """PostgreSQL's programs are a copy, which a test can upgrade."""
+
+    def __init__(self, build, is_on_nodes):
+        super().__init__(build)
+        programs = self.dir + self.bin
+        shutil.copytree(self.bin, programs)
+        for folder in os.path.dirname(self.bin) + "/lib", run(self.bin + "/pg_config", "--sharedir").strip():
+            os.makedirs(os.path.dirname(self.dir + folder), exist_ok=True)
+            os.symlink(folder, self.dir + folder)
+        self.programs = programs
+        self.is_on_nodes = is_on_nodes
+        self.shop = poolers.dsn(VIP if is_on_nodes else poolers.ELSEWHERE)
+
+    def database(self, node):
+        return super().database(node).replace(self.bin, self.programs)
+
     def make_pair(self):
         super().make_pair()
-        write(self.dir + "/users", '"app" ""\n"failoverd" ""\n')
-        write(self.dir + "/pgbouncer.ini", INI % (VIP, BOUNCER, self.dir))
-        write(self.dir + "/pgbouncer-hook", (EXAMPLES / "pgbouncer-hook").read_text())
-        self.follow_program(self.client, "pgbouncer", "-u", "nobody", self.dir + "/pgbouncer.ini")
-        hooks = "\n".join(re.findall(r'hook "\w+" {.*?}', (EXAMPLES / "pgbouncer.conf").read_text(), re.DOTALL))
-        self.use(hooks.replace("/etc/failoverd", self.dir).replace("10.0.0.50", BOUNCER))
+        if self.is_on_nodes:
+            for node in self.databases():
+                poolers.start_on(node)
+        else:
+            poolers.start(self, self.client)
+        self.use(self.extra + poolers.hooks(self, self.is_on_nodes))
         self.wait_served()
+        run("ip", "netns", "exec", self.client, self.bin + "/pgbench", "--initialize", self.shop, timeout=300)
 
     def ask(self, statement):
-        return run("ip", "netns", "exec", self.client, "psql", "-XAtq", SHOP, "-c", statement, check=False).strip()
+        return run("ip", "netns", "exec", self.client, "psql", "-XAtq", self.shop, "-c", statement, check=False).strip()
 
     def wait_served(self):
         wait_for("a primary behind PgBouncer", lambda: self.ask("SELECT pg_is_in_recovery()") == "f", poll=0.2)
@@ -54,67 +63,123 @@ class BouncerLab(ScriptLab):
         wait_for("a fit standby", lambda: verdict(master, standby)["reason"] == "the best candidate", poll=0.2)
         return master, standby
 
+    def begin_query(self, master, seconds=1000, count=1):
+        clients = [self.follow_program(self.client, "psql", "-X", self.shop, "-c", "SELECT pg_sleep(%d)" % seconds)
+                   for _ in range(count)]
+        wait_for("the queries", lambda: master.sql("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'")
+                 == str(count), poll=0.1)
+        return clients
+
+
+@pytest.fixture
+def is_on_nodes():
+    return False
+
+
+ON_NODES = pytest.mark.parametrize("is_on_nodes", [True], ids=["on the nodes"])
+
 
 @shared_lab
-def lab(build):
-    with BouncerLab(build) as lab:
+def lab(build, is_on_nodes):
+    with without_service_manager(), BouncerLab(build, is_on_nodes) as lab:
         yield lab.start_pair()
+
+
+def switchover(lab, master, standby):
+    master.ctl("switchover", SERVICE)
+    return standby
+
+
+def restart(lab, master, standby):
+    master.ctl("restart", SERVICE)
+    return master
+
+
+def restart_all(lab, master, standby):
+    master.ctl("restart", SERVICE, "--all")
+    return master
+
+
+def maintenance(lab, master, standby):
+    master.ctl("maintenance", "begin")
+    master.ctl("maintenance", "end")
+    return standby
+
+
+def stop(lab, master, standby):
+    stop_node(master)
+    start_node(master)
+    return standby
+
+
+def upgrade(lab, master, standby):
+    shutil.copy(lab.programs + "/postgres", lab.programs + "/new")
+    os.replace(lab.programs + "/new", lab.programs + "/postgres")
+    wait_for("the switchover", standby.is_primary, poll=0.2)
+    return standby
 
 
 def transactions(lab):
     return int(lab.ask("SELECT count(*) FROM pgbench_history"))
 
 
-def pauses(lab, switchovers):
-    """For each switchover, the longest time in which no transaction ended."""
-    lines = next(pathlib.Path(lab.dir).glob("bench.*")).read_text().splitlines()
-    ends = sorted(int(words[4]) + int(words[5]) / 1e6 for words in map(str.split, lines))
-    return [max(b - a for a, b in zip(ends, ends[1:]) if b > since and a < until) for since, until in switchovers]
+def pauses(log, actions):
+    """For each action, the longest time in which no transaction ended."""
+    ends = sorted(int(words[4]) + int(words[5]) / 1e6 for words in map(str.split, log.read_text().splitlines()))
+    return [max(b - a for a, b in zip(ends, ends[1:]) if b > since and a < until) for since, until in actions]
 
 
-@pytest.mark.timeout(600 + 30 * SWITCHOVERS)
-def test_switchovers_are_pauses(lab):
-    run("ip", "netns", "exec", lab.client, lab.bin + "/pgbench", "--initialize", SHOP, timeout=300)
-    bench = lab.follow_program(lab.client, lab.bin + "/pgbench", "--no-vacuum", "--client=4", "--rate=100",
-                               "--time=86400", "--log", "--log-prefix=%s/bench" % lab.dir, SHOP)
-    wait_for("pgbench to work", lambda: transactions(lab) > 0, poll=0.2)
-    switchovers = []
-    for _ in range(SWITCHOVERS):
+def assert_only_pauses(lab, action):
+    prefix, before = "%s/%s" % (lab.dir, action.__name__), transactions(lab)
+    bench = lab.follow_program(lab.client, lab.bin + "/pgbench", "--no-vacuum", "--client=32", "--time=86400", "--log",
+                               "--log-prefix=" + prefix, *(["--rate=%d" % RATE] if RATE else []), lab.shop)
+    wait_for("pgbench to work", lambda: transactions(lab) > before, poll=0.2)
+    actions = []
+    for _ in range(ROUNDS):
         master, standby = lab.wait_fit()
-        since = time.time()
-        master.ctl("switchover", SERVICE)
-        equal(lab.master(), standby.name, "the master")
+        since, postmaster = time.time(), master.postmaster()
+        wanted = action(lab, master, standby)
+        equal(lab.wait_whole()[0].name, wanted.name, "the master")
+        check(master.postmaster() != postmaster, "the server was not shut down")
         known = transactions(lab)
         wait_for("pgbench to go on: %s" % bench.lines, lambda: transactions(lab) > known, poll=0.2)
-        switchovers.append((since, time.time()))
+        actions.append((since, time.time()))
     kill_pids([bench.process.pid], signal.SIGALRM)  # its time is over
     status = bench.process.wait(timeout=LIMIT)
     said = "\n".join(bench.lines)
     check(status == 0 and "error" not in said and not re.search("failed transactions: [^0]", said), said)
     done = int(re.search(r"actually processed: (\d+)", said)[1])
-    equal(transactions(lab), done, "transactions in the database")
-    found = pauses(lab, switchovers)
-    print("    %d switchovers, %d transactions, no error; pause: median %.3f s, longest %.3f s" %
-          (len(found), done, statistics.median(found), max(found)))
+    equal(transactions(lab) - before, done, "transactions in the database")
+    found = pauses(pathlib.Path("%s.%d" % (prefix, bench.process.pid)), actions)
+    print("    %s, %d times: %d transactions, no error; pause: median %.2f s, longest %.2f s" %
+          (action.__name__, len(found), done, statistics.median(found), max(found)))
 
 
-def test_long_transaction_calls_the_switchover_off(lab):
-    lab.use(lab.extra.replace("timeout = 10s", "timeout = 2s"))
+@pytest.mark.timeout(600 + 60 * ROUNDS)
+@pytest.mark.parametrize("action", [switchover, restart, restart_all, maintenance, stop,
+                                    pytest.param(upgrade, marks=pytest.mark.long)])
+def test_planned_action_is_only_a_pause(lab, action):
+    assert_only_pauses(lab, action)
+
+
+@pytest.mark.parametrize("command, hook", [("switchover", "pause"), ("restart", "pause-for-restart")])
+def test_long_transaction_calls_the_action_off(lab, command, hook):
+    hooks = lab.extra
+    lab.use(hooks.replace("timeout = 10s", "timeout = 2s"))
     master, _ = lab.wait_fit()
-    client = lab.follow_program(lab.client, "psql", "-X", SHOP, "-c", "SELECT pg_sleep(1000)")
-    wait_for("the long one", lambda: master.sql("SELECT 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'"),
-             poll=0.2)
-    said = master.ctl("switchover", SERVICE, check=False)
-    check("hook pause: it ran longer than 2 s" in said, said)
+    client, = lab.begin_query(master)
+    said = master.ctl(command, SERVICE, check=False)
+    check("hook %s: it ran longer than 2 s" % hook in said, said)
     lab.wait_served()
     equal((lab.master(), client.process.poll()), (master.name, None), "the master, and the end of the long one")
-    client.stop()
+    master.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE wait_event = 'PgSleep'")
+    lab.use(hooks)
 
 
 def test_dead_pgbouncer_keeps_no_other_paused(lab):
     hooks = lab.extra
     before, _, behind = hooks.rpartition(" shop ")
-    lab.use("%s shop 'host=%s port=6433' %s" % (before, BOUNCER, behind))
+    lab.use("%s shop 'host=%s port=6433' %s" % (before, poolers.ELSEWHERE, behind))
     master, standby = lab.wait_fit()
     master.ctl("switchover", SERVICE)
     lab.wait_served()
@@ -123,9 +188,67 @@ def test_dead_pgbouncer_keeps_no_other_paused(lab):
     wait_for("the retry", lambda: "hook resume" not in standby.ctl("status", check=False), poll=0.2)
 
 
-def test_failover_needs_no_pause(lab):
+def test_refused_connection_does_not_make_pgbouncer_wait_after_a_crash(lab):
+    """By default it waits 15 s after each refusal, so the third attempt would come after 30 s."""
     master, standby = lab.wait_fit()
-    known = len(standby.log())
+    journal, pooler = Journal(standby), lab.permanent_followers[0]
+    said = len(pooler.lines)
+    lab.witness.ctl("pause", SERVICE)
     kill_pids([master.postmaster()])
-    wait_for("the hook", lambda: "resume succeeded: RECONNECT" in standby.log()[known:], poll=0.2)
+    wait_for("the crash", lambda: not master.database_pids(), poll=0.1)
+    lab.follow_program(lab.client, "psql", "-X", lab.shop, "-c", "SELECT 1")
+    wait_for("three attempts", lambda: sum("closing because: connect failed" in line
+                                           for line in pooler.lines[said:]) >= 3, limit=28)
+    lab.witness.ctl("resume", SERVICE)
+    journal.wait("resume succeeded: RECONNECT")
     lab.wait_served()
+
+
+def test_pool_that_waits_for_a_dead_machine_serves_again(lab):
+    master, _ = lab.wait_fit()
+    lab.ask("SELECT 1")
+    clients = lab.begin_query(master, count=20)  # the whole pool
+    master.die()
+    for client in clients:
+        check(client.process.wait(LIMIT) != 0, client.lines)
+    lab.wait_served()
+
+
+@pytest.mark.parametrize("command", ["switchover", pytest.param("restart", marks=pytest.mark.long)])
+def test_next_master_resumes_if_the_master_dies_during_the_pause(lab, command):
+    master, _ = lab.wait_fit()
+    pooler = lab.permanent_followers[0]
+    lab.begin_query(master)
+    said = len(pooler.lines)
+    order = in_background(master, command, SERVICE)
+    wait_for("the pause", lambda: any("PAUSE" in line for line in pooler.lines[said:]))
+    queued = lab.follow_program(lab.client, "psql", "-XAt", lab.shop, "-c", "SELECT pg_is_in_recovery()")
+    master.die()
+    order.communicate()
+    equal((queued.process.wait(LIMIT), queued.lines), (0, ["f"]), "what the queued client gets")
+
+
+@ON_NODES
+def test_restart_is_only_a_pause(lab):
+    assert_only_pauses(lab, restart)
+
+
+@ON_NODES
+def test_switchover_lets_a_query_finish_and_leaves_no_pooler_paused(lab):
+    master, _ = lab.wait_fit()
+    client, = lab.begin_query(master, seconds=3)
+    master.ctl("switchover", SERVICE)
+    equal(client.process.wait(LIMIT), 0, client.lines)
+    lab.wait_served()
+    wait_for("the old master's pooler", lambda: run(*master.inside(
+        "psql", "-XAt", poolers.dsn("127.0.0.1"), "-c", "SELECT pg_is_in_recovery()"), check=False) == "t\n", poll=0.2)
+
+
+@ON_NODES
+@pytest.mark.spoils_lab
+def test_switchover_without_hooks_resets_a_client_that_waits(lab):
+    lab.use("")
+    master, _ = lab.wait_fit()
+    client, = lab.begin_query(master)
+    master.ctl("switchover", SERVICE)
+    check(client.process.wait(LIMIT) != 0, client.lines)
