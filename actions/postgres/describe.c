@@ -112,6 +112,7 @@ static void describe_reason(const struct agent *a, struct status *s)
                 a->server->archive_warning,
                 a->server->archive.warning,
                 a->server->logical.warning,
+                a->server->user_slots.warning,
                 a->server->programs_warning,
         };
 
@@ -158,6 +159,7 @@ static void describe_alive(const struct agent *a, struct status *s)
 void server_describe(const struct agent *a, struct status *ret)
 {
         ret->facts.restoring = is_restoring(a);
+        words_print(ret->facts.local_slots, FACT_TEXT_SIZE, "%s", a->server->user_slots.local);
         if (a->watch.state == WATCH_NONE)
                 describe_stopped(a, ret);
         else

@@ -219,6 +219,7 @@ struct server {
         struct crash crash;
         struct fitness fitness;
         struct logical logical;
+        struct user_slots user_slots;
         struct pause pause;
         struct replay replay;
         struct idle_mark idle;

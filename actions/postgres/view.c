@@ -51,6 +51,8 @@ enum column {
         COLUMN_PRELOADS,
         COLUMN_NEWS,
         COLUMN_DEPOSED,
+        COLUMN_PHYSICAL_SLOTS,
+        COLUMN_LOCAL_SLOTS,
         COLUMN_COUNT,
 };
 
@@ -104,7 +106,8 @@ const char view_sql[] =
         " END,"
         " current_setting('session_preload_libraries'),"
         " concat(pg_conf_load_time(), (SELECT sum(pid) FROM pg_stat_get_wal_senders() WHERE state = 'streaming')),"
-        " EXISTS (SELECT FROM pg_get_replication_slots() WHERE slot_name = '" WORK_DEPOSED_SLOT "' AND temporary)"
+        " EXISTS (SELECT FROM pg_get_replication_slots() WHERE slot_name = '" WORK_DEPOSED_SLOT "' AND temporary), "
+        USER_SLOTS_SQL
         " FROM pg_stat_get_wal_receiver() w";
 
 static const char *text_of(const PGresult *result, enum column column)
@@ -225,6 +228,7 @@ bool view_take(struct agent *a, const PGresult *result, struct instant asked)
         else
                 take_primary(a, result);
         senders_look(a, text_of(result, COLUMN_SENDERS));
+        user_slots_take(a, text_of(result, COLUMN_PHYSICAL_SLOTS), text_of(result, COLUMN_LOCAL_SLOTS));
         if (v->in_recovery)
                 crash_forget(a);
         else

@@ -236,6 +236,7 @@ static void carry_out(struct engine *e, const struct node_effect *effect)
                 journal(e, &effect->note);
                 engine_marks_noted(e, &effect->note);
                 engine_checks_noted(e, &effect->note);
+                engine_slots_noted(e, &effect->note);
                 e->calls->noted(e->api, &effect->note);
                 engine_handlers_noted(e, &effect->note);
                 break;

@@ -145,6 +145,7 @@ struct engine {
         struct engine_fencing fencing;
         struct client_listing client_listing;
         struct client_resets client_resets;
+        node_id last_masters[SERVICES_MAX]; /* while this node takes over from them; see slots.c */
         struct engine_settings settings[SERVICES_MAX];
 
         /* Of the start. */
@@ -279,6 +280,9 @@ void engine_fence_look(struct engine *e);
 /* Of any step. A power-off by a device that is not believed is turned into a failure. */
 void engine_fence_step_begun(struct engine *e, const struct node_effect *effect);
 void engine_fence_step_ended(const struct engine *e, struct node_event *event);
+
+/* slots.c */
+void engine_slots_noted(struct engine *e, const struct node_note *note);
 
 /* watchdog.c */
 void engine_watchdog_heard(struct engine *e, const json_t *message);

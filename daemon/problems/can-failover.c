@@ -56,6 +56,11 @@ static void add_reservation(json_t *answer, const json_t *list, const json_t *se
         }
 }
 
+const json_t *problems_local_slots(const json_t *list, const json_t *service)
+{
+        return first_of(list, service, &(enum problem_code){ PROBLEM_LOCAL_SLOTS }, 1);
+}
+
 json_t *problems_can_failover(const json_t *list, const json_t *service)
 {
         const json_t *prospect = json_object_get(service, "can_failover");
@@ -68,6 +73,9 @@ json_t *problems_can_failover(const json_t *list, const json_t *service)
         if (!problem)
                 problem = find_obstacle(list, service, integer_at(prospect, "candidates") == 0);
         answer = json_deep_copy(prospect);
+        if (problems_local_slots(list, service))
+                (void)json_object_set(answer, "notice",
+                                      json_object_get(problems_local_slots(list, service), "text"));
         if (!problem) {
                 add_reservation(answer, list, service);
                 return answer;

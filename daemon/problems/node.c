@@ -335,6 +335,17 @@ static void judge_gate(const struct subject *s, const json_t *service, const jso
                        TTL_MIN_WITHOUT_GATE_MSEC);
 }
 
+/* It is a notice, because before PostgreSQL 17 nobody could ever clear it. So the text has the remedy. */
+static void judge_slots(const struct subject *s, const json_t *service, const json_t *node)
+{
+        if (s->is_master && has_text(node, "local_slots") &&
+            json_array_size(json_object_get(service, "nodes")) > 1)
+                problem_add(
+                        s, PROBLEM_LOCAL_SLOTS,
+                        "these logical slots on %s will not survive a change of master: %s; use failover slots (PostgreSQL 17), or create them again afterwards and resynchronize their consumers",
+                        s->node, text_at(node, "local_slots"));
+}
+
 void problems_of_node(const struct subject *s, const json_t *status, const json_t *service,
                       const json_t *node)
 {
@@ -361,6 +372,7 @@ void problems_of_node(const struct subject *s, const json_t *status, const json_
         judge_elastic_ip(s, json_object_get(node, "elastic_ip"));
         judge_checks(s, node);
         judge_gate(s, service, node);
+        judge_slots(s, service, node);
         if (problems_node_has(node, CONDITION_REJOINING)) {
                 problem_add(s, PROBLEM_REJOINING, "%s is rejoining as a standby of %s", s->node,
                             s->service);

@@ -100,6 +100,8 @@ const struct problem_kind problem_kinds[PROBLEM_CODES] = {
                                           "The standby has not received data that the master wrote more than 10 s ago." },
         [PROBLEM_DIVERGED]            = { "diverged",            WARNING,  "unless it rejoins by itself, save the data that you need and clone it",
                                           "The standby has data that the master does not have." },
+        [PROBLEM_LOCAL_SLOTS]         = { "local_slots",         NOTICE,   "use failover slots, which need PostgreSQL 17, or create the slots again after each change of master",
+                                          "The master has logical replication slots that the next master would not have." },
 
         [PROBLEM_COMMITS_BLOCKED]     = { "commits_blocked",     CRITICAL, "bring a standby back; if it is the master that does not answer, wait for the failover",
                                           "Every commit on the master waits, usually for a synchronous standby." },

@@ -59,6 +59,7 @@ enum problem_code {
         PROBLEM_REJOIN_FAILS,
         PROBLEM_STANDBY_LAGS,
         PROBLEM_DIVERGED,
+        PROBLEM_LOCAL_SLOTS,
 
         PROBLEM_COMMITS_BLOCKED,
         PROBLEM_UNPROTECTED,
@@ -175,9 +176,13 @@ const json_t *problems_blinding(const json_t *list, const json_t *service);
 
 /*
  * Returns a new copy of the service's "can_failover" that agrees with @list. Its "code" names the
- * problem that stands in the way. Manual mode and a single node are a "no" without a code.
+ * problem that stands in the way. Manual mode and a single node are a "no" without a code. Its
+ * "notice" says what a failover would leave behind.
  */
 json_t *problems_can_failover(const json_t *list, const json_t *service);
+
+/* The problem in @list that names the slots which would stay behind on the master of @service, or NULL. */
+const json_t *problems_local_slots(const json_t *list, const json_t *service);
 
 /* For an entry of a service's "nodes". */
 bool problems_node_has(const json_t *node, enum condition condition);

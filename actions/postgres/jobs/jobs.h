@@ -54,6 +54,7 @@ struct details {
         bool is_paused; /* the replay of a delayed standby is */
         bool ends_pause; /* if it is not, then not because the server was restarted */
         bool tells_of_change; /* see WORK_CHANGE_ROW */
+        const char *successor; /* the target of a switchover, or NULL */
         struct idle_mark idle;
         const struct service_files *on_trial;
 };

@@ -231,6 +231,28 @@ void unit_look(struct agent *a);
 /* Nobody is here to restart it. */
 void unit_leave(struct agent *a);
 
+/* --- user-slots.c: The slots that users have created. */
+
+/* Two columns of each health check. Slots have the field "failover" from PostgreSQL 17 on. */
+#define USER_SLOTS_SQL                                                                              \
+        "(SELECT hashtext(string_agg(slot_name, ' ')) FROM pg_get_replication_slots()"              \
+        " WHERE " WORK_IS_USER_SLOT_SQL "),"                                                        \
+        " (SELECT string_agg(slot_name, ', ' ORDER BY slot_name) FROM pg_get_replication_slots() s" \
+        " WHERE slot_type = 'logical' AND NOT temporary AND NOT to_jsonb(s) @> '{\"failover\": true}')"
+
+struct user_slots {
+        char digest[16]; /* of the names of the physical ones; empty: there are none */
+        char digest_of_run[16];
+        bool was_standby; /* at that run */
+        char local[FACT_TEXT_SIZE]; /* the logical ones that no standby copies */
+        char warning[TEXT_SIZE];
+};
+
+extern const struct task_kind user_slots_task;
+
+/* Takes the columns of USER_SLOTS_SQL. */
+void user_slots_take(struct agent *a, const char *digest, const char *local);
+
 /* --- upstream.c: What the leader of a standby cluster knows of its upstream. */
 
 struct upstream {

@@ -93,6 +93,16 @@ static enum ctl_exit schedule(struct ctl *c)
         return order_send(c, "switchover", done);
 }
 
+static void warn_of_slots(const struct ctl *c)
+{
+        const json_t *slots = problems_local_slots(
+                value_at(c->status.body, "problems"),
+                ctl_service_in(c->status.body, c->options.arguments[0]));
+
+        if (slots)
+                fprintf(stderr, "failoverctl: warning: %s\n", text_at(slots, "text"));
+}
+
 static enum ctl_exit move(struct ctl *c, const char *verb,
                           void (*describe)(struct plan *p, const json_t *service))
 {
@@ -105,7 +115,10 @@ static enum ctl_exit move(struct ctl *c, const char *verb,
         order_url_by_options(url, c, verb);
         waiting_for_cluster(&w);
         exit_status = plan_make(&plan, describe);
-        if (exit_status != CTL_YES || !plan_approve(&plan, &exit_status))
+        if (exit_status != CTL_YES)
+                return exit_status;
+        warn_of_slots(c);
+        if (!plan_approve(&plan, &exit_status))
                 return exit_status;
         if (c->options.at != 0)
                 return schedule(c);

@@ -43,6 +43,8 @@ static enum ctl_exit print_prospects(const struct ctl *c, json_t *prospects)
                 if (has_value(p, "code"))
                         printf(" [%s]", text_at(p, "code"));
                 putchar('\n');
+                if (has_text(p, "notice"))
+                        printf("notice: %s\n", text_at(p, "notice"));
         }
         if (c->options.json)
                 ctl_print_json(prospects);

@@ -22,6 +22,7 @@ const struct fact fact_table[] = {
         { FACT(failover_slots, NUMBER), .tag = 6,  .is_news = true, .is_always_sent = true },
         { FACT(delay, DURATION),        .tag = 12 },
         { FACT(pending_restart, TEXT),  .tag = 15 },
+        { FACT(local_slots, TEXT),      .tag = 72, .is_news = true },
         { 0 },
 };
 /* clang-format on */

@@ -24,6 +24,7 @@ struct database_facts {
         uint64_t failover_slots; /* of logical subscribers, that are ready on this standby */
         usec_t delay; /* by which a standby replays late on purpose */
         char pending_restart[FACT_TEXT_SIZE]; /* the settings that wait for one */
+        char local_slots[FACT_TEXT_SIZE]; /* the logical slots that stay on this node */
 };
 
 enum fact_type {

@@ -171,6 +171,8 @@ def test_standby_brings_a_removed_service_back_only_when_the_last_master_is_off(
 def test_removed_standby_keeps_no_slot_and_comes_back_without_a_restart(lab):
     primary, standby, writer = begin(lab)
     server = standby.postmaster()
+    primary.sql("SELECT pg_create_physical_replication_slot('backup', true)")
+    wait_for("the copy of a user's slot", lambda: "slot backup now follows" in standby.log(), poll=0.2)
     primary.ctl("remove", SERVICE, "--yes")
     wait_until_told(standby, "is removed", "status")
     standby.ctl("remove", SERVICE, "--yes")

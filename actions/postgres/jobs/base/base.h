@@ -28,6 +28,9 @@ DEFINE_CLEANUP(PGresult *, PQclear)
 #define WORK_LEADER_SETTING "failoverd.standby_leader"
 /* By this slot a promoted standby cluster tells its former upstream to stop. */
 #define WORK_DEPOSED_SLOT "deposed_by_standby_cluster"
+/* The physical slots that follow the master; see jobs/wal/work-slots.c. */
+#define WORK_IS_USER_SLOT_SQL                                                                      \
+        "slot_type = 'physical' AND NOT temporary AND slot_name !~ '^failoverd_'"
 /* How configuration begins that belongs to one node alone. */
 #define WORK_FILE_HEAD "# Written by failoverd"
 /* In the state directory: a rewind of the data directory has begun and has not ended. */
@@ -231,6 +234,9 @@ void source_done(struct source *s);
  * connection is of no use for anything else afterwards.
  */
 bool source_has_wal(struct work *w, struct source *s, uint32_t timeline, uint64_t lsn);
+
+/* An ordinary connection to order.primary, as replication_user. */
+int source_connect(struct work *w, PGconn **ret);
 
 /* Creates this node's slot on the primary if it is not there, or has lost its WAL. */
 int source_make_slot(struct work *w, struct source *s);

@@ -24,6 +24,11 @@ static int connect_to(struct work *w, PGconn **ret)
         return work_connect_any(w, w->order.primary.name, conninfo, w->settings->own->primary_dbname, NULL, ret);
 }
 
+int source_connect(struct work *w, PGconn **ret)
+{
+        return connect_to(w, ret);
+}
+
 static int connect_for_replication(struct work *w, PGconn **ret)
 {
         _cleanup_(freep)
