@@ -22,7 +22,7 @@ enum { STATUS_LISTENERS_MAX = 8 };
 struct status {
         const char *state;
         const char *role;
-        bool writable, healthy, streaming, frozen, needs_rewind;
+        bool writable, healthy, streaming, frozen;
         struct database_facts facts;
         const char *disk;
         char reason[TEXT_SIZE];

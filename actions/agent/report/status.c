@@ -103,7 +103,7 @@ static struct status status_now(struct agent *a)
         s.state = state_of(a);
         s.role = role_of(a);
         s.epoch = a->epoch.highest;
-        s.needs_rewind = a->needs_rewind;
+        s.facts.needs_rewind = a->needs_rewind;
         s.disk = disk_name_of_state(a->disk.state);
         if (a->watch.state != WATCH_NONE)
                 fill_alive(a, &s);
@@ -194,13 +194,13 @@ static json_t *status_json(struct agent *a, const struct status *s)
 {
         const struct disk_space *space = disk_fullest(&a->disk);
         json_t *status = json_pack(
-                "{s:s, s:s, s:s, s:b, s:b, s:s, s:i, s:I, s:s, s:I, s:I, s:I, s:b, s:s, s:b, s:b, s:i, s:I, s:s, s:s*, s:I}",
+                "{s:s, s:s, s:s, s:b, s:b, s:s, s:i, s:I, s:s, s:I, s:I, s:I, s:b, s:s, s:b, s:i, s:I, s:s, s:s*, s:I}",
                 "type", "status", "state", s->state, "role", s->role, "writable", s->writable,
                 "healthy", s->healthy, "reason", s->reason, "postmaster", (int)s->postmaster,
                 "postmaster_start", (json_int_t)s->postmaster_start, "system_id", s->system_id,
                 "timeline", (json_int_t)s->timeline, "lsn", (json_int_t)s->lsn, "replayed",
                 (json_int_t)s->replayed, "streaming", s->streaming, "upstream", s->upstream,
-                "frozen", s->frozen, "needs_rewind", s->needs_rewind, "version", (int)s->version,
+                "frozen", s->frozen, "version", (int)s->version,
                 "epoch", (json_int_t)s->epoch, "disk", s->disk, "gtid", s->gtid[0] ? s->gtid : NULL,
                 "at", (json_int_t)clock_now().usec);
 

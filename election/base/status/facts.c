@@ -15,6 +15,7 @@ const struct fact fact_table[] = {
         { FACT(unsure, FLAG),                      .is_news = true, .is_always_sent = true },
         { FACT(clean, FLAG),                       .is_news = true, .is_always_sent = true },
         { FACT(outdated, FLAG),                    .is_news = true, .is_always_sent = true },
+        { FACT(needs_rewind, FLAG),                .is_news = true, .is_always_sent = true },
         { FACT(deposed, FLAG),                     .is_news = false },
         { FACT(has_more, FLAG),                    .is_news = true },
         { FACT(restoring, FLAG),                   .is_news = true },

@@ -20,6 +20,7 @@ struct database_facts {
         bool deposed; /* a standby cluster of this primary has been promoted, and has told it so */
         bool has_more; /* perhaps, than its position says: it has not read all since its start */
         bool restoring; /* somebody puts a backup in its place */
+        bool needs_rewind; /* the last attempt to follow has found that it has diverged */
         bool differs; /* from its master, as "verify" has found */
         uint64_t failover_slots; /* of logical subscribers, that are ready on this standby */
         usec_t delay; /* by which a standby replays late on purpose */
