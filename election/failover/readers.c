@@ -48,6 +48,19 @@ static void measure(struct readers *r, const struct readers_question *q)
         }
 }
 
+bool readers_would_be_misled(const struct failover_view *v, node_id self)
+{
+        const struct failover_report *own = &v->reports[self], *master = &v->reports[v->holder];
+
+        if (v->lease == FAILOVER_LEASE_OURS || own->role == FAILOVER_ROLE_PRIMARY)
+                return false;
+        if (own->facts.needs_rewind || own->n_errant > 0 || (own->conditions & CONDITION_AHEAD))
+                return true;
+        return master->state == FAILOVER_MASTER && position_is_known(&own->position) &&
+               position_is_known(&master->position) &&
+               position_compare(&own->position, &master->position, NULL) == POSITION_OTHER_SYSTEM;
+}
+
 enum readers_fitness readers_look(struct readers *r, const struct readers_question *q,
                                   char ret_why[static FAILOVER_REASON_SIZE])
 {
@@ -63,6 +76,8 @@ enum readers_fitness readers_look(struct readers *r, const struct readers_questi
         else if (own->role != FAILOVER_ROLE_STANDBY)
                 words_print(ret_why, FAILOVER_REASON_SIZE,
                             "its database is neither the master nor a standby");
+        else if (readers_would_be_misled(q->view, q->config->self))
+                words_print(ret_why, FAILOVER_REASON_SIZE, "its database has diverged");
         else if (!own->healthy)
                 words_print(ret_why, FAILOVER_REASON_SIZE, "its database is not healthy");
         else if (r->current_at.usec == INSTANT_NEVER.usec ||

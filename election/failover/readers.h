@@ -29,6 +29,12 @@ struct readers_question {
         usec_t max_lag;
 };
 
+/*
+ * Whether the database of @self is known to hold data that the service never had. A finding of "verify" does not count,
+ * because the master may be the one that is wrong.
+ */
+bool readers_would_be_misled(const struct failover_view *v, node_id self);
+
 /* To be called for each new report. @ret_why is empty unless the node is unfit. */
 enum readers_fitness readers_look(struct readers *r, const struct readers_question *q,
                                   char ret_why[static FAILOVER_REASON_SIZE]);

@@ -72,6 +72,7 @@ struct node_service_view {
         node_id successor; /* the informant, if it has been master itself; or NODE_NOBODY */
         bool is_master_unknown; /* for that reason, or a bystander cannot judge an overdue lease (E9) */
         bool addresses; /* in place here, and reached by clients */
+        bool has_diverged; /* the database here, so it must serve no reader */
         char stays[FAILOVER_REASON_SIZE]; /* why the last drain has left it here, or empty */
         struct failover_order order;
         usec_t hooks_limit; /* by so much an order lives longer */

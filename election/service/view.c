@@ -67,6 +67,8 @@ void service_view(const struct service_node *n, size_t service, struct instant n
                 .is_master_unknown = informant != NODE_NOBODY ||
                                      service_bystanders_miss_master(n, s, now),
                 .addresses = s->addresses,
+                .has_diverged = !s->removal.is_removed &&
+                                readers_would_be_misled(&s->view, n->config.self),
                 .order = s->view.order,
                 .hooks_limit = failover_hooks_limit(&s->config.failover),
                 .sync = s->view.sync,

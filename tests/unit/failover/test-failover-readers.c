@@ -69,6 +69,27 @@ static void a_standby_that_does_not_follow_grows_old_whatever_its_position(void 
         assert_int_equal(run(&e, 1, 0), READERS_UNFIT);
 }
 
+static void a_diverged_standby_is_unfit_at_once(void **state)
+{
+        struct example e;
+        struct failover_report *own = &e.view.reports[1];
+
+        (void)state;
+        setup(&e);
+        own->conditions = CONDITION_DIFFERS; /* the master may be the wrong one */
+        assert_int_equal(run(&e, 1, 0), READERS_PREFERRED);
+        own->facts.needs_rewind = true;
+        assert_int_equal(run(&e, 1, 0), READERS_UNFIT);
+        own->facts.needs_rewind = false;
+        own->n_errant = 1;
+        assert_int_equal(run(&e, 1, 0), READERS_UNFIT);
+        own->n_errant = 0;
+        own->conditions = CONDITION_AHEAD;
+        assert_int_equal(run(&e, 1, 0), READERS_UNFIT);
+        e.view.lease = FAILOVER_LEASE_OURS; /* an operator has chosen these data */
+        assert_false(readers_would_be_misled(&e.view, 1));
+}
+
 static void only_a_primary_with_the_lease_is_the_fallback(void **state)
 {
         struct example e;
@@ -86,6 +107,7 @@ int main(void)
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(what_counts_is_the_age_of_what_is_applied),
                 cmocka_unit_test(a_standby_that_does_not_follow_grows_old_whatever_its_position),
+                cmocka_unit_test(a_diverged_standby_is_unfit_at_once),
                 cmocka_unit_test(only_a_primary_with_the_lease_is_the_fallback),
         };
 
