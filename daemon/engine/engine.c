@@ -725,6 +725,19 @@ static void on_hello(struct engine *e, json_t *message)
         engine_feed(e, &(struct node_event){ .type = NODE_TIMEOUT });
 }
 
+static void tell_divergence(struct engine *e, size_t service)
+{
+        struct node_service_view view;
+
+        node_service_view(e->node, service, clock_now(), &view);
+        if (e->divergences[service].is_told &&
+            e->divergences[service].has_diverged == view.has_diverged)
+                return;
+        e->divergences[service].is_told = true;
+        e->divergences[service].has_diverged = view.has_diverged;
+        hands_tell_diverged(e->link, view.name, view.has_diverged);
+}
+
 static void on_message(struct link *l, const char *type, json_t *message, void *userdata)
 {
         struct engine *e = userdata;
@@ -771,6 +784,8 @@ static void on_message(struct link *l, const char *type, json_t *message, void *
                 engine_feed(e, &hands.event);
                 if (strcmp(type, "addresses") == 0)
                         clients_list_follow(e, hands.event.service, hands.event.ok);
+                if (strcmp(type, "status") == 0)
+                        tell_divergence(e, hands.event.service);
         }
 }
 

@@ -157,6 +157,12 @@ void hands_tell_members(struct link *l, const struct members *list)
         tell(l, json_pack("{s:s, s:o}", "type", "members", "members", members));
 }
 
+void hands_tell_diverged(struct link *l, const char *service, bool has_diverged)
+{
+        tell(l, json_pack("{s:s, s:s, s:b}", "type", "diverged", "service", service, "diverged",
+                          has_diverged));
+}
+
 void hands_tell_state(struct link *l, const char *service, const char *role, const char *phrase)
 {
         tell(l, json_pack("{s:s, s:s, s:s, s:s}", "type", "state", "service", service, "role", role,

@@ -12,9 +12,11 @@
 /* Tells the executor a hold, a step, its cancellation, or that a lease is over. */
 void hands_tell(struct link *l, const struct conf *conf, const struct node_effect *effect);
 
-/* Tells in words what the node does about a service. */
 /* Where the members are by the cluster's own list. */
 void hands_tell_members(struct link *l, const struct members *list);
+/* Whether the gate must keep clients away from the standby here. */
+void hands_tell_diverged(struct link *l, const char *service, bool has_diverged);
+/* Tells in words what the node does about a service. */
 void hands_tell_state(struct link *l, const char *service, const char *role, const char *phrase);
 
 /* The holds of the executor's hello into @ret of @max. Returns how many. */

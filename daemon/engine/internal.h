@@ -145,6 +145,9 @@ struct engine {
         struct engine_fencing fencing;
         struct client_listing client_listing;
         struct client_resets client_resets;
+        struct {
+                bool is_told, has_diverged;
+        } divergences[SERVICES_MAX]; /* as the executor knows them */
         node_id last_masters[SERVICES_MAX]; /* while this node takes over from them; see slots.c */
         struct engine_settings settings[SERVICES_MAX];
 

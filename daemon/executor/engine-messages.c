@@ -115,6 +115,12 @@ static void on_tickle(struct executor *x, struct service *s, json_t *message)
         addresses_tickle(s, message);
 }
 
+static void on_diverged(struct executor *x, struct service *s, json_t *message)
+{
+        (void)x;
+        service_gate_note_divergence(s, message_is_true(message, "diverged"));
+}
+
 static void on_sync(struct executor *x, struct service *s, json_t *message)
 {
         (void)x;
@@ -214,6 +220,7 @@ static const struct {
         { "members", false, on_members },  { "received", false, on_received },
         { "remove", true, on_remove },     { "check", true, on_check },
         { "settings", true, on_settings }, { "tickle", true, on_tickle },
+        { "diverged", true, on_diverged },
 };
 
 void engine_said(struct executor *x, const char *type, json_t *message)

@@ -137,6 +137,8 @@ bool health_is_replica(const struct health_question *q, char reason[static HEALT
                 return no(reason, "the database is not a standby");
         if (q->view->follows && q->view->holds)
                 return no(reason, "this node leads the standby cluster");
+        if (q->view->has_diverged)
+                return no(reason, "the database has diverged from the master");
         if (!own->healthy) {
                 (void)snprintf(reason, HEALTH_REASON_SIZE, "the database is not healthy%s%s",
                                own->reason[0] ? ": " : "", own->reason);

@@ -1,6 +1,7 @@
 /*
  * The gate of one service. It exists from the first hold until the release, and each hold keeps it
- * open. Events only note what is wanted, and service_gate_update() carries that out.
+ * open. A standby that has diverged gets a closed one. Events only note what is wanted, and
+ * service_gate_update() carries that out.
  */
 #include "daemon/executor/gate/gate.h"
 
@@ -145,7 +146,8 @@ static int keep_closed(struct service *s, const struct netlink_gate *rules)
         if (r < 0 || g->keeps_connections)
                 return r;
         log_event(&(struct log_fields){ .service = s->conf->name, .epoch = s->hold.epoch },
-                  "the gate is closed: clients are cut off until the release is verified");
+                  "the gate is closed: clients are cut off until %s",
+                  g->is_held ? "the release is verified" : "the diverged database has rejoined");
         g->owed |= GATE_SCOPE_PORTS; /* so that they do not wait */
         return pay_reset(s, SIZE_MAX);
 }
@@ -163,8 +165,10 @@ static int carry_out(struct service *s)
                 gates_update_later(s->executor);
                 return 0;
         }
-        if (!g->is_held || !gate_rules_make(s, &rules))
+        if (!gate_rules_make(s, &rules))
                 return take_down(s);
+        if (!g->is_held)
+                return is_enabled(s) ? keep_closed(s, &rules) : take_down(s);
         /* Not even a reload opens a closed gate. */
         if (is_over && (is_enabled(s) || g->is_present))
                 return keep_closed(s, &rules);
@@ -210,8 +214,8 @@ void service_gate_update(struct service *s)
         struct service_gate *g = &s->gate;
         const struct agent *a = service_database(s);
 
-        if (g->is_held && s->conf->database) {
-                g->guards_server |= a->database.may_write;
+        if ((g->is_held || g->has_diverged) && s->conf->database) {
+                g->guards_server |= g->is_held && a->database.may_write;
                 gate_rules_take_listeners(s, json_object_get(a->status, "listeners"));
         }
         if (instant_reached(g->retry_at, clock_now()))
@@ -227,6 +231,12 @@ void service_gate_update(struct service *s)
 void service_gate_guard_server(struct service *s)
 {
         s->gate.guards_server = true;
+        service_gate_update(s);
+}
+
+void service_gate_note_divergence(struct service *s, bool has_diverged)
+{
+        s->gate.has_diverged = has_diverged;
         service_gate_update(s);
 }
 
@@ -317,6 +327,7 @@ static void abandon(struct holding *h)
         struct service_gate *g = &h->service->gate;
 
         g->is_held = g->guards_server = false;
+        g->keeps_connections = g->stops_members = false;
         g->n_listeners = 0;
         service_gate_update(h->service);
 }

@@ -24,6 +24,8 @@ struct service_gate {
         struct endpoint listeners[GATE_LISTENERS_MAX]; /* the server's, as last reported */
         size_t n_listeners;
 
+        bool has_diverged; /* the standby here: without a hold, the gate keeps its readers away */
+
         /* What the kernel has. */
         bool is_present;
         bool is_damaged; /* somebody else may have changed it */
@@ -51,6 +53,9 @@ void service_gate_guard_server(struct service *s);
  */
 void service_gate_note_removal(struct service *s);
 
+/* Proxies find a standby in many ways, and only the gate stops them all. */
+void service_gate_note_divergence(struct service *s, bool has_diverged);
+
 /* Makes the kernel agree with hold, configuration and members. Cheap if nothing has changed. */
 void service_gate_update(struct service *s);
 
@@ -69,5 +74,5 @@ void service_gate_leave(struct service *s);
 void gate_rules_take_listeners(struct service *s, const json_t *list);
 json_t *gate_rules_listeners(const struct service *s);
 
-/* Returns whether there is anything to stop. */
+/* Returns whether there is anything to stop. Without a hold, that is only a diverged server. */
 bool gate_rules_make(const struct service *s, struct netlink_gate *ret);

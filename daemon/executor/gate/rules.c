@@ -95,15 +95,16 @@ static void add_peers(const struct agent *a, struct netlink_gate *ret)
 bool gate_rules_make(const struct service *s, struct netlink_gate *ret)
 {
         const struct conf_database *database = s->conf->database;
+        bool guards_server = s->gate.is_held ? s->gate.guards_server : s->gate.has_diverged;
 
         *ret = (struct netlink_gate){ .keeps_connections = s->gate.keeps_connections };
         (void)snprintf(ret->name, sizeof(ret->name), "%s%s", s->executor->gates.prefix,
                        s->conf->name);
         /* A foreign address may be the machine's own, by which the administrator logs in. */
-        for (size_t i = 0; i < s->conf->n_vips; i++)
+        for (size_t i = 0; s->gate.is_held && i < s->conf->n_vips; i++)
                 if (!addresses_is_foreign(s, &s->conf->vips[i]->address))
                         (void)gate_addresses_add(&ret->vips, &s->conf->vips[i]->address);
-        if (s->gate.guards_server && database && database->port != 0) {
+        if (guards_server && database && database->port != 0) {
                 add_server(&s->gate, database->port, ret);
                 if (!s->gate.stops_members)
                         add_peers(service_database(s), ret);
