@@ -147,6 +147,9 @@ static void describe_alive(const struct agent *a, struct status *s)
         s->facts.deposed = v->deposed;
         s->facts.has_more = v->has_more;
         s->facts.delay = v->delay;
+        s->facts.replay_paused = v->paused;
+        s->facts.reads_archive = v->in_recovery && v->has_archive && !v->receiver;
+        s->facts.replayed_time = v->in_recovery ? v->replayed_time : 0;
         words_print(s->facts.pending_restart, FACT_TEXT_SIZE, "%s", a->server->pending_restart);
         snprintf(s->system_id, sizeof(s->system_id), "%s", v->system_id);
         s->timeline = v->timeline;

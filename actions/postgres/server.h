@@ -62,6 +62,7 @@ struct view {
         uint32_t timeline;
         uint64_t lsn;
         uint64_t replayed;
+        uint64_t replayed_time; /* of a standby's last commit, in microseconds since 1970 */
         bool receiver; /* a WAL receiver runs */
         bool streaming;
         uint32_t streamer; /* process of the receiver that says that it streams, or 0 */

@@ -51,6 +51,7 @@ enum column {
         COLUMN_PRELOADS,
         COLUMN_NEWS,
         COLUMN_DEPOSED,
+        COLUMN_REPLAYED_TIME,
         COLUMN_PHYSICAL_SLOTS,
         COLUMN_LOCAL_SLOTS,
         COLUMN_COUNT,
@@ -106,7 +107,8 @@ const char view_sql[] =
         " END,"
         " current_setting('session_preload_libraries'),"
         " concat(pg_conf_load_time(), (SELECT sum(pid) FROM pg_stat_get_wal_senders() WHERE state = 'streaming')),"
-        " EXISTS (SELECT FROM pg_get_replication_slots() WHERE slot_name = '" WORK_DEPOSED_SLOT "' AND temporary), "
+        " EXISTS (SELECT FROM pg_get_replication_slots() WHERE slot_name = '" WORK_DEPOSED_SLOT "' AND temporary),"
+        " (extract(epoch FROM pg_last_xact_replay_timestamp()) * 1000000)::int8, "
         USER_SLOTS_SQL
         " FROM pg_stat_get_wal_receiver() w";
 
@@ -169,6 +171,7 @@ static void take_standby(struct agent *a, const PGresult *result)
         v->timeline = later(timeline, number_of(result, COLUMN_RECEIVED_TIMELINE));
         v->in_recovery = true;
         v->replayed = lsn_of(result, COLUMN_REPLAYED);
+        v->replayed_time = strtoull(text_of(result, COLUMN_REPLAYED_TIME), NULL, 10);
         /* Received is null or old until streaming begins; an archive may be ahead of it. */
         v->lsn = received > v->replayed ? received : v->replayed;
         v->receiver = *text_of(result, COLUMN_RECEIVER) != '\0';

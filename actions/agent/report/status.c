@@ -127,6 +127,7 @@ static bool is_news(const struct status *a, const struct status *b)
         memcpy(&x, a, sizeof(x));
         memcpy(&y, b, sizeof(y));
         x.lsn = x.replayed = y.lsn = y.replayed = 0;
+        x.facts.replayed_time = y.facts.replayed_time = 0;
         memset(x.gtid, 0, sizeof(x.gtid));
         memset(y.gtid, 0, sizeof(y.gtid));
         return memcmp(&x, &y, sizeof(x)) != 0;

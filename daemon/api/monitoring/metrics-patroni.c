@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "daemon/api/monitoring/health.h"
 #include "daemon/api/monitoring/metrics.h"
 #include "election/base/version.h"
 #include "system/clock.h"
@@ -44,9 +45,62 @@ static void put_replica(const struct series *s)
         series_put(s, is_replica(s));
 }
 
+static bool is_awaited(const struct series *s, bool by_quorum)
+{
+        struct node_service_view view;
+
+        node_service_view(engine_node(s->api->engine), s->index, clock_now(), &view);
+        return is_replica(s) && series_read(s->object, "synchronous") == 1 &&
+               health_is_by_quorum(s->api->conf->services[s->index], &view.sync) == by_quorum;
+}
+
 static void put_synchronous(const struct series *s)
 {
-        series_put(s, is_replica(s) && series_read(s->object, "synchronous") == 1);
+        series_put(s, is_awaited(s, false));
+}
+
+static void put_quorum(const struct series *s)
+{
+        series_put(s, is_awaited(s, true));
+}
+
+static void put_replayed_time(const struct series *s)
+{
+        double usec = from_agent(s, "replayed_time_usec");
+
+        series_put(s, is_replica(s) && !isnan(usec) ? usec / USEC_PER_SEC : 0);
+}
+
+static void put_replay_paused(const struct series *s)
+{
+        series_put(s, is_replica(s) && from_agent(s, "replay_paused") == 1);
+}
+
+static void put_reads_archive(const struct series *s)
+{
+        series_put(s, is_replica(s) && from_agent(s, "reads_archive") == 1);
+}
+
+static void put_pending_restart(const struct series *s)
+{
+        series_put(s, series_read(s->object, "pending_restart?") == 1);
+}
+
+static void put_state(const struct series *s)
+{
+        static const struct {
+                const char *key;
+                int number;
+        } states[] = {
+                { "database=running", 5 }, { "database=starting", 6 }, { "database=stopping", 11 },
+                { "database=down", 12 },   { "database=absent", 12 },  { "database=crashed", 14 },
+        };
+        int number = -1;
+
+        for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++)
+                if (series_read(s->object, states[i].key) == 1)
+                        number = states[i].number;
+        series_put(s, number);
 }
 
 static void put_location(const struct series *s)
@@ -135,13 +189,25 @@ const struct metric metrics_patroni[] = {
         { "patroni_replica", OF_POSTGRES, NULL, put_replica,
           "1 if PostgreSQL runs as a standby." },
         { "patroni_sync_standby", OF_POSTGRES, NULL, put_synchronous,
-          "1 if this node is a synchronous standby." },
+          "1 if every commit waits for this standby." },
+        { "patroni_quorum_standby", OF_POSTGRES, NULL, put_quorum,
+          "1 if this standby is one of those that can acknowledge a commit, under ANY N." },
         { "patroni_xlog_location", OF_POSTGRES, NULL, put_location,
           "The primary's position in the WAL; 0 elsewhere." },
         { "patroni_xlog_received_location", OF_POSTGRES, NULL, put_received,
           "How far a standby has received the WAL; 0 elsewhere." },
         { "patroni_xlog_replayed_location", OF_POSTGRES, NULL, put_replayed,
           "How far a standby has replayed the WAL; 0 elsewhere." },
+        { "patroni_xlog_replayed_timestamp", OF_POSTGRES, NULL, put_replayed_time,
+          "When the last transaction that a standby has replayed was committed, in seconds since 1970, or 0." },
+        { "patroni_xlog_paused", OF_POSTGRES, NULL, put_replay_paused,
+          "1 if replay is paused." },
+        { "patroni_postgres_in_archive_recovery", OF_POSTGRES, NULL, put_reads_archive,
+          "1 if a standby has a restore_command and does not stream." },
+        { "patroni_postgres_state", OF_POSTGRES, NULL, put_state,
+          "5 running, 6 starting, 11 stopping, 12 stopped, 14 crashed, or -1." },
+        { "patroni_pending_restart", OF_POSTGRES, NULL, put_pending_restart,
+          "1 if a changed setting waits for a restart." },
         { "patroni_cluster_unlocked", OF_POSTGRES, NULL, put_unlocked,
           "1 if no node holds the lease." },
         { "patroni_is_paused", OF_POSTGRES, NULL, put_paused,

@@ -22,6 +22,9 @@ struct database_facts {
         bool restoring; /* somebody puts a backup in its place */
         bool needs_rewind; /* the last attempt to follow has found that it has diverged */
         bool differs; /* from its master, as "verify" has found */
+        bool replay_paused;
+        bool reads_archive; /* a standby that does not stream gets its WAL from there */
+        usec_t replayed_time; /* when a standby's last transaction was committed, since 1970 */
         uint64_t failover_slots; /* of logical subscribers, that are ready on this standby */
         usec_t delay; /* by which a standby replays late on purpose */
         char pending_restart[FACT_TEXT_SIZE]; /* the settings that wait for one */
