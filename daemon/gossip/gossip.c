@@ -714,9 +714,8 @@ void gossiper_members_changed(struct gossiper *g)
 
 /* Start and end. */
 
-/* "KEY=VALUE" of the configuration, as the core wants them; the texts are in @ret_text. */
-static size_t split_tags(char *const *tags, char ret_text[static GOSSIP_TAGS_BYTES_MAX],
-                         struct gossip_tag ret[static GOSSIP_TAGS_BYTES_MAX / 4])
+size_t gossiper_split_tags(char *const *tags, char ret_text[static GOSSIP_TAGS_BYTES_MAX],
+                           struct gossip_tag ret[static GOSSIP_TAGS_BYTES_MAX / 4])
 {
         size_t n = 0, at = 0;
 
@@ -747,7 +746,7 @@ void gossiper_configured(struct gossiper *g, const struct conf_gossip *before)
         struct gossip_event event = { .type = GOSSIP_TAGS, .tags = tags };
 
         if (!same_texts(now->tags, before->tags)) {
-                event.n_tags = split_tags(now->tags, texts, tags);
+                event.n_tags = gossiper_split_tags(now->tags, texts, tags);
                 (void)gossiper_order(g, &event, NULL, NULL);
         }
         if (!same_texts(now->join, before->join))
@@ -770,7 +769,7 @@ static void make_core(struct gossiper *g)
                 .seed = entropy_number(),
         };
 
-        config.n_tags = split_tags(conf->gossip.tags, texts, tags);
+        config.n_tags = gossiper_split_tags(conf->gossip.tags, texts, tags);
         g->now = clock_now();
         g->core = gossip_new(&config, g->now);
 }

@@ -37,6 +37,9 @@ void gossiper_members_changed(struct gossiper *g);
  * is the same there leaves alone what people have changed since.
  */
 void gossiper_configured(struct gossiper *g, const struct conf_gossip *before);
+/* "KEY=VALUE" of the configuration, as the core wants them; the texts are in @ret_text. */
+size_t gossiper_split_tags(char *const *tags, char ret_text[static GOSSIP_TAGS_BYTES_MAX],
+                           struct gossip_tag ret[static GOSSIP_TAGS_BYTES_MAX / 4]);
 
 /*
  * Gives the core an order (GOSSIP_LEAVE to GOSSIP_ASK); its time and number are set here. @answered

@@ -73,6 +73,7 @@ struct node_service_view {
         bool is_master_unknown; /* for that reason, or a bystander cannot judge an overdue lease (E9) */
         bool addresses; /* in place here, and reached by clients */
         bool has_diverged; /* the database here, so it must serve no reader */
+        uint64_t unapplied; /* what it has received, but not yet replayed */
         char stays[FAILOVER_REASON_SIZE]; /* why the last drain has left it here, or empty */
         struct failover_order order;
         usec_t hooks_limit; /* by so much an order lives longer */

@@ -75,6 +75,8 @@ void service_view(const struct service_node *n, size_t service, struct instant n
                 .fencing = s->view.fencing,
         };
         ret->holds = ret->lease == FAILOVER_LEASE_OURS && !instant_reached(ret->valid_until, now);
+        if (s->status.replayed > 0 && s->status.replayed < s->status.position.lsn)
+                ret->unapplied = s->status.position.lsn - s->status.replayed;
         if (s->failover)
                 memcpy(ret->stays, failover_stays(s->failover), sizeof(ret->stays));
         memcpy(ret->reports, s->view.reports, sizeof(ret->reports));

@@ -6,6 +6,7 @@
 
 #include "daemon/api/monitoring/health.h"
 #include "election/base/units.h"
+#include "election/base/words.h"
 
 static bool no(char reason[static HEALTH_REASON_SIZE], const char *text)
 {
@@ -109,19 +110,20 @@ bool health_is_leader(const struct health_question *q, char reason[static HEALTH
 static bool is_within_lag(const struct health_question *q, uint64_t max,
                           char reason[static HEALTH_REASON_SIZE])
 {
+        uint64_t behind = q->lag + (q->counts_received ? 0 : q->unapplied);
         char lag[POSITION_TEXT_SIZE];
 
         if (!q->has_lag)
                 return no(reason, "the lag of this node behind the master is not known");
-        if (q->lag <= max)
+        if (behind <= max)
                 return true;
-        position_print_distance(&own_report(q)->position, q->lag, lag);
+        position_print_distance(&own_report(q)->position, behind, lag);
         (void)snprintf(reason, HEALTH_REASON_SIZE, "%s behind the master, the limit is %" PRIu64,
                        lag, max);
         return false;
 }
 
-bool health_is_replica(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])
+static bool is_standby(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])
 {
         const struct failover_report *own = own_report(q);
 
@@ -150,6 +152,19 @@ bool health_is_replica(const struct health_question *q, char reason[static HEALT
                 return no(reason,
                           "lag is counted in transactions for this database; give a number without a unit");
         return !q->limits_lag || is_within_lag(q, q->lag_max, reason);
+}
+
+static bool has_tag(const struct health_question *q, const char *key, const char *value)
+{
+        const char *own = gossip_tag_value(q->tags, q->n_tags, key);
+
+        return own && strcmp(own, value) == 0;
+}
+
+bool health_is_replica(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])
+{
+        return is_standby(q, reason) && (!has_tag(q, "noloadbalance", "true") ||
+                                         no(reason, "this node has the tag noloadbalance=true"));
 }
 
 bool health_is_read_only(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])
@@ -196,13 +211,13 @@ bool health_is_async(const struct health_question *q, char reason[static HEALTH_
 bool health_is_read_only_sync(const struct health_question *q,
                               char reason[static HEALTH_REASON_SIZE])
 {
-        return health_is_primary(q, reason) || health_is_sync(q, reason);
+        return health_is_leader(q, reason) || health_is_sync(q, reason);
 }
 
 bool health_is_read_only_quorum(const struct health_question *q,
                                 char reason[static HEALTH_REASON_SIZE])
 {
-        return health_is_primary(q, reason) || health_is_quorum(q, reason);
+        return health_is_leader(q, reason) || health_is_quorum(q, reason);
 }
 
 bool health_is_alive(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])
@@ -227,14 +242,43 @@ bool health_is_ready(const struct health_question *q, char reason[static HEALTH_
                                          ? q->service->max_lost_transactions
                                          : q->service->max_loss;
         }
-        return health_is_replica(&strict, reason);
+        return is_standby(&strict, reason);
+}
+
+/* Patroni ignores a filter without a value, too. */
+static bool meets_filters(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])
+{
+        for (size_t i = 0; q->form && i < q->form->n; i++) {
+                const struct form_field *f = &q->form->fields[i];
+                const char *key = text_after(f->name, "tag_");
+
+                if (key && f->n_value > 0 && !has_tag(q, key, f->value)) {
+                        words_print(reason, HEALTH_REASON_SIZE, "this node lacks the tag %s=%s",
+                                    key, f->value);
+                        return false;
+                }
+        }
+        return true;
+}
+
+bool health_check(health_answer *answer, const struct health_question *q,
+                  char reason[static HEALTH_REASON_SIZE])
+{
+        bool ignores_tags = answer == health_is_primary || answer == health_is_leader ||
+                            answer == health_is_standby_leader || answer == health_is_alive ||
+                            answer == health_is_ready;
+
+        return answer(q, reason) && (ignores_tags || meets_filters(q, reason));
 }
 
 bool health_parse(const struct form *f, struct health_question *q,
                   char reason[static HEALTH_REASON_SIZE])
 {
         const char *lag = form_value(f, "lag"), *state = form_value(f, "replication_state");
+        const char *mode = form_value(f, "mode");
 
+        q->form = f;
+        q->counts_received = mode && strcmp(mode, "write") == 0;
         if (lag && size_parse(lag, true, &q->lag_max) < 0)
                 return no(reason, "lag must be a number of bytes, optionally with kB, MB, GB, KiB, MiB or GiB");
         q->limits_lag = lag != NULL;

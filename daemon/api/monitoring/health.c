@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "daemon/api/handlers.h"
+#include "daemon/gossip/gossip.h"
 #include "system/clock.h"
 
 static const char *role_of(const struct health_question *q)
@@ -67,11 +68,29 @@ void api_health_without_service(struct api *a, struct http_request *r, health_an
                                                     : "the cluster has no leader"));
 }
 
+/* "failoverctl tags" changes those in the pool. Without gossip, the configuration has them. */
+static void find_tags(const struct api *a, char texts[static GOSSIP_TAGS_BYTES_MAX],
+                      struct gossip_tag tags[static GOSSIP_TAGS_BYTES_MAX / 4],
+                      struct health_question *q)
+{
+        const struct gossiper *g = engine_gossiper(a->engine);
+        struct gossip_member self;
+
+        if (g && gossip_member_by_name(gossiper_core(g), gossiper_name(g), &self)) {
+                q->tags = self.tags;
+                q->n_tags = self.n_tags;
+        } else {
+                q->tags = tags;
+                q->n_tags = gossiper_split_tags(a->conf->gossip.tags, texts, tags);
+        }
+}
+
 void api_health(struct api *a, struct http_request *r, health_answer *answer,
                          const struct api_target *t, const struct form *form)
 {
         struct node *n = engine_node(a->engine);
-        char reason[HEALTH_REASON_SIZE] = "";
+        char reason[HEALTH_REASON_SIZE] = "", texts[GOSSIP_TAGS_BYTES_MAX];
+        struct gossip_tag tags[GOSSIP_TAGS_BYTES_MAX / 4];
         struct instant now = clock_now();
         struct node_service_view view;
         struct health_question q = { .view = &view,
@@ -90,7 +109,9 @@ void api_health(struct api *a, struct http_request *r, health_answer *answer,
                                  api_is_recent(&view.reports[view.holder], t->conf->ttl, now) &&
                                  node_is_level_with(n, view.holder);
         q.has_lag = api_lag(&view, a->conf->self, &q.lag);
-        ok = answer(&q, reason);
+        q.unapplied = view.unapplied;
+        find_tags(a, texts, tags, &q);
+        ok = health_check(answer, &q, reason);
         http_header_u64(r, "X-Failoverd-Epoch", view.epoch);
         api_reply_json(r, ok ? HTTP_OK : HTTP_SERVUNAVAIL, describe(&q, now, ok, reason));
 }

@@ -6,6 +6,7 @@
 
 #include "conf/conf.h"
 #include "daemon/api/base/form.h"
+#include "election/gossip/gossip.h"
 #include "election/node.h"
 
 enum { HEALTH_REASON_SIZE = 256 };
@@ -21,7 +22,12 @@ struct health_question {
         /* how far it is behind the master, @lag, is known: in bytes, or transactions */
         bool has_lag;
         uint64_t lag;
+        uint64_t unapplied; /* what it has received, but its readers do not see yet */
+        const struct gossip_tag *tags; /* of this node */
+        size_t n_tags;
         /* Of the request. */
+        const struct form *form; /* for its filters by tag; may be NULL */
+        bool counts_received; /* the lag leaves out @unapplied */
         bool limits_lag;
         bool limits_size; /* by a number with a unit of bytes */
         uint64_t lag_max;
@@ -45,12 +51,16 @@ health_answer health_is_up;
 health_answer health_is_alive;
 health_answer health_is_ready;
 
+/* @answer, and then the request's filters by tag. As in Patroni, some checks ignore them. */
+bool health_check(health_answer *answer, const struct health_question *q,
+                  char reason[static HEALTH_REASON_SIZE]);
+
 /* Whether commits wait for some of the synchronous standbys, and not for each. */
 bool health_is_by_quorum(const struct conf_service *s, const struct sync_record *r);
 
 /*
- * Reads ?lag= ("10MB", "16MiB", or a number of bytes or transactions) and ?replication_state=. Returns false, and what is wrong
- * with them.
+ * Reads ?lag= ("10MB", "16MiB", or a number of bytes or transactions), ?mode= and ?replication_state=. Returns false, and what is
+ * wrong with them. @f must outlive @q.
  */
 bool health_parse(const struct form *f, struct health_question *q,
                   char reason[static HEALTH_REASON_SIZE]);

@@ -266,6 +266,56 @@ static void parameters_are_read_from_the_query(void **state)
         assert_false(health_parse(&form, &f->q, f->reason));
 }
 
+static bool passes(struct fixture *f, health_answer *answer, const char *query)
+{
+        char text[100], cause[FORM_CAUSE_SIZE];
+        struct health_question q = f->q;
+        struct form form;
+
+        (void)snprintf(text, sizeof(text), "%s", query);
+        assert_int_equal(form_parse(NULL, 0, text, &form, cause), 0);
+        assert_true(health_parse(&form, &q, f->reason));
+        return health_check(answer, &q, f->reason);
+}
+
+static void tags_filter_all_but_the_leader(void **state)
+{
+        static const struct gossip_tag tags[] = { { "dc", "east" }, { "noloadbalance", "true" } };
+        struct fixture *f = *state;
+
+        be_standby(f);
+        f->q.has_lag = true;
+        assert_false(passes(f, health_is_replica, "tag_dc=east"));
+        f->q.tags = tags;
+        f->q.n_tags = 1;
+        assert_true(passes(f, health_is_replica, "tag_dc=east&tag_rack="));
+        assert_false(passes(f, health_is_replica, "tag_dc=east&tag_rack=1"));
+        assert_false(passes(f, health_is_up, "tag_dc=west"));
+        assert_string_equal(f->reason, "this node lacks the tag dc=west");
+        f->q.n_tags = 2;
+        assert_false(passes(f, health_is_read_only, ""));
+        assert_false(passes(f, health_is_async, ""));
+        assert_true(passes(f, health_is_ready, "tag_dc=west"));
+        be_master(f);
+        assert_true(passes(f, health_is_primary, "tag_dc=west"));
+        assert_true(passes(f, health_is_read_only, "tag_dc=east"));
+        assert_false(passes(f, health_is_read_only, "tag_dc=west"));
+}
+
+static void the_lag_is_that_of_replay(void **state)
+{
+        struct fixture *f = *state;
+
+        be_standby(f);
+        f->q.has_lag = true;
+        f->q.lag = 600;
+        f->q.unapplied = 600;
+        assert_true(passes(f, health_is_replica, "lag=1200"));
+        assert_false(passes(f, health_is_replica, "lag=1199"));
+        assert_false(passes(f, health_is_ready, ""));
+        assert_true(passes(f, health_is_ready, "mode=write"));
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -283,6 +333,8 @@ int main(void)
                 cmocka_unit_test_setup(a_lag_of_transactions_has_its_own_limits, setup),
                 cmocka_unit_test_setup(a_witness_is_up_with_a_leader_and_never_a_role, setup),
                 cmocka_unit_test_setup(parameters_are_read_from_the_query, setup),
+                cmocka_unit_test_setup(tags_filter_all_but_the_leader, setup),
+                cmocka_unit_test_setup(the_lag_is_that_of_replay, setup),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -24,6 +24,7 @@ static const struct {
         { "ask health", "closed",
           "/ /primary /primary/ /read-write /leader /master /replica /read-only /health /liveness /readiness "
           "/standby-leader " WEB "/standby-leader /sync /synchronous /quorum /async /asynchronous /read-only-sync /read-only-quorum "
+          "/standby_leader " WEB "/standby_leader /read-only-synchronous " WEB "/read-only-synchronous "
           WEB " " WEB "/ " WEB "/primary " WEB "/read-write " WEB "/leader " WEB "/master " WEB "/replica "
           WEB "/read-only " WEB "/health " WEB "/liveness " WEB "/readiness " WEB "/sync " WEB "/synchronous "
           WEB "/quorum " WEB "/async " WEB "/asynchronous " WEB "/read-only-sync " WEB "/read-only-quorum" },
