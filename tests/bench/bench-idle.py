@@ -89,4 +89,5 @@ def main():
         measure(labs, options.seconds)
 
 
-main()
+if __name__ == "__main__":
+    main()

@@ -58,9 +58,12 @@ class Patroni:
                             "CREATE TABLE ledger (n bigint PRIMARY KEY, at timestamptz DEFAULT clock_timestamp())")
 
     def start(self, node):
+        self.start_patroni(node, {"\netcd:": "\netcd3:"})
+
+    def start_patroni(self, node, edits):
         """By default, Patroni restarts a crashed server in place. Here it fails over, as failoverd does."""
         patronis.start_on(node, **SHORTEST, program=VENV + "/bin/patroni", edits={
-            "\netcd:": "\netcd3:", "shared_buffers: 32MB, max_connections: 40": "",
+            **edits, "shared_buffers: 32MB, max_connections: 40": "",
             "maximum_lag_on_failover: 1048576": "maximum_lag_on_failover: 67108864",  # the lab's max_loss
             "synchronous_mode: true": "synchronous_mode: %s\n    primary_start_timeout: 0" % self.is_synchronous})
 

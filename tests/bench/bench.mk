@@ -15,11 +15,20 @@ bench-patroni bench-faults bench-address bench-replication bench-stop e2e-takeov
 bench: $(if $(BENCH)$(DATABASE),bench-faults,bench-patroni)
 
 # The README's comparison.
-bench-patroni:
+bench-patroni: newest-patroni
+	$(Q)$(SCRIPT) tests/bench/bench-patroni.py --build $(BUILD) $(BENCH)
+
+# What applications see, with each kind of client. BENCH=--help lists the options.
+.PHONY: bench-clients newest-patroni
+bench-clients: all newest-patroni
+	$(Q)tests/lib/deps.sh check default-jdk-headless haproxy libhikaricp-java libpostgresql-jdbc-java \
+		mariadb-backup mariadb-server pgbouncer python3-mysqldb python3-psycopg2 vip-manager
+	$(Q)$(SCRIPT) tests/bench/bench-clients.py --build $(BUILD) $(BENCH)
+
+newest-patroni:
 	$(Q)tests/lib/deps.sh check etcd-server python3-venv
 	$(Q)umask 022 && $(PYTHON) -m venv /var/cache/failoverd-tests/patroni && \
 		/var/cache/failoverd-tests/patroni/bin/pip install -q --upgrade 'patroni[etcd3,psycopg2-binary]'
-	$(Q)$(SCRIPT) tests/bench/bench-patroni.py --build $(BUILD) $(BENCH)
 
 # The outage that a client sees, for each database and kind of fault.
 bench-faults: $(if $(BENCH)$(DATABASE),,bench-address)
