@@ -203,7 +203,7 @@ def crowd(options):
         print("an idle master's failoverd and agent: %.2f%% of a core" % percent_of_a_core(primary), flush=True)
         for number in range(options.rounds):
             primary, _ = fit_pair(lab)
-            with waiters.Waiters() as clients, waiters.listen(primary.namespace, 7000 + number) as listener:
+            with waiters.Waiters() as clients, waiters.listen(primary.namespace, 9000 + number) as listener:
                 clients.connect(lab.client, VIP, listener, CROWD)
                 time.sleep(AGE)
                 if number == 0:
