@@ -2,13 +2,17 @@
 #include "system/tcp-diag.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <linux/netlink.h>
 #include <linux/sock_diag.h>
 #include <netinet/tcp.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 
 #include "election/base/cleanup.h"
+#include "system/files.h"
 #include "system/io.h"
 
 enum { PART_SIZE = 8192 }; /* netlink(7): enough for a part of a dump */
@@ -124,4 +128,19 @@ int tcp_diag_find(const struct endpoint *local, const struct endpoint *remote,
         memcpy(request.id.idiag_dst, &remote->address.v6, address_size(&remote->address));
         *ret = (struct inet_diag_msg){ 0 };
         return ask(&request, 0, copy_socket, ret);
+}
+
+/* The first line of TCP has the names of the columns, which are those of RFC 1213. */
+int tcp_read_counters(struct tcp_counters *ret)
+{
+        _cleanup_(freep) char *text = NULL;
+        int r = file_read("/proc/self/net/snmp", &text);
+        const char *line = r < 0 ? NULL : strstr(text, "\nTcp: ");
+
+        if (line)
+                line = strstr(line + 1, "\nTcp: ");
+        if (!line || sscanf(line, " Tcp: %*s %*s %*s %*s %" SCNu64 " %" SCNu64 " %*s %*s %" SCNu64,
+                            &ret->n_connected, &ret->n_accepted, &ret->n_established) != 3)
+                return r < 0 ? r : -EBADMSG;
+        return 0;
 }

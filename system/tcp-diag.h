@@ -14,6 +14,12 @@ int tcp_diag_list_listeners(uint8_t family, tcp_diag_visitor *visit, void *userd
 /* The same for each connection of either family whose other end may still be waiting for data. */
 int tcp_diag_list_connections(tcp_diag_visitor *visit, void *userdata);
 
+/* Of both families. They are much cheaper than a list, and stay the same while no connection comes or goes. */
+struct tcp_counters {
+        uint64_t n_connected, n_accepted, n_established;
+};
+int tcp_read_counters(struct tcp_counters *ret);
+
 /* The ends of a connection. An IPv4 client of an IPv6 listener gets IPv4 addresses. */
 struct endpoint tcp_diag_local(const struct inet_diag_msg *found);
 struct endpoint tcp_diag_remote(const struct inet_diag_msg *found);

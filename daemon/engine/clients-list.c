@@ -156,6 +156,8 @@ static void on_listed(struct job *job, void *userdata)
         struct client_listing *l = &e->client_listing;
 
         l->is_running = false;
+        if (j->result < 0)
+                l->n_still = 0;
         for (struct listed_service *s = l->listed; s < l->listed + l->n_listed; s++) {
                 warn(e, &l->services[s->service], s, j->result);
                 if (j->result == 0)
@@ -180,6 +182,23 @@ static void add_service(struct engine *e, size_t service)
                 s->vips[s->n_vips] = conf->vips[s->n_vips]->address;
 }
 
+/*
+ * Whether the lists that we have are still right. The kernel counts a connection just before it can
+ * be listed, so one more listing follows each change.
+ */
+static bool is_still(struct client_listing *l)
+{
+        struct tcp_counters counters = { 0 };
+        bool is_unchanged = tcp_read_counters(&counters) == 0 &&
+                            memcmp(&counters, &l->counters, sizeof(counters)) == 0;
+
+        for (const struct listed_service *s = l->listed; s < l->listed + l->n_listed; s++)
+                is_unchanged &= s->list.epoch == l->services[s->service].list.epoch;
+        l->counters = counters;
+        l->n_still = is_unchanged ? l->n_still + 1 : 0;
+        return l->n_still >= 2;
+}
+
 static void on_timer(void *userdata)
 {
         struct engine *e = userdata;
@@ -199,6 +218,8 @@ static void on_timer(void *userdata)
                 loop_timer_stop(&l->timer);
                 return;
         }
+        if (is_still(l))
+                return;
         j = must_alloc(1, sizeof(*j));
         *j = (struct listing_job){ .job = { run_listing, on_listed }, .listing = l };
         l->is_running = worker_add(l->worker, &j->job);
@@ -217,6 +238,7 @@ void clients_list_follow(struct engine *e, size_t service, bool is_served)
         }
         own->is_served = is_served;
         own->is_due = true;
+        l->n_still = 0;
         loop_timer_trigger(&l->timer);
         if (is_served)
                 clients_reset_begin(e, service);

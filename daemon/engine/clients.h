@@ -11,6 +11,7 @@
 #include "daemon/base/client-list.h"
 #include "election/base/names.h"
 #include "system/loop.h"
+#include "system/tcp-diag.h"
 
 struct engine;
 
@@ -48,6 +49,8 @@ struct client_listing {
         bool is_running; /* then the next two belong to the thread */
         struct listed_service listed[SERVICES_MAX];
         size_t n_listed;
+        struct tcp_counters counters; /* before the last listing */
+        unsigned n_still; /* intervals in a row in which they have not changed */
         size_t first; /* the service whose list is sent first */
         struct own_clients services[SERVICES_MAX];
 };

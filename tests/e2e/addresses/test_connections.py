@@ -106,6 +106,9 @@ def die(node, waiters):
 def test_next_master_resets_the_connections_of_a_dead_machine(lab, waiters):
     master, standby = lab.wait_whole()
     said = len(standby.log())
+    lab.outlast_lease(terms=2)  # the listing rests while nobody connects
+    with listen(master.namespace, PORT + 1) as listener:
+        waiters.connect(lab.client, VIP, listener)
     lab.outlast_lease()
     die(master, waiters)
     waiters.assert_reset()
