@@ -130,17 +130,17 @@ int tcp_diag_find(const struct endpoint *local, const struct endpoint *remote,
         return ask(&request, 0, copy_socket, ret);
 }
 
-/* The first line of TCP has the names of the columns, which are those of RFC 1213. */
+/* The columns are those of RFC 1213. The line with their names has no numbers, so it does not match. */
 int tcp_read_counters(struct tcp_counters *ret)
 {
         _cleanup_(freep) char *text = NULL;
         int r = file_read("/proc/self/net/snmp", &text);
-        const char *line = r < 0 ? NULL : strstr(text, "\nTcp: ");
 
-        if (line)
-                line = strstr(line + 1, "\nTcp: ");
-        if (!line || sscanf(line, " Tcp: %*s %*s %*s %*s %" SCNu64 " %" SCNu64 " %*s %*s %" SCNu64,
-                            &ret->n_connected, &ret->n_accepted, &ret->n_established) != 3)
-                return r < 0 ? r : -EBADMSG;
-        return 0;
+        if (r < 0)
+                return r;
+        for (const char *line = text; line; line = strchr(line + 1, '\n'))
+                if (sscanf(line, " Tcp: %*s %*s %*s %*s %" SCNu64 " %" SCNu64 " %*s %*s %" SCNu64,
+                           &ret->n_connected, &ret->n_accepted, &ret->n_established) == 3)
+                        return 0;
+        return -EBADMSG;
 }

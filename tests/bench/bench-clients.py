@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What applications with default timeouts see when the master changes, under failoverd and under Patroni with vip-manager.
+"""What applications with default timeouts see when the master changes, beside Patroni with vip-manager.
 
 Each application has four connections. Two write every 20 ms, and two nearly always wait for a write that takes 0.2 s.
 They retry after 20 ms. "again" is the time from the event until the application writes again, "wait" is the longest
@@ -217,7 +217,7 @@ def crowd(options):
             primary.boot()
 
 
-SECTIONS = {section.__name__.replace("_", "-"): section for section in (postgres, on_the_nodes, mariadb, patroni, crowd)}
+SECTIONS = {run_it.__name__.replace("_", "-"): run_it for run_it in (postgres, on_the_nodes, mariadb, patroni, crowd)}
 
 
 def main():

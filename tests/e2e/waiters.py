@@ -68,8 +68,9 @@ class Waiters(contextlib.ExitStack):
 
     def assert_reset(self):
         self.wait_reset()
+        resets = errno.ECONNRESET, errno.ECONNABORTED
         waiting = {(client.getsockname()[0], client.getpeername()[0]) for client in self.clients
-                   if client.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) not in (errno.ECONNRESET, errno.ECONNABORTED)}
+                   if client.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) not in resets}
         check(not waiting, "these still wait: %s" % waiting)
 
     def assert_work(self):

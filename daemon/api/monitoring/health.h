@@ -6,7 +6,7 @@
 
 #include "conf/conf.h"
 #include "daemon/api/base/form.h"
-#include "election/gossip/gossip.h"
+#include "daemon/gossip/gossip.h"
 #include "election/node.h"
 
 enum { HEALTH_REASON_SIZE = 256 };

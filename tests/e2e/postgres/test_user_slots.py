@@ -170,7 +170,8 @@ def test_standby_that_lacks_the_wal_of_a_slot_says_so(lab):
     master.sql("SELECT pg_create_physical_replication_slot('old', true)")
     write_segments(master, 3)
     standby.ctl("clone", SERVICE, "--force")
-    wait_for("the warning", lambda: "lacks WAL that the reader of slot old" in master.ctl("status", check=False), poll=0.5)
+    wait_for("the warning", lambda: "lacks WAL that the reader of slot old" in master.ctl("status", check=False),
+             poll=0.5)
     master.sql("SELECT pg_replication_slot_advance('old', pg_current_wal_lsn())")
     wait_for("its end", lambda: "All is well" in master.ctl("status", check=False), poll=0.5)
 
