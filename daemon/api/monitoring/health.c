@@ -68,7 +68,7 @@ void api_health_without_service(struct api *a, struct http_request *r, health_an
                                                     : "the cluster has no leader"));
 }
 
-/* "failoverctl tags" changes those in the pool. Without gossip, the configuration has them. */
+/* "failoverctl gossip tags" changes those in the pool. Without gossip, the configuration has them. */
 static void find_tags(const struct api *a, char texts[static GOSSIP_TAGS_BYTES_MAX],
                       struct gossip_tag tags[static GOSSIP_TAGS_BYTES_MAX / 4],
                       struct health_question *q)

@@ -39,9 +39,9 @@ def test_tags_choose_among_the_nodes(lab):
     for node in master, standby:
         check(passes(node, "/read-only?tag_dc=east") and not passes(node, "/read-only?tag_dc=nowhere"), node.name)
     check(not passes(standby, "/replica?tag_dc=nowhere") and passes(master, "/primary?tag_dc=nowhere"), "the filter")
-    standby.ctl("tags", "--set", "noloadbalance=true")
+    standby.ctl("gossip", "tags", "--set", "noloadbalance=true")
     check(not passes(standby, "/replica") and passes(standby, "/readiness"), "noloadbalance")
-    standby.ctl("tags", "--delete", "noloadbalance")
+    standby.ctl("gossip", "tags", "--delete", "noloadbalance")
     check(passes(standby, "/replica"), "the tag is gone")
 
 

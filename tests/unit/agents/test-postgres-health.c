@@ -10,7 +10,7 @@
 #include "actions/postgres/server.h"
 
 enum {
-        COLUMNS = 30, /* of view_sql */
+        COLUMNS = 33, /* of view_sql */
         IN_RECOVERY = 0,
         FLUSHED = 1,
         RECEIVED = 2,
