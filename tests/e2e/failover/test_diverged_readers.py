@@ -31,7 +31,7 @@ def connect(lab, node):
 
 
 def wait_shunned(lab, node):
-    """A MariaDB goes on running until its clone is ready."""
+    """MariaDB and MySQL go on running until the clone is ready."""
     wait_for("the gate", lambda: SHUNNED in node.log(), poll=0.1)
     wait_for("the server to answer its administrator",
              lambda: node.sql("SELECT count(*) FROM test.ledger WHERE n < 0", check=False) == "1", poll=0.1)
@@ -85,7 +85,7 @@ def is_reset(connection):
     return False
 
 
-@databases("mariadb")
+@databases("mariadb", long=["mysql"])
 def test_standby_that_was_written_to_loses_its_readers(build, lab_class, database, sandbox):
     with with_manual_rejoin(lab_class)(build=build, profile="cloud") as lab:
         _, standby = fit_pair(lab.start_pair())
