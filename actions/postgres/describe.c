@@ -114,6 +114,7 @@ static void describe_reason(const struct agent *a, struct status *s)
                 a->server->archive_warning,
                 a->server->archive.warning,
                 a->server->logical.warning,
+                a->server->user_slots.warning,
                 a->server->programs_warning,
         };
 
@@ -151,6 +152,9 @@ static void describe_alive(const struct agent *a, struct status *s)
         s->facts.delay = v->delay;
         if (v->in_recovery && v->delay == 0)
                 s->facts.replay_left = replay_time_left(&a->server->speed, USUAL_SPEED);
+        s->facts.replay_paused = v->paused;
+        s->facts.reads_archive = v->in_recovery && v->has_archive && !v->receiver;
+        s->facts.replayed_time = v->in_recovery ? v->replayed_time : 0;
         words_print(s->facts.pending_restart, FACT_TEXT_SIZE, "%s", a->server->pending_restart);
         snprintf(s->system_id, sizeof(s->system_id), "%s", v->system_id);
         s->timeline = v->timeline;
@@ -163,6 +167,7 @@ static void describe_alive(const struct agent *a, struct status *s)
 void server_describe(const struct agent *a, struct status *ret)
 {
         ret->facts.restoring = is_restoring(a);
+        words_print(ret->facts.local_slots, FACT_TEXT_SIZE, "%s", a->server->user_slots.local);
         if (a->watch.state == WATCH_NONE)
                 describe_stopped(a, ret);
         else

@@ -62,6 +62,7 @@ struct view {
         uint32_t timeline;
         uint64_t lsn;
         uint64_t replayed;
+        uint64_t replayed_time; /* of a standby's last commit, in microseconds since 1970 */
         bool receiver; /* a WAL receiver runs */
         bool streaming;
         uint32_t streamer; /* process of the receiver that says that it streams, or 0 */
@@ -222,6 +223,7 @@ struct server {
         struct crash crash;
         struct fitness fitness;
         struct logical logical;
+        struct user_slots user_slots;
         struct pause pause;
         struct replay replay;
         struct replay_speed speed; /* of a standby, or of a crash recovery */

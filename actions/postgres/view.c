@@ -53,6 +53,9 @@ enum column {
         COLUMN_PRELOADS,
         COLUMN_NEWS,
         COLUMN_DEPOSED,
+        COLUMN_REPLAYED_TIME,
+        COLUMN_PHYSICAL_SLOTS,
+        COLUMN_LOCAL_SLOTS,
         COLUMN_COUNT,
 };
 
@@ -106,7 +109,9 @@ const char view_sql[] =
         " END,"
         " current_setting('session_preload_libraries'),"
         " concat(pg_conf_load_time(), (SELECT sum(pid) FROM pg_stat_get_wal_senders() WHERE state = 'streaming')),"
-        " EXISTS (SELECT FROM pg_get_replication_slots() WHERE slot_name = '" WORK_DEPOSED_SLOT "' AND temporary)"
+        " EXISTS (SELECT FROM pg_get_replication_slots() WHERE slot_name = '" WORK_DEPOSED_SLOT "' AND temporary),"
+        " (extract(epoch FROM pg_last_xact_replay_timestamp()) * 1000000)::int8, "
+        USER_SLOTS_SQL
         " FROM pg_stat_get_wal_receiver() w";
 
 static const char *text_of(const PGresult *result, enum column column)
@@ -168,6 +173,7 @@ static void take_standby(struct agent *a, const PGresult *result)
         v->timeline = later(timeline, number_of(result, COLUMN_RECEIVED_TIMELINE));
         v->in_recovery = true;
         v->replayed = lsn_of(result, COLUMN_REPLAYED);
+        v->replayed_time = strtoull(text_of(result, COLUMN_REPLAYED_TIME), NULL, 10);
         /* Received is null or old until streaming begins; an archive may be ahead of it. */
         v->lsn = received > v->replayed ? received : v->replayed;
         v->receiver = *text_of(result, COLUMN_RECEIVER) != '\0';
@@ -227,6 +233,7 @@ bool view_take(struct agent *a, const PGresult *result, struct instant asked)
         else
                 take_primary(a, result);
         senders_look(a, text_of(result, COLUMN_SENDERS));
+        user_slots_take(a, text_of(result, COLUMN_PHYSICAL_SLOTS), text_of(result, COLUMN_LOCAL_SLOTS));
         if (v->in_recovery)
                 crash_forget(a);
         else

@@ -237,6 +237,7 @@ static void carry_out(struct engine *e, const struct node_effect *effect)
                 journal(e, &effect->note);
                 engine_marks_noted(e, &effect->note);
                 engine_checks_noted(e, &effect->note);
+                engine_slots_noted(e, &effect->note);
                 e->calls->noted(e->api, &effect->note);
                 engine_handlers_noted(e, &effect->note);
                 break;
@@ -636,6 +637,8 @@ static void on_alive(void *userdata)
         engine_settings_second(e);
         engine_hosts_second(e);
         engine_etcd_second(e);
+        clients_list_send(e);
+        clients_reset_second(e);
         engine_default_service_look(e);
         e->calls->second(e->api);
 }
@@ -677,7 +680,8 @@ static int start_peers(struct engine *e)
                                                    .is_kept_out = is_kept_out,
                                                    .dismisses = dismisses,
                                                    .dismissed = on_dismissed,
-                                                   .is_for_all = node_message_is_for_all };
+                                                   .is_for_all = node_message_is_for_all,
+                                                   .receive_bulk = clients_reset_heard };
 
         config.tls = e->tls = tls_new(e->conf);
         config.n_members = engine_members_peers(e, config.members);
@@ -722,6 +726,19 @@ static void on_hello(struct engine *e, json_t *message)
         engine_feed(e, &(struct node_event){ .type = NODE_TIMEOUT });
 }
 
+static void tell_divergence(struct engine *e, size_t service)
+{
+        struct node_service_view view;
+
+        node_service_view(e->node, service, clock_now(), &view);
+        if (e->divergences[service].is_told &&
+            e->divergences[service].has_diverged == view.has_diverged)
+                return;
+        e->divergences[service].is_told = true;
+        e->divergences[service].has_diverged = view.has_diverged;
+        hands_tell_diverged(e->link, view.name, view.has_diverged);
+}
+
 static void on_message(struct link *l, const char *type, json_t *message, void *userdata)
 {
         struct engine *e = userdata;
@@ -758,12 +775,18 @@ static void on_message(struct link *l, const char *type, json_t *message, void *
                 engine_vitals_keep(&e->vitals.fences, message, "devices");
         else if (strcmp(type, "watchdog") == 0)
                 engine_watchdog_heard(e, message);
+        else if (strcmp(type, "tickled") == 0)
+                clients_reset_answered(e, message);
         else if (strcmp(type, "reload") == 0)
                 engine_reload(e, message_get_string(message, "path"));
         else if (hands_read_event(e->conf, type, message, &hands)) {
                 engine_vitals_heard(e, &hands.event, message);
                 engine_fence_step_ended(e, &hands.event);
                 engine_feed(e, &hands.event);
+                if (strcmp(type, "addresses") == 0)
+                        clients_list_follow(e, hands.event.service, hands.event.ok);
+                if (strcmp(type, "status") == 0)
+                        tell_divergence(e, hands.event.service);
         }
 }
 
@@ -850,6 +873,8 @@ static void done(struct engine *e)
         e->calls->close(e->api);
         engine_gossip_done(e);
         engine_checks_done(e);
+        clients_list_done(&e->client_listing);
+        clients_reset_done(&e->client_resets);
         peers_free(e->peers);
         if (e->tls_files.worker)
                 worker_free(e->tls_files.worker);

@@ -7,6 +7,7 @@
 #include "conf/conf.h"
 #include "daemon/disk/snapshots.h"
 #include "daemon/disk/wal.h"
+#include "daemon/engine/clients.h"
 #include "daemon/engine/engine.h"
 #include "daemon/peers/peers.h"
 #include "election/describe.h"
@@ -142,6 +143,12 @@ struct engine {
         struct engine_prospect prospects[SERVICES_MAX];
         struct engine_vitals vitals;
         struct engine_fencing fencing;
+        struct client_listing client_listing;
+        struct client_resets client_resets;
+        struct {
+                bool is_told, has_diverged;
+        } divergences[SERVICES_MAX]; /* as the executor knows them */
+        node_id last_masters[SERVICES_MAX]; /* while this node takes over from them; see slots.c */
         struct engine_settings settings[SERVICES_MAX];
 
         /* Of the start. */
@@ -276,6 +283,9 @@ void engine_fence_look(struct engine *e);
 /* Of any step. A power-off by a device that is not believed is turned into a failure. */
 void engine_fence_step_begun(struct engine *e, const struct node_effect *effect);
 void engine_fence_step_ended(const struct engine *e, struct node_event *event);
+
+/* slots.c */
+void engine_slots_noted(struct engine *e, const struct node_note *note);
 
 /* watchdog.c */
 void engine_watchdog_heard(struct engine *e, const json_t *message);

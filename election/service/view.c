@@ -67,12 +67,16 @@ void service_view(const struct service_node *n, size_t service, struct instant n
                 .is_master_unknown = informant != NODE_NOBODY ||
                                      service_bystanders_miss_master(n, s, now),
                 .addresses = s->addresses,
+                .has_diverged = !s->removal.is_removed &&
+                                readers_would_be_misled(&s->view, n->config.self),
                 .order = s->view.order,
                 .hooks_limit = failover_hooks_limit(&s->config.failover),
                 .sync = s->view.sync,
                 .fencing = s->view.fencing,
         };
         ret->holds = ret->lease == FAILOVER_LEASE_OURS && !instant_reached(ret->valid_until, now);
+        if (s->status.replayed > 0 && s->status.replayed < s->status.position.lsn)
+                ret->unapplied = s->status.position.lsn - s->status.replayed;
         if (s->failover)
                 memcpy(ret->stays, failover_stays(s->failover), sizeof(ret->stays));
         memcpy(ret->reports, s->view.reports, sizeof(ret->reports));

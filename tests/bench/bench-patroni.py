@@ -10,17 +10,14 @@ import sys
 import tempfile
 from pathlib import Path
 
-from expect import kill_pids, now, run, wait_for
+from expect import now, run, wait_for
 from lab import SERVICE, Lab
-from managers import VENV, Failoverd, Patroni
+from managers import EVENTS, VENV, Failoverd, Patroni
 from observer import unused_numbers
 from script import parser_of, sandbox
 
 SETTINGS = {"shared_buffers": "128MB", "fsync": "on", "full_page_writes": "on", "synchronous_commit": "on"}
 ROW = "%-10s %-8s %-16s %7s %7s %7s %5s"
-EVENTS = {"switchover": lambda manager, primary, standby: manager.switch_over(primary, standby),
-          "database crashes": lambda manager, primary, standby: kill_pids([primary.postmaster()]),
-          "machine dies": lambda manager, primary, standby: primary.die()}
 
 
 def pgbench(node, *words):
@@ -52,13 +49,9 @@ def measure(manager, event, is_loaded):
 
 def compare(kind, options):
     with Lab(build=options.build) as lab:
-        manager = kind(lab)
-        manager.start()
-        manager.add_standby(lab.db2)
-        manager.replicate(options.replication)
+        manager = kind(lab).start_pair(options.replication)
         primary, _ = manager.ready()
         assert {name: primary.sql("SHOW " + name) for name in SETTINGS} == SETTINGS
-        primary.sql("CREATE TABLE ledger (n bigint PRIMARY KEY, at timestamptz DEFAULT clock_timestamp())")
         run(*primary.inside(*pgbench(primary, "-i", "-s", "4")))
         primary.sql("CHECKPOINT")
         for load in ("idle", "pgbench"):

@@ -14,12 +14,26 @@ bench-patroni bench-large bench-faults bench-address bench-replication bench-sto
 .PHONY: bench
 bench: $(if $(BENCH)$(DATABASE),bench-faults,bench-patroni)
 
-# The comparisons with Patroni, on a tiny database and on a large one.
-bench-patroni bench-large:
-	$(Q)tests/lib/deps.sh check etcd-server python3-venv $(if $(filter bench-large,$@),sysbench)
+# The README's comparison.
+bench-patroni: newest-patroni
+	$(Q)$(SCRIPT) tests/bench/bench-patroni.py --build $(BUILD) $(BENCH)
+
+# The same on a large, busy database.
+bench-large: newest-patroni
+	$(Q)tests/lib/deps.sh check sysbench
+	$(Q)$(SCRIPT) tests/bench/bench-large.py --build $(BUILD) $(BENCH)
+
+# What applications see, with each kind of client. BENCH=--help lists the options.
+.PHONY: bench-clients newest-patroni
+bench-clients: all newest-patroni
+	$(Q)tests/lib/deps.sh check default-jdk-headless haproxy libhikaricp-java libpostgresql-jdbc-java \
+		mariadb-backup mariadb-server pgbouncer python3-mysqldb python3-psycopg2 vip-manager
+	$(Q)$(SCRIPT) tests/bench/bench-clients.py --build $(BUILD) $(BENCH)
+
+newest-patroni:
+	$(Q)tests/lib/deps.sh check etcd-server python3-venv
 	$(Q)umask 022 && $(PYTHON) -m venv /var/cache/failoverd-tests/patroni && \
 		/var/cache/failoverd-tests/patroni/bin/pip install -q --upgrade 'patroni[etcd3,psycopg2-binary]'
-	$(Q)$(SCRIPT) tests/bench/$@.py --build $(BUILD) $(BENCH)
 
 # The outage that a client sees, for each database and kind of fault.
 bench-faults: $(if $(BENCH)$(DATABASE),,bench-address)

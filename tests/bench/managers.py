@@ -3,13 +3,16 @@
 import json
 
 import patronis
-from expect import run, wait_for
+from expect import kill_pids, run, wait_for
 from lab import SERVICE
 from synclab import configure, service
 
 VENV = "/var/cache/failoverd-tests/patroni"
 SHORTEST = {"ttl": 20, "loop": 1, "retry": 3}  # Patroni raises lower values to these
 LIMIT = 1800  # seconds for a rejoin, which may be a clone of several GB
+EVENTS = {"switchover": lambda manager, primary, standby: manager.switch_over(primary, standby),
+          "database crashes": lambda manager, primary, standby: kill_pids([primary.postmaster()]),
+          "machine dies": lambda manager, primary, standby: primary.die()}
 
 
 class Manager:
@@ -42,6 +45,14 @@ class Failoverd(Manager):
             self.lab.db1.sql("CREATE ROLE app LOGIN SUPERUSER")
             run("sed", "-i", "1i host all app 10.77.0.0/24 trust", self.lab.db1.data_dir + "/pg_hba.conf")
             self.lab.db1.sql("SELECT pg_reload_conf()")
+
+    def start_pair(self, replication):
+        """Returns itself, with a tiny database on two nodes."""
+        self.lab.sow = lambda: False
+        self.lab.start_pair()
+        if replication != self.replication:
+            self.replicate(replication)
+        return self
 
     def restart(self, node):
         node.ctl("restart", SERVICE, timeout=LIMIT)
@@ -81,6 +92,7 @@ class Patroni(Manager):
     """With a member of etcd on each of the three machines."""
 
     name = "Patroni"
+    store = "etcd3"
 
     def start(self):
         for node in self.lab.nodes.values():
@@ -89,14 +101,22 @@ class Patroni(Manager):
         wait_for("Patroni's primary", self.lab.db1.is_primary, 240, 0.5)
         self.lab.db1.sql("CREATE ROLE app LOGIN SUPERUSER")
 
+    def start_pair(self, replication):
+        self.start()
+        self.lab.db1.sql("CREATE TABLE ledger (n bigint PRIMARY KEY, at timestamptz DEFAULT clock_timestamp())")
+        self.add_standby(self.lab.db2)
+        self.replicate(replication)
+        return self
+
     def start_on(self, node):
         """By default, Patroni restarts a crashed server in place. Here it fails over, as failoverd does."""
         patronis.start_on(node, **SHORTEST, program=VENV + "/bin/patroni", edits={
-            "\netcd:": "\netcd3:", "shared_buffers: 32MB, max_connections: 40": "",
+            "\netcd:": "\n%s:" % self.store, "shared_buffers: 32MB, max_connections: 40": "",
             "maximum_lag_on_failover: 1048576": "maximum_lag_on_failover: 67108864",  # the lab's max_loss
             "synchronous_mode: true": "primary_start_timeout: 0"})
 
-    add_standby = start_on
+    def add_standby(self, node):
+        self.start_on(node)
 
     def ask(self, node, path, *words):
         return run(*node.inside("curl", "-sf", "--noproxy", "*", *words,

@@ -1,6 +1,7 @@
 /*
  * The gate of one service. It exists from the first hold until the release, and each hold keeps it
- * open. Events only note what is wanted, and service_gate_update() carries that out.
+ * open. A standby that has diverged gets a closed one. Events only note what is wanted, and
+ * service_gate_update() carries that out.
  */
 #include "daemon/executor/gate/gate.h"
 
@@ -145,7 +146,8 @@ static int keep_closed(struct service *s, const struct netlink_gate *rules)
         if (r < 0 || g->keeps_connections)
                 return r;
         log_event(&(struct log_fields){ .service = s->conf->name, .epoch = s->hold.epoch },
-                  "the gate is closed: clients are cut off until the release is verified");
+                  "the gate is closed: clients are cut off until %s",
+                  g->is_held ? "the release is verified" : "the diverged database has rejoined");
         g->owed |= GATE_SCOPE_PORTS; /* so that they do not wait */
         return pay_reset(s, SIZE_MAX);
 }
@@ -155,8 +157,7 @@ static int carry_out(struct service *s)
         struct service_gate *g = &s->gate;
         bool is_over = instant_reached(g->closes_at, clock_now());
         struct netlink_gate rules;
-        /* A database's clients are reset before its release is reported, and a new hold cannot wait. */
-        int r = pay_reset(s, g->is_held || g->rules.n_ports > 0 ? SIZE_MAX : RESETS_PER_TURN);
+        int r = pay_reset(s, g->is_held ? SIZE_MAX : RESETS_PER_TURN); /* a new hold cannot wait */
 
         if (r < 0)
                 return r;
@@ -164,8 +165,10 @@ static int carry_out(struct service *s)
                 gates_update_later(s->executor);
                 return 0;
         }
-        if (!g->is_held || !gate_rules_make(s, &rules))
+        if (!gate_rules_make(s, &rules))
                 return take_down(s);
+        if (!g->is_held)
+                return is_enabled(s) ? keep_closed(s, &rules) : take_down(s);
         /* Not even a reload opens a closed gate. */
         if (is_over && (is_enabled(s) || g->is_present))
                 return keep_closed(s, &rules);
@@ -211,8 +214,8 @@ void service_gate_update(struct service *s)
         struct service_gate *g = &s->gate;
         const struct agent *a = service_database(s);
 
-        if (g->is_held && s->conf->database) {
-                g->guards_server |= a->database.may_write;
+        if ((g->is_held || g->has_diverged) && s->conf->database) {
+                g->guards_server |= g->is_held && a->database.may_write;
                 gate_rules_take_listeners(s, json_object_get(a->status, "listeners"));
         }
         if (instant_reached(g->retry_at, clock_now()))
@@ -228,6 +231,12 @@ void service_gate_update(struct service *s)
 void service_gate_guard_server(struct service *s)
 {
         s->gate.guards_server = true;
+        service_gate_update(s);
+}
+
+void service_gate_note_divergence(struct service *s, bool has_diverged)
+{
+        s->gate.has_diverged = has_diverged;
         service_gate_update(s);
 }
 
@@ -282,26 +291,28 @@ static void held(struct holding *h)
 static void let_go(struct holding *h, enum let_go how)
 {
         (void)how;
-        h->service->gate.is_lost = true;
         h->service->gate.keeps_connections = false;
         service_gate_update(h->service);
 }
 
 /*
- * G3: the sockets go before the gate. An orderly handover has held nothing back, so it spares other
- * programs' connections, which continue if the address returns. Readers would wait in vain.
+ * G3: the sockets go before the gate. Other programs' connections at the virtual IPs have been spared
+ * until now, because they continue if a switchover is undone.
  */
 static void released(struct holding *h)
 {
         struct service_gate *g = &h->service->gate;
-        bool resets_all = g->is_lost || h->service->conf->reads_from[0] != '\0';
 
         g->is_held = g->guards_server = false;
         g->keeps_connections = g->stops_members = false;
         g->n_listeners = 0;
+        /* A database's clients are reset before its release is reported. After an error, they stay owed. */
+        if (g->is_present && g->rules.n_ports > 0) {
+                g->owed |= GATE_SCOPE_PORTS;
+                (void)pay_reset(h->service, SIZE_MAX);
+        }
         if (g->is_present)
-                g->owed |= GATE_SCOPE_PORTS | (resets_all ? GATE_SCOPE_VIPS : 0);
-        g->is_lost = false;
+                g->owed |= GATE_SCOPE_VIPS;
         g->retry_at = INSTANT_NEVER;
         /* The addresses of other services may have the same deadline. */
         if (g->rules.n_ports == 0 && (g->owed & GATE_SCOPE_VIPS))
@@ -316,6 +327,7 @@ static void abandon(struct holding *h)
         struct service_gate *g = &h->service->gate;
 
         g->is_held = g->guards_server = false;
+        g->keeps_connections = g->stops_members = false;
         g->n_listeners = 0;
         service_gate_update(h->service);
 }

@@ -78,7 +78,7 @@ static void give_limits(const struct database *d, const struct conf_option *o)
 {
         const struct conf_type *type = o->type;
 
-        if (type == &type_duration || type == &type_number) {
+        if (type == &type_duration || type == &type_number || type == &type_size) {
                 give_number(d, o, o->min);
                 give_number(d, o, o->max);
         } else if (type == &type_port) {
