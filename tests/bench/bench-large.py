@@ -115,8 +115,9 @@ def report(labels, rounds):
     def median(key, form):
         return (form % statistics.median(found[key] for found in rounds)).replace("nan", "-")
 
-    print(ROW % (*labels, median("dirty", "%d"), median("tps", "%d"), median("outage", "%.2f"), median("history", "%.2f"),
-                 median("other", "%.2f"), median("protected", "%.1f"), sum(found["lost"] for found in rounds)))
+    print(ROW % (*labels, median("dirty", "%d"), median("tps", "%d"), median("outage", "%.2f"),
+                 median("history", "%.2f"), median("other", "%.2f"), median("protected", "%.1f"),
+                 sum(found["lost"] for found in rounds)))
     steps = sorted(rounds, key=lambda found: found["outage"])[len(rounds) // 2]["steps"]
     if steps:
         print("    " + ", ".join("%s %.2f" % (step["name"], step["took_ms"] / 1000) for step in steps

@@ -76,7 +76,8 @@ class Failoverd(Manager):
             successors = [] if record["members"] else fit
         else:
             successors = [name for name in fit if name in record["standbys"] and record["copies"] > 0]
-        return len(fit) >= n_standbys and successors and tuple(map(self.lab.nodes.get, (status["holder"], successors[0])))
+        nodes = self.lab.nodes
+        return len(fit) >= n_standbys and successors and (nodes[status["holder"]], nodes[successors[0]])
 
     def switch_over(self, primary, standby):
         self.observer().ctl("switchover", SERVICE, "--to", standby.name, timeout=LIMIT)

@@ -23,7 +23,8 @@ class Workload:
         self.dirty_goal = DIRTY_MIB * scale
 
     def each(self, node, statement, tables):
-        for group in [[n] for n in tables[:LARGE_TABLES]] + [tables[n:n + 50] for n in range(LARGE_TABLES, len(tables), 50)]:
+        small = [tables[n:n + 50] for n in range(LARGE_TABLES, len(tables), 50)]
+        for group in [[n] for n in tables[:LARGE_TABLES]] + small:
             node.sql("".join(statement.format(table="sbtest%d" % n, rows=self.large_rows if n <= LARGE_TABLES else ROWS)
                              for n in group))
 
@@ -113,7 +114,8 @@ class MariaDB(Workload):
         for node in self.lab.databases():
             with open(node.dir + "/my.cnf", "a", encoding="ascii") as file:
                 file.write("innodb_buffer_pool_size = %dM\n%s = %dM\nmax_connections = %d\ntable_open_cache = 8000\n"
-                           "table_definition_cache = 4000\nopen_files_limit = 20000\ninnodb_max_dirty_pages_pct_lwm = 0\n"
+                           "table_definition_cache = 4000\nopen_files_limit = 20000\n"
+                           "innodb_max_dirty_pages_pct_lwm = 0\n"
                            "loose_innodb_idle_flush_pct = 0\nbinlog_row_image = MINIMAL\nmax_binlog_size = 128M\n%s"
                            % (self.cache_mib, self.log_size, self.log_mib // 3, CONNECTIONS_MAX, self.appliers))
 
@@ -122,7 +124,8 @@ class MariaDB(Workload):
         node.sql("CREATE DATABASE test; CREATE TABLE test.ledger (n BIGINT PRIMARY KEY);"
                  "CREATE USER app@'10.77.0.%'; GRANT ALL ON test.* TO app@'10.77.0.%';"
                  "CREATE TABLE test.model (id INT PRIMARY KEY, k INT, c CHAR(120), pad CHAR(60),"
-                 " filler BINARY(255) DEFAULT '', filler2 BINARY(255) DEFAULT '', filler3 BINARY(150) DEFAULT '', KEY (k));"
+                 " filler BINARY(255) DEFAULT '', filler2 BINARY(255) DEFAULT '', filler3 BINARY(150) DEFAULT '',"
+                 " KEY (k));"
                  "CREATE TABLE test.numbers (n INT PRIMARY KEY);"
                  "INSERT INTO test.numbers VALUES " + ",".join("(%d)" % n for n in range(1000)))
         self.each(node, "SET sql_log_bin = OFF; CREATE TABLE test.{table} LIKE test.model;"

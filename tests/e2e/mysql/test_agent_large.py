@@ -1,4 +1,4 @@
-"""What a large, busy MariaDB or MySQL needs: a cheaper relay log, clones under load, and a shutdown that may be cut off."""
+"""What a large, busy MariaDB or MySQL needs: a cheaper relay log, clones under load, and a safe shutdown."""
 import os
 import signal
 from pathlib import Path
@@ -76,7 +76,8 @@ def test_a_clone_keeps_to_its_rate_under_writes(w):
     fill(one, 13)
     size = os.path.getsize(one.data + "/test/wide.ibd")
     one.sql("DELIMITER //\nCREATE PROCEDURE test.churn() LOOP"
-            " UPDATE test.wide SET s = repeat(left(md5(rand()), 1), 4000) WHERE id < 10; DO sleep(0.02); END LOOP", user="root")
+            " UPDATE test.wide SET s = repeat(left(md5(rand()), 1), 4000) WHERE id < 10;"
+            " DO sleep(0.02); END LOOP", user="root")
     one.client("CALL test.churn()")
     two = w.nodes[1]
     a2 = two.start_agent(clone_max_rate=rate)
@@ -109,7 +110,8 @@ def test_dirty_pages_are_written_before_a_shutdown_and_the_settings_come_back(w)
                          "loose_innodb_redo_log_capacity = 512M\nloose_innodb_idle_flush_pct = 0")
     one, a1, _ = w.primary()
     a1.send({"type": "sync"})
-    settings = "SELECT @@innodb_io_capacity, @@innodb_io_capacity_max, @@innodb_max_dirty_pages_pct, @@innodb_max_dirty_pages_pct_lwm"
+    settings = ("SELECT @@innodb_io_capacity, @@innodb_io_capacity_max, @@innodb_max_dirty_pages_pct,"
+                " @@innodb_max_dirty_pages_pct_lwm")
     before = one.sql(settings)
     fill(one, 14)
 

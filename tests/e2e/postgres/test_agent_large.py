@@ -15,9 +15,11 @@ def write_wal(node, segments):
 def spread_checkpoint(w, node):
     """Its redo point is many WAL files before its record."""
     node.sql("CREATE TABLE dirty AS SELECT generate_series(1, 100000)")
-    with subprocess.Popen(node.inside(BIN + "/pg_basebackup", "-h", w.dir, "-p", str(node.port), "-c", "spread", "-X", "none",
-                                      "-Ft", "-D", "-"), cwd="/", stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as starter:
-        wait_for("the checkpoint", lambda: node.sql("SELECT 1 FROM pg_stat_activity WHERE wait_event = 'CheckpointWriteDelay'"))
+    backup = node.inside(BIN + "/pg_basebackup", "-h", w.dir, "-p", str(node.port), "-c", "spread", "-X", "none",
+                         "-Ft", "-D", "-")
+    with subprocess.Popen(backup, cwd="/", stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as starter:
+        wait_for("the checkpoint", lambda: node.sql(
+            "SELECT 1 FROM pg_stat_activity WHERE wait_event = 'CheckpointWriteDelay'"))
         write_wal(node, 6)
         node.sql("ALTER SYSTEM SET checkpoint_completion_target = 0.001")
         node.sql("SELECT pg_reload_conf()")
@@ -52,7 +54,8 @@ def test_a_rewind_keeps_the_wal_that_the_server_starts_from(w):
 
 def test_a_rewound_server_that_lacks_wal_is_cloned(w):
     one, a1, two, redo = diverged_behind_a_spread_checkpoint(w)
-    script = '#!/bin/sh\n%s/pg_rewind "$@" && truncate -s 16M %s/pg_wal/%s\n' % (BIN, one.data, redo)  # zeros in its place
+    # Zeros stand in the place of the file, so that it is not put back.
+    script = '#!/bin/sh\n%s/pg_rewind "$@" && truncate -s 16M %s/pg_wal/%s\n' % (BIN, one.data, redo)
     a1.end()
     a1 = one.start_agent(bin_dir=programs_with(w, "pg_rewind", script))
     a1.run("rejoin", 2, primary=two.member())

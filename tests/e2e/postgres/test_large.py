@@ -59,8 +59,8 @@ def send_wal(primary, standby, mib):
     primary.sql("CREATE TABLE bulk (n int, s char(100));"
                 "INSERT INTO bulk SELECT n, '' FROM generate_series(1, %d) n" % (mib * 6400))
     end = primary.sql("SELECT pg_current_wal_flush_lsn()")
-    wait_for("the receiver", lambda: primary.sql("SELECT '%s' >= '%s'::pg_lsn" % (reported(primary, standby)["lsn"], end)) == "t",
-             poll=POLL)
+    wait_for("the receiver", lambda: primary.sql(
+        "SELECT '%s' >= '%s'::pg_lsn" % (reported(primary, standby)["lsn"], end)) == "t", poll=POLL)
 
 
 def write(lab):
