@@ -32,8 +32,9 @@ def checkpointer_stopped(node):
 
 
 def waiting_commit(node, number):
-    client = subprocess.Popen(node.inside(BIN + "/psql", "-Xq", "-h", node.world.dir, "-p", str(node.port), "postgres", "-c",
-                                          "INSERT INTO t VALUES (%d)" % number), cwd="/", stderr=subprocess.PIPE, text=True)
+    command = node.inside(BIN + "/psql", "-Xq", "-h", node.world.dir, "-p", str(node.port), "postgres",
+                          "-c", "INSERT INTO t VALUES (%d)" % number)
+    client = subprocess.Popen(command, cwd="/", stderr=subprocess.PIPE, text=True)
     wait_for("a commit that waits", lambda: node.sql(
         "SELECT pid FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND query LIKE 'INSERT%'"))
     return client

@@ -50,11 +50,13 @@ static int play(const struct situation *s)
         own->position.lsn += s->lacks;
         w.view.reports[2].facts.replay_left = s->replay * USEC_PER_SEC;
         if (s->is_promised)
-                w.view.sync = (struct sync_record){ .order = { 1, node_set_of(2), 1 },
-                                                    .epoch = 20,
-                                                    .master = 1,
-                                                    .members = node_set_of(1) | node_set_of(2),
-                                                    .copies = 1 };
+                w.view.sync = (struct sync_record){
+                        .order = { .id = 1, .standbys = node_set_of(2), .number = 1 },
+                        .epoch = 20,
+                        .master = 1,
+                        .members = node_set_of(1) | node_set_of(2),
+                        .copies = 1
+                };
         for (look(&w); failover_state(w.f) == FAILOVER_MASTER && seconds < NEVER; seconds++)
                 pass(&w, USEC_PER_SEC);
         if (failover_state(w.f) == FAILOVER_RESTARTING)
