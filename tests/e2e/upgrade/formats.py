@@ -71,7 +71,7 @@ def version_of_token(token):
 def documented():
     """{who writes it: {format: version}} by CONTRIBUTING.md; the last one is "today"."""
     with open(os.path.join(ROOT, "CONTRIBUTING.md"), encoding="utf-8") as file:
-        rows = re.findall(r"^\| `?([0-9a-f]{7}|today)`? \|((?: \d+ \|){6})$", file.read(), re.M)
+        rows = re.findall(r"^\| `?([0-9a-f]{7,8}|today)`? \|((?: \d+ \|){6})$", file.read(), re.M)
     return {writer: dict(zip(FORMATS, map(int, versions.replace("|", " ").split())))
             for writer, versions in rows}
 

@@ -4,6 +4,7 @@ tests/fixtures/make.py records the answers of the programs that wrote the data; 
 import json
 import os
 import pwd
+import re
 import shutil
 import subprocess
 import tempfile
@@ -17,6 +18,7 @@ from tlslab import token_in
 
 DOOR = "10.77.0.101"  # the address of the service without a database
 PASSWORD = "open-sesame"  # of the user "app"
+FIRST_KEY = "Zmlyc3Qga2V5IG9mIGFsbA=="  # for gossip; the members have replaced it
 
 QUESTIONS = [
     "/v2/keys/?recursive=true&sorted=true&quorum=true",
@@ -39,6 +41,8 @@ class Fixture:
         self.dir = ROOT / "tests/fixtures" / commit / ("" if database == "postgres" else database)
         # It had no MariaDB, TLS, access control, synchronous replication or record of lost transactions.
         self.is_basic = commit == "0448447"
+        # Since 1.0, members save their gossip keys, and keep a memo while the store takes no writes.
+        self.is_release = commit not in ("0448447", "be3d06c")
 
     def __str__(self):
         return "%s-%s" % (self.commit, self.database)
@@ -69,6 +73,8 @@ class StoredLab(lab.Lab):
     def configuration(self, node):
         text = super().configuration(node).replace(node.dir + "/lib", "/dev/shm/%s/lib" % node.name)
         text += 'service "front" { vip { address = "%s"  interface = "eth0" } }\n' % DOOR
+        if self.fixture.is_release:
+            text += 'gossip { key = "%s" }\n' % FIRST_KEY
         return text if self.fixture.is_basic else text + "tls { }\n"
 
     def replicate_synchronously(self):
@@ -173,7 +179,7 @@ def without_backups(answer):
 
 
 def without_codes(answer):
-    """The programs that wrote the fixtures reported no causes or outcomes. Today's must derive them."""
+    """The programs before 1.0 reported no causes or outcomes. Today's must derive them."""
     if result := answer.get("result"):
         equal(result.pop("outcome", result["text"]), result["text"], "the outcome of the last command")
     for change in answer.get("history", []):
@@ -202,8 +208,16 @@ def synchronous_members(node):
     return sorted(service.get("replication", {}).get("members", []))
 
 
+def gossip_keys(node):
+    """Once all three members answer."""
+    return wait_for("the gossip keys", lambda: re.findall(r"(\S+)\s+\[3/3\]", node.ctl("keys", "list", check=False)),
+                    poll=0.2)
+
+
 def answers_of(node):
-    found = {path: without_seconds(without_codes(without_backups(ask(node, path)))) for path in QUESTIONS}
+    found = {path: without_seconds(without_backups(ask(node, path))) for path in QUESTIONS}
+    if not node.lab.fixture.is_release:
+        found = {path: without_codes(answer) for path, answer in found.items()}
     found["events"] = without_seconds(events(node))
     if not node.lab.fixture.is_basic:
         found.update({words: json.loads(node.ctl("-o", "json", *words.split())) for words in SECURITY_COMMANDS})
@@ -287,4 +301,6 @@ def clients(lab):
     for who, login in logins.items():
         found[who] = {path: status_for(lab, lab.db2, path, *login)
                       for path in ("/v1/status", "/v2/keys/plain/1", "/v2/keys/first", "/v1/auth/tokens")}
+    if lab.fixture.is_release:
+        found["gossip keys"] = gossip_keys(lab.witness)
     return found

@@ -76,12 +76,27 @@ COMMANDS = """
 0 keygen
 124 monitor
 0 leave
+0 kv set /f 1
+0 gossip members
+0 help kv
+0 version
+2 top
+0 wait master orders
+1 safety
+0 drill orders crash --dry-run
+0 settings orders
+0 remove orders --dry-run
+4 verify orders
+4 promote orders --dry-run
+4 secede orders --dry-run
+4 restore orders --dry-run
+0 maintenance end
 0 switchover orders --to {standby}
 0 failover orders --to {standby} --yes
 0 restart orders
 0 drain
 """
-NEED_A_FIT_STANDBY = ("status", "can-failover", "switchover", "failover", "restart", "drain")
+NEED_A_FIT_STANDBY = ("status", "can-failover", "switchover", "failover", "restart", "drain", "drill")
 
 
 @pytest.fixture(scope="module", params=COMMITS)
@@ -155,13 +170,14 @@ def login_probe_passes(standby):
 def replace_members(lab, old, new):
     observer = Observer(lab, patience_msec=5000)
     before, since = masters(lab), now()
+    old_renewals = lab.witness.ctl_json("status")["raft"].get("renewals", "logged")
     for node in (lab.witness, lab.db2, lab.db1):
         replace(lab, node, new, signal.SIGKILL)
-        wait_renewals(lab, "direct" if node is lab.db1 else "logged")
+        wait_renewals(lab, "direct" if node is lab.db1 else old_renewals)
         if node is lab.db2:
             login_probe_passes(node)
     replace(lab, lab.db1, old, signal.SIGTERM)  # a way back begins in good order
-    wait_renewals(lab, "logged")
+    wait_renewals(lab, old_renewals)
     equal(masters(lab), before, "epochs of masters behind replacements")
     equal(observer.client.errors(since), [], "what the client complains about")
     nobody_complains(lab)

@@ -64,6 +64,28 @@ static void pledge_is_found_among_lines_of_a_later_version(void **state)
         assert_true(pledge.gives_up_sync);
 }
 
+static void memo_of_version_1_0_is_read_whole(void **state)
+{
+        FILE *file = fopen("tests/fixtures/ff28cfe4/memo", "re");
+        char memo[BENCH_TEXT_SIZE] = "";
+        const struct store_renewal *renewal;
+        struct bench *b = *state;
+        const struct node *n;
+
+        assert_non_null(file);
+        assert_true(fread(memo, 1, sizeof(memo) - 1, file) > 0);
+        assert_int_equal(fclose(file), 0);
+        (void)snprintf(b->services[0].name, sizeof(b->services[0].name), "orders");
+        b->config.milestone.number = 2;
+        n = restart_with(b, memo);
+        assert_int_equal(n->inquiry.tally, UINT64_C(7001520255409433889));
+        assert_int_equal(service_pledge_of(n->services, 0).epoch, 5);
+        assert_int_equal(n->promises.n, 1);
+        renewal = &n->promises.list[0].renewal;
+        assert_int_equal(renewal->n_position, 24);
+        assert_memory_equal(renewal->position + 16, "\xa8\x11\x02\x03", 4);
+}
+
 static void damaged_memo_does_not_prevent_a_start(void **state)
 {
         struct bench *b = *state;
@@ -89,6 +111,7 @@ int main(void)
         const struct CMUnitTest tests[] = {
                 TEST(tally_counts_only_if_no_other_process_has_run_since),
                 TEST(pledge_is_found_among_lines_of_a_later_version),
+                TEST(memo_of_version_1_0_is_read_whole),
                 TEST(damaged_memo_does_not_prevent_a_start),
         };
 
