@@ -66,7 +66,7 @@ enum master_event {
         MASTER_VETOED, /* a hand-over, by a hook, before anything was closed */
         MASTER_TARGET_READY, /* it has everything */
         MASTER_HOOK_LATE, /* that of a hand-over, before anything was closed */
-        MASTER_CLOSE_LATE, /* that of a hand-over */
+        MASTER_CLOSE_INCOMPLETE, /* that of a hand-over */
         MASTER_CLOSED, /* the hands let go by themselves, and proved it */
         MASTER_UNPROVED, /* nobody can say whether something still serves */
         MASTER_UNVERIFIED, /* this node was the last master, and this process has not released */
@@ -157,6 +157,8 @@ void preparation_step_ended(struct failover *f, const struct failover_view *v, c
 void preparation_drop(struct failover *f);
 /* The hand-over ends with it. Returns whether there was one. */
 bool preparation_call_off(struct failover *f, const char *why, const char *detail);
+/* The state changes, which ends the hand-over too. */
+void preparation_moved(struct failover *f, const struct failover_effect *moved);
 bool look_at_preparation(struct failover *f, const struct failover_view *v);
 
 /* patience.c */
@@ -339,8 +341,8 @@ bool target_is_fit(const struct failover *f, const struct failover_view *v, node
 /* The best one that is fit; else what is in the way. */
 bool target_find(const struct failover *f, const struct failover_view *v, node_id *ret,
                  char ret_why_not[static FAILOVER_REASON_SIZE]);
-/* Whether @target, or anybody for NODE_NOBODY, is rejoining: it may be fit in a moment. */
-bool target_is_rejoining(const struct failover *f, const struct failover_view *v, node_id target);
+/* Whether @target, or anybody for NODE_NOBODY, is rejoining, or has yet to report to this process. */
+bool target_may_get_fit(const struct failover *f, const struct failover_view *v, node_id target);
 
 /* The best one among those that can get the elastic addresses: when the cloud fails all nodes, nothing moves. */
 bool target_find_for_elastic(const struct failover *f, const struct failover_view *v, node_id *ret);

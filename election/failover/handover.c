@@ -79,7 +79,7 @@ static bool order_may_wait(struct failover *f, const struct failover_view *v)
                 f->orders.seen_at = v->now;
         f->orders.seen = v->order.id;
         limit = instant_after(f->orders.seen_at, FAILOVER_ORDER_PATIENCE);
-        if (instant_reached(limit, v->now) || !target_is_rejoining(f, v, v->order.target))
+        if (instant_reached(limit, v->now) || !target_may_get_fit(f, v, v->order.target))
                 return false;
         f->wake = instant_earlier(f->wake, limit);
         return true;
@@ -272,6 +272,12 @@ bool look_at_checks(struct failover *f, const struct failover_view *v)
         return handover_begin(f, v, HANDOVER_CHECKS, target, own_report(f, v)->checks.problem);
 }
 
+/* Nobody will tell how far such a server was, so it is no use waiting for the target. */
+static bool has_ended_abruptly(const struct failover *f)
+{
+        return f->config.has_database && f->plan.is_done && !position_says_how_far(&f->handover.closed);
+}
+
 const char *handover_target_trouble(const struct failover *f, const struct failover_view *v)
 {
         const struct failover_report *r = &v->reports[f->handover.target];
@@ -292,8 +298,7 @@ const char *handover_target_trouble(const struct failover *f, const struct failo
         if (f->plan.is_done && !r->streaming && position_missing(&r->position, &f->handover.closed) > 0 &&
             instant_reached(grace, r->heard))
                 return "it is not streaming";
-        /* How far a server was that did not end cleanly, nobody will tell, and a stop has no time to wait. */
-        if (f->plan.is_done && is_stopping(f, v) && !position_says_how_far(&f->handover.closed))
+        if (is_stopping(f, v) && has_ended_abruptly(f))
                 return "this node's final position is not known";
         return NULL;
 }
@@ -325,6 +330,8 @@ bool look_at_target(struct failover *f, const struct failover_view *v)
 
         if (f->state != FAILOVER_SWITCHING || f->handover.target == NODE_NOBODY)
                 return false;
+        if (has_ended_abruptly(f) && !is_stopping(f, v) && !order_forces(v, f->handover.target))
+                return happen(f, v, MASTER_CLOSE_INCOMPLETE, "it has crashed or was killed, so the target may lack data");
         trouble = handover_target_trouble(f, v);
         if (trouble && handover_still_serves(f))
                 return happen(f, v, MASTER_TARGET_LOST, trouble);
@@ -355,10 +362,11 @@ bool look_at_late_handover(struct failover *f, const struct failover_view *v)
                 set_deadline(f, v, FAILOVER_SWITCH_LIMIT);
                 return false;
         }
+        if (!is_stopping(f, v) && handover_still_serves(f))
+                return happen(f, v, MASTER_HOOK_LATE, "");
         if (!is_stopping(f, v))
-                return happen(f, v, handover_still_serves(f) ? MASTER_HOOK_LATE
-                                    : target_is_behind(f, v) ? MASTER_TIMED_OUT
-                                                             : MASTER_CLOSE_LATE, "");
+                return target_is_behind(f, v) ? happen(f, v, MASTER_TIMED_OUT, "")
+                                              : happen(f, v, MASTER_CLOSE_INCOMPLETE, "it took too long");
         if (handover_still_serves(f)) {
                 f->deadline = v->drain_until;
                 plan_next(f, v);

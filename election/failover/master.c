@@ -332,7 +332,7 @@ static const struct master_rule rules[] = {
         { FAILOVER_SWITCHING,   MASTER_HOOK_LATE,       stay,          FAILOVER_MASTER,      "before_demote took too long, and nothing was shut down" },
         { FAILOVER_SWITCHING,   MASTER_STEPS_FAILED,   demote,         FAILOVER_DEMOTING,    "the switchover failed during the shutdown" },
         { FAILOVER_SWITCHING,   MASTER_TIMED_OUT,      undo_handover,  FAILOVER_RESTARTING,  "the target did not receive all data in time" },
-        { FAILOVER_SWITCHING,   MASTER_CLOSE_LATE,     undo_handover,  FAILOVER_RESTARTING,  "the database did not shut down in time" },
+        { FAILOVER_SWITCHING,   MASTER_CLOSE_INCOMPLETE, undo_handover,  FAILOVER_RESTARTING,  "the database did not complete its shutdown" },
 
         /* A lost lease is obeyed in every state that could be serving writes. */
         { FAILOVER_PROMOTING,   MASTER_LEASE_ENDED,    demote,         FAILOVER_DEMOTING,    "lost the lease during the promotion" },
@@ -408,7 +408,7 @@ static void move(struct failover *f, const struct failover_view *v, const struct
         *failover_add(f, FAILOVER_MOVED) = moved;
         if (f->state == FAILOVER_SUSPENDED)
                 suspension_ended(f, v, &moved);
-        (void)preparation_call_off(f, moved.text, "");
+        preparation_moved(f, &moved);
         if (rule->event != MASTER_RESTART_ORDERED)
                 restart_moved(f, &moved);
         if (rule->action)

@@ -37,6 +37,14 @@ void preparation_drop(struct failover *f)
         f->preparation = (struct failover_preparation){ 0 };
 }
 
+static void end(struct failover *f, enum outcome outcome, const char *why)
+{
+        preparation_drop(f);
+        if (!f->handover.is_ordered)
+                failover_note(f, "the hand-over is called off: %s", why);
+        handover_end_in_vain(f, outcome, why);
+}
+
 bool preparation_call_off(struct failover *f, const char *why, const char *detail)
 {
         char text[FAILOVER_REASON_SIZE];
@@ -44,11 +52,17 @@ bool preparation_call_off(struct failover *f, const char *why, const char *detai
         if (!failover_is_preparing(f))
                 return false;
         words_print(text, sizeof(text), "%s%s%s", why, detail[0] ? ": " : "", detail);
-        preparation_drop(f);
-        if (!f->handover.is_ordered)
-                failover_note(f, "the hand-over is called off: %s", text);
-        handover_end_in_vain(f, OUTCOME_UNDONE, text);
+        end(f, OUTCOME_UNDONE, text);
         return true;
+}
+
+/* "Undone" promises that the master stays. */
+void preparation_moved(struct failover *f, const struct failover_effect *moved)
+{
+        bool stays = moved->to == FAILOVER_SUSPENDED || moved->to == FAILOVER_RESTARTING;
+
+        if (failover_is_preparing(f))
+                end(f, stays ? OUTCOME_UNDONE : OUTCOME_FAILED, moved->text);
 }
 
 /* Without the checkpoint the shutdown is only slower, so a failure stops nothing unless it is a refusal. */

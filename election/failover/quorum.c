@@ -171,6 +171,11 @@ bool quorum_admits(const struct failover_config *c, const struct failover_view *
                                 ret_why_not, FAILOVER_REASON_SIZE,
                                 "something other than a standby can acknowledge the commits of %s, so it may lack some",
                                 failover_member(c, r->master));
+                else if (node_set_has(doubtful, node))
+                        (void)snprintf(
+                                ret_why_not, FAILOVER_REASON_SIZE,
+                                "it has restarted with sync_relay_log = false, so acknowledged commits may be only on %s",
+                                failover_member(c, r->master));
                 return false;
         }
         /* Once all members have been compared, there is no better copy to wait for. */

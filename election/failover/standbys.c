@@ -102,6 +102,15 @@ static bool is_near(const struct failover *f, const struct failover_view *v, nod
                        (position_counts_transactions(own) ? n_near : FAILOVER_LAG_MAX);
 }
 
+/* PostgreSQL connects to its primary only when it has replayed all the WAL that it has. */
+static bool cannot_connect_by(const struct failover_view *v, node_id node, struct instant limit)
+{
+        const struct failover_report *r = &v->reports[node];
+
+        return !position_counts_transactions(&r->position) &&
+               r->facts.replay_left > instant_until(limit, v->now);
+}
+
 static void watch(struct failover *f, const struct failover_view *v, node_id node)
 {
         struct failover_standby *s = &f->sync.standbys[node];
@@ -116,8 +125,8 @@ static void watch(struct failover *f, const struct failover_view *v, node_id nod
                 s->lsn = lsn;
                 s->goal = own;
                 f->sync.new_epoch = 0;
-        } else if (s->keeps_up && rank_is_fresh(&f->config, v, node) &&
-                   !v->reports[node].streaming &&
+        } else if ((s->keeps_up || cannot_connect_by(v, node, s->until)) &&
+                   rank_is_fresh(&f->config, v, node) && !v->reports[node].streaming &&
                    v->reports[node].database != FAILOVER_DATABASE_UNKNOWN) {
                 s->until = instant_earlier(s->until,
                                            instant_after(v->now, RECONNECT_GRACE + 2 * v->slack));

@@ -126,14 +126,16 @@ bool failover_would_switch(const struct failover_config *c, const struct failove
                                      : target_is_fit(&master, &ordered, target, ret_why_not);
 }
 
-bool target_is_rejoining(const struct failover *f, const struct failover_view *v, node_id target)
+bool target_may_get_fit(const struct failover *f, const struct failover_view *v, node_id target)
 {
         for (unsigned i = 0; i < f->config.n_members; i++) {
                 node_id node = f->config.members[i];
 
-                if ((target == NODE_NOBODY || target == node) &&
-                    rank_is_fresh(&f->config, v, node) &&
-                    (v->reports[node].conditions & CONDITION_REJOINING))
+                if (target != NODE_NOBODY && target != node)
+                        continue;
+                if (!v->reports[node].known ||
+                    (rank_is_fresh(&f->config, v, node) &&
+                     (v->reports[node].conditions & CONDITION_REJOINING)))
                         return true;
         }
         return false;

@@ -42,7 +42,7 @@ static const char *const event_names[MASTER_EVENTS] = {
         [MASTER_VETOED] = "vetoed",
         [MASTER_TARGET_READY] = "target_ready",
         [MASTER_HOOK_LATE] = "hook_late",
-        [MASTER_CLOSE_LATE] = "close_late",
+        [MASTER_CLOSE_INCOMPLETE] = "close_incomplete",
         [MASTER_CLOSED] = "closed",
         [MASTER_UNPROVED] = "unproved",
         [MASTER_UNVERIFIED] = "unverified",
@@ -818,7 +818,7 @@ static void switchover_whose_close_takes_too_long_says_so(void **state)
         w.view.reports[2].heard = w.view.now;
         look(&w);
         assert_int_equal(failover_state(w.f), FAILOVER_RESTARTING);
-        assert_string_equal(find(&w, FAILOVER_END_ORDER)->text, "undone: the database did not shut down in time");
+        assert_string_equal(find(&w, FAILOVER_END_ORDER)->text, "undone: the database did not complete its shutdown: it took too long");
         failover_free(w.f);
 }
 
@@ -939,7 +939,7 @@ static void crash_ends_the_wait_for_the_target(void **state)
         w.view.reports[1].database = FAILOVER_DATABASE_CRASHED;
         look(&w);
         assert_int_equal(failover_state(w.f), FAILOVER_DEMOTING);
-        assert_non_null(strstr(find(&w, FAILOVER_END_ORDER)->text, "undone: the database failed"));
+        assert_non_null(strstr(find(&w, FAILOVER_END_ORDER)->text, "failed: the database failed"));
         failover_free(w.f);
 }
 
@@ -1491,21 +1491,6 @@ static void order_is_done_only_if_its_target_became_master(void **state)
         }
 }
 
-static void switchover_waits_for_the_end_that_nobody_told(void **state)
-{
-        struct world w;
-
-        (void)state;
-        make_master(&w);
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100 };
-        look(&w);
-        end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 0);
-        end_step(&w, FAILOVER_STEP_ADDRESS_REMOVE, true, 0);
-        end_step(&w, FAILOVER_STEP_DEMOTE, true, 0);
-        assert_int_equal(failover_state(w.f), FAILOVER_SWITCHING);
-        failover_free(w.f);
-}
-
 static void master_that_is_taken_up_again_makes_no_history(void **state)
 {
         struct world w;
@@ -1928,7 +1913,6 @@ int main(void)
                 cmocka_unit_test(second_order_in_the_same_mastership_is_answered_too),
                 cmocka_unit_test(undone_switchover_is_not_begun_again),
                 cmocka_unit_test(order_is_done_only_if_its_target_became_master),
-                cmocka_unit_test(switchover_waits_for_the_end_that_nobody_told),
                 cmocka_unit_test(master_that_is_taken_up_again_makes_no_history),
                 cmocka_unit_test(role_that_is_not_known_yet_makes_no_history),
                 cmocka_unit_test(promotion_that_a_restart_interrupted_is_completed_in_the_history),

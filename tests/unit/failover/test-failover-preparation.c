@@ -104,7 +104,7 @@ static void a_crash_is_answered_at_once(void **state)
         w.view.reports[1].database = FAILOVER_DATABASE_CRASHED;
         look(&w);
         assert_int_equal(failover_state(w.f), FAILOVER_DEMOTING);
-        assert_called_off(&w, step, "undone: the database failed");
+        assert_called_off(&w, step, "failed: the database failed");
         failover_free(w.f);
 }
 
@@ -172,6 +172,37 @@ static void a_shutdown_is_undone_only_when_it_stands_still(void **state)
         failover_free(w.f);
 }
 
+static void a_server_that_dies_during_its_shutdown_is_started_again_at_once(void **state)
+{
+        struct world w;
+
+        (void)state;
+        (void)prepare(&w);
+        end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 0);
+        end_step(&w, FAILOVER_STEP_ADDRESS_REMOVE, true, 0);
+        end_step(&w, FAILOVER_STEP_DEMOTE, true, 0);
+        assert_int_equal(failover_state(w.f), FAILOVER_RESTARTING);
+        assert_non_null(strstr(find(&w, FAILOVER_END_ORDER)->text, "it has crashed"));
+        failover_free(w.f);
+}
+
+/* failoverd was restarted during the preparation, and finds the order again. */
+static void an_order_waits_for_the_first_report_of_its_target(void **state)
+{
+        struct world w;
+
+        (void)state;
+        make_watched_master(&w);
+        w.view.reports[2].known = false;
+        w.view.order = order;
+        look(&w);
+        assert_null(find(&w, FAILOVER_END_ORDER));
+        w.view.reports[2].known = true;
+        pass(&w, 100 * USEC_PER_MSEC);
+        assert_true(failover_is_preparing(w.f));
+        failover_free(w.f);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -183,6 +214,8 @@ int main(void)
                 cmocka_unit_test(lost_health_cuts_it_short),
                 cmocka_unit_test(a_drain_and_a_restart_can_be_cancelled_but_no_stop),
                 cmocka_unit_test(a_shutdown_is_undone_only_when_it_stands_still),
+                cmocka_unit_test(a_server_that_dies_during_its_shutdown_is_started_again_at_once),
+                cmocka_unit_test(an_order_waits_for_the_first_report_of_its_target),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

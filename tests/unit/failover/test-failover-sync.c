@@ -183,6 +183,8 @@ static void a_standby_that_does_not_sync_vouches_for_nothing_after_a_restart(voi
         assert_true(best(&v).eligible);
         v.reports[2].conditions = CONDITION_UNCONFIRMED;
         assert_false(best(&v).eligible);
+        v.reports[1].conditions = CONDITION_UNCONFIRMED;
+        assert_non_null(strstr(best(&v).reason, "sync_relay_log = false"));
         v.reports[3] = v.reports[2]; /* the last master is back */
         assert_true(best(&v).eligible);
 }
@@ -344,6 +346,25 @@ static void a_switchover_does_not_keep_commits_waiting_for_its_target(void **sta
         assert_false(writes_after(&w, 0));
         assert_true(failover_is_preparing(w.f));
         assert_true(writes_after(&w, config.ttl));
+        failover_free(w.f);
+}
+
+static void a_restarted_master_does_not_wait_for_a_standby_that_must_replay_first(void **state)
+{
+        struct world w;
+
+        (void)state;
+        promote_and_choose_the_second(&w, &config);
+        answer(&w);
+        w.view.reports[1].database = FAILOVER_DATABASE_STARTING;
+        w.view.reports[2].streaming = false;
+        look(&w);
+        w.view.reports[1].database = FAILOVER_DATABASE_RUNNING;
+        assert_false(writes_after(&w, 0));
+        assert_false(writes_after(&w, config.ttl / 3));
+        w.view.reports[2].facts.replay_left = config.ttl;
+        assert_false(writes_after(&w, 0));
+        assert_true(writes_after(&w, config.ttl / 3));
         failover_free(w.f);
 }
 
@@ -612,6 +633,8 @@ int main(void)
                 cmocka_unit_test(a_restart_does_not_wait_in_vain),
                 cmocka_unit_test(a_leaving_standby_is_not_restarted_when_the_master_is_lost),
                 cmocka_unit_test(a_switchover_does_not_keep_commits_waiting_for_its_target),
+                cmocka_unit_test(
+                        a_restarted_master_does_not_wait_for_a_standby_that_must_replay_first),
                 cmocka_unit_test(a_standby_gets_time_to_retransmit_after_a_suspension),
                 cmocka_unit_test(only_a_final_position_vouches),
                 cmocka_unit_test(a_never_promoted_standby_needs_an_operator_or_was_the_master),
