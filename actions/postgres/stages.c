@@ -3,6 +3,10 @@
 
 #include <string.h>
 
+#include "actions/postgres/jobs/wal/wal.h"
+
+#define SLOTS_LIMIT (3 * USEC_PER_SEC)
+
 enum progress stage_work(struct agent *a, struct step *s, work_job *job)
 {
         struct details *d = &s->notes->details;
@@ -15,6 +19,13 @@ enum progress stage_work(struct agent *a, struct step *s, work_job *job)
                 s->order.details = d;
         }
         return step_work(a, s, job);
+}
+
+enum progress stage_user_slots(struct agent *a, struct step *s)
+{
+        if (s->fresh)
+                s->work_limit = SLOTS_LIMIT;
+        return stage_work(a, s, work_user_slots);
 }
 
 static void on_answer(const PGresult *result, int error, const char *why, void *userdata)

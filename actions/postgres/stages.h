@@ -30,6 +30,8 @@ struct notes {
 
 /* As step_work(), with what is known of the server. */
 enum progress stage_work(struct agent *a, struct step *s, work_job *job);
+/* Brings the copies of the users' physical slots up to date, if that is quick. */
+enum progress stage_user_slots(struct agent *a, struct step *s);
 
 /* Asks @sql on the acting session; STEP_NEXT when it has succeeded. Its columns are not looked at. */
 enum progress stage_ask(struct agent *a, struct step *s, struct session *session, const char *sql);

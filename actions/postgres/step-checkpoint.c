@@ -1,11 +1,9 @@
 /* Checkpoints: the step, and the one after a promotion that nobody waits for. */
-#include "actions/postgres/jobs/wal/wal.h"
 #include "actions/postgres/stages.h"
 #include "system/clock.h"
 
 #define CHECKPOINT_LIMIT (3600 * USEC_PER_SEC)
 #define STANDBY_WAIT (3 * USEC_PER_SEC)
-#define SLOTS_LIMIT (3 * USEC_PER_SEC)
 
 static void on_background(const PGresult *result, int error, const char *why, void *userdata)
 {
@@ -63,11 +61,7 @@ static enum progress checkpoint_look(struct agent *a, struct step *s)
 /* A slot that was created a moment ago has no copy on the target of the switchover yet. */
 static enum progress checkpoint_copy_slots(struct agent *a, struct step *s)
 {
-        if (s->target[0] == '\0')
-                return STEP_NEXT;
-        if (s->fresh)
-                s->work_limit = SLOTS_LIMIT;
-        return stage_work(a, s, work_user_slots);
+        return s->target[0] == '\0' ? STEP_NEXT : stage_user_slots(a, s);
 }
 
 static step_stage *const checkpoint_stages[] = { checkpoint_look, checkpoint_work,

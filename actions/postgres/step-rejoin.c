@@ -241,6 +241,14 @@ static enum progress compare_copy(struct agent *a, struct step *s)
         return try_harder(a, s, ATTEMPTS_MAX);
 }
 
+/* A rewind or a clone leaves no slots, and this node may take over as soon as it streams. A task tries again. */
+static enum progress copy_slots(struct agent *a, struct step *s)
+{
+        enum progress progress = s->order.primary.is_upstream ? STEP_NEXT : stage_user_slots(a, s);
+
+        return progress == STEP_FAILED ? STEP_NEXT : progress;
+}
+
 /* Once a second the histories are compared again, since replay may have caught up meanwhile. */
 static enum progress rejoin_compare(struct agent *a, struct step *s)
 {
@@ -301,8 +309,8 @@ static enum progress rejoin_adopt(struct agent *a, struct step *s)
 
 static step_stage *const rejoin_stages[] = {
         rejoin_known, rejoin_follow,  rejoin_check,   count_lost,  rejoin_close, rejoin_work,
-        rejoin_start, rejoin_answers, compare_copy,   rejoin_compare, rejoin_wait, rejoin_tidy,
-        rejoin_adopt, NULL,
+        rejoin_start, rejoin_answers, compare_copy,   copy_slots,  rejoin_compare, rejoin_wait,
+        rejoin_tidy,  rejoin_adopt, NULL,
 };
 
 const struct step_kind step_rejoin = {
@@ -363,7 +371,7 @@ static enum progress clone_streams(struct agent *a, struct step *s)
 
 static step_stage *const clone_stages[] = {
         rejoin_known,  clone_check, count_lost,    rejoin_close, clone_work,      clone_start,
-        clone_answers, compare_copy, clone_wait, clone_streams, rejoin_tidy, stage_starters, NULL,
+        clone_answers, compare_copy, copy_slots, clone_wait, clone_streams, rejoin_tidy, stage_starters, NULL,
 };
 
 const struct step_kind step_clone = {

@@ -166,8 +166,10 @@ static void add_lag(const struct subject *s, const json_t *service, const json_t
         json_t *problem = problem_add(s, PROBLEM_STANDBY_LAGS, "%s is %.0f s behind the master",
                                       s->node, (double)integer_at(node, "lag_ms") / 1000);
 
-        if (has_text(node, "gtid") && integer_at(service, "replication.wanted") > 0 &&
-            !bool_at(node, "forgetful"))
+        if (!bool_at(node, "streaming"))
+                problem_advise(problem, "it catches up when it streams again");
+        else if (has_text(node, "gtid") && integer_at(service, "replication.wanted") > 0 &&
+                 !bool_at(node, "forgetful"))
                 problem_advise(
                         problem,
                         "check the network and the standby's disk, which syncs for each event of the "
@@ -353,8 +355,14 @@ static void judge_gate(const struct subject *s, const json_t *service, const jso
 /* It is a notice, because before PostgreSQL 17 nobody could ever clear it. So the text has the remedy. */
 static void judge_slots(const struct subject *s, const json_t *service, const json_t *node)
 {
-        if (s->is_master && has_text(node, "local_slots") &&
-            json_array_size(json_object_get(service, "nodes")) > 1)
+        if (!has_text(node, "local_slots"))
+                return;
+        if (!s->is_master && bool_at(node, "streaming"))
+                problem_add(
+                        s, PROBLEM_STRANDED_SLOTS,
+                        "these logical slots keep WAL on the standby %s, and nobody reads them: %s; drop them there",
+                        s->node, text_at(node, "local_slots"));
+        else if (s->is_master && json_array_size(json_object_get(service, "nodes")) > 1)
                 problem_add(
                         s, PROBLEM_LOCAL_SLOTS,
                         "these logical slots on %s will not survive a change of master: %s; use failover slots (PostgreSQL 17), or create them again afterwards and resynchronize their consumers",

@@ -102,6 +102,8 @@ const struct problem_kind problem_kinds[PROBLEM_CODES] = {
                                           "The standby has data that the master does not have." },
         [PROBLEM_LOCAL_SLOTS]         = { "local_slots",         NOTICE,   "use failover slots, which need PostgreSQL 17, or create the slots again after each change of master",
                                           "The master has logical replication slots that the next master would not have." },
+        [PROBLEM_STRANDED_SLOTS]      = { "stranded_slots",      NOTICE,   "drop them there, unless a consumer will come back to that node",
+                                          "A standby has logical slots that nobody reads, usually from its time as the master. They keep WAL." },
 
         [PROBLEM_COMMITS_BLOCKED]     = { "commits_blocked",     CRITICAL, "bring a standby back; if it is the master that does not answer, wait for the failover",
                                           "Every commit on the master waits, usually for a synchronous standby." },

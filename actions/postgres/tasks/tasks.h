@@ -247,13 +247,15 @@ void unit_leave(struct agent *a);
         "(SELECT hashtext(string_agg(slot_name, ' ')) FROM pg_get_replication_slots()"              \
         " WHERE " WORK_IS_USER_SLOT_SQL "),"                                                        \
         " (SELECT string_agg(slot_name, ', ' ORDER BY slot_name) FROM pg_get_replication_slots() s" \
-        " WHERE slot_type = 'logical' AND NOT temporary AND NOT to_jsonb(s) @> '{\"failover\": true}')"
+        " WHERE slot_type = 'logical' AND NOT temporary AND NOT (active AND pg_is_in_recovery())"   \
+        " AND NOT to_jsonb(s) @> '{\"failover\": true}')"
 
 struct user_slots {
         char digest[16]; /* of the names of the physical ones; empty: there are none */
         char digest_of_run[16];
         bool was_standby; /* at that run */
-        char local[FACT_TEXT_SIZE]; /* the logical ones that no standby copies */
+        char local
+                [FACT_TEXT_SIZE]; /* logical ones: no standby copies them, or nobody reads them on one */
         char warning[TEXT_SIZE];
 };
 

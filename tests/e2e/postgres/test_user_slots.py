@@ -6,10 +6,10 @@ import re
 
 import pytest
 
-from expect import check, equal, run, wait_for
+from expect import check, equal, kill_pids, run, wait_for
 from harness.labs import shared_lab
-from lab import SERVICE, VIP, Lab
-from pairlab import fit_pair
+from lab import PORT, SERVICE, VIP, Lab
+from pairlab import Journal, firewall, fit_pair
 from postgres.situations import own_folder
 
 SEGMENT = 16 << 20
@@ -129,6 +129,25 @@ def test_switchover_takes_along_a_slot_of_the_last_moment(lab):
     check(slots(new).get("fresh"), slots(new))
 
 
+def test_rewound_and_cloned_nodes_have_their_copies_at_once(lab):
+    """Either removes all slots, and the next failover can come at any moment."""
+    old, new = fit_pair(lab)
+    old.sql("SELECT pg_create_physical_replication_slot('archive', true)")
+    wait_for("the copy", lambda: slots(new).get("archive"), poll=0.1)
+    firewall(new, "input tcp sport %d drop" % PORT)
+    old.sql("SELECT pg_logical_emit_message(true, '', 'only here')")
+    journal = Journal(old)
+    kill_pids([old.postmaster()])
+    wait_for("the failover", new.has_address, poll=0.1)
+    firewall(new)
+    journal.wait("rewinding to")
+    journal.wait("rejoin done")
+    check(slots(old).get("archive"), "after the rewind: %s" % slots(old))
+    lab.wait_whole()
+    old.ctl("clone", SERVICE, "--force")
+    check(slots(old).get("archive"), "after the clone: %s" % slots(old))
+
+
 @pytest.mark.long
 def test_backup_that_stays_with_its_node_leaves_no_wal_on_the_new_master(lab):
     old, new = fit_pair(lab)
@@ -205,6 +224,9 @@ def test_logical_slot_is_named_before_and_after_and_stops_no_switchover(lab):
     check(warning in lab.witness.ctl("switchover", SERVICE), "switchover says nothing")
     equal(lab.master(), new.name, "the master")
     wait_for("the history", lambda: "stayed behind on %s: debezium" % old.name in new.ctl("history", SERVICE), poll=0.2)
+    warning = "keep WAL on the standby %s, and nobody reads them: debezium" % old.name
+    wait_for("status to name it again", lambda: warning in new.ctl("status", check=False), poll=0.2)
+    old.sql("SELECT pg_drop_replication_slot('debezium')")
     wait_for("the notice to go", lambda: "debezium" not in new.ctl("status", check=False), poll=0.2)
 
 

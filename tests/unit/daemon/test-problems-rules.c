@@ -201,6 +201,7 @@ static const struct example {
         { "check_warning@a",         .master = "'checks': {'state': 'green', 'problem': 'x'}, 'conditions': ['check_warns']" },
         { "check_ignored@a",         .master = "'checks': {'state': 'green', 'problem': 'x'}" },
         { "local_slots@a?",          .master = "'local_slots': 'debezium'" },
+        { "stranded_slots@b?",       .standby = "'local_slots': 'debezium'" },
         { "hook_failed@a",           .master = "'checks': {'problem': 'x'}, 'conditions': ['hook_failed']" },
         { "hook_unusable@b",         .standby = "'checks': {'problem': 'x'}, 'conditions': ['hook_failed', 'hook_unusable']" },
         { "hook_failed@b",           .standby = "'conditions': ['barred'], 'reason': 'x'" },
