@@ -120,9 +120,19 @@ static bool is_role_past(const json_t *service, const json_t *node)
                 (!ctl_is_holder(service, node) && !bool_at(node, "writable") && !bool_at(node, "may_write")));
 }
 
+/* The lag counts what is received, but a takeover also waits for the replay. */
+static const char *print_replay(const json_t *node, char ret[static 64])
+{
+        int64_t seconds = integer_at(node, "replay_left_ms") / 1000;
+        const char *delayed = problems_node_is_delayed(node) ? ", replay delayed" : "";
+
+        (void)snprintf(ret, 64, "%s, about %" PRId64 " s to replay", delayed, seconds);
+        return seconds > 1 ? ret : delayed;
+}
+
 static void put_database(struct ctl_cell *row, const json_t *service, const json_t *node)
 {
-        char lag[32];
+        char lag[32], replay[64];
         bool healthy = bool_at(node, "healthy") || problems_node_has(node, CONDITION_REJOINING);
 
         ctl_cell(&row[2], healthy ? CTL_PLAIN : CTL_RED, "%s", text_at(node, "database"));
@@ -141,7 +151,7 @@ static void put_database(struct ctl_cell *row, const json_t *service, const json
                 ctl_cell(&row[7], CTL_PLAIN, "streams from %s%s",
                          has_value(node, "upstream") ? text_at(node, "upstream")
                          : ctl_is_holder(service, node) ? "the upstream" : "somewhere",
-                         problems_node_is_delayed(node) ? ", replay delayed" : "");
+                         print_replay(node, replay));
         else if (has_value(node, "commits_wait_for"))
                 ctl_cell(&row[7], CTL_RED, "commits wait");
         else if (ctl_is_holder(service, node) && strcmp(text_at(node, "database"), "hung") == 0)

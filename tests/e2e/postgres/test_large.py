@@ -144,6 +144,7 @@ def test_a_short_recovery_goes_before_a_long_replay(lab):
         send_wal(primary, standby, 120)
         primary.sql("CHECKPOINT")
         wait_for("the estimate", lambda: reported(primary, standby).get("replay_left_ms", 0) > 20000, poll=POLL)
+        check(" s to replay" in primary.ctl("status", check=False), "status does not show the backlog")
         kill_pids([primary.postmaster()])
         wait_for("the next change", lambda: changes(primary)[n_changes:], poll=POLL)
         equal([change["cause"] for change in changes(primary)[n_changes:]], ["restart"])
