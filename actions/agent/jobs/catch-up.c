@@ -21,7 +21,7 @@ struct chase {
         struct instant began, tell_at;
         uint64_t least; /* of the whole backlog */
         struct instant gained; /* when that was reached */
-        bool is_told;
+        bool is_told; /* the journal, of this round */
 };
 
 static const char *print_amount(const struct catch_up *how, uint64_t n,
@@ -91,11 +91,12 @@ int catch_up_await(struct work *w, const struct catch_up *how, usec_t *ret_took)
 {
         struct chase c = { .how = how, .began = clock_now(), .least = UINT64_MAX };
 
-        c.tell_at = instant_after(c.began, TELL_INTERVAL);
         for (usec_t before = USEC_INFINITY;;) {
                 struct instant begun = clock_now();
                 usec_t lag;
 
+                c.tell_at = instant_after(begun, TELL_INTERVAL);
+                c.is_told = false;
                 TRY(await_mark(w, &c));
                 lag = instant_until(clock_now(), begun);
                 if (lag <= LAG_SHORT || (lag >= before && lag <= LAG_BEARABLE))

@@ -111,7 +111,7 @@ def test_a_service_tells_what_matters(build, members):
     shop["nodes"][1].update(streaming=True, upstream="db1", lag=0, proofs={"replay": {"state": "failed"}})
     own.status["services"] = [shop]
     own.history = {"history": [{"node": "db1", "at": "2001-01-01T00:00:00", "took_ms": 241,
-                                "steps": [{"name": "lease_expiry", "took_ms": 10000}]}],
+                                "steps": [{"name": "lease_expiry", "node": "db1", "took_ms": 10000}]}],
                    "events": [{"kind": "refused", "at": "2002-01-01T00:00:00"}] * 20}
     with watch(build, own) as terminal:
         terminal.sees("master db1 is suspended", "clients wait", "replay stalled", "after an outage of 10.2 s",
