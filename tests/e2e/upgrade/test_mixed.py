@@ -83,7 +83,7 @@ COMMANDS = """
 2 top
 0 wait master orders
 1 safety
-0 drill orders crash --dry-run
+4 drill orders crash --dry-run
 0 settings orders
 0 remove orders --dry-run
 4 verify orders
@@ -96,7 +96,7 @@ COMMANDS = """
 0 restart orders
 0 drain
 """
-NEED_A_FIT_STANDBY = ("status", "can-failover", "switchover", "failover", "restart", "drain", "drill")
+NEED_A_FIT_STANDBY = ("status", "can-failover", "switchover", "failover", "restart", "drain")
 
 
 @pytest.fixture(scope="module", params=COMMITS)
