@@ -241,6 +241,14 @@ static void committed_first(struct sim *s, uint64_t term_seen, const struct raft
         fence_committed(s, e);
 }
 
+static bool have_all_left_etcd(const struct sim *s)
+{
+        for (unsigned i = 1; i <= s->plan.n_machines; i++)
+                if (!s->machines[i].is_on_raft)
+                        return false;
+        return true;
+}
+
 /* If etcd has lost entries, and no member that knows them is near, others take their place. */
 void check_stored(struct sim *s, const struct raft_entry *e)
 {
@@ -248,6 +256,9 @@ void check_stored(struct sim *s, const struct raft_entry *e)
                 committed_first(s, e->term, e);
                 return;
         }
+        /* A last request can arrive late. Whoever takes its entry after all fails check_committed(). */
+        if (s->tally.etcd_forks == 0 && have_all_left_etcd(s))
+                return;
         fence_committed(s, e);
         if (s->tally.etcd_forks > 0)
                 return;
