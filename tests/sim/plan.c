@@ -36,7 +36,7 @@ static void draw_cluster(struct sim_plan *p, struct random *r)
         p->has_database = !chance(r, 150);
         p->has_address = !p->has_database || !chance(r, 250);
         p->crash_restart = chance(r, 300);
-        p->has_own_agents = p->has_database && chance(r, 600);
+        p->has_own_agents = p->has_database && p->seed % 5 < 3; /* a draw would change the plans of pinned seeds */
         p->priorities = chance(r, 300);
         p->max_loss = UINT64_MAX;
 }
