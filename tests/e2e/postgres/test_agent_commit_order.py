@@ -99,7 +99,8 @@ def test_a_new_master_says_when_it_has_committed(w):
     a1.run("demote", 1, mode="fast")
     a2.hold(2)
     a2.run("promote", 2, sync={"id": 7, "number": 1, "standbys": [one.name]})
-    wait_for("a test commit that waits", lambda: two.sql("SELECT pid FROM pg_stat_activity WHERE wait_event = 'SyncRep'"))
+    wait_for("a test commit that waits",
+             lambda: two.sql("SELECT pid FROM pg_stat_activity WHERE wait_event = 'SyncRep'"))
     a2.wait_reports(2)
     assert all(status.get("awaits_commit") for status in a2.all("status") if status["writable"])
     a1.run("rejoin", 2, primary=two.member())

@@ -32,10 +32,11 @@ static void happen(struct world *w, struct failover_event event)
 
 static void assert_called_off(const struct world *w, uint64_t step, const char *text)
 {
+        const struct failover_effect *end = find(w, FAILOVER_END_ORDER);
+
         assert_false(failover_is_preparing(w->f));
         assert_int_equal(find(w, FAILOVER_CANCEL)->id, step);
-        assert_non_null(strstr(find(w, FAILOVER_END_ORDER)->text, text));
-        assert_int_equal(find(w, FAILOVER_END_ORDER)->order.id, order.id);
+        assert_true(end && strstr(end->text, text) && end->order.id == order.id);
 }
 
 static void it_has_no_time_limit_while_the_agent_watches_it(void **state)
