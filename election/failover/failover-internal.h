@@ -17,7 +17,7 @@
 #define FAILOVER_CHECKPOINT_LIMIT (3600 * USEC_PER_SEC)
 #define FAILOVER_CLONE_LIMIT (USEC_PER_SEC * 3600 * 24)
 #define FAILOVER_SWITCH_LIMIT (10 * USEC_PER_SEC) /* until the target has everything */
-#define FAILOVER_ORDER_PATIENCE (2 * USEC_PER_SEC) /* with a target that is rejoining */
+#define FAILOVER_ORDER_PATIENCE (2 * USEC_PER_SEC) /* with a target that may get fit */
 #define FAILOVER_RECONNECT_WAIT (5 * USEC_PER_SEC) /* of a drain, for a target without etcd */
 #define FAILOVER_TARGET_GRACE (500 * USEC_PER_MSEC) /* for what the target still has on its way */
 #define FAILOVER_COLD_PAUSE                                                                        \
@@ -341,7 +341,10 @@ bool target_is_fit(const struct failover *f, const struct failover_view *v, node
 /* The best one that is fit; else what is in the way. */
 bool target_find(const struct failover *f, const struct failover_view *v, node_id *ret,
                  char ret_why_not[static FAILOVER_REASON_SIZE]);
-/* Whether @target, or anybody for NODE_NOBODY, is rejoining, or has yet to report to this process. */
+/*
+ * Whether @target, or anybody for NODE_NOBODY, is rejoining, has yet to report to this process, or streams and seems
+ * far behind, as after a burst of writes that is newer than its report.
+ */
 bool target_may_get_fit(const struct failover *f, const struct failover_view *v, node_id target);
 
 /* The best one among those that can get the elastic addresses: when the cloud fails all nodes, nothing moves. */

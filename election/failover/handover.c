@@ -73,12 +73,13 @@ bool failover_carries_order(const struct failover *f)
 /* The old master is about to follow, or streams already and is known to be healthy only after some looks. */
 static bool order_may_wait(struct failover *f, const struct failover_view *v)
 {
+        usec_t patience = usec_longer(FAILOVER_ORDER_PATIENCE, 2 * f->config.report_interval);
         struct instant limit;
 
         if (f->orders.seen != v->order.id || f->orders.seen_at.usec == 0)
                 f->orders.seen_at = v->now;
         f->orders.seen = v->order.id;
-        limit = instant_after(f->orders.seen_at, FAILOVER_ORDER_PATIENCE);
+        limit = instant_after(f->orders.seen_at, patience);
         if (instant_reached(limit, v->now) || !target_may_get_fit(f, v, v->order.target))
                 return false;
         f->wake = instant_earlier(f->wake, limit);

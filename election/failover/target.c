@@ -30,16 +30,20 @@ static bool would_strand_elastic(const struct failover *f, const struct failover
         return health_is_good(f, v) && v->drain != FAILOVER_DRAIN_STOP;
 }
 
+static bool is_far_behind(const struct failover_position *standby,
+                          const struct failover_position *own)
+{
+        return position_missing(standby, own) > (position_counts_transactions(own)
+                                                         ? FAILOVER_LAG_TRANSACTIONS_MAX
+                                                         : FAILOVER_LAG_MAX);
+}
+
 /* @verdict is about a member of the service. */
 static bool is_fit(const struct failover *f, const struct failover_view *v,
                    const struct failover_verdict *verdict, char *ret_why_not)
 {
         const struct failover_report *own = own_report(f, v), *r = &v->reports[verdict->node];
         const char *name = failover_member(&f->config, verdict->node);
-        uint64_t missing = position_missing(&r->position, &own->position);
-        uint64_t missing_max = position_counts_transactions(&own->position)
-                                       ? FAILOVER_LAG_TRANSACTIONS_MAX
-                                       : FAILOVER_LAG_MAX;
         char distance[POSITION_TEXT_SIZE];
 
         if (verdict->node == f->config.self)
@@ -67,9 +71,10 @@ static bool is_fit(const struct failover *f, const struct failover_view *v,
                               "%s has %" PRIu64 " of %" PRIu64
                               " failover slots ready; see \"failoverctl why-not\"",
                               name, r->facts.failover_slots, own->facts.failover_slots);
-        if (missing <= missing_max)
+        if (!is_far_behind(&r->position, &own->position))
                 return true;
-        position_print_distance(&own->position, missing, distance);
+        position_print_distance(&own->position, position_missing(&r->position, &own->position),
+                                distance);
         return object(ret_why_not, "%s is %s behind", name, distance);
 }
 
@@ -130,12 +135,14 @@ bool target_may_get_fit(const struct failover *f, const struct failover_view *v,
 {
         for (unsigned i = 0; i < f->config.n_members; i++) {
                 node_id node = f->config.members[i];
+                const struct failover_report *r = &v->reports[node];
+                bool catches_up = r->streaming &&
+                                  is_far_behind(&r->position, &own_report(f, v)->position);
 
                 if (target != NODE_NOBODY && target != node)
                         continue;
-                if (!v->reports[node].known ||
-                    (rank_is_fresh(&f->config, v, node) &&
-                     (v->reports[node].conditions & CONDITION_REJOINING)))
+                if (!r->known || (rank_is_fresh(&f->config, v, node) &&
+                                  (catches_up || (r->conditions & CONDITION_REJOINING))))
                         return true;
         }
         return false;

@@ -204,6 +204,23 @@ static void an_order_waits_for_the_first_report_of_its_target(void **state)
         failover_free(w.f);
 }
 
+static void an_order_waits_for_a_report_that_is_newer_than_a_burst_of_writes(void **state)
+{
+        struct world w;
+
+        (void)state;
+        make_watched_master(&w);
+        w.view.reports[1].position.lsn += UINT64_C(32) << 20;
+        w.view.order = order;
+        look(&w);
+        assert_false(failover_is_preparing(w.f));
+        assert_null(find(&w, FAILOVER_END_ORDER));
+        w.view.reports[2].position = w.view.reports[1].position;
+        pass(&w, 100 * USEC_PER_MSEC);
+        assert_true(failover_is_preparing(w.f));
+        failover_free(w.f);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -217,6 +234,7 @@ int main(void)
                 cmocka_unit_test(a_shutdown_is_undone_only_when_it_stands_still),
                 cmocka_unit_test(a_server_that_dies_during_its_shutdown_is_started_again_at_once),
                 cmocka_unit_test(an_order_waits_for_the_first_report_of_its_target),
+                cmocka_unit_test(an_order_waits_for_a_report_that_is_newer_than_a_burst_of_writes),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
