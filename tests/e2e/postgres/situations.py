@@ -44,7 +44,7 @@ def back_up(w, node, *options):
 
 
 def copies(agent):
-    return [m["text"] for m in agent.all("log") if m["text"].startswith("copying ")]
+    return [m["text"] for m in agent.all("log") if m["text"].startswith("copying ") and m["level"] != "progress"]
 
 
 def follows(w, one, two, number):

@@ -1,4 +1,6 @@
 """Rewinds and clones of a primary that writes more WAL than it keeps."""
+import os
+import signal
 import subprocess
 from pathlib import Path
 
@@ -72,12 +74,18 @@ def test_a_slow_clone_completes_while_the_primary_writes_more_than_a_slot_may_ke
     agent = w.nodes[1].start_agent(clone_max_rate=rate)
     number, began = agent.begin("clone", 1, primary=one.member()), now()
     wait_for("the clone", lambda: agent.logged("copied"))
-    for _ in range(8):
-        write_wal(one, 1)
-        end = one.sql("SELECT pg_current_wal_flush_lsn()")
-        wait_for("the clone's WAL", lambda: agent.logged("verifying") or one.sql(
-            "SELECT 1 FROM pg_stat_replication WHERE write_lsn >= '%s'::pg_lsn - 8192" % end))
-        one.sql("CHECKPOINT")
+    sender, paused = int(one.sql("SELECT pid FROM pg_stat_progress_basebackup")), now()
+    os.kill(sender, signal.SIGSTOP)  # the copy must outlast these writes, however slow they are
+    try:
+        for _ in range(8):
+            write_wal(one, 1)
+            end = one.sql("SELECT pg_current_wal_flush_lsn()")
+            wait_for("the clone's WAL", lambda: one.sql(
+                "SELECT 1 FROM pg_stat_replication WHERE write_lsn >= '%s'::pg_lsn - 8192" % end), poll=0.1)
+            one.sql("CHECKPOINT")
+    finally:
+        os.kill(sender, signal.SIGCONT)
+    began += now() - paused
     assert one.sql("SELECT count(*) FROM pg_replication_slots WHERE wal_status = 'lost'") == "0"
     assert agent.done(number)["ok"] and len(copies(agent)) == 1
     assert now() - began > 0.8 * size / rate

@@ -64,6 +64,7 @@ static int back_up(struct work *w, const struct source *s, const struct place *p
         /* An idle slot would keep all WAL of a long clone on the primary, or be given up for that. */
         if (s->has_new_slot && work_slot_on(w, &w->order.primary, slot))
                 args[n++] = work_text("--slot=%s", slot);
+        args[n++] = "--status-interval=1"; /* the slot advances with each status */
         if (w->settings->clone_max_rate > 0)
                 args[n++] = work_text("--max-rate=%" PRIu64 "k", MAX(w->settings->clone_max_rate / 1024, RATE_MIN_KIB));
         for (size_t i = 0; i < parts->n; i++) {
