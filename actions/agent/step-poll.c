@@ -133,7 +133,8 @@ static bool may_begin(struct agent *a, struct step *s)
          * A later process must not obey an older epoch, so the disk knows this one first. And what
          * is written behind a close (standby.signal) must not meet what a step writes.
          */
-        return a->locked && epoch_is_durable(a) && !a->closing.active && a->inherited_job == 0;
+        return a->locked && epoch_is_durable(a) && !a->closing.active && a->inherited_job == 0 &&
+               !watch_has_lingering(a);
 }
 
 static enum progress fail_late(const struct agent *a, struct step *s)

@@ -194,6 +194,21 @@ void watch_reap(struct agent *a)
         reap(a);
 }
 
+void watch_leave_behind(struct agent *a)
+{
+        struct watch *w = &a->watch;
+
+        w->lingering.pid = w->pid;
+        w->lingering.start = w->start;
+        let_go(w);
+        gone(a);
+}
+
+bool watch_has_lingering(const struct agent *a)
+{
+        return a->watch.lingering.pid != 0 && proc_start(a->watch.lingering.pid) == a->watch.lingering.start;
+}
+
 void watch_look(struct agent *a)
 {
         struct watch *w = &a->watch;
@@ -202,10 +217,14 @@ void watch_look(struct agent *a)
 
         if (w->state == WATCH_REAPING)
                 return;
+        if (!watch_has_lingering(a))
+                w->lingering.pid = 0;
+        else if (proc_is_stopped(w->lingering.pid))
+                (void)kill(w->lingering.pid, SIGKILL); /* may have ended meanwhile */
         r = a->database->find(a, &p);
         if (w->state == WATCH_NONE) {
                 resolve_data_dir(a);
-                if (r == 0)
+                if (r == 0 && p.pid != w->lingering.pid)
                         find(a, &p);
                 if (w->state == WATCH_NONE && !w->inspected)
                         watch_inspect(a);

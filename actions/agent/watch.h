@@ -55,6 +55,10 @@ struct watch {
         /* What is left of it was killed and sits in the kernel, which lets none of it go on. */
         bool stuck;
         struct instant doomed; /* since when that may be so; NEVER: it is not */
+        struct {
+                pid_t pid;
+                uint64_t start;
+        } lingering; /* see watch_leave_behind() */
         /* a job has looked at the data directory, and the database knows what it has found */
         bool inspected;
         char trouble[TEXT_SIZE]; /* why that is nothing, or empty */
@@ -75,6 +79,12 @@ void watch_signal(struct agent *a, int signal);
 void watch_kill(struct agent *a);
 /* Begins to make sure that nothing is left, if that is not so already. */
 void watch_reap(struct agent *a);
+/*
+ * Takes the server for gone, although its last process lingers. The caller knows that it has closed the data for good.
+ * No other step than a demotion begins until that process has exited.
+ */
+void watch_leave_behind(struct agent *a);
+bool watch_has_lingering(const struct agent *a);
 
 /* Whether the server listens on a port other than the configured one, so that we cannot ask it. */
 bool watch_sees_other_port(const struct agent *a);

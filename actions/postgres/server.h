@@ -211,6 +211,8 @@ struct shutdown {
 };
 
 bool shutdown_is_rest_needless(struct agent *a);
+/* Whether the last checkpoint is written and sent, and only the postmaster has yet to exit. */
+bool shutdown_is_complete(const struct agent *a);
 
 /* --- The whole */
 

@@ -101,3 +101,13 @@ bool shutdown_is_rest_needless(struct agent *a)
         }
         return a->watch.is_stopping && look_at_the_rest(a);
 }
+
+bool shutdown_is_complete(const struct agent *a)
+{
+        const struct watch *w = &a->watch;
+        pid_t pids[CLUSTER_PROCESSES_MAX];
+
+        /* In this order: a postmaster that has come so far starts nothing that could write. */
+        return w->state == WATCH_ALIVE && w->is_stopping && is_checkpoint_written(a) &&
+               cluster_processes(&postgres_signs, w->data_dir, pids) == 1 && pids[0] == w->pid;
+}

@@ -144,6 +144,9 @@ static enum progress demote_close(struct agent *a, struct step *s)
 {
         if (a->watch.stuck)
                 return STEP_DONE;
+        /* The target need not wait while the postmaster frees its shared memory, which can take seconds. */
+        if (!s->fresh && s->target[0] != '\0' && a->closing.active && shutdown_is_complete(a))
+                watch_leave_behind(a);
         return step_close(a, s, s->mode);
 }
 

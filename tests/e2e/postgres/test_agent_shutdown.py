@@ -2,6 +2,7 @@
 import contextlib
 import os
 import pathlib
+import shutil
 import signal
 import socket
 import struct
@@ -13,6 +14,7 @@ import pytest
 
 from agents import BIN, VERSION
 from expect import run, wait_for
+from postgres.situations import follows, programs_with
 
 STARVED_SECONDS = 0.3  # for which an agent gets no processor
 
@@ -207,3 +209,30 @@ def test_io_workers_are_not_taken_for_clients(w):
         agent.send({"type": "release", "epoch": 1})
         number = agent.begin("demote", 1, mode="fast")
     assert agent.done(number)["ok"] and not agent.logged("an immediate shutdown")
+
+
+def test_hand_over_does_not_wait_for_shared_memory_to_be_freed_but_the_rejoin_does(w, build):
+    shim, held = os.path.join(w.dir, "shim-exit.so"), pathlib.Path(w.dir, "held")
+    os.chmod(shutil.copy(os.path.join(build, "e2e/shim-exit.so"), shim), 0o755)
+    one, a1, two, a2 = w.pair()
+    a1.run("demote", 1, mode="fast")
+    a1.end()
+    script = '#!/bin/sh\nLD_PRELOAD=%s SHIM_EXIT_HELD=%s exec %s/postgres "$@"\n' % (shim, held, BIN)
+    a1 = one.start_agent(bin_dir=programs_with(w, "postgres", script))
+    a1.hold(1)
+    a1.run("restart", 1)
+    follows(w, one, two, 1)
+    postmaster = one.postmaster()
+    held.touch()
+    done = a1.run("demote", 1, mode="fast", target="db-2")
+    a1.wait_status(state="down", clean=True, writable=False)
+    assert one.postmaster() == postmaster and os.path.exists(one.data + "/standby.signal")
+    assert a2.run("position", 1)["lsn"] > done["lsn"] > 0
+    a2.hold(2)
+    a2.run("promote", 2)
+    number = a1.begin("rejoin", 2, primary=two.member())
+    a1.wait_reports(4)
+    assert one.postmaster() == postmaster and not [m for m in a1.all("done") if m["id"] == number]
+    held.unlink()
+    assert a1.done(number)["ok"]
+    follows(w, two, one, 2)
