@@ -17,7 +17,6 @@ import contextlib
 import re
 import statistics
 import sys
-import tempfile
 import time
 from pathlib import Path
 
@@ -26,7 +25,7 @@ from expect import kill_pids, now, run, wait_for
 from lab import timeline
 from managers import LIMIT, VENV, Failoverd, Patroni
 from observer import unused_numbers
-from script import parser_of, sandbox
+from script import parser_of, require_disk, sandbox
 from workloads import WORKLOADS
 
 SIZES = {"tenth": 0.1, "full": 1}
@@ -161,8 +160,7 @@ def main():
     if "mysql" in options.databases:
         mysqls.programs()  # the sandbox has no network
     with sandbox():
-        if run("stat", "-f", "-c", "%T", tempfile.gettempdir()).strip() == "tmpfs":
-            sys.exit("The temporary folder is in memory. Set TMPDIR to a folder on a disk.")
+        require_disk()
         for program in (Path(options.build, "failoverd"), Path(VENV, "bin/patroni")):
             print(run(str(program), "--version").strip())
         print(ROW % ("manager", "database", "size", "mode", "event", "dirty", "tps", "outage", "history", "other",

@@ -6,15 +6,13 @@ The client writes to both nodes' own addresses, so neither manager waits for a l
 
 import contextlib
 import statistics
-import sys
-import tempfile
 from pathlib import Path
 
 from expect import now, run, wait_for
 from lab import SERVICE, Lab
 from managers import EVENTS, VENV, Failoverd, Patroni
 from observer import unused_numbers
-from script import parser_of, sandbox
+from script import parser_of, require_disk, sandbox
 
 SETTINGS = {"shared_buffers": "128MB", "fsync": "on", "full_page_writes": "on", "synchronous_commit": "on"}
 ROW = "%-10s %-8s %-16s %7s %7s %7s %5s"
@@ -67,8 +65,7 @@ def main():
     parser.add_argument("--replication", choices=["async", "sync"], default="sync")
     options = parser.parse_args()
     with sandbox():
-        if run("stat", "-f", "-c", "%T", tempfile.gettempdir()).strip() == "tmpfs":
-            sys.exit("The temporary folder is in memory. Set TMPDIR to a folder on a disk.")
+        require_disk()
         for program in (Path(options.build, "failoverd"), Path(VENV, "bin/patroni")):
             print(run(str(program), "--version").strip())
         print("%s, replication = %s; outages of %d rounds, in seconds" % (SERVICE, options.replication, options.rounds))

@@ -23,6 +23,10 @@ bench-large: newest-patroni
 	$(Q)tests/lib/deps.sh check sysbench
 	$(Q)$(SCRIPT) tests/bench/bench-large.py --build $(BUILD) $(BENCH)
 
+.PHONY: bench-relay-log
+bench-relay-log: all $$(E2E_TOOLS)
+	$(Q)$(SCRIPT) tests/bench/bench-relay-log.py --build $(BUILD)
+
 # What applications see, with each kind of client. BENCH=--help lists the options.
 .PHONY: bench-clients newest-patroni
 bench-clients: all newest-patroni

@@ -114,6 +114,7 @@ class Patroni(Manager):
         patronis.start_on(node, **SHORTEST, program=VENV + "/bin/patroni", edits={
             "\netcd:": "\n%s:" % self.store, "shared_buffers: 32MB, max_connections: 40": "",
             "maximum_lag_on_failover: 1048576": "maximum_lag_on_failover: 67108864",  # the lab's max_loss
+            "\n  authentication:": "\n  basebackup: {checkpoint: fast}\n  authentication:",
             "synchronous_mode: true": "primary_start_timeout: 0"})
 
     def add_standby(self, node):

@@ -4,7 +4,9 @@ import argparse
 import contextlib
 import os
 import sys
+import tempfile
 
+from expect import run
 from harness import init, isolation
 
 
@@ -21,3 +23,8 @@ def sandbox():
         os.execv(sys.executable, [*isolation.ISOLATED_PYTHON, *sys.argv])
     with isolation.sandbox(on_disk=True):
         yield
+
+
+def require_disk():
+    if run("stat", "-f", "-c", "%T", tempfile.gettempdir()).strip() == "tmpfs":
+        sys.exit("The temporary folder is in memory. Set TMPDIR to a folder on a disk.")

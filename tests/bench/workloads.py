@@ -82,7 +82,6 @@ class Postgres(Workload):
                         "INSERT INTO {table} SELECT n, n, '', '' FROM generate_series(1, {rows}) n;"
                         "CREATE INDEX ON {table} (k);", self.tables)
         self.each(node, "ANALYZE {table};", self.tables)
-        node.sql("CHECKPOINT")  # Patroni's clone would wait for a spread one
 
     def login(self, node):
         return "--db-driver=pgsql", "--pgsql-host=" + node.address, "--pgsql-user=app", "--pgsql-db=postgres"
