@@ -171,6 +171,13 @@ struct conf_mysql_cluster {
         char *socket;
 };
 
+/* In the order of type_trust's words. */
+enum conf_trust {
+        CONF_TRUST_REFUSED,
+        CONF_TRUST_ACCEPTED,
+        CONF_TRUST_WARNED,
+};
+
 struct conf_postgres {
         struct conf_database database;
         unsigned version; /* major; 0: the agent reads PG_VERSION of the data directory */
@@ -180,7 +187,7 @@ struct conf_postgres {
         char *listen;
         char *replication_user;
         char *passfile; /* "": none */
-        bool trust_members;
+        enum conf_trust trust_members;
         unsigned sslmode; /* see type_sslmode */
         char *sslrootcert, *sslcert, *sslkey; /* "": libpq's default */
         char *stop_command; /* "": pg_ctl */

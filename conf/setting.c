@@ -18,6 +18,9 @@ static void read_setting(const struct conf_option *o, const void *field, struct 
         } else if (o->type == &type_bool) {
                 ret->form = CONF_TRUTH;
                 ret->number = *(const bool *)field;
+        } else if (o->type == &type_trust && *(const unsigned *)field != CONF_TRUST_WARNED) {
+                ret->form = CONF_TRUTH;
+                ret->number = *(const unsigned *)field == CONF_TRUST_ACCEPTED;
         } else if (o->type->words) {
                 ret->form = CONF_TEXT;
                 ret->text = o->type->words[*(const unsigned *)field];

@@ -398,6 +398,14 @@ static int parse_choice(const struct conf_option *o, const char *value, void *fi
         return -EINVAL;
 }
 
+/* A boolean in any of its spellings, or the third word. */
+static int parse_trust(const struct conf_option *o, const char *value, void *field)
+{
+        bool trusts;
+
+        return parse_choice(o, parse_bool(o, value, &trusts) == 0 ? o->type->words[trusts] : value, field);
+}
+
 static void show_choice(const struct conf_option *o, const void *field, FILE *file)
 {
         unsigned i;
@@ -421,6 +429,7 @@ static const char *const fence_failures[] = { "promote", "wait", NULL };
 static const char *const watchdog_modes[] = { "off", "automatic", "required", NULL };
 static const char *const modes[] = { "automatic", "manual", NULL };
 static const char *const replications[] = { "async", "sync", "strict", NULL };
+static const char *const trusts[] = { "false", "true", "warn", NULL };
 static const char *const sslmodes[] = { "disable", "prefer", "require", "verify-ca", "verify-full", NULL };
 /* Their libraries cannot verify the CA without the address. */
 static const char *const mysql_sslmodes[] = { "disable", "prefer", "require", "verify-full", NULL };
@@ -558,6 +567,10 @@ const struct conf_type type_replication = {
 const struct conf_type type_sync_site = {
         .noun = "a choice of sites", .accepted = "any or other",
         .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = sync_sites, .is_bare = true,
+};
+const struct conf_type type_trust = {
+        .noun = "a choice", .accepted = "true, false or warn",
+        .size = sizeof(unsigned), .parse = parse_trust, .print = show_choice, .words = trusts, .is_bare = true,
 };
 const struct conf_type type_sslmode = {
         .noun = "a TLS mode", .accepted = "disable, prefer, require, verify-ca or verify-full",

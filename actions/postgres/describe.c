@@ -172,6 +172,8 @@ void server_describe(const struct agent *a, struct status *ret)
                 describe_stopped(a, ret);
         else
                 describe_alive(a, ret);
+        ret->facts.passwordless = a->settings.passfile[0] == '\0' &&
+                                  !a->settings.own->trusts_members;
 }
 
 void server_position(const struct agent *a, struct position *ret)

@@ -71,6 +71,7 @@ static int read_own(const json_t *config, struct settings *s, char *why)
             take_version(config, s, own, why) < 0)
                 return -EINVAL;
         own->trusts_members = json_is_true(json_object_get(config, "trust_members"));
+        own->demands_password = json_is_false(json_object_get(config, "trust_members"));
         own->takes_service_settings = !json_is_false(json_object_get(config, "service_settings"));
         if (s->bin_dir[0] == '\0')
                 distribution_find_postgres("", own->facts->major, s->bin_dir, sizeof(s->bin_dir));
@@ -84,6 +85,7 @@ static void follow_own(struct own_settings *own, const struct own_settings *next
 {
         own->tls = next->tls;
         own->trusts_members = next->trusts_members;
+        own->demands_password = next->demands_password;
         own->takes_service_settings = next->takes_service_settings;
         memcpy(own->upstream, next->upstream, sizeof(own->upstream));
         memcpy(own->upstream_slot, next->upstream_slot, sizeof(own->upstream_slot));

@@ -375,9 +375,10 @@ json_t *ctl_safety_report(const json_t *status, const json_t *service)
                         verdict = "gaps";
                 (void)json_array_append_new(failures, failure);
         }
-        return json_pack("{s:s, s:s, s:O?, s:s, s:s?, s:o, s:O?, s:o}", "service",
+        return json_pack("{s:s, s:s, s:O?, s:s, s:s?, s:o, s:O?, s:o, s:b}", "service",
                          text_at(service, "name"), "asked", text_at(status, "node"), "master",
                          json_object_get(service, "holder"), "verdict", verdict, "reason", doubt,
                          "failures", failures, "drills", json_object_get(service, "drills"),
-                         "kernel_lacks", kernel_lacks(status, service));
+                         "kernel_lacks", kernel_lacks(status, service), "passwordless",
+                         bool_at(master_node(service), "passwordless"));
 }

@@ -85,6 +85,9 @@ static void print_report(const struct ctl *c, const json_t *report)
         putchar('\n');
         json_array_foreach(json_object_get(report, "kernel_lacks"), i, lack)
                 puts(text_at(lack, "text"));
+        if (bool_at(report, "passwordless"))
+                puts("Replication has no password: anyone who can connect from a member's address can copy the "
+                     "database. Set passfile, or accept that with trust_members = true.");
         if (passed)
                 print_drill("Last good drill", passed);
         else

@@ -31,6 +31,7 @@ const struct fact fact_table[] = {
         { FACT(forgetful, FLAG),        .tag = 81 },
         { FACT(replay_left, DURATION),  .tag = 82 },
         { FACT(progress, TEXT),         .tag = 83 },
+        { FACT(passwordless, FLAG),     .tag = 86 },
         { FACT(working, FLAG),                     .is_news = false },
         { FACT(since_commit, DURATION),            .is_news = false },
         { 0 },

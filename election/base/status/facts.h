@@ -26,6 +26,7 @@ struct database_facts {
         bool working; /* it recovers, shuts down or does not answer, but its processes get on */
         /* after a power failure, this standby may lack commits that it has acknowledged */
         bool forgetful;
+        bool passwordless; /* it replicates without a password, and nobody has accepted that */
         bool replay_paused;
         bool reads_archive; /* a standby that does not stream gets its WAL from there */
         usec_t replayed_time; /* when a standby's last transaction was committed, since 1970 */

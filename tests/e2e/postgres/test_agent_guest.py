@@ -153,12 +153,12 @@ def methods(node):
     return node.sql("SELECT DISTINCT auth_method FROM pg_hba_file_rules WHERE user_name = '{replicator}'")
 
 
-def test_trust_is_written_only_on_request(w):
+def test_trust_is_not_written_if_it_is_ruled_out(w):
     node = w.nodes[0]
-    agent = node.start_agent(passfile=None)
+    agent = node.start_agent(passfile=None, trust_members=False)
     error = agent.run("bootstrap", 1, method="initdb", ok=False)["error"]
     assert "add passfile" in error and not os.path.exists(node.data)
-    assert missing(node, config=node.hello(passfile=None)["config"]) == [error]
+    assert missing(node, config=node.hello(passfile=None, trust_members=False)["config"]) == [error]
     make_database(node)
     assert agent.run("bootstrap", 1, method="adopt", ok=False)["error"] == error
     agent.send(node.hello(passfile=None, trust_members=True))

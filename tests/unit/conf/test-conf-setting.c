@@ -69,7 +69,7 @@ static void the_agent_of_postgres_is_told_all_of_its_block(void **state)
                                   "listen \"*\"\n"
                                   "replication_user \"failoverd\"\n"
                                   "passfile \"\"\n"
-                                  "trust_members truth 0\n"
+                                  "trust_members \"warn\"\n"
                                   "sslmode \"prefer\"\n"
                                   "sslrootcert \"\"\n"
                                   "sslcert \"\"\n"

@@ -126,7 +126,7 @@ int work_check_files(struct work *w);
 /* The lines that failoverd sets for every primary here; free() them. */
 char *work_plan_overrides(const struct work *w);
 
-/* Fails a bootstrap that would add lines with "trust" to pg_hba.conf unasked. */
+/* Before a bootstrap adds lines with "trust" to pg_hba.conf: warns or fails, by trust_members. */
 int work_demand_passfile(struct work *w);
 
 /* Whether sslmode forbids plain connections between the members. */

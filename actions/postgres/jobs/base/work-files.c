@@ -739,6 +739,11 @@ int work_demand_passfile(struct work *w)
 
         if (s->passfile[0] != '\0' || s->own->trusts_members)
                 return 0;
+        if (!s->own->demands_password) {
+                work_log("warning", "WARNING: " PASSFILE_MISSING ", or accept that with trust_members = true",
+                         s->replication_user);
+                return 0;
+        }
         /* A cluster that has our lines is being restored, and they never become less strict. */
         if (work_has_file(w, "PG_VERSION") && work_get_setting(w, NULL, "hba_file", &path) == 0 &&
             file_read(path, &hba) == 0 && strstr(hba, HBA_BEGIN))

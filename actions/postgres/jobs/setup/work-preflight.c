@@ -42,7 +42,7 @@ static void look_at_password(struct work *w)
         _cleanup_(freep) char *sql = NULL;
 
         if (work_make_role_sql(w, &sql) < 0 ||
-            (!w->order.has_primary && work_demand_passfile(w) < 0))
+            (!w->order.has_primary && s->own->demands_password && work_demand_passfile(w) < 0))
                 advice_find_failure(w, VERDICT_MISSING, NULL);
         else if (s->passfile[0] == '\0')
                 advice_find(VERDICT_WARNING, NULL, PASSFILE_MISSING, s->replication_user);
