@@ -185,6 +185,7 @@ struct conf_postgres {
         char *config_file; /* "": postgresql.conf in the data directory */
         char *socket_dir;
         char *listen;
+        char *initdb_options; /* words, quoted as in a shell */
         char *replication_user;
         char *passfile; /* "": none */
         enum conf_trust trust_members;

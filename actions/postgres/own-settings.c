@@ -65,6 +65,8 @@ static int read_own(const json_t *config, struct settings *s, char *why)
             settings_path(config, "sslkey", own->tls.key, why) < 0 ||
             settings_text(config, "clone_command", own->clone_command, sizeof(own->clone_command),
                           why) < 0 ||
+            settings_text(config, "initdb_options", own->initdb_options,
+                          sizeof(own->initdb_options), why) < 0 ||
             settings_text(config, "upstream", own->upstream, sizeof(own->upstream), why) < 0 ||
             settings_text(config, "upstream_slot", own->upstream_slot, sizeof(own->upstream_slot),
                           why) < 0 ||
@@ -87,6 +89,7 @@ static void follow_own(struct own_settings *own, const struct own_settings *next
         own->trusts_members = next->trusts_members;
         own->demands_password = next->demands_password;
         own->takes_service_settings = next->takes_service_settings;
+        memcpy(own->initdb_options, next->initdb_options, sizeof(own->initdb_options));
         memcpy(own->upstream, next->upstream, sizeof(own->upstream));
         memcpy(own->upstream_slot, next->upstream_slot, sizeof(own->upstream_slot));
         memcpy(own->clone_command, next->clone_command, sizeof(own->clone_command));

@@ -21,6 +21,7 @@ struct service_files;
 struct own_settings {
         struct tls_settings tls;
         char clone_command[4 * PATH_SIZE]; /* for the shell; or empty */
+        char initdb_options[SETTING_SIZE]; /* quoted as in a shell */
         bool trusts_members, demands_password; /* neither: a missing password is a warning */
         bool takes_service_settings;
         const struct service_files *service_files; /* that have passed their trial here; or NULL */

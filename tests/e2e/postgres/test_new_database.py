@@ -31,3 +31,15 @@ def test_missing_password_is_a_warning_until_it_is_accepted_or_ruled_out(build, 
         wait_for("the warning", lambda: "has no password" in safety(), poll=0.2)
         lab.configure_all("trust_members = yes")
         wait_for("its end", lambda: "what if" in (said := safety()) and "password" not in said, poll=0.2)
+
+
+def test_options_reach_initdb(build, sandbox):
+    with OptionsLab(build=build, profile="cloud") as lab:
+        lab.start()
+        for options, reason in ("--locale=xx_XX", "xx_XX"), ("--locale='C", "open quote"):
+            lab.configure_all('initdb_options = "%s"' % options)
+            assert reason in lab.db1.ctl("bootstrap", SERVICE, "--initdb", check=False)
+        lab.configure_all('initdb_options = "--locale \'C.UTF-8\' --wal-segsize=4"')
+        lab.db1.ctl("bootstrap", SERVICE, "--initdb")
+        assert lab.db1.sql("SELECT DISTINCT datctype, current_setting('wal_segment_size') FROM pg_database") \
+            == "C.UTF-8|4MB"

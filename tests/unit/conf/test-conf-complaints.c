@@ -92,7 +92,7 @@ static const struct bad bad[] = {
         { HEAD "}", 2, "\"}\" has no matching {; remove it, or open a block with {" },
         { HEAD "service \"orders\" {\n postgres { vip { address = { 1, 2 }\n } } }", 3,
           "unknown option \"vip\" in postgres; accepted are data_dir, version, user, port, bin_dir, config_file, "
-          "socket_dir, listen, replication_user, passfile, trust_members, sslmode, sslrootcert, sslcert, sslkey, start_command, stop_command, clone_command, service_settings, upstream, upstream_slot, health_interval, "
+          "socket_dir, listen, initdb_options, replication_user, passfile, trust_members, sslmode, sslrootcert, sslcert, sslkey, start_command, stop_command, clone_command, service_settings, upstream, upstream_slot, health_interval, "
           "health_timeout, disk_timeout, rise, fall, rejoin, keep_diverged, clone_max_rate" },
         { HEAD "a { b { c {\n d { e {", 3, "blocks are nested too deeply" },
         { HEAD "service \"orders\" {\n postgres { start_command = systemctl(start) } }", 3,

@@ -67,6 +67,7 @@ static void the_agent_of_postgres_is_told_all_of_its_block(void **state)
                                   "config_file \"\"\n"
                                   "socket_dir \"/var/run/postgresql\"\n"
                                   "listen \"*\"\n"
+                                  "initdb_options \"\"\n"
                                   "replication_user \"failoverd\"\n"
                                   "passfile \"\"\n"
                                   "trust_members \"warn\"\n"

@@ -6,12 +6,14 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include <wordexp.h>
 
 #include "actions/postgres/formats/formats.h"
 #include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/jobs/config/config.h"
 #include "actions/postgres/jobs/setup/setup.h"
 #include "election/base/cleanup.h"
+#include "election/base/memory.h"
 #include "system/files.h"
 
 /* --- The role; each statement is one line, as a single-user server wants it */
@@ -89,27 +91,39 @@ static int check_new(struct work *w)
         return 0;
 }
 
+/* A later option wins, so the operator's can replace the defaults, but not the directory and the user. */
+static int run_initdb(struct work *w)
+{
+        const struct settings *s = w->settings;
+        const char *line = work_text("-E UTF8 --locale=C --data-checksums --auth-local=peer --auth-host=scram-sha-256 %s",
+                                     s->own->initdb_options);
+        _cleanup_(freep) const char **args = NULL;
+        wordexp_t words;
+        size_t n;
+        int r;
+
+        if (wordexp(line, &words, WRDE_NOCMD) != 0)
+                return work_fail(w, "initdb_options has an open quote, or one of |&;<>(){}` outside of quotes");
+        args = must_alloc(words.we_wordc + 3, sizeof(*args));
+        for (n = 0; n < words.we_wordc; n++)
+                args[n] = words.we_wordv[n];
+        args[n++] = work_text("--pgdata=%s", s->data_dir);
+        args[n] = work_text("--username=%s", s->user);
+        r = work_run(w, "initdb", args, NULL, NULL);
+        wordfree(&words);
+        return r;
+}
+
 static int make_new(struct work *w)
 {
         const struct settings *s = w->settings;
-        const char *const args[] = { "-D",
-                                     s->data_dir,
-                                     "-U",
-                                     s->user,
-                                     "-E",
-                                     "UTF8",
-                                     "--locale=C",
-                                     "--data-checksums",
-                                     "--auth-local=peer",
-                                     "--auth-host=scram-sha-256",
-                                     NULL };
         _cleanup_(freep)
         char *sql = NULL;
         int r = work_make_role_sql(w, &sql);
 
         work_log("info", "creating a new database in %s", s->data_dir);
         if (r == 0)
-                r = work_run(w, "initdb", args, NULL, NULL);
+                r = run_initdb(w);
         if (r == 0)
                 work_log("info", "creating the role %s", s->replication_user);
         if (r == 0)
