@@ -226,7 +226,7 @@ install: all
 	sed -i 's|/usr/local/|$(PREFIX)/|' $(addprefix $(DESTDIR)/lib/systemd/system/,failoverd.service failoverd-handover.service)
 	install -D -m 644 packaging/failoverd-postgresql.conf $(DESTDIR)/lib/systemd/system/postgresql@.service.d/failoverd.conf
 	install -D -m 644 packaging/failoverd-postgresql-reload.conf $(DESTDIR)/lib/systemd/system/postgresql.service.d/failoverd.conf
-	for unit in postgresql $(addprefix postgresql-,13 14 15 16 17 18); do \
+	for unit in postgresql $(addprefix postgresql-,13 14 15 16 17 18 19); do \
 		install -D -m 644 packaging/failoverd-postgresql-single.conf $(DESTDIR)/lib/systemd/system/$$unit.service.d/failoverd-guard.conf || exit; \
 	done
 	install -D -m 644 packaging/failoverd.sysusers $(DESTDIR)/usr/lib/sysusers.d/failoverd.conf

@@ -454,7 +454,7 @@ const struct conf_type type_number = {
         .size = sizeof(unsigned), .parse = parse_number, .print = show_number, .is_bare = true,
 };
 const struct conf_type type_version = {
-        .noun = "a version", .accepted = "a major version of PostgreSQL from 13 to 18, or 0 to read it from PG_VERSION",
+        .noun = "a version", .accepted = "a major version of PostgreSQL from 13 on, or 0 to read it from PG_VERSION",
         .size = sizeof(unsigned), .parse = parse_version, .print = show_number, .is_bare = true,
 };
 const struct conf_type type_port = {

@@ -4,7 +4,7 @@
 #include "conf/conf.h"
 
 /* PostgreSQL versions that the agent knows how to promote and rewind. */
-enum { POSTGRES_VERSION_MIN = 13, POSTGRES_VERSION_MAX = 18 };
+enum { POSTGRES_VERSION_MIN = 13, POSTGRES_VERSION_MAX = 99 };
 
 struct conf_option;
 

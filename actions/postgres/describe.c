@@ -14,9 +14,9 @@ static bool is_of_another_version(const struct agent *a)
         const struct findings *disk = &a->server->directory;
 
         if (a->server->view.known)
-                return a->server->view.version / 10000 != a->settings.own->facts->major;
+                return a->server->view.version / 10000 != a->settings.own->major;
         return a->watch.state == WATCH_NONE && a->watch.inspected && disk->version != 0 &&
-               disk->version != a->settings.own->facts->major;
+               disk->version != a->settings.own->major;
 }
 
 /* The member at @address, or the address itself; two members may share one in a test. */

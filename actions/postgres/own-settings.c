@@ -10,7 +10,17 @@
 #include "election/base/memory.h"
 #include "system/distribution.h"
 
-/* The version of what is there, else of the newest programs that are installed; 0 if unknown. */
+enum { UNTESTED_VERSIONS = 10 }; /* that are looked for */
+
+static bool is_installed(const struct settings *s, unsigned version)
+{
+        char path[PATH_SIZE + 32];
+
+        distribution_find_postgres("", version, path, sizeof(path));
+        return s->bin_dir[0] == '\0' ? access(path, X_OK) == 0 : strcmp(path, s->bin_dir) == 0;
+}
+
+/* The version of what is there, else the newest tested one that is installed, else an untested one; 0 if unknown. */
 static unsigned find_version(const struct settings *s)
 {
         char path[PATH_SIZE + 32];
@@ -25,11 +35,12 @@ static unsigned find_version(const struct settings *s)
                 (void)fclose(f); /* read only */
                 return version;
         }
-        for (version = VERSION_NEWEST; version_facts(version); version--) {
-                distribution_find_postgres("", version, path, sizeof(path));
-                if (s->bin_dir[0] == '\0' ? access(path, X_OK) == 0 : strcmp(path, s->bin_dir) == 0)
+        for (version = VERSION_NEWEST; version_facts(version); version--)
+                if (is_installed(s, version))
                         return version;
-        }
+        for (version = VERSION_NEWEST + 1; version <= VERSION_NEWEST + UNTESTED_VERSIONS; version++)
+                if (is_installed(s, version))
+                        return version;
         return 0;
 }
 
@@ -42,11 +53,12 @@ static int take_version(const json_t *config, const struct settings *s, struct o
         r = settings_number(config, "version", 0, 1000, &version, why);
         if (r < 0)
                 return r;
-        own->facts = version_facts(version > 0 ? (unsigned)version : find_version(s));
+        own->major = version > 0 ? (unsigned)version : find_version(s);
+        own->facts = version_facts(own->major);
         if (own->facts)
                 return 0;
         snprintf(why, TEXT_SIZE,
-                 version > 0 ? "version must be a major version from 13 to 18"
+                 version > 0 ? "version must be a major version from 13 on"
                              : "version is not set, and cannot be detected on this node");
         return -EINVAL;
 }
@@ -76,7 +88,7 @@ static int read_own(const json_t *config, struct settings *s, char *why)
         own->demands_password = json_is_false(json_object_get(config, "trust_members"));
         own->takes_service_settings = !json_is_false(json_object_get(config, "service_settings"));
         if (s->bin_dir[0] == '\0')
-                distribution_find_postgres("", own->facts->major, s->bin_dir, sizeof(s->bin_dir));
+                distribution_find_postgres("", own->major, s->bin_dir, sizeof(s->bin_dir));
         if (own->socket_dir[0] == '\0')
                 snprintf(own->socket_dir, sizeof(own->socket_dir), "/var/run/postgresql");
         snprintf(own->dbname, sizeof(own->dbname), "postgres");

@@ -27,6 +27,7 @@ struct own_settings {
         const struct service_files *service_files; /* that have passed their trial here; or NULL */
         char upstream[SETTING_SIZE]; /* of a standby cluster, for libpq; empty: only the archive */
         char upstream_slot[NAME_SIZE]; /* or empty */
+        unsigned major;
         const struct version_facts *facts;
         char config_file[PATH_SIZE]; /* empty: in the data directory */
         bool config_is_found; /* there, and not given: see outside_find() */

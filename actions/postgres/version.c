@@ -18,9 +18,9 @@ static const struct version_facts table[] = {
 
 const struct version_facts *version_facts(unsigned major)
 {
-        for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++)
-                if (table[i].major == major)
-                        return &table[i];
+        for (size_t i = sizeof(table) / sizeof(table[0]); i > 0; i--)
+                if (table[i - 1].major <= major)
+                        return &table[i - 1];
         return NULL;
 }
 

@@ -3,7 +3,7 @@
 
 #include <stdbool.h>
 
-enum { VERSION_NEWEST = 18 };
+enum { VERSION_NEWEST = 18 }; /* that is tested */
 
 struct version_facts {
         unsigned major;
@@ -17,7 +17,7 @@ struct version_facts {
         const char *crash_sync; /* a setting by which a crashed server starts faster, or "" */
 };
 
-/* NULL for a version that is not supported. */
+/* NULL for a version that is too old. One that is newer than VERSION_NEWEST is taken to be like that. */
 const struct version_facts *version_facts(unsigned major);
 
 /* Options for a session of ours, so that the limit for clients' transactions does not end it. */

@@ -243,9 +243,9 @@ static int check_directory(struct work *w)
                 return r;
         if (w->found->absent)
                 return work_fail(w, "there is no database in %s", w->settings->data_dir);
-        if (w->found->version != w->settings->own->facts->major)
+        if (w->found->version != w->settings->own->major)
                 return work_fail(w, "%s has version %u, not %u", w->settings->data_dir,
-                                 w->found->version, w->settings->own->facts->major);
+                                 w->found->version, w->settings->own->major);
         work_state_path(w, WORK_REWIND_MARK, mark);
         if (file_exists(mark))
                 return work_fail(w, "a rewind of %.180s was interrupted, so it must be cloned",

@@ -220,3 +220,10 @@ def test_preflight_restores_the_block_and_foresees_a_refused_clone(w):
     run(*two.inside(BIN + "/pg_resetwal", "-o", "9000000", two.data), cwd="/")  # as after long use
     error = two.start_agent().run("clone", 1, primary=one.member(), ok=False)["error"]
     assert missing(two, primary=one.member()) == ["a clone would fail: " + error]
+
+
+def test_newer_version_is_only_a_warning(w):
+    node = w.nodes[0]
+    config = node.hello(version=19, bin_dir=BIN)["config"]
+    assert "PostgreSQL 19 is untested" in str(ask(node, "preflight", config=config))
+    assert missing(node, config=config) == []

@@ -153,7 +153,7 @@ static const struct bad bad[] = {
           "priority: \"9999999\" is out of range; write from 0 to 1000000" },
         { HEAD "service \"orders\" { postgres {\n port = 65536 } }", 3, "port: \"65536\" is not a port; write a number from 1 to 65535" },
         { HEAD "service \"orders\" { postgres {\n version = 11 } }", 3,
-          "version: \"11\" is not a version; write a major version of PostgreSQL from 13 to 18, or 0 to read it from PG_VERSION" },
+          "version: \"11\" is not a version; write a major version of PostgreSQL from 13 on, or 0 to read it from PG_VERSION" },
         { HEAD "service \"orders\" { postgres {\n data_dir = pg } }", 3,
           "data_dir: \"pg\" is not a path; write an absolute path of up to 255 bytes, for example \"/var/lib/failoverd\"" },
         { HEAD "service \"orders\" { postgres {\n start_command = \"sudo -n x\" } }", 3,

@@ -200,7 +200,7 @@ static void settle(struct work *w, const char *link, char target[static SWAP_PAT
 
         (void)userdata;
         if (!is_wal(link)) /* other versions may have theirs beside it */
-                snprintf(prefix, sizeof(prefix), "PG_%u_", w->settings->own->facts->major);
+                snprintf(prefix, sizeof(prefix), "PG_%u_", w->settings->own->major);
         if (strip(target, "/" SWAP_NEW)) {
                 r = swap_content(target, prefix);
                 if (r == 0)

@@ -29,7 +29,7 @@ void outside_find(const struct settings *s)
         snprintf(path, sizeof(path), "%s/postgresql.conf", s->data_dir);
         if (s->own->config_file[0] != '\0' || file_exists(path))
                 return;
-        snprintf(path, sizeof(path), "/etc/postgresql/%u/*/postgresql.conf", s->own->facts->major);
+        snprintf(path, sizeof(path), "/etc/postgresql/%u/*/postgresql.conf", s->own->major);
         if (glob(path, 0, NULL, &found) != 0)
                 return;
         for (size_t i = 0; i < found.gl_pathc && s->own->config_file[0] == '\0'; i++)

@@ -215,7 +215,7 @@ int rehearse_start(struct work *w, const char *name, bool loads_libraries)
         add(&r, work_text("--config_file=%s", config));
         for (size_t i = 0; i < sizeof(isolation) / sizeof(isolation[0]); i++)
                 add(&r, isolation[i]);
-        if (own->facts->major < 15)
+        if (own->major < 15)
                 add(&r, "--stats_temp_directory=pg_stat_tmp");
         if (!loads_libraries)
                 add(&r, "--shared_preload_libraries=");

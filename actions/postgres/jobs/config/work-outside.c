@@ -133,7 +133,7 @@ int work_outside_look(struct work *w, bool fresh, struct outside *ret)
                         w,
                         "the configuration of %s is outside its data directory, and this node has none; "
                         "first run this there: scp -rp /etc/postgresql/%u %s:/etc/postgresql/",
-                        w->order.primary.name, w->settings->own->facts->major, w->settings->node);
+                        w->order.primary.name, w->settings->own->major, w->settings->node);
         }
 end:
         if (r == 0)

@@ -236,7 +236,7 @@ static int make_database(struct trial *t)
         override(t, "unix_socket_directories", SOCKET_DIR);
         override(t, "data_directory", data);
         override(t, "config_file", t->own.config_file);
-        if (t->own.facts->major < 15) /* it would delete the real server's statistics */
+        if (t->own.major < 15) /* it would delete the real server's statistics */
                 override(t, "stats_temp_directory", "pg_stat_tmp");
         TRY(work_run(t->work, "initdb", args, NULL, NULL));
         if (chdir(data) < 0)

@@ -79,7 +79,7 @@ static int ask(struct work *w, PGconn *conn, const char *sql, PGresult **ret)
 
 static int look_at_database(struct work *w, const char *name, struct uses *uses)
 {
-        bool old = w->settings->own->facts->major < VERSION_WITH_PROVIDERS;
+        bool old = w->settings->own->major < VERSION_WITH_PROVIDERS;
         _cleanup_(PQfinishp) PGconn *conn = NULL;
         _cleanup_(PQclearp) PGresult *result = NULL;
         char sql[sizeof(used_sql) + sizeof(own_old_sql) + sizeof(own_sql)];
@@ -122,8 +122,8 @@ static void compare_version(struct work *w, const char *library, const char *her
 
 static int compare_libraries(struct work *w, PGconn *conn)
 {
-        const char *sql = w->settings->own->facts->major < VERSION_WITH_PROVIDERS ? versions_old_sql
-                                                                                  : versions_sql;
+        const char *sql = w->settings->own->major < VERSION_WITH_PROVIDERS ? versions_old_sql
+                                                                           : versions_sql;
         _cleanup_(PQclearp) PGresult *here = NULL;
         _cleanup_(PQclearp) PGresult *there = NULL;
         char text[TEXT_SIZE];

@@ -20,7 +20,7 @@
 
 static int check_programs(struct work *w)
 {
-        unsigned version = w->settings->own->facts->major;
+        unsigned version = w->settings->own->major;
         char path[PATH_SIZE + 32], command[DISTRIBUTION_COMMAND_SIZE];
 
         snprintf(path, sizeof(path), "%s/pg_basebackup", w->settings->bin_dir);
@@ -32,10 +32,10 @@ static int check_programs(struct work *w)
 
 static int check_version(struct work *w, const struct source *s)
 {
-        if (s->version == w->settings->own->facts->major)
+        if (s->version == w->settings->own->major)
                 return 0;
         return work_fail(w, "%s has PostgreSQL %u, this machine has %u", w->order.primary.name,
-                         s->version, w->settings->own->facts->major);
+                         s->version, w->settings->own->major);
 }
 
 /* How much there is that initdb does not make. */

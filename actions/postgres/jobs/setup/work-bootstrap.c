@@ -144,9 +144,9 @@ static int check_adoptable(struct work *w)
                 return r;
         if (w->found->absent)
                 return work_fail(w, "there is no database in %s", w->settings->data_dir);
-        if (w->found->version != w->settings->own->facts->major)
+        if (w->found->version != w->settings->own->major)
                 return work_fail(w, "the database has version %u, not %u", w->found->version,
-                                 w->settings->own->facts->major);
+                                 w->settings->own->major);
         return restore_refuse_pending(w);
 }
 

@@ -20,7 +20,7 @@ static bool look_at_programs(const struct work *w)
 {
         static const char *const programs[] = { "postgres",        "pg_ctl",    "pg_basebackup",
                                                 "pg_verifybackup", "pg_rewind", "pg_waldump" };
-        unsigned version = w->settings->own->facts->major;
+        unsigned version = w->settings->own->major;
         char path[PATH_SIZE + 32], command[DISTRIBUTION_COMMAND_SIZE];
 
         distribution_install_postgres("", version, command);
@@ -32,6 +32,10 @@ static bool look_at_programs(const struct work *w)
                 return false;
         }
         advice_find(VERDICT_OK, NULL, "PostgreSQL %u is installed", version);
+        if (version > VERSION_NEWEST)
+                advice_find(VERDICT_WARNING, NULL,
+                            "PostgreSQL %u is untested: failoverd is tested up to %d", version,
+                            VERSION_NEWEST);
         return true;
 }
 

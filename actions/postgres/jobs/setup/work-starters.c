@@ -69,7 +69,7 @@ static void find_clusters(struct work *w, void (*on_found)(struct work *w, const
         glob_t found = { 0 };
 
         snprintf(pattern, sizeof(pattern), "/etc/postgresql/%u/*/postgresql.conf",
-                 w->settings->own->facts->major);
+                 w->settings->own->major);
         if (glob(pattern, 0, NULL, &found) != 0)
                 return;
         for (size_t i = 0; i < found.gl_pathc; i++)
@@ -81,7 +81,7 @@ static void find_clusters(struct work *w, void (*on_found)(struct work *w, const
 static void name_debians_unit(struct work *w, const char *dir)
 {
         words_print(w->found->unit, sizeof(w->found->unit), "postgresql@%u-%.50s",
-                    w->settings->own->facts->major, strrchr(dir, '/') + 1);
+                    w->settings->own->major, strrchr(dir, '/') + 1);
 }
 
 static int show(struct work *w, const char *unit, const char *properties, char **ret)
@@ -121,7 +121,7 @@ static int find_rpm_unit(struct work *w)
 {
         const char *pattern = work_text(
                 "/{etc,usr/lib}/systemd/system/postgresql{-%u.service,.service,@?*.service.d}",
-                w->settings->own->facts->major);
+                w->settings->own->major);
         glob_t found = { 0 };
         int r = 0;
 
