@@ -127,12 +127,12 @@ static void read_reason(struct work *w, const char *path, off_t from, char ret[s
 /* With log_error, only the earliest complaints go to @log, where this start has begun at @from. */
 static void find_reason(struct work *w, const char *log, off_t from, char ret[static TEXT_SIZE])
 {
-        struct options o;
+        char error_log[PATH_SIZE];
         struct stat own, other;
 
-        if (options_read(w, &o) == 0 && stat(o.error_log, &other) == 0 && stat(log, &own) == 0 &&
-            other.st_mtime >= own.st_mtime)
-                read_reason(w, o.error_log,
+        if (options_find_error_log(w, error_log) == 0 && stat(error_log, &other) == 0 &&
+            stat(log, &own) == 0 && other.st_mtime >= own.st_mtime)
+                read_reason(w, error_log,
                             other.st_size > LOG_TAIL_SIZE ? other.st_size - LOG_TAIL_SIZE : 0, ret);
         else
                 read_reason(w, log, from, ret);

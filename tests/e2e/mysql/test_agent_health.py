@@ -183,10 +183,10 @@ def test_mistake_in_an_option_file_is_named(w):
     assert any("unknown variable 'innodb_bufer_pool_size" in text for text in missing(node)), missing(node)
 
 
-@on_mariadb
+@on_both
 def test_failed_start_is_explained_from_the_servers_own_error_log(w):
     node = w.nodes[0]
     node.sow()
     node.configure("log_error = own\ninnodb_page_size = 8k")
     error = node.start_agent().run("bootstrap", 1, ok=False, method="adopt")["error"]
-    assert "InnoDB" in error, error
+    assert ("[MY-" if w.is_mysql else "InnoDB") in error, error

@@ -196,7 +196,6 @@ struct options {
         struct member admin; /* where a full server still lets somebody in; port 0: nowhere */
         char log_base[PATH_SIZE]; /* the path of the binary log, without a number */
         char log_index[PATH_SIZE], relay_index[PATH_SIZE]; /* list the files of a log; or empty */
-        char error_log[PATH_SIZE]; /* empty: standard error */
         char parallel_mode[NAME_SIZE]; /* of MariaDB's applier */
         const struct refused_option *refused; /* the first one that is set; or NULL */
         /* as arguments: what a data directory is made with, for good */
@@ -216,6 +215,9 @@ int options_check(struct work *w);
 
 /* All options of the files as arguments, in their order; @ret is allocated or NULL. Returns 0, or fails the job. */
 int options_list(struct work *w, char **ret);
+
+/* @ret is empty if the server logs to its standard error. Returns 0, or fails the job. */
+int options_find_error_log(struct work *w, char ret[static PATH_SIZE]);
 
 /* Takes the next option off such a list. Returns its name as a variable has it, or NULL at the end. */
 const char *options_next(char **list, const char **ret_value);

@@ -1,9 +1,11 @@
 /* "mariadbd --verbose --help" prints each option with its value, and starts nothing. */
 #include "actions/mysql/jobs/base/base.h"
 
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "actions/mysql/base/base.h"
 #include "actions/mysql/base/dialect.h"
@@ -155,9 +157,6 @@ static void take_logs(const struct work *w, const char *output, struct options *
         find_index(w, output, "relay-log", o->relay_index);
         find_value(output, "binlog-storage-engine", value);
         o->has_log_in_engine = value[0] != '\0';
-        find_value(output, "log-error", value);
-        if (value[0] != '\0' && strcmp(value, "stderr") != 0)
-                locate(w, value, strchr(basename(value), '.') ? "" : ".err", o->error_log);
         find_value(output, "slave-parallel-mode", value);
         snprintf(o->parallel_mode, sizeof(o->parallel_mode), "%.30s", value);
 }
@@ -417,6 +416,27 @@ int options_find_filter(struct work *w, const char **ret)
 
         TRY(options_list(w, &output));
         *ret = output ? find_filter(output) : NULL;
+        return 0;
+}
+
+/* MySQL's "--help" shows "stderr", whatever is configured. Without a name, the log has that of the host. */
+int options_find_error_log(struct work *w, char ret[static PATH_SIZE])
+{
+        _cleanup_(freep) char *output = NULL;
+        char host[HOST_NAME_MAX + 1] = "", *rest;
+        const char *name, *value, *file = "stderr";
+
+        TRY(options_list(w, &output));
+        (void)gethostname(host, sizeof(host)); /* or no file is found */
+        host[strcspn(host, ".")] = '\0';
+        for (rest = output; (name = options_next(&rest, &value));)
+                if (strcmp(name, "log_error") == 0)
+                        file = value[0] == '\0' || strcmp(value, "ON") == 0 ? host : value;
+                else if (strcmp(name, "skip_log_error") == 0)
+                        file = "stderr";
+        ret[0] = '\0';
+        if (strcmp(file, "stderr") != 0)
+                locate(w, file, strchr(basename(file), '.') ? "" : ".err", ret);
         return 0;
 }
 
