@@ -90,6 +90,24 @@ def test_running_pair_moves_to_verified_tls(w):
 
 
 @on_mariadb
+def test_trusted_certificate_for_a_host_name_does_not_stop_replication(w, monkeypatch):
+    """It takes MariaDB 11.4 to show that; see test_debians.py."""
+    subprocess.run(w.nodes[0].inside("sh", "-ec", """
+        mkdir trusted
+        new='openssl req -x509 -newkey rsa:2048 -nodes'
+        $new -subj /CN=company -keyout ca.key -out trusted/ca.pem
+        $new -subj /CN=db.example.org -CA trusted/ca.pem -CAkey ca.key -keyout db.key -out db.crt
+        openssl rehash trusted"""), cwd=w.dir, check=True, capture_output=True)
+    monkeypatch.setenv("SSL_CERT_DIR", w.dir + "/trusted")
+    for node in w.nodes:
+        node.configure("ssl_cert = {0}/db.crt\nssl_key = {0}/db.key".format(w.dir))
+    one, _, two, _ = w.pair()
+    assert b"SSL_CERT_DIR" in Path("/proc/%d/environ" % two.server()).read_bytes()
+    insert(one, 1)
+    w.caught_up(one, two)
+
+
+@on_mariadb
 def test_require_never_falls_back(w):
     w.nodes[0].configure("skip_ssl")
     one, a1, _ = w.primary()

@@ -26,7 +26,8 @@ def matrix(pytestconfig, build):
 
     def run(script, database, *faults):
         result = subprocess.run([pytestconfig.rootpath / "tests/lib" / script, "/usr/bin/python3", "-m", "pytest",
-                                 "tests/e2e/mysql/test_matrix.py", "-p", "no:cacheprovider", "--build=" + inside,
+                                 "tests/e2e/mysql/test_matrix.py", "tests/e2e/mysql/test_agent_tls.py",
+                                 "-p", "no:cacheprovider", "--build=" + inside,
                                  "-v", "-m", database, "-k", " or ".join(faults)],
                                 env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                                 errors="replace", check=False)
@@ -40,7 +41,7 @@ def matrix(pytestconfig, build):
 
 @pytest.mark.mariadb
 def test_mariadb_11_of_debian_13(matrix):
-    matrix("mariadb.sh", "mariadb", "replica_lost", "server_killed", "applier_broken")
+    matrix("mariadb.sh", "mariadb", "replica_lost", "server_killed", "applier_broken", "trusted_certificate")
 
 
 @pytest.mark.mysql

@@ -140,22 +140,17 @@ static const char *text_option(MYSQL *m, const char *name, const char *value)
         return work_text("%s_%s = %s", sql_dialect(m)->source, name, quoted);
 }
 
-/* From 11.4 on, MariaDB verifies a certificate by the password, and does so by default. */
-static bool verifies_by_password(MYSQL *m, MYSQL *login)
-{
-        return sql_dialect(m)->family == FAMILY_MARIADB && login->passwd[0] != '\0' &&
-               mysql_get_server_version(m) >= 110400 && mysql_get_server_version(login) >= 110400;
-}
-
+/*
+ * From 11.4 on, MariaDB verifies by default. If the system trusts the issuer, it then demands our IP address in the
+ * certificate, and replication would stop where our own login works.
+ */
 static const char *tls_options(const struct tls_files *tls, MYSQL *m, MYSQL *login)
 {
         const char *source = sql_dialect(m)->source;
         bool is_on = mysql_get_ssl_cipher(login), has_ca = tls->mode == TLS_VERIFY;
-        bool verifies = has_ca ||
-                        (is_on && tls->mode == TLS_PREFER && verifies_by_password(m, login));
 
         return work_text("%s_ssl = %d, %s_ssl_verify_server_cert = %d, %s, %s, %s", source, is_on,
-                         source, verifies, text_option(m, "ssl_ca", has_ca ? tls->rootcert : ""),
+                         source, has_ca, text_option(m, "ssl_ca", has_ca ? tls->rootcert : ""),
                          text_option(m, "ssl_cert", tls->cert),
                          text_option(m, "ssl_key", tls->key));
 }
