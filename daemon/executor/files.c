@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "daemon/base/journal.h"
+#include "daemon/executor/agent/socket-dir.h"
 #include "daemon/executor/internal.h"
 #include "daemon/executor/member-list.h"
 #include "daemon/executor/ownership.h"
@@ -77,11 +78,12 @@ static int prepare_agent_directories(struct executor *x, int agents_fd)
         (void)snprintf(dir, sizeof(dir), "%s/" AGENTS_DIRECTORY, x->conf->node.data_dir); /* fits */
         for (size_t i = 0; i < x->n_services; i++) {
                 struct service *s = &x->services[i];
-                const struct agent *a = service_database(s);
+                struct agent *a = service_database(s);
                 int fd, r;
 
                 if (!a)
                         continue;
+                socket_dir_prepare(a);
                 fd = open_subdirectory(agents_fd, s->conf->name);
                 r = fd < 0 ? fd : set_owner(fd, &a->user, 0700);
                 if (r == 0)

@@ -1,6 +1,7 @@
 /* Jobs that look at a stopped server, and start it. */
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -246,6 +247,20 @@ static void free_socket(const struct work *w)
                 (void)unlink(path); /* else the server complains */
 }
 
+int work_check_socket_dir(struct work *w)
+{
+        const struct settings *s = w->settings;
+        char dir[PATH_SIZE];
+
+        memcpy(dir, s->own->socket, sizeof(dir));
+        /* A unit creates it by itself, and so does a bootstrap or a clone with the data directory. */
+        if (s->start_command.n > 0 || options_is_in_data(w, dir) ||
+            access(dirname(dir), W_OK | X_OK) == 0)
+                return 0;
+        return work_fail_errno(w, -errno, "%s cannot create the server's socket in %s", s->user,
+                               dir);
+}
+
 int work_start(struct work *w)
 {
         char *const *args = w->settings->start_command.args;
@@ -254,7 +269,9 @@ int work_start(struct work *w)
         TRY(place_finish(w, belongings_replace_logs));
         if (!has_database(w))
                 return work_fail(w, "there is no database in %s", w->settings->data_dir);
-        r = log_name_check(w);
+        r = work_check_socket_dir(w);
+        if (r == 0)
+                r = log_name_check(w);
         w->found->is_not_the_data = r < 0;
         if (r == 0)
                 r = persisted_close(w);

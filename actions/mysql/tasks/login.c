@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "actions/mysql/server.h"
+#include "system/files.h"
 
 #define LOGIN_INTERVAL (30 * USEC_PER_SEC)
 
@@ -129,12 +130,19 @@ void login_describe(const struct agent *a, struct status *status)
 {
         const char *refusal = a->server->login.refusal;
 
-        if (refusal[0] == '\0' || server_role(a) != ROLE_STANDBY ||
-            !(status->healthy || status->facts.unsure))
+        if (server_role(a) != ROLE_STANDBY || !(status->healthy || status->facts.unsure))
+                return;
+        /* The open connections outlive both, but a promotion needs a new one. */
+        if (refusal[0] != '\0')
+                snprintf(status->reason, sizeof(status->reason),
+                         "%.120s; see: failoverctl grants %s", refusal, a->settings.service);
+        else if (!file_exists(a->settings.own->socket))
+                snprintf(status->reason, sizeof(status->reason),
+                         "its socket %.108s was removed; run there: failoverctl restart %s",
+                         a->settings.own->socket, a->settings.service);
+        else
                 return;
         status->healthy = status->facts.unsure = false;
-        snprintf(status->reason, sizeof(status->reason), "%.120s; see: failoverctl grants %s",
-                 refusal, a->settings.service);
 }
 
 bool login_drop_outdated(struct agent *a)

@@ -19,6 +19,7 @@
 #include "daemon/executor/agent/agent-hello.h"
 #include "daemon/executor/agent/agent-program.h"
 #include "daemon/executor/agent/database.h"
+#include "daemon/executor/agent/socket-dir.h"
 #include "daemon/executor/agent/steps.h"
 #include "daemon/executor/child.h"
 #include "daemon/executor/grip.h"
@@ -521,6 +522,7 @@ static usec_t silence_limit(const struct agent *a)
 void agent_check(struct agent *a, struct instant now)
 {
         steps_check(&a->steps, now);
+        socket_dir_check(a);
         if (!child_is_running(&a->supervisor.child))
                 return;
         /* Only HELLO_LIMIT applies to an agent that is starting: its replacement would start no faster. */

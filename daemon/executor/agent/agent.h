@@ -17,6 +17,7 @@ struct agent {
         struct supervisor supervisor;
         struct user user;
         bool is_ready; /* it said hello: it has the lock of its state directory */
+        bool keeps_socket_dir; /* see socket-dir.h */
         bool can_freeze; /* by its hello */
         struct instant frozen_for; /* the demote_at at which it last froze the database */
         struct instant started;

@@ -326,6 +326,8 @@ int work_preflight(struct work *w)
         if (!w->order.has_primary && !file_exists(work_file(w, "mysql")) &&
             bootstrap_check_new(w) < 0)
                 advice_find(VERDICT_WARNING, NULL, "bootstrap --initdb would fail: %s", w->error);
+        if (work_check_socket_dir(w) < 0)
+                advice_find_failure(w, VERDICT_WARNING, NULL);
         advice_look_at_data_dir(w);
         advice_look_at_room(w);
         look_at_tables(w, d);
