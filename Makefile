@@ -138,7 +138,7 @@ $(foreach room,$(ROOMS),$(eval $(call room_rules,$(room))))
 define program_rules
 $(BUILD)/$(1): $(BUILD)/$(ROOM_$(MAIN_$(1)))/main.o $(BUILD)/commit.o $(call archives,$(NEEDS_$(MAIN_$(1))))
 	@echo "  LD   $$@"
-	$$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $$@.new $$^ $$(call pkg_libs,$(LINK_$(1))) -lm
+	$$(Q)$(CC) $(CFLAGS) $(LDFLAGS) $(LDFLAGS_$(1)) -o $$@.new $$^ $$(call pkg_libs,$(LINK_$(1))) -lm
 	$$(Q)chmod 755 $$@.new && mv $$@.new $$@
 endef
 $(foreach program,$(PROGRAMS),$(eval $(call program_rules,$(program))))

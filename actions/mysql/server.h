@@ -45,7 +45,7 @@ struct server {
         bool is_settled; /* as the master that it is now */
         bool differs; /* see struct findings */
         bool knows_difference; /* since the server was found; before that, @differs says nothing */
-        char copy_warning[TEXT_SIZE]; /* see struct findings */
+        char package_warning[TEXT_SIZE]; /* see struct findings */
         char settle_warning[TEXT_SIZE];
         unsigned hazards; /* of a master, see struct findings */
         char hazard[TEXT_SIZE];

@@ -35,6 +35,10 @@ def pair(machines):
 def test_installation_by_the_tutorial(machines):
     for said in machines.install_by_the_tutorial():
         check("failoverd waits for /etc/failoverd/failoverd.conf" in said, said)
+    # No dependency has brought option files for MySQL, or an alternative for them.
+    machines.witness.run("test", "!", "-e", "/etc/mysql")
+    assert "my.cnf" not in machines.witness.run("update-alternatives", "--get-selections")
+    machines.witness.run("/usr/libexec/failoverd/failoverd-mysql", "--version")
 
 
 def test_address_is_there_and_moves(pair):

@@ -15,7 +15,7 @@ from package.deb import BUILD_LIMIT, ROOT, build_package, build_rpm, make
 
 pytestmark = [pytest.mark.needs("debhelper", "rpm", "cpio"), pytest.mark.timeout(BUILD_LIMIT)]
 
-ONLY_DEBIAN = re.compile(r"DEBIAN/|etc/needrestart/|usr/share/doc/failoverd/copyright")
+ONLY_DEBIAN = re.compile(r"DEBIAN/|etc/needrestart/|usr/lib/failoverd/|usr/share/doc/failoverd/copyright")
 ONLY_RPM = re.compile(r"usr/share/licenses/|usr/lib/\.build-id/")
 
 

@@ -107,6 +107,11 @@ struct own_settings {
 
 extern const struct settings_kind mysql_settings;
 
+/* --- client.c */
+
+/* Like mysql_init(NULL), for a handle that is to log in. */
+MYSQL *client_new(void);
+
 /* --- tls.c: TLS in the client library. */
 
 /* Before @m connects. Returns false without memory. */

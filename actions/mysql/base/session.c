@@ -290,7 +290,7 @@ void session_ensure(struct session *s)
 
         if (s->state != SESSION_CLOSED)
                 return;
-        s->mysql = mysql_init(NULL);
+        s->mysql = client_new();
         if (!s->mysql || mysql_options(s->mysql, MYSQL_OPT_NONBLOCK, 0) != 0 ||
             mysql_optionsv(s->mysql, MYSQL_OPT_CONNECT_ATTR_ADD, "program_name", "failoverd") !=
                     0 ||

@@ -60,7 +60,7 @@ struct findings {
         struct delayed delayed;
         struct admin_login admin;
         char log_filter[NAME_SIZE]; /* see log-filter.c */
-        char copy_warning[TEXT_SIZE]; /* why no clone could be sent or received; or empty */
+        char package_warning[TEXT_SIZE]; /* what is wrong with the installed packages; or empty */
         bool knows_difference, differs; /* this standby from its master; see differences.c */
         bool knows_hazards; /* the next two are valid, even if the job has failed */
         unsigned hazards; /* HAZARD_ flags */

@@ -111,7 +111,7 @@ static void check_copy_programs(struct work *w, const struct dialect *d)
                 snprintf(path, sizeof(path), "%s/%s", w->settings->bin_dir, d->copy_programs[i]);
                 if (access(path, X_OK) < 0)
                         snprintf(
-                                w->found->copy_warning, sizeof(w->found->copy_warning),
+                                w->found->package_warning, sizeof(w->found->package_warning),
                                 "cannot execute %.150s, which is needed to rejoin after a failover",
                                 path);
         }
@@ -152,6 +152,9 @@ int work_probe_server(struct work *w)
                            "the option files load, and their plugins exist");
         if (r == 0 && w->settings->may_clone)
                 check_copy_programs(w, sql_dialect(m));
+        if (r == 0 && option_files_are_diverted(w->settings, sql_dialect(m)))
+                snprintf(w->found->package_warning, sizeof(w->found->package_warning),
+                         OPTION_FILES_DIVERTED "; run: " OPTION_FILES_REMEDY);
         if (r == 0) {
                 int differs = differences_find(w, m, w->settings->node);
 

@@ -129,7 +129,7 @@ static void describe_reason(const struct agent *a, struct status *s)
                 a->server->pulse.excuse,
                 server_role(a) == ROLE_PRIMARY ? a->server->settle_warning : "",
                 a->server->log_filter.warning,
-                a->server->copy_warning,
+                a->server->package_warning,
         };
 
         for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]) && s->reason[0] == '\0'; i++)

@@ -13,13 +13,13 @@ static void prepare(struct agent *a, struct work_order *order, struct details *d
 static void on_done(struct agent *a, struct task *t, const struct work_result *result)
 {
         a->server->good_files = result->found->good_files;
-        agent_warn(a, a->server->copy_warning, result->found->copy_warning);
+        agent_warn(a, a->server->package_warning, result->found->package_warning);
         if (result->found->knows_difference) {
                 a->server->differs = result->found->differs;
                 a->server->knows_difference = true;
         }
         t->is_calm = t->is_calm && result->found->knows_difference &&
-                     a->server->copy_warning[0] == '\0';
+                     a->server->package_warning[0] == '\0';
         proofs_take(a, t, result);
         status_send(a, false);
 }

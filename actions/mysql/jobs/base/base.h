@@ -165,6 +165,12 @@ int lost_each_event(const struct lost_run *run, int (*take)(struct log_event *e,
 /* A checksum of the files and all that they include, continued from @crc. */
 uint32_t option_files_checksum(const struct settings *s, uint32_t crc);
 
+/* Whether the package mariadb-common, on which failoverd 1.0 depended, has taken MySQL's option files away. */
+bool option_files_are_diverted(const struct settings *s, const struct dialect *d);
+#define OPTION_FILES_DIVERTED                                                                      \
+        "MySQL starts without its option files, because my.cnf leads to MariaDB's"
+#define OPTION_FILES_REMEDY "update-alternatives --set my.cnf /etc/mysql/mysql.cnf"
+
 /* --- flush.c: Writing a master's dirty pages before its shutdown. */
 
 /* Takes back the settings of work_flush(), if that has run. */

@@ -51,3 +51,11 @@ uint32_t option_files_checksum(const struct settings *s, uint32_t crc)
                 return add_file(crc, s->own->config_file, 0);
         return add_file(add_file(crc, "/etc/my.cnf", 0), "/etc/mysql/my.cnf", 0);
 }
+
+bool option_files_are_diverted(const struct settings *s, const struct dialect *d)
+{
+        _cleanup_(freep) char *real = realpath("/etc/mysql/my.cnf", NULL);
+
+        return d->family == FAMILY_MYSQL && s->own->config_file[0] == '\0' && real &&
+               strcmp(real, "/etc/mysql/mariadb.cnf") == 0 && file_exists("/etc/mysql/mysql.cnf");
+}

@@ -83,7 +83,7 @@ struct target {
 static int connect_with(struct work *w, const struct target *t, enum tls_mode tls, MYSQL **ret)
 {
         const char *whom = t->member ? t->member->name : "the local server";
-        _cleanup_(sql_closep) MYSQL *m = mysql_init(NULL);
+        _cleanup_(sql_closep) MYSQL *m = client_new();
 
         if (!m || mysql_options(m, MYSQL_OPT_CONNECT_TIMEOUT, &t->timeouts.connect) != 0 ||
             mysql_options(m, MYSQL_INIT_COMMAND, SESSION_SETUP) != 0 ||

@@ -12,7 +12,7 @@ static int log_in(struct work *w, const struct member *where, struct admin_login
 {
         const struct member *self = settings_self(w->settings);
         const unsigned seconds = 5;
-        _cleanup_(sql_closep) MYSQL *m = mysql_init(NULL);
+        _cleanup_(sql_closep) MYSQL *m = client_new();
         struct address numeric;
         struct replica replica;
 

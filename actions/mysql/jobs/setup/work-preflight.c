@@ -172,6 +172,8 @@ static void look_at_options(struct work *w, const struct dialect *d, struct opti
                             "%s %u.%u is untested: failoverd is tested up to %u.%u", d->name,
                             ret->version / 10000, ret->version / 100 % 100,
                             d->newest_tested / 10000, d->newest_tested / 100 % 100);
+        if (option_files_are_diverted(w->settings, d))
+                advice_find(VERDICT_WARNING, OPTION_FILES_REMEDY, OPTION_FILES_DIVERTED);
         look_at_listen(w, ret);
         look_at_filters(w);
         overrides_preflight(w, ret);

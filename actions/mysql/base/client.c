@@ -1,0 +1,25 @@
+/* Handles of the client library, which may be the copy in failoverd's Debian package. */
+#include "actions/mysql/base/base.h"
+
+#include <dlfcn.h>
+#include <string.h>
+
+#include "election/base/words.h"
+#include "system/files.h"
+
+MYSQL *client_new(void)
+{
+        MYSQL *m = mysql_init(NULL);
+        char plugins[PATH_SIZE];
+        Dl_info library;
+
+        if (!m || !dladdr(mysql_get_client_info(), &library))
+                return m;
+        /* The copy would look in the system's folder for the plugin by which MySQL checks passwords. */
+        words_print(plugins, sizeof(plugins), "%.*sclient-plugins",
+                    (int)(basename(library.dli_fname) - library.dli_fname), library.dli_fname);
+        if (file_exists(plugins))
+                (void)mysql_options(m, MYSQL_PLUGIN_DIR,
+                                    plugins); /* or the login names the plugin */
+        return m;
+}
