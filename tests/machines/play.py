@@ -24,8 +24,8 @@ exit 255
 
 
 class Play:
-    def __init__(self, lab, **variables):
-        self.lab = lab
+    def __init__(self, lab, program="/usr/bin/ansible-playbook", **variables):
+        self.lab, self.program = lab, program
         self.secret = secrets.token_hex(32)
         self.token = "fod.monitor." + self.secret
         self.variables = dict(
@@ -45,7 +45,7 @@ class Play:
             HOME=str(home), LANG="C.UTF-8", ANSIBLE_CONFIG=FOLDER + "/ansible.cfg", ANSIBLE_SSH_EXECUTABLE=str(ssh),
             ANSIBLE_SSH_TRANSFER_METHOD="piped", ANSIBLE_PYTHON_INTERPRETER="/usr/bin/python3")
         done = subprocess.run(
-            ["/usr/bin/ansible-playbook", "site.yml", "-u", "root", "-vvv", "--diff", "-e", "@%s" % extra, *options],
+            [self.program, "site.yml", "-u", "root", "-vvv", "--diff", "-e", "@%s" % extra, *options],
             cwd=FOLDER, env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
             text=True, start_new_session=True, check=False)
         self.said = done.stdout

@@ -137,6 +137,26 @@ def test_postgresql_with_data_is_adopted_and_never_replaced(machines):
     assert psql(machines.db2, "SELECT name, pg_is_in_recovery() FROM own") == "db1|t"
 
 
+@pytest.fixture(scope="session")
+def debian_13s_ansible(tmp_path_factory):
+    """The same series, from PyPI. It has to be fetched before a lab cuts the network off."""
+    home = tmp_path_factory.mktemp("ansible")
+    run("/usr/bin/python3", "-m", "venv", str(home))
+    run(str(home / "bin/pip"), "install", "-q", "--no-compile", "ansible-core==2.19.*", check=False, timeout=300)
+    if not (home / "bin/ansible-playbook").exists():
+        pytest.skip("needs ansible-core 2.19 from PyPI")
+    return str(home / "bin/ansible-playbook")
+
+
+@pytest.mark.long
+@pytest.mark.own_lab
+@pytest.mark.needs("python3-venv")
+def test_postgresql_is_set_up_by_ansible_2_19(debian_13s_ansible, machines):
+    play = Play(machines, debian_13s_ansible)
+    assert play.run() > 0
+    assert play.run() == 0
+
+
 @pytest.mark.long
 @pytest.mark.own_lab
 def test_postgresql_is_set_up_and_restarted_in_turn_while_clients_write(machines):

@@ -25,7 +25,7 @@
 - name: Refuse a bad setting
   ansible.builtin.fail:
     msg: "No configuration was installed: {{ failoverd_objection | trim }}"
-  when: failoverd_objection | trim | length > 0
+  when: failoverd_objection | default('', true) | trim | length > 0
   vars:
     failoverd_objection: >-
       {% if not failoverd_verdict.ok %}

@@ -11,13 +11,21 @@
         force: false
       when: failoverd_database == 'mariadb'
 
+    # Before version 10.6, there is no socket unit.
+    - name: List MariaDB's units  # noqa: command-instead-of-module (it only reads)
+      ansible.builtin.command: systemctl list-unit-files mariadb.socket mariadb.service
+      register: failoverd_units
+      when: failoverd_database == 'mariadb'
+      changed_when: false
+      check_mode: false
+
     - name: Take MariaDB away from systemd
       ansible.builtin.systemd:
         name: "{{ item }}"
         state: stopped
         enabled: false
       loop: [mariadb.socket, mariadb.service]
-      when: failoverd_database == 'mariadb'
+      when: failoverd_database == 'mariadb' and item in failoverd_units.stdout
 
     - name: Look for a database
       ansible.builtin.stat:

@@ -22,7 +22,7 @@
 - name: Refuse what the role cannot do safely
   ansible.builtin.fail:
     msg: "{{ failoverd_obstacle | trim }}"
-  when: failoverd_obstacle | trim | length > 0
+  when: failoverd_obstacle | default('', true) | trim | length > 0
   vars:
     failoverd_obstacle: >-
       {% set password = failoverd_replication_password | default('') | string %}

@@ -1,6 +1,9 @@
 ---
+# The module's disable_gpg_check would also cover the dependencies, which come from repositories.
 - name: Install failoverd with dnf
-  ansible.builtin.dnf:
-    name: "{{ failoverd_system.package }}"
-    disable_gpg_check: "{{ not failoverd_package_signed | bool }}"
-    state: present
+  ansible.builtin.command: >-
+    dnf install --assumeyes --setopt=localpkg_gpgcheck={{ failoverd_package_signed | bool }} {{ failoverd_system.package }}
+  environment:
+    LC_ALL: C
+  register: failoverd_installed
+  changed_when: "'Nothing to do' not in failoverd_installed.stdout"
