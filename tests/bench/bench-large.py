@@ -154,7 +154,7 @@ def main():
                           ("modes", sum(MODES.values(), ())), ("events", EVENTS)):
         parser.add_argument("--" + name, nargs="+", choices=list(choices), default=list(choices))
     parser.add_argument("--rounds", type=int, default=1)
-    parser.add_argument("--rate", type=int, default=200, help="transactions a second of the busy clients; 0: no limit")
+    parser.add_argument("--rate", type=int, help="transactions a second of the busy clients; 0: no limit")
     parser.add_argument("--journal", action="store_true", help="print failoverd's journal of each event")
     options = parser.parse_args()
     if "mysql" in options.databases:

@@ -16,8 +16,10 @@ IDLE_CONNECTIONS, CONNECTIONS_MAX, BUSY_CLIENTS = 200, 500, 4
 class Workload:
     """The tables are those of sysbench, with one more column that makes the rows wide."""
 
+    usual_rate = 200  # transactions a second
+
     def __init__(self, lab, scale, rate):
-        self.lab, self.rate = lab, rate
+        self.lab, self.rate = lab, self.usual_rate if rate is None else rate
         self.tables, self.large_rows = range(1, int(TABLES * scale) + 1), int(LARGE_ROWS * scale)
         self.cache_mib, self.log_mib = int(CACHE_MIB * scale), int(LOG_MIB * scale)
         self.dirty_goal = DIRTY_MIB * scale
@@ -55,7 +57,8 @@ class Workload:
 
     def size_mib(self, node):
         logs = ("pg_wal", "*bin*", "ib_logfile*", "#innodb_redo")
-        return int(run("du", "-sm", *("--exclude=" + name for name in logs), node.data_dir, check=False).split()[-2])
+        said = run("du", "-sm", *("--exclude=" + name for name in logs), cwd=node.data_dir, check=False)
+        return int(said.split()[-2])
 
 
 class Postgres(Workload):
@@ -148,6 +151,7 @@ class MariaDB(Workload):
 
 class MySQL(MariaDB):
     lab_class = mysqllab.Lab
+    usual_rate = 80  # on two cores, a standby applies only about 140, and no switchover would begin
     log_size = "innodb_redo_log_capacity"
     appliers = "replica_parallel_workers = 4\ninnodb_log_buffer_size = 64M\n"
     written, wait = "@@global.gtid_executed", "WAIT_FOR_EXECUTED_GTID_SET"
