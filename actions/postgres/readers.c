@@ -24,7 +24,9 @@
  * ended, the process that recovers, and those that were ended.
  */
 static const char readers_sql[] =
-        "WITH s AS MATERIALIZED (SELECT pid, wait_event_type AS type, wait_event AS event"
+        "WITH s AS MATERIALIZED (SELECT pid, wait_event AS event,"
+        /* Version 19 has renamed this wait. */
+        "  CASE wait_event WHEN 'BufferCleanup' THEN 'BufferPin' ELSE wait_event_type END AS type"
         "  FROM pg_stat_activity WHERE backend_type = 'startup'),"
         " old AS (SELECT a.pid FROM pg_stat_activity a, s"
         "  WHERE (s.event LIKE 'RecoveryConflict%%' OR s.type = 'BufferPin')"

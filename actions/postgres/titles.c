@@ -23,17 +23,16 @@ bool title_is_of_child(pid_t pid)
         return title_is(pid, "");
 }
 
-/* The log collector. */
+/* The log collector, which version 19 has renamed. */
 static bool is_logger(pid_t pid)
 {
-        static const char word[] = " logger";
         char title[TITLE_SIZE];
-        size_t n;
+        const char *last;
 
         proc_title(pid, title, sizeof(title));
-        n = strlen(title);
-        return strncmp(title, "postgres: ", 10) == 0 && n > strlen(word) &&
-               strcmp(title + n - strlen(word), word) == 0;
+        last = strrchr(title, ' ');
+        return strncmp(title, "postgres: ", 10) == 0 && last &&
+               (strcmp(last, " logger") == 0 || strcmp(last, " syslogger") == 0);
 }
 
 void title_recovery(pid_t pid, char *ret, size_t size)

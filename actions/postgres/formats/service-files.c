@@ -35,6 +35,7 @@ static const struct {
         { "config_file",                 LOCAL },
         { "hba_file",                    LOCAL },
         { "ident_file",                  LOCAL },
+        { "hosts_file",                  LOCAL },
         { "external_pid_file",           LOCAL },
         { "include",                     LOCAL },
         { "include_dir",                 LOCAL },

@@ -30,7 +30,7 @@ DEFINE_CLEANUP(PGresult *, PQclear)
 #define WORK_DEPOSED_SLOT "deposed_by_standby_cluster"
 /* The physical slots that follow the master; see jobs/wal/work-slots.c. */
 #define WORK_IS_USER_SLOT_SQL                                                                      \
-        "slot_type = 'physical' AND NOT temporary AND slot_name !~ '^failoverd_'"
+        "slot_type = 'physical' AND NOT temporary AND slot_name !~ '^(failoverd_|pg_conflict_detection$)'"
 /* How configuration begins that belongs to one node alone. */
 #define WORK_FILE_HEAD "# Written by failoverd"
 /* In the state directory: a rewind of the data directory has begun and has not ended. */

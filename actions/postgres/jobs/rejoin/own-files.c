@@ -31,11 +31,11 @@ static void put_entry(const struct work *w, struct buffer *b, const char *path)
 /* The entries that the configuration names, or that it has by default, between slashes. */
 static void list_named(const struct work *w, bool with_settings, struct buffer *ret)
 {
-        static const char *const settings[] = { "log_directory",      "ssl_cert_file",
-                                                "ssl_key_file",       "ssl_ca_file",
-                                                "ssl_crl_file",       "ssl_crl_dir",
-                                                "ssl_dh_params_file", "krb_server_keyfile",
-                                                "hba_file",           "ident_file" };
+        static const char *const settings[] = {
+                "log_directory", "ssl_cert_file", "ssl_key_file",       "ssl_ca_file",
+                "ssl_crl_file",  "ssl_crl_dir",   "ssl_dh_params_file", "krb_server_keyfile",
+                "hba_file",      "ident_file",    "hosts_file"
+        };
         _cleanup_(freep) char *conf = work_read_conf(w, w->settings->data_dir);
         char *rest = conf, *line;
 

@@ -18,10 +18,14 @@
 #define AWAITED_SQL                                                                                \
         "regexp_split_to_array(current_setting('synchronized_standby_slots'), '[ ,\"]+')"
 
+/* From version 19 on, the first logical slot raises the level, on the standbys too. Before, this is NULL. */
+#define RAISED_LEVEL_SQL "current_setting('effective_wal_level', true)"
+#define LEVEL_SQL "coalesce(" RAISED_LEVEL_SQL ", current_setting('wal_level'))"
+
 /* Of the primary. */
 static const char survey_sql[] =
         "SELECT coalesce(json_agg(s), '[]'), " AWAITED_SQL
-        ", current_setting('wal_level') = 'logical', count(*)"
+        ", current_setting('wal_level') = 'logical' OR " RAISED_LEVEL_SQL " IS NOT NULL, count(*)"
         " FROM (SELECT slot_name, active, confirmed_flush_lsn FROM pg_catalog.pg_replication_slots"
         " WHERE failover AND NOT temporary AND invalidation_reason IS NULL) s";
 
@@ -160,7 +164,7 @@ static int drop_originals(struct work *w, PGconn *conn, const PGresult *survey)
 static int copy_slots(struct work *w, PGconn *conn)
 {
         static const char sql[] =
-                "SELECT current_setting('wal_level') = 'logical',"
+                "SELECT " LEVEL_SQL " = 'logical',"
                 " EXISTS (SELECT FROM pg_replication_slots WHERE synced),"
                 " (SELECT source = 'default' FROM pg_settings WHERE name = 'sync_replication_slots')";
         enum { CAN_COPY, HAS_COPIES, IS_UNSET };
@@ -178,7 +182,7 @@ static int judge_copies(struct work *w, PGconn *conn, const PGresult *survey)
 {
         static const char sql[] =
                 "SELECT slot_name, CASE"
-                " WHEN current_setting('wal_level') <> 'logical' THEN 'wal_level is not logical here'"
+                " WHEN " LEVEL_SQL " <> 'logical' THEN 'wal_level is not logical here'"
                 " WHEN NOT current_setting('sync_replication_slots')::bool THEN 'sync_replication_slots is off'"
                 " WHEN NOT current_setting('hot_standby_feedback')::bool THEN 'hot_standby_feedback is off'"
                 " WHEN synced IS NULL THEN 'not copied yet'"
