@@ -1,7 +1,8 @@
 /*
  * The slow part of a planned shutdown, while clients are still served. The shutdown has to write and
  * sync all that was changed since the last checkpoint began, and a long checkpoint leaves much. So
- * checkpoints follow each other until one is short, or they get no shorter.
+ * checkpoints follow each other until one is short, or they get no shorter. One long checkpoint does not
+ * show that: the disk may have been busy for a moment.
  */
 #include <stdlib.h>
 
@@ -14,10 +15,11 @@
         "CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END"
 
 #define SHORT (50 * USEC_PER_MSEC)
+#define LONG (500 * USEC_PER_MSEC)
 #define STANDS_STILL (500 * USEC_PER_MSEC)
 #define QUICK_REPLAY (UINT64_C(16) << 20) /* bytes */
 
-enum { CHECKPOINTS_MAX = 12 };
+enum { CHECKPOINTS_MAX = 16, SETBACKS_MAX = 3 };
 
 /* The primary's view of the target. */
 struct sender {
@@ -85,6 +87,7 @@ int work_prepare(struct work *w)
                                          .mark = mark,
                                          .measure = measure };
         usec_t before = USEC_INFINITY;
+        unsigned setbacks = 0;
 
         TRY(work_connect_locally(w, NULL, NULL, &conn));
         sender.conn = conn;
@@ -95,7 +98,10 @@ int work_prepare(struct work *w)
                 if (target.target[0] != '\0')
                         TRY(catch_up_await(w, &target, &waited));
                 /* After a longer wait for the target, there is more to write again. */
-                if (took + waited <= SHORT || (took >= before - before / 8 && waited <= took))
+                if (took + waited <= SHORT)
+                        break;
+                if (took >= before - before / 8 && waited <= took &&
+                    (took < LONG || ++setbacks == SETBACKS_MAX))
                         break;
                 before = waited > took ? USEC_INFINITY : took;
         }

@@ -16,6 +16,8 @@
 #define NOTE "before-flush" /* in the state directory: the statement that restores the settings */
 #define CAPACITY "40000" /* pages a second */
 #define LITTLE (UINT64_C(32) << 20) /* bytes that are not worth a wait */
+#define SLOW_DISK (UINT64_C(64) << 20) /* bytes a second */
+#define BATCH_MAX (10 * USEC_PER_SEC) /* CAPACITY pages, on such a disk */
 #define LOOK_INTERVAL (100 * USEC_PER_MSEC)
 #define PATIENCE                                                                                   \
         (3 * USEC_PER_SEC) /* with clients that dirty pages as fast; InnoDB acts each second */
@@ -31,12 +33,18 @@ static int count_dirty(struct work *w, MYSQL *m, uint64_t *ret)
         return 0;
 }
 
+/* The count can stand still for a whole batch of writes, and a shutdown would wait for that batch. */
+static usec_t patience_with(uint64_t dirty)
+{
+        return PATIENCE + usec_shorter(dirty / SLOW_DISK * USEC_PER_SEC, BATCH_MAX);
+}
+
 static int await_clean(struct work *w, MYSQL *m, uint64_t dirty)
 {
         struct instant gained = clock_now();
         uint64_t least = dirty;
 
-        while (dirty > LITTLE && instant_until(clock_now(), gained) < PATIENCE) {
+        while (dirty > LITTLE && instant_until(clock_now(), gained) < patience_with(dirty)) {
                 struct instant again = instant_after(clock_now(), LOOK_INTERVAL);
                 char amount[32];
 
