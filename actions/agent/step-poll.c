@@ -134,7 +134,7 @@ static bool may_begin(struct agent *a, struct step *s)
          * is written behind a close (standby.signal) must not meet what a step writes.
          */
         return a->locked && epoch_is_durable(a) && !a->closing.active && a->inherited_job == 0 &&
-               !watch_has_lingering(a);
+               !watch_has_lingering(&a->watch);
 }
 
 static enum progress fail_late(const struct agent *a, struct step *s)

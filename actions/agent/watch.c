@@ -204,11 +204,6 @@ void watch_leave_behind(struct agent *a)
         gone(a);
 }
 
-bool watch_has_lingering(const struct agent *a)
-{
-        return a->watch.lingering.pid != 0 && proc_start(a->watch.lingering.pid) == a->watch.lingering.start;
-}
-
 void watch_look(struct agent *a)
 {
         struct watch *w = &a->watch;
@@ -217,7 +212,7 @@ void watch_look(struct agent *a)
 
         if (w->state == WATCH_REAPING)
                 return;
-        if (!watch_has_lingering(a))
+        if (!watch_has_lingering(w))
                 w->lingering.pid = 0;
         else if (proc_is_stopped(w->lingering.pid))
                 (void)kill(w->lingering.pid, SIGKILL); /* may have ended meanwhile */

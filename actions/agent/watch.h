@@ -13,6 +13,7 @@
 #include "actions/agent/work.h"
 #include "election/base/time.h"
 #include "system/loop.h"
+#include "system/proc.h"
 
 enum watch_state {
         WATCH_NONE, /* no process of the cluster is left */
@@ -84,7 +85,11 @@ void watch_reap(struct agent *a);
  * No other step than a demotion begins until that process has exited.
  */
 void watch_leave_behind(struct agent *a);
-bool watch_has_lingering(const struct agent *a);
+
+static inline bool watch_has_lingering(const struct watch *w)
+{
+        return w->lingering.pid != 0 && proc_start(w->lingering.pid) == w->lingering.start;
+}
 
 /* Whether the server listens on a port other than the configured one, so that we cannot ask it. */
 bool watch_sees_other_port(const struct agent *a);

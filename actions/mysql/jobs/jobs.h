@@ -101,6 +101,3 @@ work_job work_verify; /* compares the tables of the standbys with those of order
 work_job work_bootstrap; /* our own tables and accounts in the running server */
 
 extern const struct password_ways mysql_passwords;
-
-/* Fails the job if the server could not create its socket. */
-int work_check_socket_dir(struct work *w);

@@ -1,7 +1,6 @@
 /* Jobs that look at a stopped server, and start it. */
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -245,20 +244,6 @@ static void free_socket(const struct work *w)
         pid = (pid_t)strtol(text, NULL, 10);
         if (proc_start(pid) == 0 || cluster_process_is_other(&mysql_signs, NULL, pid))
                 (void)unlink(path); /* else the server complains */
-}
-
-int work_check_socket_dir(struct work *w)
-{
-        const struct settings *s = w->settings;
-        char dir[PATH_SIZE];
-
-        memcpy(dir, s->own->socket, sizeof(dir));
-        /* A unit creates it by itself, and so does a bootstrap or a clone with the data directory. */
-        if (s->start_command.n > 0 || options_is_in_data(w, dir) ||
-            access(dirname(dir), W_OK | X_OK) == 0)
-                return 0;
-        return work_fail_errno(w, -errno, "%s cannot create the server's socket in %s", s->user,
-                               dir);
 }
 
 int work_start(struct work *w)

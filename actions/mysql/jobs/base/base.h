@@ -501,3 +501,8 @@ bool survey_is_origin(const struct survey_answer *server, const struct gtid_rang
 
 /* Whether a standby has all of its master's set. If one of them is partial, their sizes decide. */
 bool survey_has_reached(const struct gtid_set *standby, const struct gtid_set *master);
+
+/* --- socket-dir.c */
+
+/* Fails the job if the server could not create its socket. */
+int work_check_socket_dir(struct work *w);
