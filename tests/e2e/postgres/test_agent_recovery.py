@@ -117,3 +117,24 @@ def test_slow_recovery_is_waited_for_and_one_that_stands_still_is_not(w):
         with open(node.state + "/postmaster.log", errors="replace") as log:
             attempts = sum("FATAL:  the database system is" in line for line in log)
         assert 0 < attempts < ATTEMPTS_PER_SECOND * step["took_usec"] / 1e6, "the agent floods the server's log"
+
+
+def test_end_of_the_wal_is_found_where_the_next_file_was_never_created(w):
+    """Creating one takes so long that a busy server often crashes just then."""
+    node, agent, _ = w.primary()
+    write_wal(node, 200)
+    os.kill(agent.process.pid, signal.SIGSTOP)  # it must not see the last position
+    try:
+        name = node.sql("INSERT INTO t VALUES (1); SELECT pg_walfile_name(pg_switch_wal())")
+        with real_time():
+            w.signal([process_called(node, "checkpointer")], signal.SIGKILL)
+            startup = stop_recovery(node)
+        for later in os.listdir(node.data + "/pg_wal"):
+            if len(later) == len(name) and later > name:
+                os.unlink(node.data + "/pg_wal/" + later)
+    finally:
+        os.kill(agent.process.pid, signal.SIGCONT)
+    end = (int(name[16:], 16) + 1) << 24
+    wait_for("the search", lambda: agent.logged("cannot find the end") or agent.status()["lsn"] == end)
+    w.signal([startup], signal.SIGCONT)
+    assert not agent.logged("cannot find the end")

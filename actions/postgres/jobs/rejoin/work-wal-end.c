@@ -37,24 +37,28 @@ int work_find_end(struct work *w)
         const char *args[] = { "-z", "-p", folder, "-t", timeline, "-s", from, NULL, NULL, NULL };
         const struct wal_span span = { w->order.details->timeline, w->order.details->lsn, WAL_END };
         _cleanup_(freep) char *output = NULL;
+        struct controldata *control = &w->found->control;
         uint64_t end;
 
         TRY(work_look(w, w->settings->data_dir));
-        if (w->found->control.segment_size > 0)
+        if (control->segment_size > 0)
                 wal_name_files(w, &span, &args[7]);
         work_path(w, "pg_wal", folder);
         lsn_print(w->order.details->lsn, from);
         snprintf(timeline, sizeof(timeline), "%" PRIu32, w->order.details->timeline);
-        /* It always fails, at the end. */
-        (void)work_run(w, "pg_waldump", args, NULL, &output);
-        if (!output)
+        /* It fails where the WAL ends, unless that is the end of the last file. */
+        if (work_run(w, "pg_waldump", args, NULL, &output) == 0 && args[8])
+                end = lsn_of_segment(args[8], control->segment_size) + control->segment_size;
+        else if (!output)
                 return -EIO;
-        end = strstr(output, "could not find a valid record") ? w->order.details->lsn
-                                                              : last_position(output);
+        else if (strstr(output, "could not find a valid record"))
+                end = w->order.details->lsn;
+        else
+                end = last_position(output);
         if (end < w->order.details->lsn)
                 return -EIO;
         w->error[0] = '\0';
-        w->found->control.recovery_end = end;
-        w->found->control.recovery_end_timeline = w->order.details->timeline;
+        control->recovery_end = end;
+        control->recovery_end_timeline = w->order.details->timeline;
         return 0;
 }
