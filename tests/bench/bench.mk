@@ -14,7 +14,7 @@ bench-patroni bench-large bench-faults bench-address bench-replication bench-sto
 .PHONY: bench
 bench: $(if $(BENCH)$(DATABASE),bench-faults,bench-patroni)
 
-# The README's comparison.
+# Outages beside Patroni.
 bench-patroni: newest-patroni
 	$(Q)$(SCRIPT) tests/bench/bench-patroni.py --build $(BUILD) $(BENCH)
 
