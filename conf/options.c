@@ -290,7 +290,7 @@ const struct conf_option conf_options[] = {
         { "postgres", "listen", &type_text, POSTGRES(listen), BY_STANDBY, .defaults = { "*" },
           .meaning = "The addresses on which the database listens, as in its setting listen_addresses." },
         { "postgres", "initdb_options", &type_text, POSTGRES(initdb_options), BY_RELOAD, .defaults = { "" },
-          .meaning = "More options for initdb, as in a shell, such as --locale=en_US.UTF-8. Only bootstrap --initdb uses them." },
+          .meaning = "More options for initdb, as in a shell, such as those for a locale. Only bootstrap --initdb uses them." },
         { "postgres", "replication_user", &type_name, POSTGRES(replication_user), BY_STANDBY, .defaults = { "failoverd" },
           .meaning = "The role that standbys use for streaming replication and for pg_rewind." },
         { "postgres", "passfile", &type_path, POSTGRES(passfile), BY_RELOAD, .defaults = { "" },

@@ -94,19 +94,20 @@ static int check_new(struct work *w)
 /* A later option wins, so the operator's can replace the defaults, but not the directory and the user. */
 static int run_initdb(struct work *w)
 {
+        static const char *const defaults[] = { "--encoding=UTF8", "--locale=C", "--data-checksums", "--auth-local=peer",
+                                                "--auth-host=scram-sha-256" };
         const struct settings *s = w->settings;
-        const char *line = work_text("-E UTF8 --locale=C --data-checksums --auth-local=peer --auth-host=scram-sha-256 %s",
-                                     s->own->initdb_options);
+        size_t n = sizeof(defaults) / sizeof(defaults[0]);
         _cleanup_(freep) const char **args = NULL;
         wordexp_t words;
-        size_t n;
         int r;
 
-        if (wordexp(line, &words, WRDE_NOCMD) != 0)
+        if (wordexp(s->own->initdb_options, &words, WRDE_NOCMD) != 0)
                 return work_fail(w, "initdb_options has an open quote, or one of |&;<>(){}` outside of quotes");
-        args = must_alloc(words.we_wordc + 3, sizeof(*args));
-        for (n = 0; n < words.we_wordc; n++)
-                args[n] = words.we_wordv[n];
+        args = must_alloc(n + words.we_wordc + 3, sizeof(*args));
+        memcpy(args, defaults, sizeof(defaults));
+        for (size_t i = 0; i < words.we_wordc; i++)
+                args[n++] = words.we_wordv[i];
         args[n++] = work_text("--pgdata=%s", s->data_dir);
         args[n] = work_text("--username=%s", s->user);
         r = work_run(w, "initdb", args, NULL, NULL);
