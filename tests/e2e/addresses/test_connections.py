@@ -1,5 +1,8 @@
 """When a virtual IP moves, its clients learn that their connections are gone, although they only wait."""
 
+import socket
+import struct
+
 import pytest
 
 from expect import check, equal, kill_pids, pids_in, run, wait_for
@@ -7,7 +10,7 @@ from harness.labs import shared_lab
 from lab import SERVICE, VIP
 from pairlab import firewall
 from scripts.scriptlab import AddressLab
-from waiters import Waiters, abort, listen
+from waiters import Waiters, abort, inside, listen
 
 pytestmark = pytest.mark.needs("nftables")
 
@@ -26,6 +29,12 @@ def nft(namespace, text):
 
 def has_counted(namespace, table):
     return "packets 0 " not in run("ip", "netns", "exec", namespace, "nft", "list", "table", "inet", table)
+
+
+def flush_conntrack(namespace):
+    netfilter, delete, request = 12, 0x102, 1  # NETLINK_NETFILTER, IPCTNL_MSG_CT_DELETE of ctnetlink, NLM_F_REQUEST
+    with inside(namespace), socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, netfilter) as kernel:
+        kernel.send(struct.pack("IHH12x", 20, delete, request))
 
 
 def ip(namespace, *lines):
@@ -68,8 +77,11 @@ class RoutedLab(AddressLab):
                "route replace default via %s table 7" % ROUTER, "route replace default via %s table 7" % ROUTER6)
 
     def restore(self):
+        """Unlike a machine that dies, a namespace goes on tracking its connections, whose ports later tests reuse."""
         super().restore()
         self.add_routes()
+        for node in self.databases():
+            flush_conntrack(node.namespace)
 
     def close(self):
         for namespace in self.router, self.far:
