@@ -219,7 +219,7 @@ void watch_look(struct agent *a)
         r = a->database->find(a, &p);
         if (w->state == WATCH_NONE) {
                 resolve_data_dir(a);
-                if (r == 0 && p.pid != w->lingering.pid)
+                if (r == 0 && (w->lingering.pid == 0 || p.pid != w->lingering.pid))
                         find(a, &p);
                 if (w->state == WATCH_NONE && !w->inspected)
                         watch_inspect(a);
