@@ -35,14 +35,18 @@ static bool is_vip_of(const struct listed_service *s, const struct address *addr
 static void take_socket(const struct inet_diag_msg *found, void *userdata)
 {
         const struct client_entry entry = { tcp_diag_local(found), tcp_diag_remote(found) };
+        const struct client_entry outgoing = { .vip = entry.client, .client = entry.vip };
         struct client_listing *l = userdata;
 
         /* A client on this machine has the virtual IP as its own address, and dies with us. */
         if (address_equal(&entry.vip.address, &entry.client.address))
                 return;
-        for (struct listed_service *s = l->listed; s < l->listed + l->n_listed; s++)
+        for (struct listed_service *s = l->listed; s < l->listed + l->n_listed; s++) {
                 if (is_vip_of(s, &entry.vip.address) && s->n_found++ < CLIENT_LIST_MAX)
                         client_list_put(&s->list.entries, &entry);
+                if (s->has_arrived && is_vip_of(s, &outgoing.vip.address))
+                        client_list_put(&s->local, &outgoing);
+        }
 }
 
 static void run_listing(struct job *job)
@@ -162,7 +166,10 @@ static void on_listed(struct job *job, void *userdata)
                 warn(e, &l->services[s->service], s, j->result);
                 if (j->result == 0)
                         take_list(&l->services[s->service], s);
+                if (s->has_arrived)
+                        clients_reset_local(e, s->service, reader_of(s->local.bytes, s->local.n));
                 buffer_done(&s->list.entries);
+                buffer_done(&s->local);
         }
         clients_list_send(e);
         for (size_t i = 0; i < e->conf->n_services; i++)
@@ -174,10 +181,13 @@ static void add_service(struct engine *e, size_t service)
 {
         const struct conf_service *conf = e->conf->services[service];
         struct listed_service *s = &e->client_listing.listed[e->client_listing.n_listed++];
+        const struct own_clients *own = &e->client_listing.services[service];
         struct node_service_view view;
 
         node_service_view(e->node, service, clock_now(), &view);
-        *s = (struct listed_service){ .service = service, .list.epoch = view.epoch };
+        *s = (struct listed_service){ .service = service,
+                                      .list.epoch = view.epoch,
+                                      .has_arrived = own->is_served && own->is_due };
         for (; s->n_vips < conf->n_vips; s->n_vips++)
                 s->vips[s->n_vips] = conf->vips[s->n_vips]->address;
 }
@@ -252,5 +262,6 @@ void clients_list_done(struct client_listing *l)
         for (size_t i = 0; i < SERVICES_MAX; i++) {
                 buffer_done(&l->services[i].list.entries);
                 buffer_done(&l->listed[i].list.entries);
+                buffer_done(&l->listed[i].local);
         }
 }

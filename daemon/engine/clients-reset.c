@@ -148,6 +148,27 @@ void clients_reset_second(struct engine *e)
                 return_list(e, i);
 }
 
+static void begin_with_local(struct engine *e, size_t service)
+{
+        struct foreign_clients *f = &e->client_resets.services[service];
+
+        buffer_put(&f->list.entries, f->local.bytes, f->local.n);
+        clients_reset_begin(e, service);
+}
+
+void clients_reset_local(struct engine *e, size_t service, struct reader found)
+{
+        struct foreign_clients *f = &e->client_resets.services[service];
+        struct client_entry entry;
+
+        buffer_done(&f->local);
+        while (client_list_next(&found, &entry))
+                if (!is_alive_here(&entry))
+                        client_list_put(&f->local, &entry);
+        if (f->local.n > 0 && e->client_listing.services[service].is_served)
+                begin_with_local(e, service);
+}
+
 static void take_list(struct engine *e, size_t service, node_id from, uint64_t epoch,
                       struct reader entries)
 {
@@ -168,7 +189,7 @@ static void take_list(struct engine *e, size_t service, node_id from, uint64_t e
         buffer_clear(&f->list.entries);
         buffer_put(&f->list.entries, entries.bytes, entries.n);
         if (is_served)
-                clients_reset_begin(e, service);
+                begin_with_local(e, service);
 }
 
 /* A later version may send other kinds of message, or more at the end of this one. */
@@ -197,5 +218,6 @@ void clients_reset_done(struct client_resets *r)
         for (size_t i = 0; i < SERVICES_MAX; i++) {
                 forget(&r->services[i].list);
                 forget(&r->services[i].returned);
+                buffer_done(&r->services[i].local);
         }
 }

@@ -41,6 +41,8 @@ struct listed_service {
         size_t n_vips;
         struct client_list list;
         size_t n_found; /* also those that the list has no room for */
+        bool has_arrived; /* the virtual IPs have just come here */
+        struct buffer local; /* if so, the connections to them from this machine */
 };
 
 struct client_listing {
@@ -70,6 +72,7 @@ struct foreign_clients {
         struct client_list list;
         node_id from;
         struct client_list returned; /* an earlier list, which @from is to get back */
+        struct buffer local; /* entries that we add to the list: clients on this machine */
 
         /* The reset, while the virtual IPs are here. */
         unsigned n_passes; /* over the list, that are complete */
@@ -88,6 +91,11 @@ struct client_resets {
 void clients_reset_heard(void *engine, node_id from, const uint8_t *bytes, size_t n);
 /* The virtual IPs of @service have come to this node. */
 void clients_reset_begin(struct engine *e, size_t service);
+/*
+ * Adds those of @found that the previous master had. It cannot reset a client on this machine once the
+ * virtual IP is here, because the kernel drops a packet that claims to come from its own address.
+ */
+void clients_reset_local(struct engine *e, size_t service, struct reader found);
 /* The executor's message "tickled". */
 void clients_reset_answered(struct engine *e, const json_t *message);
 void clients_reset_second(struct engine *e);

@@ -1,5 +1,7 @@
 """When a virtual IP moves, its clients learn that their connections are gone, although they only wait."""
 
+import os
+import signal
 import socket
 import struct
 
@@ -125,6 +127,16 @@ def test_next_master_resets_the_connections_of_a_dead_machine(lab, waiters):
     die(master, waiters)
     waiters.assert_reset()
     check("cannot reset" not in standby.log()[said:], "the new master complains")
+
+
+def test_next_master_finds_the_clients_on_its_own_machine_without_a_list(lab):
+    master, standby = lab.wait_whole()
+    with Waiters() as waiters, listen(master.namespace, PORT) as listener:
+        os.kill(master.processes("engine")[0], signal.SIGSTOP)
+        for address in VIP, VIP6:
+            waiters.connect(standby.namespace, address, listener)
+        die(master, waiters)
+        waiters.assert_reset()
 
 
 def test_unanswered_tickle_does_not_block_the_port_of_the_client(lab):
