@@ -112,24 +112,30 @@ static int find_open_key(struct work *w, PGconn *conn, char ret[static TEXT_SIZE
         return 0;
 }
 
-/* Each new state of the files is rehearsed until it has passed. */
-static int rehearse(struct work *w, const char *name, const char *changes)
+/*
+ * Each new state of the files is rehearsed until it has passed. A restart trusts no earlier result,
+ * because the machine may have changed since, and has its own folder, because a probe may be running.
+ */
+static int rehearse(struct work *w, bool is_restart, const char *changes)
 {
         const char *note = work_state_file(w, "rehearsed");
         _cleanup_(freep) char *passed = NULL;
         int r;
 
-        if (changes[0] == '\0' || (file_read(note, &passed) == 0 && strcmp(passed, changes) == 0))
+        if (changes[0] == '\0' ||
+            (!is_restart && file_read(note, &passed) == 0 && strcmp(passed, changes) == 0))
                 return 0;
         TRY(work_check_conf(w));
-        r = rehearse_start(w, name, changes[0] == 't');
+        r = rehearse_start(w, is_restart ? "rehearsal-of-restart" : "rehearsal", changes[0] == 't');
         if (r > 0)
                 (void)file_write(note, changes, 0600); /* or it is rehearsed again */
+        else
+                (void)file_remove(note); /* or only restarts see the flaw */
         return r < 0 ? r : 0;
 }
 
-/* @ret is empty if there is none. @name is the folder for a rehearsal. */
-static int find_flaw(struct work *w, PGconn *conn, const char *name, char ret[static TEXT_SIZE])
+/* @ret is empty if there is none. */
+static int find_flaw(struct work *w, PGconn *conn, bool is_restart, char ret[static TEXT_SIZE])
 {
         char changes[TEXT_SIZE];
 
@@ -137,7 +143,7 @@ static int find_flaw(struct work *w, PGconn *conn, const char *name, char ret[st
         if (ret[0] == '\0')
                 TRY(find_open_key(w, conn, ret));
         TRY(work_ask(w, conn, changes_sql, changes));
-        if (ret[0] == '\0' && rehearse(w, name, changes) < 0)
+        if (ret[0] == '\0' && rehearse(w, is_restart, changes) < 0)
                 memcpy(ret, w->error, TEXT_SIZE);
         return 0;
 }
@@ -146,7 +152,7 @@ static int check_settings(struct work *w, PGconn *conn)
 {
         char text[TEXT_SIZE];
 
-        TRY(find_flaw(w, conn, "rehearsal", text));
+        TRY(find_flaw(w, conn, false, text));
         return text[0] == '\0' ? 0 : work_fail(w, "%s", text);
 }
 
@@ -157,9 +163,8 @@ int work_check_restart(struct work *w)
         char flaw[TEXT_SIZE];
 
         TRY(work_check_conf(w));
-        (void)file_remove(work_state_file(w, "rehearsed")); /* the machine may have changed since */
         if (work_connect_locally(w, NULL, NULL, &conn) == 0 &&
-            find_flaw(w, conn, "rehearsal-of-restart", flaw) == 0 && flaw[0] != '\0')
+            find_flaw(w, conn, true, flaw) == 0 && flaw[0] != '\0')
                 return work_fail(w, WORK_WOULD_NOT_START "%s", flaw);
         w->error[0] = '\0';
         return 0;
