@@ -187,6 +187,18 @@ int netlink_routing_remove(struct netlink *nl, const struct routing *routing);
 /* All that carry our tag, as an array for free(). -E2BIG: more than ROUTINGS_OURS_MAX. */
 int netlink_routing_list_ours(struct routing **ret, size_t *ret_n);
 
+/* Static routes that others have added, and whose preferred source is one address. Begin with zeros. */
+struct source_routes {
+        struct netlink_message *requests;
+        size_t n, n_max;
+};
+
+/* Replaces @routes with those that have @source now. */
+int source_routes_save(struct source_routes *routes, const struct address *source);
+/* Adds those that are missing. */
+int source_routes_restore(struct netlink *nl, const struct source_routes *routes);
+void source_routes_done(struct source_routes *routes);
+
 /* Links. */
 
 struct link_state {

@@ -215,6 +215,7 @@ void slot_free(struct address_slot *a)
         loop_timer_done(&a->announce);
         loop_timer_done(&a->retry);
         free(a->routings);
+        source_routes_done(&a->hook_routes);
         free(a);
 }
 

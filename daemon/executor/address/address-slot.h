@@ -62,6 +62,9 @@ struct address_slot {
         struct routing *routings; /* the configured routes and rules that we have added */
         size_t n_routings;
         struct instant routings_due; /* they are added again then */
+
+        struct source_routes hook_routes; /* as the last hook has left them */
+        bool lacks_hook_routes; /* the address has been away since */
 };
 
 static inline struct netlink *slot_netlink(const struct address_slot *a)
@@ -139,6 +142,9 @@ bool slot_route_is_due(const struct address_slot *a);
 void slot_unroute(struct address_slot *a);
 /* Removes all of ours from the host that no address has added. */
 void routings_clean(struct executor *x);
+
+/* address-hook-routes.c. A failure becomes the slot's problem. */
+void slot_restore_hook_routes(struct address_slot *a);
 
 /* address-setback.c: an address that does not stay, or cannot be set, is tried again later each time. */
 

@@ -94,6 +94,7 @@ static void put_back(struct address_slot *a)
                 fail(a, text);
                 return;
         }
+        a->lacks_hook_routes = true;
         if (was_removed)
                 (void)log_warning(0, "another program removed %s of %s from %s: restored", slot_print(a, text),
                                   a->service->conf->name, a->vip.interface);
@@ -155,8 +156,10 @@ static void look(struct address_slot *a, usec_t budget)
                 fits = false;
         }
         /* Clients reach it without these, and the next master would fail at the same ones: that is no reason to move. */
-        if (served && a->is_here)
+        if (served && a->is_here) {
                 slot_route(a);
+                slot_restore_hook_routes(a);
+        }
         if (a->problem[0])
                 slot_look_later(a);
         a->is_reached = served && fits && (a->is_here || a->is_foreign || returns);
@@ -225,6 +228,7 @@ int addresses_remove(struct service *s, char *ret_error, size_t size)
                 }
                 /* Whether it could come back is looked at when there is time for it. */
                 a->is_reached = false;
+                source_routes_done(&a->hook_routes);
                 loop_timer_trigger(&a->retry);
         }
         for (size_t i = 0; i < s->addresses.n; i++) /* only the addresses have a deadline */
@@ -258,6 +262,8 @@ void addresses_refresh(struct service *s)
                         a->is_touched = true;
         }
         addresses_look(s);
+        if (!s->addresses.has_saved_hook_routes)
+                addresses_save_hook_routes(s);
 }
 
 void addresses_check(struct service *s)

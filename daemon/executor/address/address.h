@@ -28,6 +28,7 @@ struct addresses {
         /* why they are not present, or why they could not be; empty: nothing is in the way */
         char problem[REASON_SIZE];
         bool is_foreign_told; /* the log knows that one cannot be removed */
+        bool has_saved_hook_routes; /* since failoverd has started */
         void (*look)(struct service *s); /* when one of them has a reason by itself */
 };
 
@@ -61,6 +62,9 @@ int addresses_end_loan(struct service *s);
 
 /* Tells the neighbours that the member's own address is here, and not on a copy of this machine. */
 void addresses_announce_own(struct executor *x);
+
+/* A hook has ended: the routes that start at the addresses now will come back with them. */
+void addresses_save_hook_routes(struct service *s);
 
 /* After a suspension: they are put in place and announced again. */
 void addresses_resume(struct service *s);

@@ -168,6 +168,7 @@ static void on_ended(const struct run_end *end, void *userdata)
 
         a->run = NULL;
         tell_end(h, end);
+        addresses_save_hook_routes(h->service);
         if (a->counts && a->must_succeed && end->status != 0)
                 fail(h, end);
         else if (a->counts)

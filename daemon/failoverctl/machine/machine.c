@@ -2,6 +2,8 @@
 #include "daemon/failoverctl/machine/machine.h"
 
 #include <errno.h>
+#include <fnmatch.h>
+#include <mntent.h>
 #include <pwd.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -130,6 +132,36 @@ static void look_at_elastic_ip(struct machine *m, const struct conf_elastic_ip *
         look_at_command(m, &(struct command){ "elastic IP ", e->address, e->command, e->user });
 }
 
+static bool proc_hides_processes(void)
+{
+        FILE *mounts = setmntent("/proc/self/mounts", "re");
+        const struct mntent *mount;
+        bool hides = false;
+
+        while (mounts && (mount = getmntent(mounts)))
+                if (strcmp(mount->mnt_dir, "/proc") == 0)
+                        hides = hasmntopt(mount, "hidepid");
+        if (mounts)
+                (void)endmntent(mounts); /* it cannot fail */
+        return hides;
+}
+
+/* The process may be the user's own, or the user in the mount's group, so this is no error. */
+static void look_at_process_search(struct machine *m, const struct conf_check *c)
+{
+        const char *command = conf_check_command(c);
+
+        if (command && strcmp(c->user, "root") != 0 &&
+            fnmatch("?(*[!a-z_])@(pidof|pgrep|pkill|killall|ps|check_procs) *", command,
+                    FNM_EXTMATCH) == 0 &&
+            proc_hides_processes())
+                machine_find(
+                        m, MACHINE_UNKNOWN,
+                        "check %s: /proc is mounted with hidepid, so user %s may not see the process; "
+                        "set the check's user to the owner of that process",
+                        c->name, c->user);
+}
+
 static void look_at_scripts(struct machine *m, const struct conf_service *s)
 {
         for (size_t i = 0; i < s->n_checks; i++) {
@@ -137,6 +169,7 @@ static void look_at_scripts(struct machine *m, const struct conf_service *s)
 
                 look_at_command(
                         m, &(struct command){ "check ", c->name, conf_check_command(c), c->user });
+                look_at_process_search(m, c);
         }
         for (size_t i = 0; i < s->n_hooks; i++) {
                 const struct conf_hook *h = s->hooks[i];

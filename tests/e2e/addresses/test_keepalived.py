@@ -225,6 +225,33 @@ def test_routes_and_rules_come_stay_and_go_with_the_address(lab):
     check("removed a route" not in second.log()[known:], "a route that is still wanted was removed")
 
 
+@pytest.mark.parametrize("vip, network", [(ADDRESS + "/32", "192.0.2.0/24"), ("fd77::100/128", "fd66::/64")])
+def test_route_of_a_hook_comes_back_with_its_address(lab, vip, network):
+    def route():
+        return run("ip", "-n", master.name, "-6" if ":" in vip else "-4", "route", "show", network)
+
+    address = vip.split("/")[0]
+    for node in lab.stores:
+        node.configure('service "front" { vip { address = "%s"  interface = eth0 }  hook "after_promote" { user = root '
+                       'command = "ip route add %s dev eth0 src %s mtu 1400" } }' % (vip, network, address))
+    lab.start()
+    master = wait_for("the hook", lambda: next((n for n in lab.stores if "after_promote done" in n.log()), None))
+    before = route()
+    check("src " + address in before, "the hook has added no route")
+    run("ip", "-n", master.name, "address", "del", vip, "dev", "eth0")
+    wait_for("the route", lambda: route() == before, poll=0.1)
+
+
+@pytest.mark.parametrize("user, hidepid, is_named", [("nobody", 2, True), ("root", 2, False), ("nobody", 0, False)])
+def test_config_check_names_hidepid_for_a_check_that_looks_for_a_process(lab, user, hidepid, is_named):
+    node = lab.stores[0]
+    node.configure('service "front" { vip { address = "%s/24" }  '
+                   'check "proxy" { script = "/usr/bin/pidof haproxy"  user = %s } }' % (ADDRESS, user))
+    said = run("unshare", "-m", "sh", "-ec", 'mount -t proc -o hidepid=$0 proc /proc; exec "$@"', str(hidepid),
+               lab.build + "/failoverctl", "config", "check", node.conf, check=False)
+    equal("/proc is mounted with hidepid" in said, is_named, said)
+
+
 def test_routes_come_in_any_order_and_stay_while_another_service_has_them(lab):
     lb1 = lab.stores[0]
     services = "".join(
