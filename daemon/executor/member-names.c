@@ -156,17 +156,55 @@ static void add_source(const struct conf_member *other, struct lookup_answer *a)
                 a->list[a->n++] = sockaddr_get(&at).address;
 }
 
+/* Whether this machine has @own, in a network that @other is not in. */
+static bool is_in_another_network(const struct address *own, const struct address *other)
+{
+        struct ifaddrs *list;
+        bool is_apart = false;
+
+        if (getifaddrs(&list) < 0)
+                return false;
+        for (const struct ifaddrs *i = list; i; i = i->ifa_next) {
+                struct address address, mask;
+
+                if (!i->ifa_addr || i->ifa_addr->sa_family != own->family)
+                        continue;
+                address = sockaddr_get((const void *)i->ifa_addr).address;
+                mask = sockaddr_get((const void *)i->ifa_netmask).address;
+                for (size_t k = 0; address_equal(&address, own) && k < address_size(own); k++)
+                        is_apart |= ((own->v6.s6_addr[k] ^ other->v6.s6_addr[k]) &
+                                     mask.v6.s6_addr[k]) != 0;
+        }
+        freeifaddrs(list);
+        return is_apart;
+}
+
+/*
+ * A machine can get another answer for its own name than the others do: a loopback address from
+ * /etc/hosts, or all of its addresses from nss-myhostname. The way to the others then decides.
+ */
+static void correct_own(const struct conf *conf, bool was_loopback, struct lookup_answer *a)
+{
+        struct lookup_answer sources = { .error = a->error };
+
+        for (size_t i = 0; i < conf->cluster.n_members; i++)
+                add_source(conf->cluster.members[i], &sources);
+        if (was_loopback || (sources.n > 0 && lookup_has(a, &sources.list[0]) &&
+                             is_in_another_network(&a->list[0], &sources.list[0])))
+                *a = sources;
+}
+
 /* Returns NULL, or why @m stays as it is. */
 static const char *look_up(const struct conf *conf, struct conf_member *m)
 {
         _cleanup_(lookup_freep) struct lookup *l = lookup_new(m->host_name);
-        bool is_self = m->id == conf->self;
+        bool is_self = m->id == conf->self, was_loopback;
         struct lookup_answer a;
 
         (void)lookup_wait(l, is_open(m) ? LOOKUP_PATIENCE : MOVE_PATIENCE, &a); /* @a tells */
-        if (lookup_drop_loopback(&a) && is_self && is_open(m))
-                for (size_t i = 0; i < conf->cluster.n_members; i++)
-                        add_source(conf->cluster.members[i], &a);
+        was_loopback = lookup_drop_loopback(&a);
+        if (is_self && is_open(m))
+                correct_own(conf, was_loopback, &a);
         for (size_t i = 0; i < a.n; i++) {
                 if (is_taken(conf, m, &a.list[i])) {
                         a.error = "it leads to a virtual IP or to another member";

@@ -284,3 +284,19 @@ def test_another_cluster_id(build, case):
             wait_using(other)
         finally:
             other.kill()
+
+
+def test_a_node_that_finds_all_its_addresses_under_its_name_takes_the_right_one(build):
+    """nss-myhostname answers like this, while the others get one address from the name server."""
+    class TwoAddresses(Node):
+        def configure(self):
+            super().configure()
+            run("ip", "-n", self.namespace, "address", "replace", "10.0.2.15/24", "dev", "eth0")
+            replace(self.dir + "/hosts", "10.0.2.15 {0}\n{1} {0}\n".format(self.host, self.address))
+
+    class TwoAddressesLab(Lab):
+        make_node = TwoAddresses
+
+    with TwoAddressesLab(build=build, extra=LEASE) as lab:
+        lab.start_pair()
+        wait_saved(lab)
