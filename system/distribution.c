@@ -14,7 +14,7 @@ static const struct distribution debian = {
         .fence_agents = "fence-agents",
         .mysql_socket = "/run/mysqld/mysqld.sock",
         .mariadb_options = "/etc/mysql/mariadb.conf.d/",
-        .mysql_options = "/etc/mysql/conf.d/",
+        .mysql_options = "/etc/mysql/mysql.conf.d/",
 };
 
 static const struct distribution red_hat = {

@@ -105,6 +105,8 @@ struct database {
         const char *const *environment;
         /* adds what the database's own tools would give the server; or NULL */
         void (*add_variables)(const struct work *w, struct environment *e);
+        /* names the distribution's unit for this server, if there is one; or NULL */
+        const char *(*find_unit)(struct work *w);
         /* In the child, before each job; @s is its own copy of the settings; or NULL. */
         void (*prepare)(struct work *w, struct settings *s);
         work_job *inspect; /* what is in the data directory of a server that is closed */

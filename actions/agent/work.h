@@ -168,3 +168,11 @@ int lasting_run(struct work *w, int (*part)(struct work *w, void *userdata), voi
 
 /* The job that is in such a part, or 0. */
 pid_t lasting_find(const struct settings *s);
+
+/* --- systemd; jobs/work-unit.c */
+
+bool work_can_show_units(void);
+/* The values of @properties, which are separated by commas. Returns 0, or fails the job. */
+int work_show_unit(struct work *w, const char *unit, const char *properties, char **ret);
+/* The unit in whose place failoverd starts the server, or NULL. */
+const char *work_unit_of_server(const struct work *w);

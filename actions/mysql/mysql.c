@@ -194,7 +194,7 @@ const struct database mysql = {
         .tend = tend,
         .tasks = { &changes_probe, &admin_port_task, &jam_task, &copies_task, &settle_task, &veto_task, &log_filter_task,
                    &filtered_task, &silence_task, &server_probe, &credentials_probe, &standbys_probe, &links_task,
-                   &errant_task, &log_task, &delayed_task, &passwords_task, &environment_task },
+                   &errant_task, &log_task, &log_reopen_task, &delayed_task, &passwords_task, &environment_task },
         .role = server_role,
         .position = server_position,
         .find_upstream = server_find_upstream,
@@ -210,6 +210,7 @@ const struct database mysql = {
 
         .details_size = sizeof(struct details),
         .findings_size = sizeof(struct findings),
+        .find_unit = jobs_find_unit,
         .inspect = work_inspect,
         .after_close = work_inspect,
         .inspected = inspected,

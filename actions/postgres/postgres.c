@@ -267,6 +267,7 @@ const struct database postgres = {
         .findings_size = sizeof(struct findings),
         .environment = jobs_environment,
         .add_variables = jobs_add_variables,
+        .find_unit = jobs_unit_of_cluster,
         .prepare = jobs_prepare,
         .inspect = work_inspect,
         .after_close = work_after_close,

@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <fts.h>
 #include <glob.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -74,6 +75,27 @@ void advice_look_at_data_dir(const struct work *w)
         snprintf(command, sizeof(command), "install -d -o %s -g %s %s", user, user, dir);
         advice_find(VERDICT_MISSING, command, "%s cannot write in %s: %s", user, existing,
                     strerror(errno));
+}
+
+/* The executor creates the folder, but not its parents, and changes none that exists. */
+void advice_look_at_socket_dir(const struct work *w, const char *dir)
+{
+        const struct settings *s = w->settings;
+        char parent[PATH_SIZE];
+
+        snprintf(parent, sizeof(parent), "%s", dir);
+        if (s->start_command.n > 0 || strcmp(dir, s->data_dir) == 0 ||
+            access(dir, W_OK | X_OK) == 0)
+                return;
+        if (errno == ENOENT && file_exists(dirname(parent)))
+                advice_find(
+                        VERDICT_WARNING, NULL,
+                        "the folder of the server's socket, %s, is missing: failoverd creates it when it starts",
+                        dir);
+        else
+                advice_find(VERDICT_MISSING,
+                            work_text("install -d -o %s -g %s %s", s->user, s->user, dir),
+                            "%s cannot create the server's socket in %s", s->user, dir);
 }
 
 bool advice_unit_is_enabled(const char *name)

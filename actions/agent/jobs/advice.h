@@ -39,7 +39,9 @@ void advice_name_unit(const char *name, const char *starter);
 /* --- What any database needs; advice-machine.c */
 
 void advice_look_at_data_dir(const struct work *w);
+void advice_look_at_socket_dir(const struct work *w, const char *dir);
 void advice_look_at_room(const struct work *w);
+void advice_look_at_unit(struct work *w); /* advice-unit.c */
 
 /* Whether systemd starts the unit @name by itself, at boot or for a client. */
 bool advice_unit_is_enabled(const char *name);

@@ -1,4 +1,4 @@
-/* Notes the environment of a server that others have started. */
+/* Notes the environment of a server that others have started, or that its unit would start. */
 #include <fcntl.h>
 #include <string.h>
 
@@ -21,12 +21,19 @@ static void put_line(struct buffer *b, const char *assignment)
         buffer_put_text(b, "'\n");
 }
 
+int environment_ask_unit(struct environment *e, struct work *w, const char *unit)
+{
+        _cleanup_(freep) char *shown = NULL;
+
+        TRY(work_show_unit(w, unit, "Environment,EnvironmentFiles", &shown));
+        environment_add_unit(e, shown);
+        return 0;
+}
+
 /* /proc hides the environment of a server to which its unit has given capabilities. */
 static int ask_unit(struct work *w, struct environment *e)
 {
-        const char *args[] = { "show", "--value", "-pEnvironment,EnvironmentFiles", NULL, NULL };
         _cleanup_(freep) char *groups = NULL;
-        _cleanup_(freep) char *shown = NULL;
         char *end;
 
         TRY(work_read(w, work_text("/proc/%d/cgroup", (int)w->order.server), &groups));
@@ -34,10 +41,7 @@ static int ask_unit(struct work *w, struct environment *e)
         if (!end || strstr(groups, "/failoverd.service\n"))
                 return 0;
         end[strlen(".service")] = '\0';
-        args[3] = strrchr(groups, '/') + 1;
-        TRY(work_run_path(w, "/bin/systemctl", args, NULL, &shown));
-        environment_add_unit(e, shown);
-        return 0;
+        return environment_ask_unit(e, w, strrchr(groups, '/') + 1);
 }
 
 static int read_server(struct work *w, struct environment *e)
@@ -54,30 +58,50 @@ static int read_server(struct work *w, struct environment *e)
         return 0;
 }
 
+/* Writes those of @has that the server would not get anyway. */
+static int save(struct work *w, const char *path, const struct environment *has)
+{
+        _cleanup_(environment_done) struct environment gets = { 0 };
+        _cleanup_(buffer_done) struct buffer text = { 0 };
+
+        environment_compose(&gets, w, NULL);
+        for (size_t i = 0; i < has->n; i++) {
+                size_t at = environment_find(&gets, has->list[i]);
+
+                if (at == gets.n || strcmp(gets.list[at], has->list[i]) != 0)
+                        put_line(&text, has->list[i]);
+        }
+        buffer_put_u8(&text, '\0');
+        TRY(work_write(w, path, (const char *)text.bytes));
+        work_log("info", "saved the server's environment in %s", path);
+        return 0;
+}
+
+void environment_note_unit(const struct work *w)
+{
+        const char *path = work_state_file(w, ENVIRONMENT_NOTED);
+        const char *unit = file_exists(path) ? NULL : work_unit_of_server(w);
+        _cleanup_(environment_done) struct environment has = { 0 };
+        struct work own = *w;
+
+        if (unit && (environment_ask_unit(&has, &own, unit) < 0 ||
+                     (has.n > 0 && save(&own, path, &has) < 0)))
+                work_log("warning", "cannot save the environment of the unit %s: %s", unit,
+                         own.error);
+}
+
 /* Once the service has begun, the file is the administrator's: a start from a shell must not replace it. */
 static int note(struct work *w)
 {
         const char *path = work_state_file(w, ENVIRONMENT_NOTED);
         _cleanup_(environment_done) struct environment has = { 0 };
-        _cleanup_(environment_done) struct environment gets = { 0 };
-        _cleanup_(buffer_done) struct buffer text = { 0 };
 
         if (w->order.epoch > 0 && file_exists(path))
                 return 0;
         TRY(read_server(w, &has));
         if (has.n == 0 || environment_find(&has, ENVIRONMENT_OURS) < has.n)
                 return 0;
-        environment_compose(&gets, w, NULL);
-        for (size_t i = 0; i < has.n; i++) {
-                size_t at = environment_find(&gets, has.list[i]);
-
-                if (at == gets.n || strcmp(gets.list[at], has.list[i]) != 0)
-                        put_line(&text, has.list[i]);
-        }
-        buffer_put_u8(&text, '\0');
-        TRY(work_write(w, path, (const char *)text.bytes));
-        work_log("info", "saved the server's environment in %s", path);
-        return 0;
+        return save(w, path, &has);
 }
 
 static bool is_due(const struct agent *a)

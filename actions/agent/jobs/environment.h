@@ -34,5 +34,11 @@ void environment_add_file(struct environment *e, const char *path);
 /* Adds what "systemctl show" has printed for Environment and EnvironmentFiles. */
 void environment_add_unit(struct environment *e, const char *shown);
 
+/* The same, from systemd. Returns 0, or fails the job. */
+int environment_ask_unit(struct environment *e, struct work *w, const char *unit);
+
+/* Before a start. If no server was ever seen here, it notes what the distribution's unit would give one. */
+void environment_note_unit(const struct work *w);
+
 /* Notes the variables of the running server. */
 extern const struct task_kind environment_task;

@@ -111,6 +111,8 @@ extern const struct settings_kind mysql_settings;
 
 /* Like mysql_init(NULL), for a handle that is to log in. */
 MYSQL *client_new(void);
+/* As mysql_error(), in other words where those mislead. */
+const char *client_error(MYSQL *m);
 
 /* --- tls.c: TLS in the client library. */
 

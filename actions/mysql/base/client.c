@@ -2,6 +2,7 @@
 #include "actions/mysql/base/base.h"
 
 #include <dlfcn.h>
+#include <mysqld_error.h>
 #include <string.h>
 
 #include "election/base/words.h"
@@ -22,4 +23,13 @@ MYSQL *client_new(void)
                 (void)mysql_options(m, MYSQL_PLUGIN_DIR,
                                     plugins); /* or the login names the plugin */
         return m;
+}
+
+/* MySQL hides that an account is missing by giving it a random plugin, and 8.4 has this one turned off. */
+const char *client_error(MYSQL *m)
+{
+        if (mysql_errno(m) == ER_PLUGIN_IS_NOT_LOADED &&
+            strstr(mysql_error(m), "mysql_native_password"))
+                return "Access denied: failoverd's account is missing, or uses a plugin that is turned off";
+        return mysql_error(m);
 }

@@ -110,7 +110,7 @@ static void drop(struct session *s)
 
 static void note_trouble(struct session *s)
 {
-        snprintf(s->trouble, sizeof(s->trouble), "%s", mysql_error(s->mysql));
+        snprintf(s->trouble, sizeof(s->trouble), "%s", client_error(s->mysql));
         charset_make_plain(s->trouble);
 }
 

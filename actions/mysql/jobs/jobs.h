@@ -101,3 +101,8 @@ work_job work_verify; /* compares the tables of the standbys with those of order
 work_job work_bootstrap; /* our own tables and accounts in the running server */
 
 extern const struct password_ways mysql_passwords;
+
+/* The distribution's unit for the server, or NULL. */
+const char *jobs_find_unit(struct work *w);
+
+work_job work_reopen_logs;

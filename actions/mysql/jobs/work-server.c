@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "actions/agent/cluster.h"
+#include "actions/agent/jobs/environment.h"
 #include "actions/agent/jobs/place.h"
 #include "actions/agent/jobs/swap.h"
 #include "actions/agent/own-log.h"
@@ -264,6 +265,7 @@ int work_start(struct work *w)
                 r = hazards_note_crash(w);
         if (r < 0)
                 return r;
+        environment_note_unit(w);
         aside_close(w);
         free_socket(w);
         overrides_limit_lookups(w);
@@ -279,4 +281,12 @@ int work_explain(struct work *w)
         find_reason(w, work_state_file(w, SERVER_LOG), 0, reason);
         mend_half_shutdown(w, reason);
         return work_fail(w, "the server exited during startup: %.200s", reason);
+}
+
+int work_reopen_logs(struct work *w)
+{
+        _cleanup_(sql_closep) MYSQL *m = NULL;
+
+        TRY(sql_connect_here(w, &m));
+        return sql_run(w, m, "FLUSH LOCAL ERROR LOGS, SLOW LOGS, GENERAL LOGS");
 }

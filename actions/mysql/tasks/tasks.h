@@ -103,9 +103,9 @@ struct log_filter {
 
 extern const struct task_kind log_filter_task;
 
-/* --- log.c: Keeps the server's log in the state directory small. */
+/* --- log.c: Keeps the server's log in the state directory small, and follows logrotate. */
 
-extern const struct task_kind log_task;
+extern const struct task_kind log_task, log_reopen_task;
 
 /*
  * --- login.c: A connection keeps the account and the rights that it began with. So the one that

@@ -151,6 +151,7 @@ work_job work_clone; /* the same by a copy */
 work_job work_compare_copy; /* whether the running copy has the databases of order.primary */
 work_job work_tidy; /* what is left of a clone, once the new server streams */
 work_job work_find_any_unit; /* the distribution's unit for the database */
+const char *jobs_unit_of_cluster(struct work *w); /* its name, or NULL */
 work_job work_find_unit; /* the same, if the database is ours */
 work_job work_name_unit; /* tells that to failoverctl */
 /* The file that keeps @unit from starting; see tasks/unit.c. */

@@ -141,7 +141,7 @@ int work_adopt_backup(struct work *w)
                 return work_fail(w, "%.150s holds neither a standby nor a restored backup; restore one, or set upstream", dir);
         if (w->order.details->is_stale && !file_exists(label))
                 return work_fail(w, "%.150s may hold commits that the archive lacks; restore a backup, or set upstream", dir);
-        TRY(work_demand_passfile(w));
+        TRY(work_check_trust(w));
         r = work_renew_includes(w);
         if (r == 0)
                 r = work_write_replication_conf(w, dir, &w->order.primary, ARCHIVE_ON);

@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "actions/agent/jobs/environment.h"
 #include "actions/postgres/formats/formats.h"
 #include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/jobs/config/config.h"
@@ -289,6 +290,7 @@ int work_start(struct work *w)
         enum archive_use archive;
         int r;
 
+        environment_note_unit(w);
         r = check_directory(w);
         archive = may_use_archive(w); /* before the marks change */
         if (r == 0)

@@ -386,3 +386,19 @@ def test_each_piece_of_evidence_is_shown_with_its_age(lab):
         for kind in kinds.split():
             check(re.search(r" %s +%s +passed +[\d.]+ s " % (node.name, kind), text), text)
             equal(served[node.name, kind], "passed")
+
+
+@pytest.mark.long
+@pytest.mark.own_lab
+@pytest.mark.needs("libfaketime")
+def test_idle_master_gets_test_commits_although_the_standbys_clock_is_behind(lab):
+    primary, standby = lab.wait_whole()
+    Path(standby.dir, "lib/agents", SERVICE, "environment").write_text(
+        "LD_PRELOAD=%s\nFAKETIME=-60\nFAKETIME_DONT_FAKE_MONOTONIC=1\nFAKETIME_DISABLE_SHM=1\n"
+        % next(Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1")))
+    standby.ctl("restart", SERVICE)
+    wait_for("a late reply", lambda: primary.sql(
+        "SELECT reply_time < now() - interval '50 s' FROM pg_stat_replication") == "t", poll=POLL)
+    for _ in range(4):
+        before = last_test_commit(primary)
+        wait_for("another test commit", lambda: last_test_commit(primary) != before, poll=POLL)

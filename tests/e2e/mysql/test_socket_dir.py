@@ -3,7 +3,7 @@
 import os
 import shutil
 
-from agents import ask
+from agents import missing
 from expect import wait_for
 from harness.selection import databases
 from lab import SERVICE
@@ -43,9 +43,9 @@ def test_folder_that_cannot_be_used_is_named_and_causes_no_clone(w):
     one, _, _ = w.primary()
     two = w.nodes[1]
     two.sow()
-    two.socket = w.dir + "/missing/s"
+    two.socket = w.dir + "/missing/too/s"
     reason = "cannot create the server's socket in %s/missing" % w.dir
-    assert any(reason in str(line.values()) for line in ask(two, "preflight"))
+    assert any(reason in text for text in missing(two))
     agent = two.start_agent()
     assert reason in agent.run("rejoin", 1, primary=one.member(), ok=False)["error"]
     assert not has_told(agent, "new copy")

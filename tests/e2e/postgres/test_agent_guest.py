@@ -137,6 +137,15 @@ def test_settings_are_overridden_only_while_needed(w):
         "wal_level", "max_slot_wal_keep_size", "wal_retrieve_retry_interval")] == ["logical", limit, "100ms"]
 
 
+def test_standby_with_an_archive_keeps_its_own_retry_interval(w):
+    one, _, two, agent = w.pair()
+    for lines, expected in ("wal_retrieve_retry_interval = 3s", "100ms"), ("restore_command = false", "3s"):
+        own_settings(two, lines)
+        agent.run("demote", 1, mode="fast")
+        agent.run("rejoin", 1, primary=one.member())
+        assert two.sql("SHOW wal_retrieve_retry_interval") == expected
+
+
 def test_no_setting_yields_to_less_than_may_be_in_use(w):
     node, agent, _ = w.primary()
     node.sql("SELECT pg_create_physical_replication_slot('own' || n) FROM generate_series(1, 6) n")

@@ -93,6 +93,7 @@ HARMFUL = [
     ("shared_buffers = 7TB", "", "more than the machine's"),
     ("huge_pages = on\nshared_memory_type = sysv", "", "huge pages not supported"),
     ("logging_collector = on\nlog_directory = '/nonexistent/log'", "", "cannot write in the log_directory"),
+    ("max_connections = 4", "", "must be at least 9, or failoverd cannot log in"),
     ("max_connections = 2", "", "must be less than"),
     ("shared_preload_libraries = 'absent'", "", 'could not access file "absent"'),
     ("session_preload_libraries = 'absent'", "", "failoverd could not log in"),

@@ -1,9 +1,11 @@
 /* Passwords out of files that people have written. */
+#include <ctype.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -93,6 +95,36 @@ static void no_file_is_no_password(void **state)
         assert_string_equal(password, "");
 }
 
+static void mariadb_gets_no_four_byte_character(void **state)
+{
+        const struct dialect mariadb = { .family = FAMILY_MARIADB, .password_max = 96 };
+        char password[PASSWORD_SIZE];
+        struct work w;
+
+        assert_non_null(read_text(state, "three \xe2\x82\xac", 0600, &w, password));
+        assert_int_equal(password_read_for(&w, &mariadb, password), 0);
+        assert_non_null(read_text(state, "four \xf0\x9f\x94\x91", 0600, &w, password));
+        assert_true(password_read_for(&w, &mariadb, password) < 0);
+        assert_non_null(strstr(w.error, "four-byte"));
+}
+
+/* cracklib allows four characters that follow their neighbor in the alphabet. */
+static void invented_password_is_never_systematic(void **state)
+{
+        char password[PASSWORD_SIZE];
+        struct work w = { 0 };
+
+        (void)state;
+        for (unsigned round = 0; round < 1000; round++) {
+                unsigned steps = 0;
+
+                assert_int_equal(password_invent(&w, password), 0);
+                for (const char *c = password; c[1]; c++)
+                        steps += abs(tolower(c[0]) - tolower(c[1])) == 1;
+                assert_in_range(steps, 0, 4);
+        }
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -103,6 +135,9 @@ int main(void)
                 cmocka_unit_test_setup_teardown(file_that_all_can_read_is_refused, tempdir_setup,
                                                 tempdir_teardown),
                 cmocka_unit_test(no_file_is_no_password),
+                cmocka_unit_test_setup_teardown(mariadb_gets_no_four_byte_character, tempdir_setup,
+                                                tempdir_teardown),
+                cmocka_unit_test(invented_password_is_never_systematic),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

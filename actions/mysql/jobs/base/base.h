@@ -74,8 +74,8 @@ int clients_end_listed(struct work *w, MYSQL *m, const char *question);
 int create_mariadb(struct work *w);
 int create_mysql(struct work *w);
 
-/* One that is thrown away after use, in another directory than that of the settings. */
-int create_mysql_in(struct work *w, const char *data_dir);
+/* One that is thrown away after use, in @data_dir. @scratch is from apparmor_find_scratch(). */
+int create_mysql_in(struct work *w, const char *scratch, const char *data_dir);
 
 /* --- events.c: The server's own scheduled statements. */
 
@@ -164,6 +164,12 @@ int lost_each_event(const struct lost_run *run, int (*take)(struct log_event *e,
 
 /* A checksum of the files and all that they include, continued from @crc. */
 uint32_t option_files_checksum(const struct settings *s, uint32_t crc);
+
+/* The last file that seems to set @name, which is a pattern; otherwise words for all of them. */
+const char *option_files_find(const struct settings *s, const char *name);
+
+/* The command that puts failoverd's example where the server reads it last. */
+const char *option_files_example_command(const struct settings *s, const struct dialect *d);
 
 /* Whether the package mariadb-common, on which failoverd 1.0 depended, has taken MySQL's option files away. */
 bool option_files_are_diverted(const struct settings *s, const struct dialect *d);
@@ -506,3 +512,11 @@ bool survey_has_reached(const struct gtid_set *standby, const struct gtid_set *m
 
 /* Fails the job if the server could not create its socket. */
 int work_check_socket_dir(struct work *w);
+
+/* --- apparmor.c */
+
+/* Whether the server's program cannot open a file in @dir, although we can. */
+bool apparmor_forbids(const struct work *w, const char *dir);
+
+/* A folder for temporary files that the server can open: the state directory, or else a new one. */
+int apparmor_find_scratch(struct work *w, char ret[static PATH_SIZE]);

@@ -29,9 +29,10 @@ int create_mariadb(struct work *w)
 
 enum { ARGS_MAX = 12 };
 
-static int initialize(struct work *w, const char *data_dir, const char *const *options)
+static int initialize(struct work *w, const char *scratch, const char *data_dir,
+                      const char *const *options)
 {
-        const char *path = work_state_file(w, "accounts.sql");
+        const char *path = work_text("%s/accounts.sql", scratch);
         char dir[PATH_SIZE + 20], init[PATH_SIZE + 20], accounts[1024];
         const struct settings *s = w->settings;
         const char *args[ARGS_MAX] = { 0 };
@@ -57,7 +58,7 @@ static int initialize(struct work *w, const char *data_dir, const char *const *o
 }
 
 /* Without the option files: no plugin is loaded for this, and the options of one would be refused as unknown. */
-int create_mysql_in(struct work *w, const char *data_dir)
+int create_mysql_in(struct work *w, const char *scratch, const char *data_dir)
 {
         struct options o;
         const char *const options[] = { "--no-defaults", "--loose-innodb-redo-log-capacity=16M",
@@ -65,15 +66,16 @@ int create_mysql_in(struct work *w, const char *data_dir)
                                         o.layout[2],     NULL };
 
         TRY(options_read(w, &o));
-        return initialize(w, data_dir, options);
+        return initialize(w, scratch, data_dir, options);
 }
 
 int create_mysql(struct work *w)
 {
         const char *config_file = w->settings->own->config_file;
-        char file[PATH_SIZE + 20];
+        char file[PATH_SIZE + 20], scratch[PATH_SIZE];
         const char *const options[] = { config_file[0] != '\0' ? file : NULL, NULL };
 
         snprintf(file, sizeof(file), "--defaults-file=%s", config_file);
-        return initialize(w, w->settings->data_dir, options);
+        TRY(apparmor_find_scratch(w, scratch));
+        return initialize(w, scratch, w->settings->data_dir, options);
 }

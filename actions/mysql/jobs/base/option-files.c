@@ -1,6 +1,7 @@
 /* Follows !include and !includedir, and parses nothing else. */
 #include "actions/mysql/jobs/base/base.h"
 
+#include <fnmatch.h>
 #include <glob.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,43 +14,84 @@
 
 enum { DEPTH_MAX = 10 }; /* as in the servers */
 
-static uint32_t add_file(uint32_t crc, const char *path, unsigned depth);
+struct walk {
+        uint32_t crc; /* of all texts */
+        const char *pattern; /* of a line to look for, or NULL */
+        const char *found; /* the last file that has one */
+};
 
-static uint32_t add_folder(uint32_t crc, const char *path, unsigned depth)
+static void walk_file(struct walk *walk, const char *path, unsigned depth);
+
+static void walk_folder(struct walk *walk, const char *path, unsigned depth)
 {
         char pattern[PATH_SIZE + 8];
         glob_t found;
 
-        snprintf(pattern, sizeof(pattern), "%s/*.cnf", path);
+        snprintf(pattern, sizeof(pattern), "%s%s*.cnf", path,
+                 path[strlen(path) - 1] == '/' ? "" : "/");
         if (glob(pattern, 0, NULL, &found) != 0)
-                return crc;
+                return;
         for (size_t i = 0; i < found.gl_pathc; i++)
-                crc = add_file(crc, found.gl_pathv[i], depth);
+                walk_file(walk, found.gl_pathv[i], depth);
         globfree(&found);
-        return crc;
 }
 
-static uint32_t add_file(uint32_t crc, const char *path, unsigned depth)
+static void walk_file(struct walk *walk, const char *path, unsigned depth)
 {
         _cleanup_(freep) char *text = NULL;
         char other[PATH_SIZE], *rest, *line;
 
         if (depth > DEPTH_MAX || file_read(path, &text) < 0)
-                return crc;
-        crc = crc32c(crc, text, strlen(text));
+                return;
+        walk->crc = crc32c(walk->crc, text, strlen(text));
         for (rest = text; (line = strsep(&rest, "\n"));)
                 if (sscanf(line, " !includedir %1000s", other) == 1)
-                        crc = add_folder(crc, other, depth + 1);
+                        walk_folder(walk, other, depth + 1);
                 else if (sscanf(line, " !include %1000s", other) == 1)
-                        crc = add_file(crc, other, depth + 1);
-        return crc;
+                        walk_file(walk, other, depth + 1);
+                else if (walk->pattern &&
+                         fnmatch(walk->pattern, line + strspn(line, " \t"), 0) == 0)
+                        walk->found = work_text("%s", path);
+}
+
+static void walk_all(struct walk *walk, const struct settings *s)
+{
+        if (s->own->config_file[0] != '\0') {
+                walk_file(walk, s->own->config_file, 0);
+                return;
+        }
+        walk_file(walk, "/etc/my.cnf", 0);
+        walk_file(walk, "/etc/mysql/my.cnf", 0);
 }
 
 uint32_t option_files_checksum(const struct settings *s, uint32_t crc)
 {
-        if (s->own->config_file[0] != '\0')
-                return add_file(crc, s->own->config_file, 0);
-        return add_file(add_file(crc, "/etc/my.cnf", 0), "/etc/mysql/my.cnf", 0);
+        struct walk walk = { .crc = crc };
+
+        walk_all(&walk, s);
+        return walk.crc;
+}
+
+const char *option_files_find(const struct settings *s, const char *name)
+{
+        struct walk walk = { .pattern = work_text("%s[ \t=]*", name), .found = "its option files" };
+
+        walk_all(&walk, s);
+        return walk.found;
+}
+
+/* The my.cnf of Oracle's RPM includes no folder. */
+const char *option_files_example_command(const struct settings *s, const struct dialect *d)
+{
+        const char *first = s->own->config_file[0] != '\0'     ? s->own->config_file
+                            : file_exists("/etc/mysql/my.cnf") ? "/etc/mysql/my.cnf"
+                                                               : "/etc/my.cnf";
+        _cleanup_(freep) char *text = NULL;
+
+        if (file_read(first, &text) == 0 && !strstr(text, "!includedir"))
+                return work_text("cat " EXAMPLES "%s >>%s", d->example, first);
+        return work_text("cp " EXAMPLES "%s %szz-failoverd.cnf", d->example,
+                         dialect_options_folder(d));
 }
 
 bool option_files_are_diverted(const struct settings *s, const struct dialect *d)

@@ -450,6 +450,6 @@ int options_check(struct work *w)
                                     ": remove it from the server's option files");
         if (!o.missing)
                 return 0;
-        return work_fail(w, "%s is missing in the server's option files; copy " EXAMPLES "%s to %s",
-                         o.missing, o.dialect->example, dialect_options_folder(o.dialect));
+        return work_fail(w, "%s is missing in the server's option files; run: %s", o.missing,
+                         option_files_example_command(w->settings, o.dialect));
 }

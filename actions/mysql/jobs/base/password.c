@@ -1,7 +1,6 @@
 /* Reading a password from a file that a person has written. */
 #include "actions/mysql/jobs/base/base.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
@@ -92,6 +91,12 @@ int password_read(struct work *w, char ret[static PASSWORD_SIZE])
 int password_read_for(struct work *w, const struct dialect *d, char ret[static PASSWORD_SIZE])
 {
         TRY(password_read(w, ret));
+        /* CHANGE MASTER converts the password to utf8mb3. */
+        if (d->family == FAMILY_MARIADB && strpbrk(ret, "\xf0\xf1\xf2\xf3\xf4"))
+                return work_fail(w,
+                                 "the password in %s has a four-byte character, such as an emoji, "
+                                 "with which MariaDB cannot replicate: choose another one",
+                                 w->settings->passfile);
         if (strlen(ret) <= d->password_max)
                 return 0;
         return work_fail(
@@ -113,12 +118,17 @@ int password_read_at(const struct work *w, const struct member *m,
         return r;
 }
 
+/* cracklib calls a password systematic if it has a few pairs like "ab" or "43". These characters form none. */
 int password_invent(struct work *w, char ret[static PASSWORD_SIZE])
 {
-        uint64_t random[2];
+        static const char alphabet[] = "bdfhjlnprtvxzBDFHJLNPRTVXZ02468";
+        uint8_t random[32];
+        char *end = stpcpy(ret, "AMZamz059+-.");
 
         if (getrandom(random, sizeof(random), 0) != sizeof(random))
                 return work_fail(w, "cannot generate random numbers");
-        snprintf(ret, PASSWORD_SIZE, "AMZamz059+-.%016" PRIx64 "%016" PRIX64, random[0], random[1]);
+        for (size_t i = 0; i < sizeof(random); i++)
+                *end++ = alphabet[random[i] % strlen(alphabet)];
+        *end = '\0';
         return 0;
 }

@@ -95,7 +95,7 @@ static int connect_with(struct work *w, const struct target *t, enum tls_mode tl
         w->is_server_full = false;
         if (!mysql_real_connect(m, t->member ? t->member->address : NULL, t->user, t->password,
                                 NULL, t->member ? t->member->port : 0, t->socket, 0)) {
-                int r = work_fail(w, "cannot connect to %s: %s%s", whom, mysql_error(m),
+                int r = work_fail(w, "cannot connect to %s: %s%s", whom, client_error(m),
                                   explain(mysql_error(m)));
 
                 w->is_server_full = is_connection_limit(m);

@@ -19,6 +19,7 @@
 #include "actions/mysql/jobs/base/base.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "election/base/cleanup.h"
+#include "election/base/words.h"
 #include "system/files.h"
 #include "system/io.h"
 
@@ -26,7 +27,7 @@ enum {
         ASK_MSEC = 1000, /* how often the operator hears of the progress */
 };
 
-#define HELPER "copying" /* its files, in the agent's own directory */
+#define HELPER "copying" /* the folder of its files */
 #define INSTALL "INSTALL PLUGIN clone SONAME 'mysql_clone.so'"
 
 struct helper {
@@ -78,14 +79,16 @@ static int launch(struct work *w, struct helper *h)
 
 static int begin(struct work *w, struct helper *h, MYSQL **ret)
 {
+        char scratch[PATH_SIZE];
         int r;
 
-        work_state_path(w, HELPER, h->dir);
-        work_state_path(w, HELPER "/s", h->socket);
+        TRY(apparmor_find_scratch(w, scratch));
+        words_print(h->dir, sizeof(h->dir), "%s/" HELPER, scratch);
+        words_print(h->socket, sizeof(h->socket), "%s/s", h->dir);
         r = dir_remove(h->dir);
         if (r < 0)
                 return work_fail_errno(w, r, "cannot remove %s", h->dir);
-        r = create_mysql_in(w, h->dir);
+        r = create_mysql_in(w, scratch, h->dir);
         if (r == 0)
                 r = launch(w, h);
         while (r == 0 && sql_connect_socket(w, h->socket, ret) < 0) {

@@ -25,3 +25,7 @@ void admin_port_preflight(struct work *w, const struct options *o, bool runs);
 int bootstrap_check_new(struct work *w);
 /* Sets found->needs_restart if a restart would help. */
 int bootstrap_check_running(struct work *w, MYSQL *m);
+
+/* --- preflight-host.c */
+
+void preflight_host(struct work *w, const struct dialect *d);

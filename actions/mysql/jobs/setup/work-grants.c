@@ -81,17 +81,30 @@ static int state_member(struct work *w, const struct dialect *d, const char *acc
         return 0;
 }
 
+/* The option file has closed MySQL even for root. A replica stays closed: a write there would be errant. */
+static void state_opening(void)
+{
+        state("SET @was_closed = @@global.super_read_only;");
+        state("SET @closed = @was_closed AND EXISTS"
+              " (SELECT 1 FROM performance_schema.replication_connection_configuration);");
+        state("SET GLOBAL super_read_only = @closed;");
+}
+
 int work_grants(struct work *w)
 {
         char quoted[QUOTED_SIZE], account[ACCOUNT_SIZE];
         const struct settings *s = w->settings;
         const struct rights *rights;
         struct options o;
+        bool opens;
 
         TRY(options_read(w, &o));
         TRY(quote_password(w, o.dialect, quoted));
         rights = o.dialect->rights;
         state("SET SESSION " SQL_MODE ";"); /* how quotes and backslashes are read */
+        opens = o.dialect->family == FAMILY_MYSQL && !w->order.has_primary;
+        if (opens)
+                state_opening();
         for (size_t i = 0; rights->preparation && rights->preparation[i]; i++)
                 state("%s;", rights->preparation[i]);
         for (size_t i = 0; tables_sql[i]; i++)
@@ -113,5 +126,7 @@ int work_grants(struct work *w)
                 state_rights(account, rights->members, o.version);
                 state_rights(account, rights->monitor, o.version);
         }
+        if (opens)
+                state("SET GLOBAL super_read_only = @was_closed;");
         return 0;
 }

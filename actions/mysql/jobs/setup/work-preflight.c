@@ -123,8 +123,8 @@ static void look_at_listen(const struct work *w, const struct options *o)
                 return;
         advice_find(VERDICT_MISSING, NULL,
                     "bind_address is %s, so the other members cannot reach the server: "
-                    "set bind_address = * in its option files",
-                    o->listen);
+                    "set bind_address = * in %s",
+                    o->listen, option_files_find(w->settings, "bind[-_]address"));
 }
 
 static void look_at_filters(struct work *w)
@@ -144,16 +144,17 @@ static void look_at_filters(struct work *w)
 /* @ret is all zero if they cannot be read. */
 static void look_at_options(struct work *w, const struct dialect *d, struct options *ret)
 {
-        char command[COMMAND_SIZE];
+        const char *command = option_files_example_command(w->settings, d);
 
         if (options_read(w, ret) < 0) {
                 advice_find_failure(w, VERDICT_MISSING, NULL);
                 return;
         }
-        snprintf(command, sizeof(command), "cp " EXAMPLES "%s %s", d->example,
-                 dialect_options_folder(d));
-        if (options_check(w) < 0)
-                advice_find_failure(w, VERDICT_MISSING, command);
+        if (ret->missing && !ret->has_log_in_engine)
+                advice_find(VERDICT_MISSING, command, "%s is missing in the server's option files",
+                            ret->missing);
+        else if (options_check(w) < 0)
+                advice_find_failure(w, VERDICT_MISSING, NULL);
         else
                 advice_find(
                         VERDICT_OK, NULL,
@@ -328,8 +329,7 @@ int work_preflight(struct work *w)
         if (!w->order.has_primary && !file_exists(work_file(w, "mysql")) &&
             bootstrap_check_new(w) < 0)
                 advice_find(VERDICT_WARNING, NULL, "bootstrap --initdb would fail: %s", w->error);
-        if (work_check_socket_dir(w) < 0)
-                advice_find_failure(w, VERDICT_WARNING, NULL);
+        preflight_host(w, d);
         advice_look_at_data_dir(w);
         advice_look_at_room(w);
         look_at_tables(w, d);

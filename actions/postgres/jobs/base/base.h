@@ -127,7 +127,7 @@ int work_check_files(struct work *w);
 char *work_plan_overrides(const struct work *w);
 
 /* Before a bootstrap adds lines with "trust" to pg_hba.conf: warns or fails, by trust_members. */
-int work_demand_passfile(struct work *w);
+int work_check_trust(struct work *w);
 
 /* Whether sslmode forbids plain connections between the members. */
 bool work_needs_tls(const struct settings *s);

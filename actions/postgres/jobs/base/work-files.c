@@ -534,6 +534,17 @@ static void keep_limits(const char *conf, struct buffer *b)
         buffer_put_text(b, lines);
 }
 
+/* The interval also paces restore_command, so a node that has both in its files keeps its own. */
+static const char *retry_line(const struct work *w, const char *dir)
+{
+        _cleanup_(freep) char *own = work_read_conf(w, dir);
+        _cleanup_(freep) char *altered = includes_read(work_text("%s/postgresql.auto.conf", dir));
+        _cleanup_(freep) char *interval = text_setting_value(own, "wal_retrieve_retry_interval");
+        _cleanup_(freep) char *command = text_setting_value(work_text("%s\n%s", own, altered), "restore_command");
+
+        return interval && command && command[0] != '\0' ? "" : RETRY_LINE;
+}
+
 int work_write_replication_conf(struct work *w, const char *dir, const struct member *primary, enum archive_use archive)
 {
         _cleanup_(buffer_done)
@@ -554,7 +565,8 @@ int work_write_replication_conf(struct work *w, const char *dir, const struct me
         buffer_put_u8(&b, '\0');
         tell_overridden(w, dir);
         r = write_standby_conf(w, archive);
-        if (r == 0 && work_write_if_new(w, work_state_file(w, WORK_RETRY_CONF), WORK_FILE_HEAD ".\n" RETRY_LINE) < 0)
+        if (r == 0 && work_write_if_new(w, work_state_file(w, WORK_RETRY_CONF),
+                                        work_text(WORK_FILE_HEAD ".\n%s", primary ? retry_line(w, dir) : RETRY_LINE)) < 0)
                 w->error[0] = '\0'; /* a promotion may only be slower */
         if (r == 0)
                 r = work_write_if_new(w, path, (const char *)b.bytes);
@@ -724,14 +736,15 @@ char *work_plan_overrides(const struct work *w)
         struct buffer b = { 0 };
 
         put_place(&b, w, w->settings->data_dir);
-        buffer_put_text(&b, STANDBY_LINES NO_PRIMARY_LINES RETRY_LINE NO_TARGET_LINES NO_ARCHIVE_LINE);
+        buffer_put_text(&b, STANDBY_LINES NO_PRIMARY_LINES NO_TARGET_LINES NO_ARCHIVE_LINE);
+        buffer_put_text(&b, retry_line(w, w->settings->data_dir));
         buffer_put_u8(&b, '\0');
         return (char *)b.bytes;
 }
 
 /* --- Who may connect */
 
-int work_demand_passfile(struct work *w)
+int work_check_trust(struct work *w)
 {
         const struct settings *s = w->settings;
         _cleanup_(freep) char *path = NULL;

@@ -24,6 +24,8 @@
 #define DIRECTORY "trial" /* in the state directory */
 /* The job and the server both work in the data directory, whose real path may be too long for a socket. */
 #define SOCKET_DIR "/proc/self/cwd"
+/* The agent's sessions and jobs, and the login of another member, which gets no reserved connection. */
+#define OWN_CONNECTIONS "6"
 
 enum {
         ARGUMENTS_MAX = 64,
@@ -50,7 +52,11 @@ static const char *const isolation[] = {
 /* What a server accepts at its start, although it cannot work. */
 static const char flaws_sql[] =
         "SELECT format('invalid value for parameter \"%s\": \"%s\"', name, setting) FROM pg_file_settings"
-        " WHERE error IS NOT NULL AND name LIKE '%.%'";
+        " WHERE error IS NOT NULL AND name LIKE '%.%'"
+        " UNION ALL SELECT format('max_connections must be at least %s, or failoverd cannot log in', needed)"
+        " FROM (SELECT sum(setting::int) + " OWN_CONNECTIONS " AS needed FROM pg_settings"
+        "  WHERE name IN ('reserved_connections', 'superuser_reserved_connections')) n"
+        " WHERE current_setting('max_connections')::int < needed";
 
 struct trial {
         struct work *work; /* with the settings below */

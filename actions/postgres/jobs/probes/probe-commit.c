@@ -48,8 +48,9 @@ enum column {
 };
 
 /*
- * An idle standby replies every 10 s. With archive_timeout, the number of standbys is no reason
- * for a commit: it would put one that has just left a whole WAL file behind.
+ * An idle standby replies every 10 s, but with the time of its own clock, so one that has all WAL
+ * counts too. With archive_timeout, the number of standbys is no reason for a commit: it would put
+ * one that has just left a whole WAL file behind.
  */
 static const char state_sql[] =
         "SELECT " NEXT_XID
@@ -59,9 +60,10 @@ static const char state_sql[] =
         " n + 1 < %zu OR " HAS_ARCHIVE_TIMEOUT ","
         " (SELECT setting = 'on' AND source = 'configuration file' FROM pg_settings"
         "  WHERE name = 'default_transaction_read_only')"
-        " FROM (SELECT count(*) AS n, count(*) FILTER (WHERE sync_priority > 0) AS n_sync"
-        "  FROM pg_stat_replication WHERE state = 'streaming'"
-        "  AND reply_time > now() - interval '12 s') standbys";
+        " FROM (SELECT count(*) FILTER (WHERE replies OR flush_lsn >= sent_lsn) AS n,"
+        "  count(*) FILTER (WHERE replies AND sync_priority > 0) AS n_sync"
+        "  FROM (SELECT *, reply_time > now() - interval '12 s' AS replies FROM pg_stat_replication) r"
+        "  WHERE state = 'streaming') standbys";
 
 /* Fails the job if a test commit is under way, and notes what it waits for. */
 static int find_waiting(struct work *w, PGconn *conn)

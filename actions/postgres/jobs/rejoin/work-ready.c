@@ -177,6 +177,6 @@ int work_check_clone(struct work *w)
         struct outside o;
 
         if (w->order.primary.is_upstream && !w->order.is_repair)
-                TRY(work_demand_passfile(w));
+                TRY(work_check_trust(w));
         return work_ready_to_clone(w, true, &s, &o, &parts);
 }

@@ -271,7 +271,7 @@ int work_bootstrap(struct work *w)
         TRY(bootstrap_check(w, w->order.details->adopt));
         if (w->order.details->adopt && !controldata_was_primary(&w->found->control))
                 return adopt_standby(w);
-        TRY(work_demand_passfile(w));
+        TRY(work_check_trust(w));
         if (!w->order.details->adopt)
                 return make_new(w);
         TRY(work_renew_includes(w));

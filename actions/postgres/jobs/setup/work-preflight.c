@@ -46,7 +46,7 @@ static void look_at_password(struct work *w)
         _cleanup_(freep) char *sql = NULL;
 
         if (work_make_role_sql(w, &sql) < 0 ||
-            (!w->order.has_primary && s->own->demands_password && work_demand_passfile(w) < 0))
+            (!w->order.has_primary && s->own->demands_password && work_check_trust(w) < 0))
                 advice_find_failure(w, VERDICT_MISSING, NULL);
         else if (s->passfile[0] == '\0')
                 advice_find(VERDICT_WARNING, NULL, PASSFILE_MISSING, s->replication_user);
@@ -108,6 +108,25 @@ static void look_at_temp_file_limit(PGconn *conn)
                 advice_find(
                         VERDICT_MISSING, NULL,
                         "temp_file_limit is below 1MB, which is too little for a clone; raise it");
+}
+
+/* PostgreSQL 19 has introduced these. On an older server, the queries find nothing. */
+static void look_at_unhandled(PGconn *conn)
+{
+        static const struct {
+                const char *name, *sql;
+        } features[] = {
+                { "ssl_sni", "SELECT current_setting('ssl_sni', true) = 'on'" },
+                { "wal_sender_shutdown_timeout",
+                  "SELECT current_setting('wal_sender_shutdown_timeout', true) <> '-1'" },
+                { "retain_dead_tuples", "SELECT count(*) > 0 FROM pg_replication_slots"
+                                        " WHERE slot_name = 'pg_conflict_detection'" },
+        };
+
+        for (size_t i = 0; i < sizeof(features) / sizeof(features[0]); i++)
+                if (is_true(conn, features[i].sql))
+                        advice_find(VERDICT_WARNING, NULL,
+                                    "failoverd does not handle %s: turn it off", features[i].name);
 }
 
 static void tell_difference(const char *text, void *userdata)
@@ -183,6 +202,7 @@ static bool look_at_server(struct work *w)
         look_at_rights(w, conn);
         look_at_settings(w, conn);
         look_at_temp_file_limit(conn);
+        look_at_unhandled(conn);
         if (is_true(conn, "SELECT pg_is_in_recovery()"))
                 look_at_standby(w, conn);
         return true;
@@ -193,7 +213,9 @@ int work_preflight(struct work *w)
         if (!look_at_programs(w))
                 return 0;
         advice_look_at_data_dir(w);
+        advice_look_at_socket_dir(w, w->settings->own->socket_dir);
         advice_look_at_room(w);
+        advice_look_at_unit(w);
         look_at_password(w);
         work_preflight_starters(w);
         preflight_members(w, look_at_server(w));

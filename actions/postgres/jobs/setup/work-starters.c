@@ -84,13 +84,6 @@ static void name_debians_unit(struct work *w, const char *dir)
                     w->settings->own->major, strrchr(dir, '/') + 1);
 }
 
-static int show(struct work *w, const char *unit, const char *properties, char **ret)
-{
-        const char *const args[] = { "show", "--value", "-p", properties, unit, NULL };
-
-        return work_run_path(w, "/bin/systemctl", args, NULL, ret);
-}
-
 static bool is_data_dir(const struct work *w, const char *path)
 {
         _cleanup_(freep) char *ours = realpath(w->settings->data_dir, NULL);
@@ -104,14 +97,12 @@ static int ask_unit(struct work *w, const char *unit)
 {
         _cleanup_(environment_done) struct environment e = { 0 };
         _cleanup_(freep) char *command = NULL;
-        _cleanup_(freep) char *variables = NULL;
         size_t at;
 
-        TRY(show(w, unit, "ExecStart", &command));
+        TRY(work_show_unit(w, unit, "ExecStart", &command));
         if (!strstr(command, "PGDATA"))
                 return startconf_unit_starts(command, w->settings->data_dir);
-        TRY(show(w, unit, "Environment,EnvironmentFiles", &variables));
-        environment_add_unit(&e, variables);
+        TRY(environment_ask_unit(&e, w, unit));
         at = environment_find(&e, "PGDATA");
         return at < e.n && is_data_dir(w, e.list[at] + strlen("PGDATA="));
 }
@@ -125,9 +116,7 @@ static int find_rpm_unit(struct work *w)
         glob_t found = { 0 };
         int r = 0;
 
-        /* Without the bus, only root can ask systemd. */
-        if (!file_exists("/run/systemd/system") || !file_exists("/run/dbus/system_bus_socket") ||
-            glob(pattern, GLOB_BRACE, NULL, &found) != 0)
+        if (!work_can_show_units() || glob(pattern, GLOB_BRACE, NULL, &found) != 0)
                 return 0;
         for (size_t i = 0; r == 0 && i < found.gl_pathc; i++) {
                 const char *file = strrchr(found.gl_pathv[i], '/') + 1;
@@ -145,6 +134,11 @@ int work_find_any_unit(struct work *w)
 {
         find_clusters(w, name_debians_unit);
         return w->found->unit[0] ? 0 : find_rpm_unit(w);
+}
+
+const char *jobs_unit_of_cluster(struct work *w)
+{
+        return work_find_any_unit(w) == 0 && w->found->unit[0] ? w->found->unit : NULL;
 }
 
 /* Calls @on_found for each enabled unit that starts this database. Only root can disable one. */
