@@ -239,6 +239,7 @@ help:
 	@echo 'make             build the programs into build/'
 	@echo 'make deb         build the package for this release of Debian or Ubuntu'
 	@echo 'make rpm         build the package for this release of the RHEL family'
+	@echo 'make repository  add the package to a signed apt repository; KEY= REPOSITORY='
 	@echo 'make install     install; DESTDIR= PREFIX=/usr/local'
 	@echo 'make deps        install what tests need (root); TIER=build|demo|check|all'
 	@echo

@@ -32,4 +32,14 @@ else
 fi
 check "$POSTGRESQL" postgres
 check "$MYSQL" 'mariadbd|mysqld'
-DEBIAN_FRONTEND=noninteractive exec apt-get "$@"
+
+# MariaDB's client library brings mariadb-common, which would take MySQL's option files away.
+keep_my_cnf() {
+        [ "$(readlink /etc/alternatives/my.cnf)" = "$my_cnf" ] || update-alternatives --set my.cnf "$my_cnf"
+}
+my_cnf=$(readlink /etc/alternatives/my.cnf) || true
+if [ -n "$my_cnf" ] && [ -x /usr/sbin/mysqld ]; then
+        trap keep_my_cnf EXIT
+        trap 'exit 1' HUP INT TERM
+fi
+DEBIAN_FRONTEND=noninteractive apt-get "$@"

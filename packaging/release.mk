@@ -1,6 +1,13 @@
-# What a release publishes beside the packages: the sources, and the manual as a site.
+# What a release publishes beside the packages: an apt repository, the sources, and the manual as a site.
 
-.PHONY: dist site
+.PHONY: repository dist site
+REPOSITORY ?= $(BUILD)/repository
+repository: $(if $(KEY),deb)
+	$(if $(KEY),,$(error Name the key that signs it, as in: make repository KEY=you@example.org))
+	$(Q)for package in $(BUILD)/failoverd_$(VERSION)_*.deb; do \
+		packaging/repository.sh '$(REPOSITORY)' '$(KEY)' $$package || exit; \
+	done
+
 dist:
 	$(Q)git diff --quiet HEAD || { echo '"make dist" needs a clone without uncommitted changes.' >&2; exit 1; }
 	$(Q)mkdir -p $(BUILD)

@@ -18,3 +18,4 @@ failoverd:
     failoverd_database: postgresql  # or mariadb, or none for an address alone
     failoverd_postgresql_version: 15
     failoverd_first_master: db1
+    # failoverd_pg_hba: [host all app 10.0.0.0/24 scram-sha-256]

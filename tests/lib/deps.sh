@@ -50,7 +50,7 @@ OPTIONAL='
 check ccache curl etcd-client git mariadb-backup mariadb-server nftables openssl patch postgresql-client serf xz-utils
 all   clang libclang-rt-dev valgrind
 all   busybox-static cpio qemu-system-x86 ipmitool openipmi
-all   bash-completion debhelper gcc-11 lintian man-db rpm
+all   apt-utils bash-completion debhelper gcc-11 gnupg lintian man-db rpm
 all   ansible-core ansible-lint
 all   debootstrap dbus-daemon e2fsprogs systemd systemd-container
 all   etcd-server fence-agents haproxy keepalived patroni pgbackrest pgbouncer redis-server

@@ -18,7 +18,7 @@ argument_specs:
         description: Options of this host's member block, such as its site and ports. Set them in the inventory.
         type: dict
       failoverd_package:
-        description: The .deb or .rpm file on the controller. A newer one starts a rolling upgrade.
+        description: The .deb or .rpm file on the controller. Another one starts a rolling upgrade.
         type: path
         required: true
       failoverd_package_signed:
@@ -54,6 +54,10 @@ argument_specs:
       failoverd_replication_password:
         description: One line of at most 96 bytes. Required with a database.
         no_log: true
+      failoverd_pg_hba:
+        description: Lines for the clients, which are kept in a block at the end of pg_hba.conf. An empty list removes it.
+        type: list
+        elements: str
       failoverd_tokens:
         description: Tokens for clients of the API. They are added, but never changed or removed.
         type: list

@@ -46,3 +46,7 @@
   register: failoverd_clone
   when: not ansible_check_mode
   changed_when: failoverd_clone.rc == 0 and (failoverd_clone.stdout | from_json).changed
+
+- name: Let the clients in
+  ansible.builtin.include_tasks: hba.yml
+  when: failoverd_database == 'postgresql' and failoverd_pg_hba is defined

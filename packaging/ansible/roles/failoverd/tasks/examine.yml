@@ -44,3 +44,11 @@
       {% elif ansible_check_mode and not failoverd_was_running %}
       --check needs a running cluster, but failoverd does not run here.
       {% endif %}
+
+- name: Ask who is master
+  ansible.builtin.command: failoverctl -o json who-is-master {{ failoverd_service | quote }}
+  register: failoverd_master_before
+  when: failoverd_was_running and inventory_hostname == failoverd_members[0]
+  changed_when: false
+  failed_when: false
+  check_mode: false

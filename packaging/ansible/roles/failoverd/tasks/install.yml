@@ -14,6 +14,14 @@
   changed_when: false
   check_mode: false
 
+# A rebuild has the same version. The times also hold after an interrupted run.
+- name: See whether it was copied after the last installation
+  ansible.builtin.command: find {{ failoverd_system.package }} -newermc /usr/sbin/failoverd
+  register: failoverd_newer
+  changed_when: false
+  failed_when: false
+  check_mode: false
+
 # The package restarts a running failoverd, so such a host waits for its turn.
 - name: Install it where failoverd does not run
   ansible.builtin.include_tasks: package-{{ ansible_facts.os_family }}.yml

@@ -24,8 +24,7 @@
         failoverd_is_due: "{{ failoverd_upgrade or failoverd_restart }}"
         failoverd_started: "{{ failoverd_state.started_ms }}"
       vars:
-        failoverd_upgrade: >-
-          {{ failoverd_was_running and (failoverd_copy is changed or failoverd_version.stdout != failoverd_state.version) }}
+        failoverd_upgrade: "{{ failoverd_was_running and failoverd_has_new_package }}"
         failoverd_restart: "{{ failoverd_needs | reject('eq', 'reload') | list | length > 0 }}"
       changed_when: failoverd_upgrade or failoverd_changes | length > 0
 
@@ -45,3 +44,7 @@
 
     - name: Confirm the result
       ansible.builtin.import_tasks: well.yml
+
+    - name: Compare the master with the one at the start
+      ansible.builtin.include_tasks: report.yml
+      when: failoverd_master_before.rc | default(1) == 0

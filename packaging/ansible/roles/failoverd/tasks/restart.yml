@@ -12,7 +12,7 @@
 
     - name: Upgrade the package
       ansible.builtin.include_tasks: package-{{ ansible_facts.os_family }}.yml
-      when: failoverd_copy is changed or failoverd_version.stdout != failoverd_state.version
+      when: failoverd_has_new_package
 
     - name: See whether the package has restarted failoverd
       ansible.builtin.import_tasks: status.yml

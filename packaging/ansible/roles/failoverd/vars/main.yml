@@ -57,10 +57,15 @@ failoverd_kinds:
 failoverd_db: >-
   {{ failoverd_kinds[failoverd_database]
      | combine(failoverd_system[failoverd_database], {'options': failoverd_database_options}, recursive=true) }}
+failoverd_psql: >-
+  runuser -u {{ failoverd_db.options.user }} -- psql -p {{ failoverd_db.options.port | default(5432) }}
+  -h {{ failoverd_db.options.socket_dir | default('/run/postgresql') }} -d postgres -XAtqc
 
 # These read the answers that the tasks have registered.
 failoverd_verdict: "{{ failoverd_candidate.stdout | from_json }}"
 failoverd_changes: "{{ failoverd_verdict.changes if failoverd_was_running else [] }}"
 failoverd_needs: "{{ failoverd_changes | map(attribute='needs') | list }}"
 failoverd_state: "{{ failoverd_status.stdout | from_json }}"
+failoverd_has_new_package: >-
+  {{ failoverd_copy is changed or failoverd_newer.stdout != '' or failoverd_version.stdout != failoverd_state.version }}
 failoverd_service_state: "{{ failoverd_state.services | selectattr('name', 'eq', failoverd_service) | first }}"
