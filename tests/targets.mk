@@ -117,6 +117,9 @@ suite.cloud-schedules       = tests/cloud/test_schedules.py -s
 env.cloud-schedules         = SCHEDULES=$(or $(SCHEDULES),200) JOBS=12
 
 suite.machines              = tests/machines -m 'not long'
+suite.confinement           = tests/machines/confinement.py
+suite.debian-13             = tests/machines/test_ansible.py -k 'clients_write or mariadb or tls'
+env.debian-13               = DEBIAN=13
 suite.power-failures        = tests/machines/test_endurance.py::test_power_failures -s
 env.power-failures          = ROUNDS=$(or $(ROUNDS),20)
 suite.restarts              = tests/machines/test_endurance.py::test_restarts -s

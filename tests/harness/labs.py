@@ -3,6 +3,7 @@
 import contextlib
 import inspect
 import os
+import re
 
 import pytest
 
@@ -32,7 +33,12 @@ def pytest_runtest_call(item):
         return
     lab, held = item.funcargs.get("lab"), item.funcargs.get("bench")
     if hasattr(lab, "keep_logs") and not (held and held.lab is lab):
-        lab.keep_logs(item.name)
+        lab.keep_logs(file_name(item))
+
+
+def file_name(test):
+    """GitHub rejects all artifacts of a run if one of them has such a character in its name."""
+    return re.sub(r'[":<>|*?/\\]', "_", test.name)
 
 
 def build_folder(config):
@@ -122,7 +128,7 @@ def lend(request, bench, make, arguments, on_disk):
     finally:
         try:
             if not reusable and hasattr(lab, "keep_logs"):
-                lab.keep_logs(request.node.name)
+                lab.keep_logs(file_name(request.node))
         finally:
             if is_last or not reusable:
                 bench.clear()

@@ -176,6 +176,8 @@ other_versions() {
 		postgres-17 e2e-agent-versions VERSIONS=17
 		postgres-18 e2e-agent-versions VERSIONS=18
 		etcd-newest e2e-etcd-newest
+		debian-13 debian-13
+		confinement confinement
 		arm64 unit-arm64
 	END
 }

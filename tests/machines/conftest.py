@@ -4,9 +4,22 @@ import os
 
 import pytest
 
+from expect import Failure
 from harness.labs import shared_lab
 from machines import debian
 from machines.pair import Image, Pair
+
+# Only Debian unstable has MySQL, and Ubuntu takes its packaging from there. An older systemd-sysusers does not
+# understand how it asks for its user.
+MYSQL = r"""
+sed -n '1s/ [a-z]* main$/ sid main/p' /etc/apt/sources.list >/etc/apt/sources.list.d/sid.list
+printf 'Package: *\nPin: release n=sid\nPin-Priority: 50\n' >/etc/apt/preferences.d/sid
+apt-get update -q
+useradd --system --user-group --home-dir /nonexistent mysql
+mount --bind /bin/true /bin/systemd-sysusers
+apt-get install -y -q --no-install-recommends -t sid -o Dpkg::Options::=--force-overwrite mysql-server logrotate
+rm /etc/apt/sources.list.d/sid.list
+"""
 
 
 @pytest.fixture(scope="session")
@@ -21,6 +34,14 @@ def image(build):
 @pytest.fixture(scope="session")
 def mariadb_image(image):
     return image.with_packages("mariadb-server", "mariadb-backup")
+
+
+@pytest.fixture(scope="session")
+def mysql_image(image):
+    try:
+        return image.after(MYSQL)
+    except Failure as failure:
+        pytest.skip("needs mysql-server of Debian unstable: " + str(failure).strip().splitlines()[-1])
 
 
 @shared_lab

@@ -1,6 +1,6 @@
 """Whole Debian machines with systemd as PID 1, on one bridge inside this one. Root.
 
-The files of a machine are an overlay over two layers that are made once, under /var/cache/failoverd-tests: the bare
+The files of a machine are an overlay over layers that are made once, under /var/cache/failoverd-tests: the bare
 system, and what is installed on all machines. They share the kernel and its clock with this machine, so a power
 failure loses what was in the memory of their processes, and nothing that was written to a file."""
 
@@ -102,17 +102,16 @@ def bare_system() -> str:
     return path
 
 
-def with_packages(script: str) -> str:
-    """The folder with what @script, run by a shell in the bare system, adds to it. No service is started meanwhile."""
-    bare = bare_system()
-    digest = hashlib.sha256(script.encode()).hexdigest()[:12]
+def with_packages(script: str, layers: Sequence[str]) -> list[str]:
+    """@layers, under one with what @script, run by a shell in them, has changed. No service is started meanwhile."""
+    digest = hashlib.sha256("".join([script, *layers[:-1]]).encode()).hexdigest()[:12]
     with _made_once("debian-%s-%s" % (RELEASE.name, digest)) as (path, part):
         if part:
             with tempfile.TemporaryDirectory(dir=CACHE) as folder:
                 os.mkdir(part)
-                with _overlay([bare], part, folder):
+                with _overlay(layers, part, folder):
                     command("unshare", "-m", "sh", "-euc", APT, "sh", folder + "/root", script, timeout=900)
-    return path
+    return [path, *layers]
 
 
 @contextlib.contextmanager

@@ -67,14 +67,17 @@ class Image:
             self.wrapper = ["tests/lib/postgres.sh", POSTGRESQL]
         self.package = self.build_package()
         depends = run("dpkg-deb", "-f", self.package, "Depends").strip()
-        self.script = PACKAGES.format(depends=depends, version=POSTGRESQL)
-        self.layers = [debian.with_packages(self.script), debian.bare_system()]
+        self.layers = debian.with_packages(PACKAGES.format(depends=depends, version=POSTGRESQL), [debian.bare_system()])
+        # The layers with that release's Ansible, unless this machine has it.
+        self.controller = self.with_packages("ansible-core").layers if self.wrapper else None
+
+    def after(self, script):
+        other = copy.copy(self)
+        other.layers = debian.with_packages(script, self.layers)
+        return other
 
     def with_packages(self, *names):
-        script = "apt-get update -q\napt-get install -y -q --no-install-recommends " + " ".join(names)
-        other = copy.copy(self)
-        other.layers = [debian.with_packages(script + self.script), debian.bare_system()]
-        return other
+        return self.after("apt-get update -q\napt-get install -y -q --no-install-recommends " + " ".join(names))
 
     def build_package(self, version=None):
         return build_package(self.build, version, self.wrapper)
@@ -85,7 +88,7 @@ class Pair(Network):
         super().__init__(debian.THREE, image.layers)
         self.ttl = ttl
         self.build = os.path.abspath(build)
-        self.package = image.package
+        self.image, self.package = image, image.package
         self.configurations = {}  # by machine, as the tutorial has them
         self.clients = []
         self.seen = ""  # when it was not whole yet

@@ -1,17 +1,29 @@
-"""Runs the example playbook and inventory against booted machines."""
+"""Runs the package's example playbook and inventory against booted machines."""
 
 import json
-import os
 import re
 import secrets
 import shlex
+import shutil
 import subprocess
 from pathlib import Path
 
+from expect import run
 from machines.pair import POSTGRESQL
-from package.deb import ROOT, plain_environment
+from package.deb import plain_environment
 
-FOLDER = os.path.join(ROOT, "packaging/ansible")
+# Runs Ansible in the layers $1 of another release. It shares the lab's folder $0, and sees the machines' processes.
+ON_RELEASE = """
+root=$(mktemp -d)
+mount -t tmpfs tmpfs "$root"
+mkdir "$root/upper" "$root/work"
+mount -t overlay overlay -o "lowerdir=$1,upperdir=$root/upper,workdir=$root/work" "$root"
+for shared in /proc /dev "$0"; do
+        mount --mkdir --rbind "$shared" "$root$shared"
+done
+shift
+exec chroot "$root" env -C "$PWD" /usr/bin/ansible-playbook "$@"
+"""
 
 # Stands in for ssh, whose last two arguments are the host and the command.
 SSH = """#!/bin/sh
@@ -25,11 +37,15 @@ exit 255
 
 class Play:
     def __init__(self, lab, program="/usr/bin/ansible-playbook", **variables):
-        self.lab, self.program = lab, program
+        self.lab, self.command = lab, [program]
+        if lab.image.controller:
+            self.command = ["unshare", "-m", "sh", "-ec", ON_RELEASE, lab.folder, ":".join(lab.image.controller)]
+        run("dpkg-deb", "-x", lab.package, lab.folder + "/package")
+        self.folder = lab.folder + "/package/usr/share/failoverd/ansible"
         self.secret = secrets.token_hex(32)
         self.token = "fod.monitor." + self.secret
         self.variables = dict(
-            package=os.path.abspath(lab.package), postgresql_version=int(POSTGRESQL), timeout="90s",
+            package=lab.package, postgresql_version=int(POSTGRESQL), timeout="90s",
             cluster_options={"profile": "cloud"}, replication_password="a:b\\c'\" $d#" + self.secret,
             tokens=[{"name": "monitor", "roles": ["read"], "secret": self.token}]) | variables
         self.said = ""
@@ -40,13 +56,16 @@ class Play:
         ssh.write_text(SSH % "\n".join('%s) exec %s "$2" ;;' % (m.address, shlex.join(m.inside("sh", "-c")))
                                        for m in self.lab.machines.values()))
         ssh.chmod(0o755)
-        extra.write_text(json.dumps({"failoverd_" + k: v for k, v in (self.variables | variables).items()}))
+        variables = self.variables | variables
+        variables["package"] = shutil.copy(variables["package"], self.folder)
+        extra.write_text(json.dumps({"failoverd_" + k: v for k, v in variables.items()}))
         environment = plain_environment() | dict(
-            HOME=str(home), LANG="C.UTF-8", ANSIBLE_CONFIG=FOLDER + "/ansible.cfg", ANSIBLE_SSH_EXECUTABLE=str(ssh),
-            ANSIBLE_SSH_TRANSFER_METHOD="piped", ANSIBLE_PYTHON_INTERPRETER="/usr/bin/python3")
+            HOME=str(home), LANG="C.UTF-8", ANSIBLE_CONFIG=self.folder + "/ansible.cfg",
+            ANSIBLE_SSH_EXECUTABLE=str(ssh), ANSIBLE_SSH_TRANSFER_METHOD="piped",
+            ANSIBLE_PYTHON_INTERPRETER="/usr/bin/python3")
         done = subprocess.run(
-            [self.program, "site.yml", "-u", "root", "-vvv", "--diff", "-e", "@%s" % extra, *options],
-            cwd=FOLDER, env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+            [*self.command, "site.yml", "-u", "root", "-vvv", "--diff", "-e", "@%s" % extra, *options],
+            cwd=self.folder, env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
             text=True, start_new_session=True, check=False)
         self.said = done.stdout
         print(*re.findall(r"^(?:TASK [^*]*|changed: \S+|ERROR.*|fatal: .*(?:\n .*)*)", self.said, re.M), sep="\n")

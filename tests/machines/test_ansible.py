@@ -102,6 +102,16 @@ def test_a_setting_is_previewed_and_reloaded(address):
 
 @pytest.mark.long
 @pytest.mark.spoils_lab
+def test_a_rebuild_of_the_same_version_is_installed(address):
+    mark = "/usr/share/failoverd/rebuilt"
+    run("sh", "-ec", 'dpkg-deb -R "$0" tree; touch "tree$1"; dpkg-deb -Znone -b tree rebuilt.deb', address.package, mark,
+        cwd=address.folder)
+    address.play.run(package=address.folder + "/rebuilt.deb")
+    address.on_each(address.machines.values(), "test", "-e", mark)
+
+
+@pytest.mark.long
+@pytest.mark.spoils_lab
 def test_an_upgrade_stops_at_an_unhealthy_node_and_continues_later(image, address):
     play, (master, standby), changes = address.play, master_and_standby(address), address.changes()
     old = status(master)["version"]
@@ -160,12 +170,10 @@ def test_postgresql_is_set_up_by_ansible_2_19(debian_13s_ansible, machines):
 @pytest.mark.long
 @pytest.mark.own_lab
 def test_postgresql_is_set_up_and_restarted_in_turn_while_clients_write(machines):
-    play = Play(machines)
+    play = Play(machines, pg_hba=["# The shop", "host all app 10.0.0.0/24 scram-sha-256"])
     play.run()
     machines.add_clients()
-    for machine in machines.databases():
-        machine.run("sh", "-c", "echo host all app 10.0.0.0/24 md5 >>/etc/postgresql/%s/main/pg_hba.conf" % POSTGRESQL)
-        psql(machine, "SELECT pg_reload_conf()")
+    assert "invalid authentication method" in play.fail(pg_hba=["host all app 10.0.0.0/24 turst"])
     machines.witness.run("failoverctl", "wait", "well")
     machines.witness.run("failoverctl", "switchover", SERVICE)
     assert play.run() == 0
@@ -175,6 +183,7 @@ def test_postgresql_is_set_up_and_restarted_in_turn_while_clients_write(machines
     since = now()
     play.run(service_options={"ttl": "12s"}, database_options={"socket_dir": "/run/postgresql"})
     assert machines.judge(since, moves=1)[0] is machines.db1
+    assert "has moved from db2 to db1" in play.said
     assert in_order_of_start(machines) == [machines.witness, machines.db1, machines.db2]
     assert all("12s" in machine.run("grep", "-w", "ttl", IN_EFFECT) for machine in machines.machines.values())
     machines.check_nothing_lost()

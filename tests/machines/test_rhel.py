@@ -112,7 +112,7 @@ def test_red_hats_unit_is_guarded_and_its_neighbor_unharmed(build, image, ttl, l
 def test_red_hats_mariadb_passes_adoption_and_reboot(build, mariadb_image, ttl):
     with booted(build, mariadb_image, ttl) as lab:
         lab.install_mariadb()
-        copy = "cp /usr/share/doc/failoverd/examples/mariadb.cnf /etc/my.cnf.d/"
+        copy = "cp /usr/share/doc/failoverd/examples/mariadb.cnf /etc/my.cnf.d/zz-failoverd.cnf"
         lab.db1.run("chmod", "-x", "/usr/bin/mbstream")
         said = lab.db1.run("failoverctl", "preflight", SERVICE, check=False)
         assert "run: " + copy in said and "run: dnf install mariadb-backup" in said

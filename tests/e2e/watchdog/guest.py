@@ -4,7 +4,6 @@ this machine's programs from a read-only share. A reset ends the emulator."""
 import contextlib
 import pathlib
 import platform
-import select
 import shlex
 import shutil
 import socket
@@ -13,11 +12,11 @@ import threading
 
 import pytest
 
-from expect import Failure, check, now, run, wait_for
+from expect import check, now, run, wait_for
 from lab import PORT, SERVICE, VIP, Lab, Node
+from serial_shell import PATIENCE, SerialShell
 
 TOP = pathlib.Path(__file__).resolve().parents[3]
-PATIENCE = 600  # seconds; emulation is slow
 NEEDS = [pytest.mark.needs("busybox-static", "cpio", "qemu-system-x86", "systemd"), pytest.mark.timeout(3 * PATIENCE),
          pytest.mark.skipif(platform.machine() != "x86_64", reason="the guest runs this machine's programs")]
 MARKS = [pytest.mark.long, *NEEDS]
@@ -50,10 +49,9 @@ UNITS = {
 }
 
 
-class Guest(Node):
+class Guest(SerialShell, Node):
     def __init__(self, *arguments):
         super().__init__(*arguments)
-        self.qemu = None
         self.reset_at = None
         self.stands_still = False
         self.monitor_path = self.lab.dir + "/monitor"
@@ -109,27 +107,6 @@ class Guest(Node):
     def note_reset(self):
         self.qemu.wait()
         self.reset_at = now()
-
-    def read_until(self, mark):
-        """Returns what the shell prints before @mark, and the rest of that line."""
-        text = ""
-        while mark not in text or not text.endswith("\n"):
-            if not select.select([self.qemu.stdout], [], [], PATIENCE)[0]:
-                raise Failure("the guest does not answer: " + text)
-            data = self.qemu.stdout.read(65536)
-            check(data, "the guest was reset")
-            text += data.decode(errors="replace")
-        before, _, rest = text.partition(mark)
-        return before, rest.strip()
-
-    def send(self, command):
-        self.qemu.stdin.write((command + "\n").encode())
-
-    def shell(self, command, must_succeed=True):
-        self.send("(%s) </dev/null 2>&1 | cat; echo" % ('%s; echo "@@ $?"' % command))
-        output, exit_status = self.read_until("@@")
-        check(exit_status == "0" or not must_succeed, "%s: status %s\n%s" % (command, exit_status, output))
-        return output.strip()
 
     def ctl(self, *words, check=True, timeout=None):
         if self.reset_at or self.stands_still:

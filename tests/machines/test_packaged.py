@@ -1,0 +1,131 @@
+"""failoverd beside the databases' own packages, with their units, option files and log rotation."""
+
+import contextlib
+import re
+from pathlib import Path
+
+import pytest
+
+from expect import run, wait_for
+from machines.debian import Network
+from machines.pair import MARKS, Pair, read_steps
+
+pytestmark = [*MARKS, pytest.mark.long]
+
+# For each server: its image, its unit, and a command that prints the settings with which it runs.
+SERVERS = {
+    "postgresql": ("postgresql_image", "postgresql@*-main", "runuser -u postgres -- psql -Atc 'SHOW ALL'"),
+    "mariadb": ("mariadb_image", "mariadb", "mariadb -Ne 'SHOW GLOBAL VARIABLES'"),
+    "mysql": ("mysql_image", "mysql", "mysql -Ne 'SHOW GLOBAL VARIABLES'"),
+}
+AROUND = """
+update-alternatives --get-selections
+systemctl list-unit-files --no-legend 'mysql*' 'mariadb*' postgresql.service postgresql@.service | tr -s ' '
+systemctl show "$0" | grep -E '^(ActiveState|Environment.*|Limit.*|OOM.*|Restart|Timeout.*USec|UMask|User)='
+find /etc /var/lib/systemd -type f | grep -E 'mysql|mariadb|postgresql|apparmor' | grep -v failoverd | sort | xargs cksum
+"""
+
+TUNING = """[Service]
+Environment=TZ=Asia/Tokyo MYSQLD_OPTS=--max-connections=7
+LimitSTACK=32M
+"""
+
+
+@pytest.fixture(scope="session")
+def postgresql_image(image):
+    return image.with_packages("postgresql")
+
+
+@pytest.fixture(params=SERVERS)
+def server(request):
+    image, unit, settings = SERVERS[request.param]
+    return request.getfixturevalue(image), unit, settings
+
+
+def test_installing_and_removing_failoverd_changes_no_database(server, sandbox):
+    def after_restart():
+        machine.run("systemctl", "restart", unit)
+        return machine.run("sh", "-ec", settings + AROUND, unit).splitlines()
+
+    image, unit, settings = server
+    with Network({"db1": "10.0.0.1"}, image.layers) as network:
+        network.boot()
+        machine = network.machines["db1"]
+        before = after_restart()
+        assert "ActiveState=active" in before
+        for words in ("install", machine.copy(image.package, "/root")), ("purge", "failoverd"):
+            pid = machine.run("systemctl", "show", "-p", "MainPID", unit)
+            machine.run("apt-get", "-y", "-q", *words)
+            assert machine.run("systemctl", "show", "-p", "MainPID", unit) == pid
+            assert after_restart() == before
+
+
+def test_build_dependencies_leave_my_cnf_to_mysql(mysql_image):
+    script = Path(__file__).parents[2].joinpath("packaging/apt-get.sh").read_text()
+    layer = mysql_image.after("apt-get update -q\nset -- install libmariadb3\n" + script).layers[0]
+    assert Path(layer, "etc/mysql/mariadb.cnf").exists()
+    assert Path(layer, "etc/alternatives/my.cnf").readlink() == Path("/etc/mysql/mysql.cnf")
+
+
+@contextlib.contextmanager
+def booted(build, image):
+    with Pair(build, image) as lab:
+        try:
+            # A clone cannot rename a folder of the image.
+            run("sh", "-ec", "cp -a mysql copy; rm -r mysql; mv copy mysql", cwd=lab.db2.root + "/var/lib")
+            run("systemctl", "--root", lab.witness.root, "mask", "mysql", "mariadb", check=False)
+            lab.boot()
+            for machine in lab.machines.values():
+                machine.copy(lab.package, "/tmp")
+            yield lab
+        except BaseException:
+            lab.keep_logs("packaged")
+            raise
+
+
+def test_mysql_by_the_tutorial_survives_log_rotation_and_reboot(build, mysql_image, sandbox):
+    steps = read_steps("mysql.md")
+    with booted(build, mysql_image) as lab:
+        everywhere, both = lab.machines.values(), lab.databases()
+        lab.db1.run("mysql", "-e", "CREATE SCHEMA shop; CREATE TABLE shop.own (n int PRIMARY KEY) SELECT 7 AS n")
+        for step, machines in enumerate([everywhere, everywhere, [lab.db1], both, [lab.db1], [lab.db2]], 1):
+            lab.on_each(machines, "bash", "-euo", "pipefail", "-c", steps[step])
+        assert lab.db2.run("mysql", "-Ne", "SELECT n, @@read_only FROM shop.own").split() == ["7", "0"]
+
+        lab.db2.run("logrotate", "--force", "/etc/logrotate.d/mysql-server")
+        wait_for("the server to open its new log", lambda: lab.db2.run(
+            "sh", "-c", "readlink /proc/$(pidof -s mysqld)/fd/2", check=False) == "/var/log/mysql/error.log\n", poll=0.2)
+
+        lab.db1.off()
+        lab.db1.boot()
+        lab.db1.run("failoverctl", "wait", "well")
+
+        lab.db1.run("mv", "/etc/mysql/mysql.conf.d/zz-failoverd.cnf", "/etc/mysql/conf.d/")
+        lab.db1.run("rm", "-r", "/var/log/mysql")
+        said = lab.db1.run("failoverctl", "preflight", "shop", check=False)
+        assert "set bind_address = * in /etc/mysql/mysql.conf.d/mysqld.cnf" in said
+        assert "missing  mysql cannot write /var/log/mysql/error.log" in said
+
+
+def test_grants_reach_a_mysql_that_is_read_only_already(build, mysql_image, sandbox):
+    steps = read_steps("mysql.md")
+    with booted(build, mysql_image) as lab:
+        lab.on_each(lab.machines.values(), "bash", "-euc", steps[1] + steps[2])
+        lab.db1.run("bash", "-euc", steps[4])
+        assert re.search("Access denied.*failoverctl grants", lab.db1.run("sh", "-c", steps[5], check=False))
+        lab.db1.run("sh", "-c", steps[3])
+        assert lab.db1.run("mysql", "-Ne", "SELECT @@super_read_only") == "1\n"
+        lab.db1.run("sh", "-c", steps[5])
+
+
+def test_unit_that_was_stopped_first_still_hands_on_its_tuning(build, mariadb_image, sandbox):
+    steps = read_steps("mariadb.md")
+    with booted(build, mariadb_image) as lab:
+        lab.db1.write("/etc/systemd/system/mariadb.service.d/tuning.conf", TUNING)
+        said = lab.on_each(lab.databases(), "bash", "-euc", re.sub("apt install -y m.*", "", steps[1]) + steps[2] +
+                           steps[3])[0]
+        assert "has MYSQLD_OPTS=--max-connections=7, which failoverd does not pass" in said
+        lab.db1.run("sh", "-c", re.search("has LimitSTACK=.*?; run: (.*)", said)[1])
+        lab.db1.run("sh", "-ec", "failoverctl wait quorum\n" + steps[4])
+        assert lab.db1.run("mariadb", "-Ne", "SELECT @@system_time_zone") == "JST\n"
+        assert re.search("stack size +33554432", lab.db1.run("sh", "-c", "cat /proc/$(cat /run/mysqld/*.pid)/limits"))
