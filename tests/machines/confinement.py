@@ -14,7 +14,7 @@ pytestmark = [*MARKS, pytest.mark.needs("qemu-system-x86", "e2fsprogs")]
 
 def configure(lab, step):
     """With time for the emulator. failoverd starts on db1 when that has booted."""
-    step = re.sub(r"(mysql|postgres) \{", r"ttl = 30s  \g<0> health_timeout = 20s ", step)
+    step = re.sub(r"(mysql|postgres) \{", r"ttl = 30s  replication = sync  \g<0> health_timeout = 20s ", step)
     step = step.replace('"prod" {', '"prod" { profile = cloud').split("failoverctl config check")[0]
     lab.on_each(lab.machines.values(), "bash", "-euc", step)
     lab.on_each([lab.db2, lab.witness], "systemctl", "start", "failoverd")
@@ -92,6 +92,17 @@ def set_up_postgresql(lab):
                 "systemctl stop postgresql@$0-main; find /var/lib/postgresql/$0/main -mindepth 1 -delete", POSTGRESQL)
     configure(lab, TUTORIAL[4])
     lab.db1 = Emulated(lab.db1)
-    lab.db1.start("security=selinux enforcing=0 autorelabel")
-    lab.db1.qemu.wait(PATIENCE)
+    lab.db1.label_files()
     lab.db1.boot("security=selinux enforcing=1")
+
+
+def test_postgresql_under_debians_selinux_policy(build, selinux_image, sandbox):
+    server = "$(head -1 /var/lib/postgresql/%s/main/postmaster.pid)" % POSTGRESQL
+    with Pair(build, selinux_image) as lab:
+        set_up_postgresql(lab)
+        assert lab.db1.run("getenforce") == "Enforcing"
+        ctl(lab.db1, "wait", "quorum")
+        said = lab.db1.run("failoverctl", "preflight", "orders", check=False)
+        lab.db1.run("sh", "-c", re.search("missing +SELinux.*?; run: (.*)", said)[1])
+        play_all_roles(lab, "orders", server, ["runuser", "-u", "postgres", "--", "psql", "-Atqc"])
+        assert ":postgresql_t:" in lab.db1.run("sh", "-c", "ps -Z " + server)

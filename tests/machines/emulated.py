@@ -1,5 +1,6 @@
 """Moves a machine from its container into an emulator, where it runs Debian's own kernel from a disk of its own."""
 
+import re
 import shlex
 import subprocess
 
@@ -37,20 +38,24 @@ class Emulated(SerialShell):
                       "link set eth0 master br0", "link set tap0 master br0 up"):
             run("ip", "-n", self.namespace, *words.split())
 
-    def start(self, options):
-        """With these options for the kernel. A reboot ends the emulator."""
+    def label_files(self):
+        """For SELinux. The machine itself would take a quarter of an hour."""
+        labels = run("chroot", self.root, "sh", "-c", "find / -print0 | xargs -0 matchpathcon", timeout=PATIENCE)
+        commands = ['ea_set "%s" security.selinux %s\n' % found for found in re.findall(r"(/.*)\t(\w+:.*)", labels)]
+        run("debugfs", "-w", "-f", "-", self.disk, input="".join(commands) + "rm /.autorelabel\n", timeout=PATIENCE)
+
+    def boot(self, options):
+        """With these options for the kernel."""
         self.qemu = subprocess.Popen(
-            ["ip", "netns", "exec", self.namespace, "qemu-system-x86_64", "-accel", "tcg", "-m", "3072", "-nodefaults",
+            ["ip", "netns", "exec", self.namespace, "nice", "-n", "-10",  # or the guest's agent would seem to hang
+             "qemu-system-x86_64", "-accel", "tcg", "-m", "3072", "-nodefaults",
              "-display", "none", "-no-reboot", "-serial", "stdio", "-serial", "file:" + self.container.console,
              "-nic", "tap,ifname=tap0,script=no,downscript=no,model=virtio-net-pci",
              "-drive", "file=%s,format=raw,if=virtio,cache=unsafe" % self.disk,
              "-kernel", self.root + "/vmlinuz", "-initrd", self.root + "/initrd.img",
-             "-append", "root=/dev/vda rw console=ttyS1 net.ifnames=0 cryptomgr.notests mitigations=off norandmaps " +
-             options],
+             "-append", "root=/dev/vda rw console=ttyS1 net.ifnames=0 cryptomgr.notests mitigations=off norandmaps "
+                        "tsc=reliable " + options],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0, start_new_session=True)
-
-    def boot(self, options):
-        self.start(options)
         self.read_until("ready")
 
     def run(self, *words, check=True, timeout=None):

@@ -51,6 +51,7 @@ void ctl_check_kernel(bool has_vips, json_t *findings)
                 find(findings, "warn", json_string("the kernel " CTL_LACKS_ADDRESS_TAGS));
         if (selinux_enforces())
                 find(findings, "warn",
-                     json_string("SELinux is enforcing; failoverd has no policy, and is not tested "
-                                 "with it: see start/install.md#selinux"));
+                     json_string(
+                             "SELinux is enforcing; failoverd is tested only with PostgreSQL under "
+                             "Debian's policy: see start/install.md#selinux"));
 }

@@ -248,7 +248,7 @@ def test_config_check_names_hidepid_for_a_check_that_looks_for_a_process(lab, us
     node.configure('service "front" { vip { address = "%s/24" }  '
                    'check "proxy" { script = "/usr/bin/pidof haproxy"  user = %s } }' % (ADDRESS, user))
     said = run("unshare", "-m", "sh", "-ec", 'mount -t proc -o hidepid=$0 proc /proc; exec "$@"', str(hidepid),
-               lab.build + "/failoverctl", "config", "check", node.conf, check=False)
+               lab.build + "/failoverctl", "-c", node.conf, "config", "check", check=False)
     equal("/proc is mounted with hidepid" in said, is_named, said)
 
 

@@ -392,11 +392,11 @@ def test_each_piece_of_evidence_is_shown_with_its_age(lab):
 @pytest.mark.own_lab
 @pytest.mark.needs("libfaketime")
 def test_idle_master_gets_test_commits_although_the_standbys_clock_is_behind(lab):
-    primary, standby = lab.wait_whole()
-    Path(standby.dir, "lib/agents", SERVICE, "environment").write_text(
-        "LD_PRELOAD=%s\nFAKETIME=-60\nFAKETIME_DONT_FAKE_MONOTONIC=1\nFAKETIME_DISABLE_SHM=1\n"
+    primary, _ = lab.wait_whole()
+    Path(primary.dir, "lib/agents", SERVICE, "environment").write_text(
+        "LD_PRELOAD=%s\nFAKETIME=+60\nFAKETIME_DONT_FAKE_MONOTONIC=1\nFAKETIME_DISABLE_SHM=1\n"
         % next(Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1")))
-    standby.ctl("restart", SERVICE)
+    primary.ctl("restart", SERVICE)
     wait_for("a late reply", lambda: primary.sql(
         "SELECT reply_time < now() - interval '50 s' FROM pg_stat_replication") == "t", poll=POLL)
     for _ in range(4):

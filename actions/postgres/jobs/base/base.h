@@ -391,3 +391,8 @@ bool restore_is_pending(const struct settings *s);
 int restore_refuse_pending(struct work *w);
 /* The same, but a backup without a target may become a standby, which recovers all of it. */
 int restore_refuse_targeted(struct work *w);
+
+/* --- selinux.c */
+
+/* Fails the job if the server's program cannot read files in the state directory. */
+int work_check_selinux(struct work *w);

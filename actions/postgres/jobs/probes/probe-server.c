@@ -152,6 +152,7 @@ static int check_settings(struct work *w, PGconn *conn)
 {
         char text[TEXT_SIZE];
 
+        TRY(work_check_selinux(w));
         TRY(find_flaw(w, conn, false, text));
         return text[0] == '\0' ? 0 : work_fail(w, "%s", text);
 }

@@ -272,6 +272,8 @@ int work_bootstrap(struct work *w)
         if (w->order.details->adopt && !controldata_was_primary(&w->found->control))
                 return adopt_standby(w);
         TRY(work_check_trust(w));
+        if (!w->order.details->running) /* or the statements for the role would be lost without an error */
+                TRY(work_check_selinux(w));
         if (!w->order.details->adopt)
                 return make_new(w);
         TRY(work_renew_includes(w));

@@ -216,6 +216,8 @@ int work_preflight(struct work *w)
         advice_look_at_socket_dir(w, w->settings->own->socket_dir);
         advice_look_at_room(w);
         advice_look_at_unit(w);
+        if (work_check_selinux(w) < 0)
+                advice_find_failure(w, VERDICT_MISSING, NULL);
         look_at_password(w);
         work_preflight_starters(w);
         preflight_members(w, look_at_server(w));
