@@ -14,7 +14,8 @@ pytestmark = [*MARKS, pytest.mark.needs("qemu-system-x86", "e2fsprogs")]
 
 def configure(lab, step):
     """With time for the emulator. failoverd starts on db1 when that has booted."""
-    step = re.sub(r"(mysql|postgres) \{", r"ttl = 30s  replication = sync  \g<0> health_timeout = 20s ", step)
+    patient = r"ttl = 30s  replication = sync  \g<0> health_interval = 2s  health_timeout = 20s "
+    step = re.sub(r"(mysql|postgres) \{", patient, step)
     step = step.replace('"prod" {', '"prod" { profile = cloud').split("failoverctl config check")[0]
     lab.on_each(lab.machines.values(), "bash", "-euc", step)
     lab.on_each([lab.db2, lab.witness], "systemctl", "start", "failoverd")

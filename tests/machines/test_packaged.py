@@ -8,13 +8,13 @@ import pytest
 
 from expect import run, wait_for
 from machines.debian import Network
-from machines.pair import MARKS, Pair, read_steps
+from machines.pair import MARKS, POSTGRESQL, Pair, read_steps
 
 pytestmark = [*MARKS, pytest.mark.long]
 
 # For each server: its image, its unit, and a command that prints the settings with which it runs.
 SERVERS = {
-    "postgresql": ("postgresql_image", "postgresql@*-main", "runuser -u postgres -- psql -Atc 'SHOW ALL'"),
+    "postgresql": ("postgresql_image", "postgresql@%s-main" % POSTGRESQL, "su postgres -c \"psql -Ac 'SHOW ALL'\""),
     "mariadb": ("mariadb_image", "mariadb", "mariadb -Ne 'SHOW GLOBAL VARIABLES'"),
     "mysql": ("mysql_image", "mysql", "mysql -Ne 'SHOW GLOBAL VARIABLES'"),
 }
@@ -23,6 +23,15 @@ update-alternatives --get-selections
 systemctl list-unit-files --no-legend 'mysql*' 'mariadb*' postgresql.service postgresql@.service | tr -s ' '
 systemctl show "$0" | grep -E '^(ActiveState|Environment.*|Limit.*|OOM.*|Restart|Timeout.*USec|UMask|User)='
 find /etc /var/lib/systemd -type f | grep -E 'mysql|mariadb|postgresql|apparmor' | grep -v failoverd | sort | xargs cksum
+"""
+
+# As Oracle's package leaves a machine. That of Debian unstable conflicts with mariadb-common instead.
+ORACLES_MY_CNF = """
+apt-get update -q
+apt-get install -y -q mysql-common
+install /dev/null /usr/sbin/mysqld
+touch /etc/mysql/mysql.cnf
+update-alternatives --install /etc/mysql/my.cnf my.cnf /etc/mysql/mysql.cnf 200
 """
 
 TUNING = """[Service]
@@ -60,9 +69,9 @@ def test_installing_and_removing_failoverd_changes_no_database(server, sandbox):
             assert after_restart() == before
 
 
-def test_build_dependencies_leave_my_cnf_to_mysql(mysql_image):
+def test_build_dependencies_leave_my_cnf_to_mysql(image):
     script = Path(__file__).parents[2].joinpath("packaging/apt-get.sh").read_text()
-    layer = mysql_image.after("apt-get update -q\nset -- install libmariadb3\n" + script).layers[0]
+    layer = image.after(ORACLES_MY_CNF + "set -- install libmariadb3\n" + script).layers[0]
     assert Path(layer, "etc/mysql/mariadb.cnf").exists()
     assert Path(layer, "etc/alternatives/my.cnf").readlink() == Path("/etc/mysql/mysql.cnf")
 
