@@ -8,7 +8,7 @@ argument_specs:
         description: The inventory group that has the members.
         default: failoverd
       failoverd_address:
-        description: The address at which the other members reach this host. Set it in the inventory.
+        description: The IP address or host name at which the other members reach this host. Set it in the inventory.
         required: true
       failoverd_role:
         description: A witness only votes. Set it in the inventory.

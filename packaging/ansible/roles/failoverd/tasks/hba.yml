@@ -14,7 +14,7 @@
     validate: >-
       sh -ec 'cp -p "$1" "$1.before"; cat "$0" >"$1";
       errors=$({{ failoverd_psql }} "$2") || errors="the server does not answer";
-      cat "$1.before" >"$1"; rm "$1.before"; echo "$errors" >&2; test -z "$errors"'
+      cp -p "$1.before" "$1"; rm "$1.before"; echo "$errors" >&2; test -z "$errors"'
       %s {{ failoverd_hba_file.stdout | quote }}
       "SELECT concat('pg_hba.conf, line ', line_number, ': ', error) FROM pg_hba_file_rules WHERE type IS NULL"
   register: failoverd_hba
