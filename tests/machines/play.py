@@ -65,8 +65,8 @@ class Play:
             ANSIBLE_PYTHON_INTERPRETER="/usr/bin/python3")
         done = subprocess.run(
             [*self.command, "site.yml", "-u", "root", "-vvv", "--diff", "-e", "@%s" % extra, *options],
-            cwd=self.folder, env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-            text=True, start_new_session=True, check=False)
+            cwd=self.folder, env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT, text=True, start_new_session=True, check=False)
         self.said = done.stdout
         print(*re.findall(r"^(?:TASK [^*]*|changed: \S+|ERROR.*|fatal: .*(?:\n .*)*)", self.said, re.M), sep="\n")
         # Ansible logs each module's arguments, and so each command line, in the journal.

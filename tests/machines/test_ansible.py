@@ -104,8 +104,8 @@ def test_a_setting_is_previewed_and_reloaded(address):
 @pytest.mark.spoils_lab
 def test_a_rebuild_of_the_same_version_is_installed(address):
     mark = "/usr/share/failoverd/rebuilt"
-    run("sh", "-ec", 'dpkg-deb -R "$0" tree; touch "tree$1"; dpkg-deb -Znone -b tree rebuilt.deb', address.package, mark,
-        cwd=address.folder)
+    run("sh", "-ec", 'dpkg-deb -R "$0" tree; touch "tree$1"; dpkg-deb -Znone -b tree rebuilt.deb', address.package,
+        mark, cwd=address.folder)
     address.play.run(package=address.folder + "/rebuilt.deb")
     address.on_each(address.machines.values(), "test", "-e", mark)
 

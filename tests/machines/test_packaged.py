@@ -9,6 +9,7 @@ import pytest
 from expect import run, wait_for
 from machines.debian import Network
 from machines.pair import MARKS, POSTGRESQL, Pair, read_steps
+from package.deb import ROOT
 
 pytestmark = [*MARKS, pytest.mark.long]
 
@@ -22,7 +23,8 @@ AROUND = """
 update-alternatives --get-selections
 systemctl list-unit-files --no-legend 'mysql*' 'mariadb*' postgresql.service postgresql@.service | tr -s ' '
 systemctl show "$0" | grep -E '^(ActiveState|Environment.*|Limit.*|OOM.*|Restart|Timeout.*USec|UMask|User)='
-find /etc /var/lib/systemd -type f | grep -E 'mysql|mariadb|postgresql|apparmor' | grep -v failoverd | sort | xargs cksum
+find /etc /var/lib/systemd -type f | grep -E 'mysql|mariadb|postgresql|apparmor' | grep -v failoverd |
+        sort | xargs cksum
 """
 
 # As Oracle's package leaves a machine. That of Debian unstable conflicts with mariadb-common instead.
@@ -70,7 +72,7 @@ def test_installing_and_removing_failoverd_changes_no_database(server, sandbox):
 
 
 def test_build_dependencies_leave_my_cnf_to_mysql(image):
-    script = Path(__file__).parents[2].joinpath("packaging/apt-get.sh").read_text()
+    script = Path(ROOT, "packaging/apt-get.sh").read_text()
     layer = image.after(ORACLES_MY_CNF + "set -- install libmariadb3\n" + script).layers[0]
     assert Path(layer, "etc/mysql/mariadb.cnf").exists()
     assert Path(layer, "etc/alternatives/my.cnf").readlink() == Path("/etc/mysql/mysql.cnf")
@@ -92,7 +94,7 @@ def booted(build, image):
             raise
 
 
-def test_mysql_by_the_tutorial_survives_log_rotation_and_reboot(build, mysql_image, sandbox):
+def test_mysql_by_the_tutorial_is_rotated_rebooted_upgraded_and_handed_back(build, mysql_image, sandbox):
     steps = read_steps("mysql.md")
     with booted(build, mysql_image) as lab:
         everywhere, both = lab.machines.values(), lab.databases()
@@ -102,18 +104,34 @@ def test_mysql_by_the_tutorial_survives_log_rotation_and_reboot(build, mysql_ima
         assert lab.db2.run("mysql", "-Ne", "SELECT n, @@read_only FROM shop.own").split() == ["7", "0"]
 
         lab.db2.run("logrotate", "--force", "/etc/logrotate.d/mysql-server")
-        wait_for("the server to open its new log", lambda: lab.db2.run(
-            "sh", "-c", "readlink /proc/$(pidof -s mysqld)/fd/2", check=False) == "/var/log/mysql/error.log\n", poll=0.2)
+        wait_for("the server to open its new log", lambda: "/var/log/mysql/error.log\n" == lab.db2.run(
+            "sh", "-c", "readlink /proc/$(pidof -s mysqld)/fd/2", check=False), poll=0.2)
 
         lab.db1.off()
         lab.db1.boot()
         lab.db1.run("failoverctl", "wait", "well")
+
+        manual = Path(ROOT, "docs/operate/upgrade.md").read_text()
+        upgrade = re.search(r"```sh\n([^`]*skip_log_bin[^`]*)", manual)[1]
+        lab.db1.run("mount", "--bind", "/bin/true", "/bin/systemd-sysusers")  # as when the image was made
+        lab.db1.run("bash", "-euc", upgrade.replace("apt-get install -y", "dpkg-reconfigure"), timeout=200)
+        assert lab.db1.run("mysql", "-Ne", "SELECT @@log_bin") == "1\n"
+        assert "copying db2" not in lab.db1.journal()
+
+        lab.db2.run("failoverctl", "remove", "shop", "--yes")
+        lab.db2.run("sh", "-ec", "systemctl is-enabled mysql; systemctl is-active mysql")
+        lab.db2.run("mysql", "-e", "INSERT INTO shop.own VALUES (8)")
 
         lab.db1.run("mv", "/etc/mysql/mysql.conf.d/zz-failoverd.cnf", "/etc/mysql/conf.d/")
         lab.db1.run("rm", "-r", "/var/log/mysql")
         said = lab.db1.run("failoverctl", "preflight", "shop", check=False)
         assert "set bind_address = * in /etc/mysql/mysql.conf.d/mysqld.cnf" in said
         assert "missing  mysql cannot write /var/log/mysql/error.log" in said
+
+        lab.db1.write("/etc/systemd/system/mysql.service.d/own.conf", "[Service]\nRuntimeDirectory=own\n")
+        lab.db1.write("/etc/mysql/conf.d/own.cnf", "[mysqld]\ntmpdir = /run/own\n")
+        said = lab.db1.run("sh", "-c", "systemctl daemon-reload; failoverctl preflight shop", check=False)
+        assert "has RuntimeDirectory=own" in said and re.search("missing .*'/run/own'", said), said
 
 
 def test_grants_reach_a_mysql_that_is_read_only_already(build, mysql_image, sandbox):

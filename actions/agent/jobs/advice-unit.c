@@ -1,4 +1,5 @@
 /* What the distribution's unit gives its server, and failoverd's unit would not. */
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -36,12 +37,43 @@ static void look_at_limit(struct work *w, const char *unit, const char *name)
                     name, theirs, ours);
 }
 
+static void look_at_extras(struct work *w, const char *unit)
+{
+        static const struct {
+                const char *name, *usual; /* a pattern for what packages have */
+                const char *remedy;
+        } extras[] = {
+                { "RuntimeDirectory", "mysqld",
+                  ": create the folder with a file in /etc/tmpfiles.d" },
+                { "SupplementaryGroups", "", ": add its user to the group" },
+                { "OOMScoreAdjust", "[-0]*", "" },
+                { "Nice", "0", "" },
+                { "CPUAffinity", "", "" },
+                { "CPUQuotaPerSecUSec", "infinity", "" },
+                { "MemoryHigh", "infinity", "" },
+                { "MemoryMax", "infinity", "" },
+        };
+
+        for (size_t i = 0; i < sizeof(extras) / sizeof(extras[0]); i++) {
+                const char *value = show(w, unit, extras[i].name);
+
+                if (value[0] != '\0' && fnmatch(extras[i].usual, value, 0) != 0)
+                        advice_find(
+                                VERDICT_WARNING, NULL,
+                                "the unit %s has %s=%s, which a server that failoverd starts does not get%s",
+                                unit, extras[i].name, value, extras[i].remedy);
+        }
+}
+
 void advice_look_at_unit(struct work *w)
 {
         static const char *const limits[] = { "LimitNOFILE", "LimitNPROC", "LimitSTACK",
                                               "LimitCORE" };
         const char *unit = work_unit_of_server(w);
 
-        for (size_t i = 0; unit && i < sizeof(limits) / sizeof(limits[0]); i++)
+        if (!unit)
+                return;
+        look_at_extras(w, unit);
+        for (size_t i = 0; i < sizeof(limits) / sizeof(limits[0]); i++)
                 look_at_limit(w, unit, limits[i]);
 }

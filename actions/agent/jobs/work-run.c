@@ -112,15 +112,20 @@ static void on_output(void *userdata, const char *bytes, size_t n)
 /*
  * The last line with a complaint, what is fatal first, or else the last line of all. Of those with
  * "[ERROR]" the first is the cause of the others, and a help text with any words may follow it.
+ * If that one only says "Aborting", the server has named the cause earlier, behind its own name.
  */
 static const char *find_complaint(char *output)
 {
-        const char *last = "no output", *complaint = NULL, *fatal = NULL;
+        const char *last = "no output", *complaint = NULL, *fatal = NULL, *own = NULL;
         char *rest = output, *line;
 
         while ((line = strsep(&rest, "\n"))) {
                 if (*line == '\0')
                         continue;
+                if (strstr(line, "[ERROR] ") && strstr(line, "Aborting") && own)
+                        return own;
+                if (strstr(line, "mysqld: ") || strstr(line, "mariadbd: "))
+                        own = line;
                 if (strstr(line, "[ERROR] "))
                         return strstr(line, "[ERROR] ") + strlen("[ERROR] ");
                 last = line;

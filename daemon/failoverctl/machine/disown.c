@@ -191,7 +191,7 @@ static enum ctl_exit disown_mysql(struct ctl *c, const struct conf_mysql *m, boo
                 return CTL_YES;
         if (!systemctl("cat", unit))
                 unit = systemctl("cat", "mysqld.service") ? "mysqld.service" : "mysql.service";
-        if (systemctl("enable", unit))
+        if (systemctl("unmask", unit) && systemctl("enable", unit))
                 words_print(ret_unit, CTL_URL_SIZE, "%s", unit);
         return CTL_YES;
 }
