@@ -29,9 +29,10 @@ static bool loses_nothing(const struct failover *f, const struct failover_view *
 void patience_look(struct failover *f, const struct failover_view *v)
 {
         enum failover_database_state database = own_report(f, v)->database;
+        bool ails = database == FAILOVER_DATABASE_STARTING || database == FAILOVER_DATABASE_HUNG ||
+                    (database == FAILOVER_DATABASE_STOPPING && f->state == FAILOVER_MASTER);
 
-        if ((f->state != FAILOVER_MASTER && f->state != FAILOVER_RESTARTING) ||
-            (database != FAILOVER_DATABASE_STARTING && database != FAILOVER_DATABASE_HUNG))
+        if ((f->state != FAILOVER_MASTER && f->state != FAILOVER_RESTARTING) || !ails)
                 f->primary.ailing_since = INSTANT_NEVER;
         else if (f->primary.ailing_since.usec == INSTANT_NEVER.usec)
                 f->primary.ailing_since = v->now;
@@ -88,9 +89,13 @@ enum patience_verdict patience_judge(struct failover *f, const struct failover_v
                 other = NODE_NOBODY;
         if (database == FAILOVER_DATABASE_HUNG && awaits_answer(f, v, other))
                 return PATIENCE_WAIT;
-        /* Only a recovery that has begun tells how long it takes, and then it can still be given up. */
-        if (other == NODE_NOBODY || (database == FAILOVER_DATABASE_CRASHED &&
-                                     v->reports[other].facts.replay_left > PATIENCE))
+        if (other == NODE_NOBODY)
                 return PATIENCE_RESTART;
-        return PATIENCE_FAIL_OVER;
+        if (v->reports[other].facts.replay_left <= PATIENCE)
+                return PATIENCE_FAIL_OVER;
+        /* A crash looks like a stop until the last process has gone. The standby replays meanwhile. */
+        if (database == FAILOVER_DATABASE_STOPPING && waits(f, v, PATIENCE))
+                return PATIENCE_WAIT;
+        /* Only a recovery that has begun tells how long it takes, and then it can still be given up. */
+        return database == FAILOVER_DATABASE_CRASHED ? PATIENCE_RESTART : PATIENCE_FAIL_OVER;
 }

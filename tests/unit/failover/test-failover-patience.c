@@ -31,6 +31,8 @@ static const struct situation situations[] = {
         { "a hang that would cost commits",          HANGS,    false, 0,  0,  .lacks = true, .gives_way_after = 30 },
         { "a crash",                 FAILOVER_DATABASE_CRASHED, false, 0, 3,  .gives_way_after = 0 },
         { "a crash, and a long replay", FAILOVER_DATABASE_CRASHED, false, 0, 40, .gives_way_after = IN_PLACE },
+        { "its processes are ending",  FAILOVER_DATABASE_STOPPING, false, 0, 3,  .gives_way_after = 0 },
+        { "the same, and a long replay", FAILOVER_DATABASE_STOPPING, false, 0, 40, .gives_way_after = 5 },
 };
 /* clang-format on */
 
