@@ -4,8 +4,10 @@ import signal
 from pathlib import Path
 
 from expect import now, wait_for
+from harness.selection import databases
 from mysql.servers import POLL, has_told, on_both, on_mariadb
 from mysql.steps import insert, numbers_in
+from mysql.test_agent_copy import sender_of
 
 STRICT = {"id": 1, "number": 1, "standbys": ["db-2"]}
 BACK = {"id": 2, "number": 1, "standbys": ["db1"]}
@@ -71,6 +73,8 @@ def test_a_server_that_dies_during_its_shutdown_starts_again(w):
 @on_both
 def test_a_clone_keeps_to_its_rate_under_writes(w):
     rate = 8 << 20
+    if not w.is_mysql:  # its default; the lab's 8 MB can wrap around while one table is sent
+        w.nodes[0].configure("innodb_log_file_size = 96M")
     one, a1, _ = w.primary()
     a1.send(one.hello(clone_max_rate=rate))
     fill(one, 13)
@@ -87,6 +91,24 @@ def test_a_clone_keeps_to_its_rate_under_writes(w):
     assert now() - began > 0.8 * size / rate and has_told(a2, "copied (")
     w.caught_up(one, two)
     assert two.sql("SELECT count(*) FROM test.wide") == "8192"
+
+
+@databases(long=["mariadb"])
+def test_a_clone_that_the_redo_log_overtakes_says_so(w):
+    one, a1, _ = w.primary()
+    a1.send(one.hello(clone_max_rate=4 << 20))
+    fill(one, 13)
+    a2 = w.nodes[1].start_agent()
+    a1.run("slots", 1)
+    clone = a2.begin("clone", 1, seconds=300, primary=one.member())
+    log = Path(one.state, "mariadb-backup.log")
+    wait_for("the copy", lambda: log.exists() and "Streaming" in log.read_text())
+    backup = sender_of(one)
+    os.kill(backup, signal.SIGSTOP)
+    one.sql("UPDATE test.wide SET s = repeat('!', 4000)")
+    os.kill(backup, signal.SIGCONT)
+    error = a2.done(clone)["error"]
+    assert "innodb_log_file_size" in error, error
 
 
 @on_both

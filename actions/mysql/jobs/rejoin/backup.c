@@ -71,11 +71,18 @@ static void find_complaint(const char *path, char ret[static TEXT_SIZE])
         snprintf(ret, TEXT_SIZE, "see %.200s", path);
         if (file_read(path, &text) < 0)
                 return;
+        if (strstr(text, "increasing the innodb_log_file_size")) {
+                snprintf(
+                        ret, TEXT_SIZE,
+                        "the redo log was overwritten before it was copied; raise innodb_log_file_size or clone_max_rate");
+                return;
+        }
         rest = text;
         while ((line = strsep(&rest, "\n"))) {
                 if (*line != '\0')
                         snprintf(ret, TEXT_SIZE, "%.200s", skip_stamp(line));
-                if (strstr(line, "ERROR") || strstr(line, "Error"))
+                if (strstr(line, "ERROR") || strstr(line, "Error") ||
+                    strstr(line, "Was only able to copy"))
                         return;
         }
 }
