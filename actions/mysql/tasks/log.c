@@ -41,9 +41,18 @@ static bool has_rotated_log(const struct agent *a)
                 fnmatch("* (deleted)", path, 0) == 0);
 }
 
+static void on_reopened(struct agent *a, struct task *t, const struct work_result *result)
+{
+        (void)t;
+        if (!result->ok)
+                agent_log(a, "warning", "cannot reopen the server's rotated logs: %s",
+                          result->error);
+}
+
 const struct task_kind log_reopen_task = {
         .job = work_reopen_logs,
         .interval = 10 * USEC_PER_SEC,
         .limit = 30 * USEC_PER_SEC,
         .is_due = has_rotated_log,
+        .on_done = on_reopened,
 };

@@ -1,4 +1,4 @@
-/* Follows !include and !includedir, and parses nothing else. */
+/* Walks the option files by their !include and !includedir. Only the server parses their values. */
 #include "actions/mysql/jobs/base/base.h"
 
 #include <fnmatch.h>
