@@ -10,7 +10,7 @@
   ansible.builtin.debug:
     msg: >-
       The master of {{ failoverd_service }} has moved from {{ failoverd_from }} to {{ failoverd_to }} during this run.
-      "failoverctl history" says why.
+      See "failoverctl history".
   when: failoverd_master_after.rc == 0 and failoverd_from != failoverd_to
   changed_when: true
   vars:
