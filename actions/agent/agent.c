@@ -85,8 +85,6 @@ static void on_tick(void *userdata)
         status_repeat(a);
         step_poll(a);
         sync_look(a);
-        if (a->database->tend)
-                a->database->tend(a);
         tasks_look(a);
 }
 

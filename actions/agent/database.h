@@ -69,8 +69,14 @@ struct database {
 
         /* at each tick; health_note() is told, now or later */
         void (*look)(struct agent *a);
-        void (*tend)(struct agent *a); /* behind that: what has time; or NULL */
-        const struct task_kind *tasks[TASKS_MAX]; /* run after tend(), in this order */
+        /* Asks the server for its state now, without waiting for the next tick; or NULL. */
+        void (*refresh)(struct agent *a);
+        /*
+         * Whether what the agent knows of the server was asked before @since. False if it knows nothing. NULL
+         * if refresh() is.
+         */
+        bool (*is_stale)(const struct agent *a, struct instant since);
+        const struct task_rule *tasks; /* looked at after look(), in this order; or NULL */
         unsigned more_proofs; /* a bit for each kind after PROOF_PROMOTION that it gives */
         enum role (*role)(const struct agent *a);
         /* zero where that is not known */

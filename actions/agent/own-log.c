@@ -37,8 +37,7 @@ bool own_log_is_due(const struct agent *a, const char *name)
         struct stat st;
 
         snprintf(path, sizeof(path), "%s/%s", a->settings.state_dir, name);
-        return a->locked && a->watch.state == WATCH_ALIVE && stat(path, &st) == 0 &&
-               st.st_size > OWN_LOG_SIZE_MAX;
+        return stat(path, &st) == 0 && st.st_size > OWN_LOG_SIZE_MAX;
 }
 
 /* Every process of the server has the file open, so it is copied and truncated, not renamed. */

@@ -11,7 +11,7 @@ enum { OWN_LOG_SIZE_MAX = 16 * 1024 * 1024 };
 /* What stands behind @from, but at most the last OWN_LOG_SIZE_MAX bytes; NULL if it cannot be read. */
 char *own_log_read_end(const char *path, off_t from);
 
-/* Whether the server is running, and its log is too large. */
+/* Whether the log of a running server is too large. */
 bool own_log_is_due(const struct agent *a, const char *name);
 
 /* In a job: moves the end of the log into @name.old, and empties it. */

@@ -183,22 +183,9 @@ static bool is_master(const struct agent *a)
         return a->database->role(a) == ROLE_PRIMARY && hold_covers(a, a->epoch.highest, 0);
 }
 
-/* A master that hands over must write nothing more. */
-static bool is_closing(const struct agent *a)
-{
-        return a->closing.active || (a->step && a->step->type == FAILOVER_STEP_DEMOTE);
-}
-
 static bool is_due(const struct agent *a)
 {
-        return a->locked && !is_closing(a) &&
-               (a->settings.passfile[0] != '\0' || a->password_warning[0] != '\0');
-}
-
-static void watch(struct agent *a, struct task *t)
-{
-        if (is_closing(a))
-                task_reset(a, t->kind);
+        return a->settings.passfile[0] != '\0' || a->password_warning[0] != '\0';
 }
 
 static void prepare(struct agent *a, struct work_order *order, struct details *details)
@@ -223,7 +210,6 @@ const struct task_kind passwords_task = {
         .job = look,
         .interval = 10 * USEC_PER_SEC,
         .limit = 120 * USEC_PER_SEC,
-        .watch = watch,
         .is_due = is_due,
         .prepare = prepare,
         .on_done = on_done,

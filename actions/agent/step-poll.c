@@ -9,6 +9,9 @@
 #include "election/base/words.h"
 #include "system/clock.h"
 
+#define LOOK_LIMIT USEC_PER_SEC
+enum { LOOK_PART = 4 }; /* the look takes at most a quarter of a step's time */
+
 struct instant step_deadline(const struct agent *a, const struct step *s)
 {
         struct instant since = instant_later(s->begun, a->moved);
@@ -125,16 +128,38 @@ static enum progress run_stage(struct agent *a, struct step *s)
         return progress;
 }
 
+/*
+ * A step begins with a fresh look at the server, because the last health check may predate a change that
+ * decides which stages are needed. The wait is short: a server that does not answer may be what the step is
+ * to repair. Returns whether the look is over.
+ */
+static bool look_first(struct agent *a, struct step *s)
+{
+        usec_t limit = usec_shorter(LOOK_LIMIT, instant_until(s->deadline, s->begun) / LOOK_PART);
+
+        if (!s->has_refreshed) {
+                s->has_refreshed = true;
+                watch_look(a);
+                if (a->database->refresh)
+                        a->database->refresh(a);
+        }
+        return !a->database->refresh || !a->database->is_stale(a, s->begun) || a->watch.stopped ||
+               a->health.hung || instant_reached(instant_after(s->begun, limit), clock_now());
+}
+
 static bool may_begin(struct agent *a, struct step *s)
 {
+        /* A demotion waits for nothing. closing_begin() takes the fresh look at the processes. */
         if (s->type == FAILOVER_STEP_DEMOTE)
                 return true;
+        /* The agent begins its own steps because of what it has just seen. */
+        s->has_looked = s->has_looked || s->type == TYPE_OWN || look_first(a, s);
         /*
-         * A later process must not obey an older epoch, so the disk knows this one first. And what
-         * is written behind a close (standby.signal) must not meet what a step writes.
+         * The epoch is on disk first, so that a later agent never obeys an older one. A shutdown must be
+         * over, because it ends by writing files (standby.signal) that a step may write too.
          */
-        return a->locked && epoch_is_durable(a) && !a->closing.active && a->inherited_job == 0 &&
-               !watch_has_lingering(&a->watch);
+        return s->has_looked && a->locked && epoch_is_durable(a) && !a->closing.active &&
+               a->inherited_job == 0 && !watch_has_lingering(&a->watch);
 }
 
 static enum progress fail_late(const struct agent *a, struct step *s)

@@ -242,6 +242,7 @@ static void begin(struct agent *a, struct step *s)
         loop_timer_init(&s->timer, a->base, on_timer, a);
         loop_timer_start(&s->timer, s->type == FAILOVER_STEP_PROMOTE ? POLL_HURRIED : POLL_INTERVAL);
         assert(!step_specs[s->type].needs_hold || (a->hold.armed && a->hold.epoch == s->epoch)); /* L11 */
+        assert(!a->step);
         a->step = s;
         s->order.is_repair = s->type == FAILOVER_STEP_REJOIN;
         if (s->order.is_repair || s->type == FAILOVER_STEP_CLONE)
@@ -249,6 +250,7 @@ static void begin(struct agent *a, struct step *s)
         if (step_specs[s->type].may_write)
                 commits_expect(a);
         sync_yield(a);
+        tasks_enforce(a);
         step_poll(a);
 }
 

@@ -52,6 +52,8 @@ struct step {
         struct instant deadline;
         unsigned stage;
         bool fresh; /* the stage is called for the first time */
+        bool has_refreshed; /* the server was asked for its state, for this step */
+        bool has_looked; /* it has answered, or is not waited for any longer */
         bool polling; /* a stage is running; it may call what calls us */
         struct loop_timer timer;
         struct work_order order;

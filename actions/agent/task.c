@@ -3,6 +3,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "actions/agent/agent.h"
 #include "election/base/memory.h"
@@ -11,8 +12,13 @@ enum { ROUTINE_RUNS = 20 }; /* then one is thorough, in case a change went unnot
 
 void tasks_init(struct agent *a)
 {
-        for (size_t i = 0; i < TASKS_MAX; i++)
-                a->tasks[i].kind = a->database->tasks[i];
+        const struct task_rule *rules = a->database->tasks;
+
+        for (size_t i = 0; rules && rules[i].kind; i++) {
+                assert(i < TASKS_MAX && rules[i].elsewhere != START);
+                assert(!rules[i].kind->job != !rules[i].kind->tend);
+                a->tasks[i] = (struct task){ .kind = rules[i].kind, .rule = &rules[i] };
+        }
 }
 
 void tasks_done(struct agent *a)
@@ -34,9 +40,64 @@ struct task *task_of(struct agent *a, const struct task_kind *kind)
 static bool exclusive_task_runs(const struct agent *a)
 {
         for (size_t i = 0; i < TASKS_MAX; i++)
-                if (a->tasks[i].worker && a->tasks[i].kind->is_exclusive)
+                if (a->tasks[i].worker && a->tasks[i].rule->is_exclusive)
                         return true;
         return false;
+}
+
+static enum task_server server_now(const struct agent *a)
+{
+        enum role role = a->database->role(a);
+
+        if (a->watch.state != WATCH_ALIVE)
+                return ON_STOPPED;
+        if (a->watch.foreign)
+                return ON_FOREIGN;
+        if (role == ROLE_PRIMARY)
+                return hold_covers(a, a->epoch.highest, 0) ? ON_MASTER : ON_UNHELD;
+        return role == ROLE_STANDBY ? ON_STANDBY : ON_STARTING;
+}
+
+static enum task_permit permit_beside(const struct task_rule *rule, enum failover_step step)
+{
+        if (step_specs[step].may_write)
+                return rule->promotion;
+        if (step == FAILOVER_STEP_DEMOTE)
+                return rule->demotion;
+        return step == FAILOVER_STEP_CHECKPOINT ? rule->checkpoint : rule->other_step;
+}
+
+static enum task_permit permit_now(const struct agent *a, const struct task_rule *rule)
+{
+        enum task_permit permit = a->step ? permit_beside(rule, a->step->type) : START;
+
+        if (!(rule->on & server_now(a)))
+                permit = MAX(permit, rule->elsewhere);
+        if (a->promoting)
+                permit = MAX(permit, rule->promotion);
+        if (a->closing.active)
+                permit = MAX(permit, rule->demotion);
+        return permit;
+}
+
+bool task_may_start(struct agent *a, const struct task_kind *kind)
+{
+        const struct task_rule *rule = task_of(a, kind)->rule;
+
+        return a->locked && !a->suspension.is_active && permit_now(a, rule) == START &&
+               !(rule->is_exclusive && exclusive_task_runs(a));
+}
+
+static void enforce(struct agent *a, const struct task *t)
+{
+        if ((t->worker || t->kind->tend) && permit_now(a, t->rule) == CANCEL)
+                task_reset(a, t->kind);
+}
+
+void tasks_enforce(struct agent *a)
+{
+        for (size_t i = 0; i < TASKS_MAX && a->tasks[i].kind; i++)
+                enforce(a, &a->tasks[i]);
 }
 
 void tasks_hurry(struct agent *a)
@@ -88,7 +149,8 @@ void task_start(struct agent *a, const struct task_kind *kind)
         struct work_order order = { .epoch = a->epoch.highest, .task = t };
         struct details *details;
 
-        if (t->worker || (kind->borrows && !lending_begin(a, t, due_at(t), &order.loan)))
+        if (t->worker || !task_may_start(a, kind) ||
+            (kind->borrows && !lending_begin(a, t, due_at(t), &order.loan)))
                 return;
         t->follows_change = t->hurried.usec > t->begun.usec;
         order.is_routine = ++t->n_runs % ROUTINE_RUNS != 0 && is_calm(t);
@@ -111,11 +173,14 @@ void task_look(struct agent *a, const struct task_kind *kind)
 
         if (a->suspension.is_active)
                 return;
+        enforce(a, t);
         if (kind->watch)
                 kind->watch(a, t);
-        if (kind->is_exclusive && exclusive_task_runs(a))
+        if (kind->is_on_demand || !task_may_start(a, kind))
                 return;
-        if (kind->is_due && instant_reached(due_at(t), clock_now()) && kind->is_due(a))
+        if (kind->tend)
+                kind->tend(a);
+        else if (instant_reached(due_at(t), clock_now()) && (!kind->is_due || kind->is_due(a)))
                 task_start(a, kind);
 }
 
@@ -125,7 +190,7 @@ void task_reset(struct agent *a, const struct task_kind *kind)
 
         process_cancel(t->worker);
         lending_end(a, t, false);
-        *t = (struct task){ .kind = kind };
+        *t = (struct task){ .kind = kind, .rule = t->rule };
         if (kind->forget)
                 kind->forget(a);
 }

@@ -92,8 +92,6 @@ static bool does_long_work(const struct agent *a, pid_t pid)
 static void forget(struct agent *a)
 {
         tasks_forget(a);
-        probe_forget(a);
-        login_forget(a);
         view_forget(a);
         health_forget(a);
 }
@@ -102,8 +100,6 @@ static void forget(struct agent *a)
 static bool leave_server(struct agent *a)
 {
         session_reset(a->server->watching);
-        probe_forget(a);
-        login_forget(a);
         if (a->server->is_flushed)
                 watch_signal(a, SIGKILL);
         return false;
@@ -115,6 +111,11 @@ static bool is_shutdown_unsafe(const struct agent *a)
         return a->may_write && !a->server->is_quiet &&
                (!a->sync.wanted.is_known || a->sync.wanted.number > 0 || a->sync.found.number > 0 ||
                 a->server->view.waits_for_standby);
+}
+
+static bool is_stale(const struct agent *a, struct instant since)
+{
+        return a->server->view.known && !instant_reached(since, a->server->view.asked);
 }
 
 static void look(struct agent *a)
@@ -129,12 +130,6 @@ static void describe(const struct agent *a, struct status *ret)
 {
         server_describe(a, ret);
         login_describe(a, ret);
-}
-
-static void tend(struct agent *a)
-{
-        login_tend(a);
-        probe_tend(a);
 }
 
 static bool try_commit(struct agent *a)
@@ -191,10 +186,9 @@ const struct database mysql = {
         .gone = forget,
 
         .look = look,
-        .tend = tend,
-        .tasks = { &changes_probe, &admin_port_task, &jam_task, &copies_task, &settle_task, &veto_task, &log_filter_task,
-                   &filtered_task, &silence_task, &server_probe, &credentials_probe, &standbys_probe, &links_task,
-                   &errant_task, &log_task, &log_reopen_task, &delayed_task, &passwords_task, &environment_task },
+        .refresh = view_hurry,
+.is_stale = is_stale,
+.tasks = mysql_tasks,
         .role = server_role,
         .position = server_position,
         .find_upstream = server_find_upstream,

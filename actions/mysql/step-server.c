@@ -98,8 +98,6 @@ static enum progress demote_quiet(struct agent *a, struct step *s)
             (s->mode != CLOSE_FAST || a->closing.active || a->watch.state != WATCH_ALIVE ||
              a->watch.stopped || a->health.hung || server_role(a) != ROLE_PRIMARY))
                 return STEP_NEXT;
-        probe_forget(a);
-        task_reset(a, &copies_task);
         progress = stage_try(a, s, work_quiet);
         if (progress != STEP_NEXT)
                 return progress;

@@ -106,13 +106,6 @@ static void done(struct agent *a)
         a->server = NULL;
 }
 
-/* Looks for others that would start the server. */
-static const struct task_kind starters_task = {
-        .job = work_starters,
-        .limit = 30 * USEC_PER_SEC,
-        .outlives_server = true,
-};
-
 static void begin(struct agent *a)
 {
         unit_look(a);
@@ -175,7 +168,6 @@ static void forget(struct agent *a)
         receivers_forget(a);
         recovery_forget(a);
         a->server->checkpoint_wanted = false;
-        round_forget(a);
         a->server->replay = (struct replay){ 0 };
         a->server->speed = (struct replay_speed){ 0 };
         tasks_forget(a);
@@ -204,6 +196,11 @@ static bool inspected(struct agent *a, const struct findings *found)
 }
 
 /* --- While it runs */
+
+static bool is_stale(const struct agent *a, struct instant since)
+{
+        return a->server->view.known && !instant_reached(since, a->server->view.asked);
+}
 
 static void look(struct agent *a)
 {
@@ -245,12 +242,9 @@ const struct database postgres = {
         .gone = gone,
 
         .look = look,
-        .tend = round_keep,
-        .tasks = { &changes_probe, &access_task, &fitness_task, &logical_task, &archive_keep_task, &archive_task,
-                   &crash_task, &unit_task, &log_task, &starters_task, &commit_probe, &server_probe,
-                   &credentials_probe, &standbys_probe, &service_trial_task, &service_apply_task,
-                   &upstream_task, &pause_task, &depose_task, &passwords_task, &environment_task,
-                   &user_slots_task },
+        .refresh = view_hurry,
+.is_stale = is_stale,
+.tasks = postgres_tasks,
         .more_proofs = 1U << PROOF_STANDBYS | 1U << PROOF_RECEIVER,
         .role = server_role,
         .position = server_position,

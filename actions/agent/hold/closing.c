@@ -139,6 +139,7 @@ void closing_begin(struct agent *a, enum close_mode mode, struct instant immedia
         c->kill_at = kill_at;
         c->patience = USEC_INFINITY;
         snprintf(c->reason, sizeof(c->reason), "%s", reason);
+        tasks_enforce(a);
         watch_look(a);
         c->was_alive = a->watch.state != WATCH_NONE;
         if (!c->was_alive) {

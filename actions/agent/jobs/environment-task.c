@@ -106,8 +106,7 @@ static int note(struct work *w)
 
 static bool is_due(const struct agent *a)
 {
-        return a->locked && a->watch.state == WATCH_ALIVE && !a->watch.foreign &&
-               a->watch.pid != a->watch.pid_noted;
+        return a->watch.pid != a->watch.pid_noted;
 }
 
 static void prepare(struct agent *a, struct work_order *order, struct details *details)

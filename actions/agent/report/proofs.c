@@ -80,13 +80,6 @@ void proof_commit_waits(struct agent *a, enum commit_wait wait, const char *text
         note_text(a, PROOF_COMMIT, (struct proof){ .state = PROOF_FAILED, .wait = wait }, text);
 }
 
-/* A checkpoint may take minutes, and clients are served meanwhile. */
-bool proofs_may_probe(const struct agent *a)
-{
-        return proof_is_relevant(a, PROOF_SETTINGS) && !a->closing.active && !a->promoting &&
-               (!a->step || a->step->type == FAILOVER_STEP_CHECKPOINT);
-}
-
 /* A job that was cut off has no results, so the old ones age. */
 void proofs_take(struct agent *a, struct task *t, const struct work_result *result)
 {
@@ -108,10 +101,9 @@ void proofs_take(struct agent *a, struct task *t, const struct work_result *resu
 
 static void watch_situation(struct agent *a, struct task *t)
 {
-        uint32_t situation = proofs_may_probe(a) ? a->database->role(a) : ROLE_UNKNOWN;
+        uint32_t situation = task_may_start(a, t->kind) ? a->database->role(a) : ROLE_UNKNOWN;
         struct member upstream;
 
-        (void)t;
         if (a->database->find_upstream(a, &upstream))
                 situation = crc32c(situation, upstream.name, strlen(upstream.name));
         if (situation != a->proofs.situation)
@@ -139,7 +131,6 @@ const struct task_kind changes_probe = {
         .limit = PROOF_LIMIT,
         .borrows = true,
         .watch = watch_situation,
-        .is_due = proofs_may_probe,
         .on_done = on_stamped,
 };
 
@@ -157,11 +148,6 @@ static void watch_upstream(struct agent *a, struct task *t)
                 return;
         task_reset(a, t->kind);
         proof_forget(a, PROOF_CREDENTIALS);
-}
-
-static bool may_log_in(const struct agent *a)
-{
-        return proofs_may_probe(a) && has_upstream(a);
 }
 
 static void prepare_login(struct agent *a, struct work_order *order, struct details *details)
@@ -190,7 +176,7 @@ const struct task_kind credentials_probe = {
         .calm_interval = PROOF_CALM_INTERVAL,
         .limit = LOGINS_LIMIT,
         .watch = watch_upstream,
-        .is_due = may_log_in,
+        .is_due = has_upstream,
         .prepare = prepare_login,
         .on_done = take_logins,
 };
@@ -220,11 +206,6 @@ static int visit_standbys(struct work *w)
         return 0;
 }
 
-static bool may_visit_standbys(const struct agent *a)
-{
-        return proofs_may_probe(a) && a->database->role(a) == ROLE_PRIMARY;
-}
-
 static void limit_visits(struct agent *a, struct task *t)
 {
         if (t->worker &&
@@ -239,6 +220,5 @@ const struct task_kind standbys_probe = {
         .limit = USEC_INFINITY,
         .borrows = true,
         .watch = limit_visits,
-        .is_due = may_visit_standbys,
         .on_done = take_logins,
 };

@@ -183,8 +183,7 @@ void proof_skip(struct agent *a, enum proof_kind kind, const char *text);
 void proof_replay_is_delayed(struct agent *a, const char *text);
 void proof_commit_waits(struct agent *a, enum commit_wait wait, const char *text);
 
-/* For the rows of probes in the table of tasks. Their jobs call work_prove(). */
-bool proofs_may_probe(const struct agent *a);
+/* The on_done() of a task whose job calls work_prove(). */
 void proofs_take(struct agent *a, struct task *t, const struct work_result *result);
 
 /* The rows that run the database's stamp, try_login and find_streaming. */

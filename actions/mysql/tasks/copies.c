@@ -10,21 +10,14 @@ static void on_sent(struct agent *a, struct task *t, const struct work_result *r
                 agent_log(a, "warning", "%s", result->error);
 }
 
-static void watch(struct agent *a, struct task *t)
-{
-        if (server_role(a) != ROLE_PRIMARY || a->closing.active)
-                task_reset(a, t->kind);
-}
-
 static bool is_due(const struct agent *a)
 {
-        return server_role(a) == ROLE_PRIMARY && !a->closing.active && a->server->view.wants_copy;
+        return a->server->view.wants_copy;
 }
 
 const struct task_kind copies_task = {
         .job = work_send,
         .limit = USEC_INFINITY, /* it ends when the member that waits for it gives up */
-        .watch = watch,
         .is_due = is_due,
         .on_done = on_sent,
 };

@@ -12,12 +12,11 @@ static int mark(struct work *w)
         return work_touch(w, path);
 }
 
-/* Only while a server runs: a clone removes the mark when there is none. */
 static bool is_due(const struct agent *a)
 {
         const struct server *s = a->server;
 
-        return s->filtered.has_gaps && !s->filtered.is_marked && s->view.known;
+        return s->filtered.has_gaps && !s->filtered.is_marked;
 }
 
 static void on_done(struct agent *a, struct task *t, const struct work_result *result)

@@ -211,7 +211,7 @@ static bool is_jammed(const struct agent *a)
 
 static bool is_due(const struct agent *a)
 {
-        return !a->step && (is_jammed(a) || a->server->jam.max_connections > 0);
+        return is_jammed(a) || a->server->jam.max_connections > 0;
 }
 
 static void prepare(struct agent *a, struct work_order *order, struct details *details)

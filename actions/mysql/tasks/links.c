@@ -42,8 +42,7 @@ static int sample(struct work *w)
 /* The health check asks about semi-synchronous replication only while no client commits. */
 static bool is_due(const struct agent *a)
 {
-        return proofs_may_probe(a) && server_role(a) == ROLE_PRIMARY &&
-               (a->server->view.is_semi_sync || a->sync.found.number > 0);
+        return a->server->view.is_semi_sync || a->sync.found.number > 0;
 }
 
 static void on_done(struct agent *a, struct task *t, const struct work_result *result)

@@ -29,7 +29,7 @@ static int find(struct work *w)
 /* The question waits behind commits that wait, and each try would leave a connection there. */
 static bool is_due(const struct agent *a)
 {
-        return !a->server->log_filter.is_known && proofs_may_probe(a) &&
+        return !a->server->log_filter.is_known &&
                a->proofs.list[PROOF_COMMIT].wait == COMMIT_WAIT_NONE;
 }
 

@@ -35,8 +35,7 @@ static bool has_rotated_log(const struct agent *a)
         char link[64], path[PATH_SIZE] = "";
 
         words_print(link, sizeof(link), "/proc/%d/fd/2", (int)a->watch.pid);
-        return a->locked && a->watch.state == WATCH_ALIVE &&
-               readlink(link, path, sizeof(path) - 1) > 0 &&
+        return readlink(link, path, sizeof(path) - 1) > 0 &&
                (fnmatch("*[.-]+([0-9])", path, FNM_EXTMATCH) == 0 ||
                 fnmatch("* (deleted)", path, 0) == 0);
 }

@@ -72,7 +72,7 @@ void login_done(struct agent *a)
         session_free(a->server->login.session);
 }
 
-void login_forget(struct agent *a)
+static void forget(struct agent *a)
 {
         struct login *l = &a->server->login;
 
@@ -80,15 +80,10 @@ void login_forget(struct agent *a)
         *l = (struct login){ .session = l->session };
 }
 
-void login_tend(struct agent *a)
+static void tend(struct agent *a)
 {
         struct login *l = &a->server->login;
 
-        if (server_role(a) == ROLE_UNKNOWN || a->closing.active ||
-            (a->step && a->step->type == FAILOVER_STEP_DEMOTE)) {
-                login_forget(a);
-                return;
-        }
         if (session_is_shut_out(l->session)) {
                 session_ensure(l->session);
                 return;
@@ -103,6 +98,8 @@ void login_tend(struct agent *a)
                 session_reset(l->session);
         session_ensure(l->session);
 }
+
+const struct task_kind login_task = { .tend = tend, .forget = forget };
 
 int login_lend(struct agent *a, struct loan *ret)
 {

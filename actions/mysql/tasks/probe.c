@@ -98,7 +98,7 @@ void probe_done(struct agent *a)
         session_free(a->server->probe.session);
 }
 
-void probe_forget(struct agent *a)
+static void forget(struct agent *a)
 {
         struct probe *p = &a->server->probe;
 
@@ -106,17 +106,12 @@ void probe_forget(struct agent *a)
         *p = (struct probe){ .session = p->session };
 }
 
-void probe_tend(struct agent *a)
+static void tend(struct agent *a)
 {
         struct probe *p = &a->server->probe;
         struct instant now = clock_now();
         usec_t pause = p->is_calm ? MIN(a->settings.disk_timeout / 3, PAUSE_MAX) : 0;
 
-        if (server_role(a) != ROLE_PRIMARY || !hold_covers(a, a->epoch.highest, 0) ||
-            a->closing.active || (a->step && a->step->type == FAILOVER_STEP_DEMOTE)) {
-                probe_forget(a);
-                return;
-        }
         session_ensure(p->session);
         if (!session_is_free(p->session) || !session_dialect(p->session) ||
             !instant_reached(instant_after(p->begun, INTERVAL + pause), now))
@@ -126,6 +121,8 @@ void probe_tend(struct agent *a)
                 p->excused = instant_before(now, pause); /* so the pause delays no verdict */
         ask(a, p->prepared_id == session_id(p->session) ? 1 : 0);
 }
+
+const struct task_kind test_write_task = { .tend = tend, .forget = forget };
 
 /* Our write does not wait for standbys as the commits of clients do, so these are counted. */
 static bool has_standbys(const struct agent *a)
@@ -146,7 +143,7 @@ bool probe_try(struct agent *a)
         if (!instant_reached(a->commits.opened, p->written)) {
                 if (session_is_free(p->session))
                         p->begun = INSTANT_NEVER;
-                probe_tend(a);
+                task_look(a, &test_write_task);
                 return false;
         }
         return has_standbys(a);

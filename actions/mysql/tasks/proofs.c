@@ -36,7 +36,6 @@ const struct task_kind server_probe = {
         .calm_interval = PROOF_CALM_INTERVAL,
         .borrows = true,
         .watch = server_watch_writes, /* verify writes down the differences that it finds */
-        .is_due = proofs_may_probe,
         .prepare = prepare,
         .on_done = on_done,
         .forget = forget,

@@ -27,7 +27,7 @@ static void watch(struct agent *a, struct task *t)
 /* The jobs need the order: without one, they may turn semi-synchronous replication off. */
 static bool is_due(const struct agent *a)
 {
-        return is_master(a) && !a->step && a->sync.wanted.is_known;
+        return a->sync.wanted.is_known;
 }
 
 static void prepare(struct agent *a, struct work_order *order, struct details *details)
@@ -41,8 +41,6 @@ static void prepare(struct agent *a, struct work_order *order, struct details *d
 static void on_done(struct agent *a, struct task *t, const struct work_result *result)
 {
         (void)t;
-        if (a->step && a->step->type == FAILOVER_STEP_DEMOTE)
-                return; /* which ends the job's connection */
         a->server->is_settled = a->server->is_settled || result->ok;
         agent_warn(a, a->server->settle_warning, result->ok ? "" : result->error);
         if (!result->found->knows_hazards)

@@ -123,15 +123,12 @@ void login_init(struct agent *a);
 void login_done(struct agent *a);
 
 /* Logs in anew if it is time, as clients and a promotion have to. */
-void login_tend(struct agent *a);
+extern const struct task_kind login_task;
 int login_lend(struct agent *a, struct loan *ret);
 void login_take_back(struct agent *a, bool is_usable);
 
 /* Whether the server accepts no new client, whoever it is, and has no excuse; and then why. */
 bool login_has_failed(struct agent *a, char ret_why[static TEXT_SIZE]);
-
-/* Closes its connection, and forgets what was found. */
-void login_forget(struct agent *a);
 
 /* A standby that refuses us cannot take over: says so in @status. */
 void login_describe(const struct agent *a, struct status *status);
@@ -165,12 +162,9 @@ void probe_init(struct agent *a);
 void probe_done(struct agent *a);
 
 /* Begins the next write if it is time. */
-void probe_tend(struct agent *a);
+extern const struct task_kind test_write_task;
 /* See database.try_commit. It goes by the last view. */
 bool probe_try(struct agent *a);
-
-/* Closes its connection, and forgets what was found. */
-void probe_forget(struct agent *a);
 
 /* Gives PROOF_COMMIT. Call it after each look at the server, before probe_has_failed(). */
 void probe_prove(struct agent *a);
@@ -299,3 +293,7 @@ void view_look(struct agent *a);
 void view_hurry(struct agent *a);
 /* The server is gone or a new one: forget what was known. */
 void view_forget(struct agent *a);
+
+/* --- table.c: When each task may run. */
+
+extern const struct task_rule mysql_tasks[];

@@ -69,6 +69,7 @@ static void forget(struct agent *a)
 const struct task_kind veto_task = {
         .job = ask_standbys,
         .limit = USEC_INFINITY, /* the survey ends by itself */
+        .is_on_demand = true,
         .on_done = on_answer,
         .forget = forget,
 };

@@ -70,8 +70,6 @@ static bool is_due(const struct agent *a)
 {
         const struct session *refused = find_refused(a);
 
-        if (a->closing.active || a->watch.state != WATCH_ALIVE || a->watch.foreign)
-                return false;
         return (refused && session_refusal(refused) != REFUSAL_OTHER &&
                 session_refusal(refused) != REFUSAL_FULL) ||
                (a->server->access.is_wanted && !a->step && a->server->view.known);
@@ -89,7 +87,6 @@ const struct task_kind access_task = {
         .interval = ACCESS_PAUSE,
         .limit = 10 * USEC_PER_SEC,
         .outlives_server = true,
-        .is_exclusive = true, /* it writes pg_hba.conf */
         .is_due = is_due,
         .prepare = prepare,
         .on_done = on_done,

@@ -66,14 +66,7 @@ static void on_archived(struct agent *a, struct task *t, const struct work_resul
 /* Only a standby that follows knows which of its WAL became history; and what a primary has, it archives itself. */
 static bool may_keep(const struct agent *a)
 {
-        return a->watch.state == WATCH_ALIVE && !a->watch.foreign && a->server->view.known &&
-               a->server->view.in_recovery && a->server->view.streaming && !a->promoting &&
-               !a->step && !a->server->archive.is_kept;
-}
-
-static bool may_archive(const struct agent *a)
-{
-        return !a->closing.active;
+        return a->server->view.streaming && !a->server->archive.is_kept;
 }
 
 static void prepare(struct agent *a, struct work_order *order, struct details *details)
@@ -122,7 +115,6 @@ const struct task_kind archive_task = {
         .limit = USEC_INFINITY,
         .outlives_server = true,
         .watch = watch_command,
-        .is_due = may_archive,
         .prepare = prepare_archive,
         .on_done = on_archived,
 };

@@ -68,6 +68,7 @@ const struct task_kind crash_task = {
         .job = work_find_end,
         .limit = 60 * USEC_PER_SEC,
         .outlives_server = true,
+        .is_on_demand = true,
         .prepare = prepare,
         .on_done = on_read,
 };

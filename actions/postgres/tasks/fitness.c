@@ -51,7 +51,7 @@ static void on_done(struct agent *a, struct task *t, const struct work_result *r
         if (!renews)
                 f->restarts = 0;
         note(a, result->found->doubt);
-        if (renews && f->restarts < RESTARTS_MAX && !a->step && !a->closing.active) {
+        if (renews && f->restarts < RESTARTS_MAX && task_may_start(a, t->kind)) {
                 f->restarts++;
                 agent_log(a, "info", "restarting the standby with %s",
                           f->is_short ? "limits as high as its primary's"
@@ -76,12 +76,6 @@ static void watch(struct agent *a, struct task *t)
                 t->again = INSTANT_NEVER;
 }
 
-static bool is_due(const struct agent *a)
-{
-        return a->watch.state == WATCH_ALIVE && !a->watch.foreign &&
-               server_role(a) == ROLE_STANDBY && !a->promoting && !a->closing.active && !a->step;
-}
-
 static void prepare(struct agent *a, struct work_order *order, struct details *details)
 {
         struct fitness *f = &a->server->fitness;
@@ -103,7 +97,6 @@ const struct task_kind fitness_task = {
         .interval = 600 * USEC_PER_SEC,
         .limit = 30 * USEC_PER_SEC,
         .watch = watch,
-        .is_due = is_due,
         .prepare = prepare,
         .on_done = on_done,
         .forget = forget,

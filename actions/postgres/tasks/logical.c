@@ -33,8 +33,8 @@ static void on_done(struct agent *a, struct task *t, const struct work_result *r
 /* Before the service has had a master, the server is not ours. */
 static bool applies(const struct agent *a)
 {
-        return a->settings.own->facts->conninfo_dbname && a->watch.state == WATCH_ALIVE &&
-               !a->watch.foreign && a->server->view.known && a->epoch.highest > 0;
+        return a->settings.own->facts->conninfo_dbname && a->server->view.known &&
+               a->epoch.highest > 0;
 }
 
 static bool lacks_upstream(const struct agent *a)
@@ -72,7 +72,7 @@ static void watch(struct agent *a, struct task *t)
 
 static bool is_due(const struct agent *a)
 {
-        return applies(a) && !lacks_upstream(a) && !a->promoting && !a->closing.active && !a->step;
+        return applies(a) && !lacks_upstream(a);
 }
 
 static void prepare(struct agent *a, struct work_order *order, struct details *details)

@@ -16,9 +16,6 @@ static bool is_due(const struct agent *a)
         const struct view *v = &a->server->view;
         const struct pause_sight now = sight_of(v), *done = &a->server->pause.done;
 
-        if (a->watch.state != WATCH_ALIVE || a->watch.foreign || !v->known || v->has_target ||
-            a->promoting || a->closing.active)
-                return false;
         return !done->is_taken || done->in_recovery != now.in_recovery ||
                done->is_paused != now.is_paused || done->delay != now.delay;
 }

@@ -14,11 +14,9 @@ static bool would_hide_hung_disk(const struct agent *a)
                instant_reached(a->disk.begun, a->proofs.at[PROOF_COMMIT]);
 }
 
-/* Nothing is written to a primary that is not the master. */
 static bool may_commit(const struct agent *a)
 {
-        return proofs_may_probe(a) && server_role(a) == ROLE_PRIMARY &&
-               hold_covers(a, a->epoch.highest, 0) && !would_hide_hung_disk(a);
+        return !would_hide_hung_disk(a);
 }
 
 static void watch_changes(struct agent *a, struct task *t)
@@ -104,7 +102,6 @@ const struct task_kind server_probe = {
         .calm_interval = PROOF_CALM_INTERVAL,
         .limit = PROOF_LIMIT,
         .borrows = true,
-        .is_due = proofs_may_probe,
         .prepare = prepare_server,
         .on_done = on_server,
         .forget = forget_server,

@@ -55,8 +55,8 @@ static void ask_next(struct agent *a)
                questions[a->server->round.next]->is_for_standby &&
                (!a->server->view.in_recovery || a->server->view.leads))
                 a->server->round.next++;
-        if (a->server->round.next < QUESTIONS && a->server->view.known && !a->step &&
-            ask(a, questions[a->server->round.next]))
+        if (a->server->round.next < QUESTIONS && a->server->view.known &&
+            task_may_start(a, &round_task) && ask(a, questions[a->server->round.next]))
                 return;
         a->server->round.next = QUESTIONS;
         step_poll(a);
@@ -73,13 +73,12 @@ void round_ready(struct agent *a)
         ask_next(a);
 }
 
-void round_keep(struct agent *a)
+static void tend(struct agent *a)
 {
         struct instant now = clock_now();
 
         round_ready(a); /* the connection may have been lent */
-        if (!instant_reached(a->server->round.again, now) || a->step || a->closing.active ||
-            a->watch.state != WATCH_ALIVE || !a->server->view.known)
+        if (!instant_reached(a->server->round.again, now) || !a->server->view.known)
                 return;
         a->server->round.again = instant_after(now, ROUND_INTERVAL);
         a->server->round.is_due = true;
@@ -87,8 +86,10 @@ void round_keep(struct agent *a)
         round_ready(a);
 }
 
-void round_forget(struct agent *a)
+static void forget(struct agent *a)
 {
         a->server->round = (struct round){ .again = a->server->round.again };
         a->server->slots_warning[0] = a->server->archive_warning[0] = '\0';
 }
+
+const struct task_kind round_task = { .tend = tend, .forget = forget };

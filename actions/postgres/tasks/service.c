@@ -110,10 +110,9 @@ static bool current_needs_trial(const struct service *s)
 static bool is_trial_due(const struct agent *a)
 {
         const struct service *s = &a->server->service;
-        bool has_database = a->watch.state == WATCH_ALIVE ? !a->watch.foreign
-                                                          : a->server->directory.has_control;
+        bool has_database = a->watch.state == WATCH_ALIVE || a->server->directory.has_control;
 
-        return a->locked && has_database && !a->step && a->inherited_job == 0 &&
+        return has_database && a->inherited_job == 0 &&
                (current_needs_trial(s) || (s->proposed.revision != 0 && !s->proposed.is_judged));
 }
 
@@ -156,8 +155,7 @@ const struct task_kind service_trial_task = {
 
 static bool is_apply_due(const struct agent *a)
 {
-        return a->server->service.current.has_passed && a->watch.state == WATCH_ALIVE &&
-               !a->watch.foreign && a->server->view.known && !a->step && !a->closing.active;
+        return a->server->service.current.has_passed && a->server->view.known;
 }
 
 static void on_applied(struct agent *a, struct task *t, const struct work_result *result)
@@ -187,7 +185,6 @@ const struct task_kind service_apply_task = {
         .interval = 30 * USEC_PER_SEC,
         .limit = 10 * USEC_PER_SEC,
         .borrows = true,
-        .is_exclusive = true, /* it writes pg_hba.conf */
         .is_due = is_apply_due,
         .on_done = on_applied,
         .forget = forget_failure,

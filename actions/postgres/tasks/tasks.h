@@ -24,12 +24,9 @@ struct round {
         unsigned next; /* question; or the one under way */
 };
 
-/* Begins a round if it is time, and there is nothing else to do. */
-void round_keep(struct agent *a);
+extern const struct task_kind round_task;
 /* The connection of the probes is there. */
 void round_ready(struct agent *a);
-/* The server is gone or a new one. */
-void round_forget(struct agent *a);
 
 /* --- access.c: Who gets into the server, and what for. */
 
@@ -234,6 +231,7 @@ struct unit {
 };
 
 extern const struct task_kind unit_task; /* finds the name */
+extern const struct task_kind starters_task; /* looks for others that would start the server */
 
 /* The server was found, or is gone. */
 void unit_look(struct agent *a);
@@ -276,3 +274,7 @@ extern const struct task_kind upstream_task, depose_task;
 
 /* Why a leader does not follow it, or what a promoted one has against it; or empty. */
 const char *upstream_trouble(const struct agent *a);
+
+/* --- table.c: When each task may run. */
+
+extern const struct task_rule postgres_tasks[];

@@ -41,10 +41,13 @@ static void on_found(struct agent *a, struct task *t, const struct work_result *
         mark(a, a->watch.state != WATCH_NONE);
 }
 
-/* A server can become ours while it runs. */
+/*
+ * unit_look() searches when a server starts or ends. This repeats the search after a step has adopted a
+ * running one.
+ */
 static bool is_due(const struct agent *a)
 {
-        return a->locked && a->server->unit.name[0] == '\0' && a->watch.state == WATCH_ALIVE &&
+        return a->server->unit.name[0] == '\0' && a->watch.state == WATCH_ALIVE &&
                a->epoch.highest > 0 && !a->step;
 }
 
@@ -71,3 +74,10 @@ void unit_leave(struct agent *a)
         if (a->locked)
                 mark(a, false);
 }
+
+const struct task_kind starters_task = {
+        .job = work_starters,
+        .limit = 30 * USEC_PER_SEC,
+        .outlives_server = true,
+        .is_on_demand = true,
+};

@@ -33,14 +33,10 @@ const char *upstream_trouble(const struct agent *a)
         return v->streaming ? "" : "it does not stream from the upstream";
 }
 
-static bool is_free(const struct agent *a)
-{
-        return a->watch.state == WATCH_ALIVE && a->hold.armed && !a->step && !a->closing.active;
-}
-
 static void watch(struct agent *a, struct task *t)
 {
-        if (!a->server->upstream.may_have_changed || !a->server->view.leads || !is_free(a))
+        if (!a->server->upstream.may_have_changed || !a->server->view.leads || !a->hold.armed ||
+            !task_may_start(a, t->kind))
                 return;
         a->server->upstream.may_have_changed = false;
         task_reset(a, t->kind);
@@ -49,7 +45,7 @@ static void watch(struct agent *a, struct task *t)
 
 static bool is_due(const struct agent *a)
 {
-        return has_server_to_follow(a) && is_free(a);
+        return has_server_to_follow(a) && a->hold.armed;
 }
 
 static void prepare(struct agent *a, struct work_order *order, struct details *details)
@@ -86,11 +82,6 @@ const struct task_kind upstream_task = {
         .forget = forget,
 };
 
-static bool depose_is_due(const struct agent *a)
-{
-        return has_former_upstream(a) && is_free(a);
-}
-
 /* One that was told to stop does not answer any more, and remains a matter for the operator. */
 static void on_deposed(struct agent *a, struct task *t, const struct work_result *result)
 {
@@ -113,7 +104,7 @@ const struct task_kind depose_task = {
         .job = work_depose,
         .interval = 2 * USEC_PER_SEC,
         .limit = 30 * USEC_PER_SEC,
-        .is_due = depose_is_due,
+        .is_due = has_former_upstream,
         .prepare = prepare,
         .on_done = on_deposed,
         .forget = forget_rival,

@@ -31,8 +31,7 @@ static bool is_due(const struct agent *a)
         const struct user_slots *u = &a->server->user_slots;
         struct member upstream;
 
-        if ((!u->digest[0] && !u->digest_of_run[0]) || a->watch.state != WATCH_ALIVE ||
-            a->watch.foreign || !v->known || a->promoting || a->closing.active || a->step)
+        if (!u->digest[0] && !u->digest_of_run[0])
                 return false;
         return v->in_recovery && !v->leads ? server_find_upstream(a, &upstream) : a->hold.armed;
 }

@@ -259,10 +259,11 @@ def test_the_log_of_a_running_server_is_rotated(w):
 
 
 @databases(long=["mariadb"])
-def test_promotion_opens_a_server_that_was_closed_since_the_last_look(w):
+@pytest.mark.parametrize("step", ["promote", "restart"])
+def test_step_opens_a_server_that_was_closed_since_the_last_look(w, step):
     one, a1, _ = w.primary()
     for epoch in range(2, 7):
         a1.hold(epoch)
         one.sql("SET GLOBAL read_only = ON")
-        a1.run("promote", epoch, seconds=15)
+        a1.run(step, epoch, seconds=15)
         assert one.sql("SELECT @@read_only") in ("0", "OFF")

@@ -1,0 +1,48 @@
+/*
+ * When each background task of MariaDB and MySQL may run. actions/agent/task.h defines the columns, and lists
+ * the work that runs outside of this table.
+ *
+ * START: it may start. FINISH: a run goes on, but none starts. CANCEL: a run is killed, and none starts.
+ * "elsewhere" applies while the server is not in the state under "on". The strictest column that applies counts.
+ */
+#include "actions/agent/jobs/environment.h"
+#include "actions/agent/passwords.h"
+#include "actions/mysql/server.h"
+
+/* clang-format off */
+const struct task_rule mysql_tasks[] = {
+        /* task                 on           elsewhere promotion demotion  checkpoint other step exclusive */
+
+        /* A shutdown would wait for the connections of these two. */
+        { &login_task,          ON_ANY_ROLE, CANCEL,   START,    CANCEL,   START,     START,     false },
+        { &test_write_task,     ON_MASTER,   CANCEL,   START,    CANCEL,   START,     START,     false },
+        { &changes_probe,       ON_ANY_ROLE, FINISH,   FINISH,   FINISH,   START,     FINISH,    false },
+        { &admin_port_task,     ON_RUNNING,  FINISH,   START,    START,    START,     START,     false },
+        { &jam_task,            ON_ANY_ROLE, FINISH,   FINISH,   FINISH,   FINISH,    FINISH,    false },
+
+        /* A master that hands over must write nothing more. settle_task would also undo a checkpoint's settings. */
+        { &copies_task,         ON_PRIMARY,  CANCEL,   START,    CANCEL,   START,     START,     false },
+        { &settle_task,         ON_MASTER,   CANCEL,   FINISH,   CANCEL,   CANCEL,    FINISH,    false },
+        { &veto_task,           ON_PRIMARY,  FINISH,   START,    START,    START,     START,     false },
+        { &log_filter_task,     ON_ANY_ROLE, FINISH,   FINISH,   FINISH,   START,     FINISH,    false },
+
+        /* Not on a stopped server: that is when a clone removes the mark which this task writes. */
+        { &filtered_task,       ON_ANY_ROLE, FINISH,   START,    START,    START,     START,     false },
+        { &silence_task,        ON_ANY_ROLE, FINISH,   START,    START,    START,     START,     false },
+
+        /* A checkpoint can take minutes, and clients are served meanwhile, so the probes go on. */
+        { &server_probe,        ON_ANY_ROLE, FINISH,   FINISH,   FINISH,   START,     FINISH,    false },
+        { &credentials_probe,   ON_STANDBY,  CANCEL,   FINISH,   FINISH,   START,     FINISH,    false },
+        { &standbys_probe,      ON_PRIMARY,  FINISH,   FINISH,   FINISH,   START,     FINISH,    false },
+        { &links_task,          ON_PRIMARY,  FINISH,   FINISH,   FINISH,   START,     FINISH,    false },
+        { &errant_task,         ON_STANDBY,  FINISH,   START,    START,    START,     START,     false },
+        { &log_task,            ON_RUNNING,  FINISH,   START,    START,    START,     START,     false },
+        { &log_reopen_task,     ON_RUNNING,  FINISH,   START,    START,    START,     START,     false },
+        { &delayed_task,        ON_ANYTHING, FINISH,   START,    START,    START,     START,     false },
+
+        /* Steps and settle_task change the accounts too, so a lock in the server keeps them apart (accounts.c). */
+        { &passwords_task,      ON_ANYTHING, FINISH,   START,    CANCEL,   START,     START,     false },
+        { &environment_task,    ON_RUNNING,  FINISH,   START,    START,    START,     START,     false },
+        { 0 },
+};
+/* clang-format on */
