@@ -1,4 +1,5 @@
 /* Advances the running step through its stages, and ends it. step.c begins it. */
+#include <assert.h>
 #include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -31,13 +32,19 @@ enum progress step_fail(struct step *s, const char *format, ...)
         return STEP_FAILED;
 }
 
-enum progress step_goto(struct step *s, step_stage *stage)
+enum progress step_enter(struct step *s, unsigned line)
 {
-        for (unsigned i = 0; s->kind->stages[i]; i++)
-                if (s->kind->stages[i] == stage)
-                        s->stage = i;
-        s->fresh = true;
-        return STEP_WAIT;
+        assert(s->depth + 1 < STEP_DEPTH_MAX);
+        s->lines[s->depth] = line;
+        s->lines[s->depth + 1] = 0;
+        return STEP_ENTERED;
+}
+
+bool step_leave(struct step *s, enum progress progress)
+{
+        s->depth--;
+        s->outcome = progress;
+        return progress == STEP_NEXT || progress == STEP_FAILED;
 }
 
 void step_send_done(struct agent *a, const struct step *s, const char *error)
@@ -110,22 +117,25 @@ void step_interrupt(struct agent *a, const char *why)
 
 static enum progress run_stage(struct agent *a, struct step *s)
 {
-        step_stage *stage = s->kind->stages[s->stage];
-        unsigned before = s->stage;
-        enum progress progress;
+        enum progress progress = s->kind->run(a, s);
 
-        if (!stage)
-                return STEP_DONE;
-        progress = stage(a, s);
-        if (progress == STEP_NEXT) {
-                s->stage++;
-                s->fresh = true;
-        } else if (progress == STEP_AGAIN) {
-                s->fresh = true;
-        } else if (progress == STEP_WAIT && s->stage == before) {
-                s->fresh = false;
-        }
+        assert(a->step == s && s->depth == 0);
+        /* From the request on, the server counts as writable, so that the end of the hold closes it. */
+        assert(!a->promoting || a->may_write);
+        s->fresh = progress != STEP_WAIT;
         return progress;
+}
+
+/* The executor takes a success as proof, so no database's stages may claim one without it. */
+static void succeed(struct agent *a, const struct step *s)
+{
+        if (s->type == FAILOVER_STEP_DEMOTE && a->watch.state != WATCH_NONE && !a->watch.stuck) {
+                end(a, "a server was started again after the shutdown");
+                return;
+        }
+        if (step_specs[s->type].may_write)
+                assert(a->hold.armed && a->hold.epoch == s->epoch && !a->promoting);
+        end(a, NULL);
 }
 
 /*
@@ -179,7 +189,6 @@ void step_poll(struct agent *a)
 {
         struct step *s = a->step;
         enum progress progress;
-        unsigned stage;
 
         if (!s || s->polling)
                 return;
@@ -191,15 +200,11 @@ void step_poll(struct agent *a)
                         progress = fail_late(a, s);
                         break;
                 }
-                stage = s->stage;
                 progress = may_begin(a, s) ? run_stage(a, s) : STEP_WAIT;
-                /* A stage may have closed the database, and with it ended this step. */
-                if (a->step != s)
-                        return;
-        } while (progress == STEP_NEXT || (progress == STEP_WAIT && s->stage != stage));
+        } while (progress == STEP_ENTERED);
         s->polling = false;
-        if (progress == STEP_DONE)
-                end(a, NULL);
+        if (progress == STEP_NEXT || progress == STEP_DONE)
+                succeed(a, s);
         else if (progress == STEP_FAILED)
                 end(a, s->error);
 }

@@ -36,6 +36,7 @@ enum progress step_work(struct agent *a, struct step *s, work_job *job)
         int r;
 
         if (s->fresh) {
+                assert(s->type == FAILOVER_STEP_DEMOTE || (a->locked && epoch_is_durable(a)));
                 /* One that an earlier stage did not wait for would be taken for this one. */
                 process_cancel(s->worker);
                 s->worker = NULL;

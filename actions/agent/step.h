@@ -1,7 +1,19 @@
 /*
- * Steps: what the executor asks to be done to the server. A step is a list of stages; each stage is
- * called again and again, whenever something may have changed, until it says how to go on. None of
- * them blocks: files, programs and other servers are for jobs (work.h).
+ * Steps: what the executor asks to be done to the server. A step is a function that runs stages from top to
+ * bottom, with C's own conditions and loops between them:
+ *
+ *     STAGES(s) {
+ *             RUN(s, stage_start(a, s));
+ *             if (is_behind(a))
+ *                     RUN(s, step_work(a, s, work_catch_up));
+ *     }
+ *     return STEP_NEXT;
+ *
+ * The event loop enforces the hold, so no stage may block: files, programs and other servers are for jobs
+ * (work.h). A stage returns STEP_WAIT instead, and is called again whenever something may have changed. The
+ * function is thus a stackless coroutine, which resumes at the RUN() where it left off. Three rules follow:
+ * keep state in s->notes and not in local variables, write one RUN() on a line, and none inside a switch.
+ * Such a function can be a stage of another one. A stage cannot jump; only its caller says what comes next.
  */
 #pragma once
 
@@ -26,6 +38,7 @@ struct step;
 enum progress {
         STEP_WAIT, /* call again */
         STEP_AGAIN, /* call again, as if for the first time */
+        STEP_ENTERED, /* only from RUN(): a stage is to begin, so call again at once */
         STEP_NEXT, /* on to the next stage */
         STEP_DONE, /* success, whatever stages are left */
         STEP_FAILED, /* why is in step.error */
@@ -33,10 +46,34 @@ enum progress {
 
 typedef enum progress step_stage(struct agent *a, struct step *s);
 
+enum { STEP_DEPTH_MAX = 8 }; /* of stages within stages */
+
+/* clang-format off */
+#define STAGES(s) switch ((s)->lines[(s)->depth]) default:
+
+/* Runs a stage to its end. s->outcome is then STEP_NEXT or STEP_FAILED. */
+#define ATTEMPT(s, stage)                                       \
+        do {                                                    \
+                return step_enter(s, __LINE__);                 \
+        case __LINE__:                                          \
+                (s)->depth++;                                   \
+                if (!step_leave(s, stage))                      \
+                        return (s)->outcome;                    \
+        } while (0)
+
+/* The same, but if the stage fails, so does its caller. */
+#define RUN(s, stage)                                           \
+        do {                                                    \
+                ATTEMPT(s, stage);                              \
+                if ((s)->outcome == STEP_FAILED)                \
+                        return STEP_FAILED;                     \
+        } while (0)
+/* clang-format on */
+
 /* How a database does a step. */
 struct step_kind {
         const char *name; /* of one of TYPE_OWN */
-        step_stage *const *stages; /* NULL at the end, which is success */
+        step_stage *run;
         usec_t limit; /* for a step without a deadline */
         /* the limit is for the time without progress instead (headway.h) */
         bool is_patient;
@@ -50,7 +87,9 @@ struct step {
         uint64_t epoch;
         struct instant begun;
         struct instant deadline;
-        unsigned stage;
+        unsigned lines[STEP_DEPTH_MAX]; /* where each nested STAGES() resumes; 0: at its top */
+        unsigned depth;
+        enum progress outcome; /* of the last call of a stage */
         bool fresh; /* the stage is called for the first time */
         bool has_refreshed; /* the server was asked for its state, for this step */
         bool has_looked; /* it has answered, or is not waited for any longer */
@@ -98,8 +137,9 @@ struct instant step_deadline(const struct agent *a, const struct step *s);
 enum progress step_fail(struct step *s, const char *format, ...)
         __attribute__((format(printf, 2, 3)));
 
-/* Goes to another stage of the same step. Always STEP_WAIT. */
-enum progress step_goto(struct step *s, step_stage *stage);
+/* For ATTEMPT() only. step_leave() returns whether the caller of the stage goes on. */
+enum progress step_enter(struct step *s, unsigned line);
+bool step_leave(struct step *s, enum progress progress);
 
 /* Runs @job with the step's order; STEP_NEXT when it has succeeded. */
 enum progress step_work(struct agent *a, struct step *s, work_job *job);

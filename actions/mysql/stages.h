@@ -3,6 +3,13 @@
 
 #include "actions/mysql/server.h"
 
+/* What a round of a rejoin does to the server. */
+enum remedy {
+        REMEDY_START, /* start it if it is down, then follow */
+        REMEDY_FOLLOW, /* point it to the primary */
+        REMEDY_REPAIR, /* flash its data back, or replace them with a clone */
+};
+
 /* What stages remember. */
 struct notes {
         struct details details; /* for the jobs of this step */
@@ -15,6 +22,8 @@ struct notes {
         struct instant followed; /* it was told whom to follow */
         struct instant connected; /* its receiver was first seen so; FOREVER: not yet */
         char why[TEXT_SIZE]; /* a copy is needed */
+        enum remedy remedy;
+        bool retries; /* the round has failed, and has chosen the remedy for another one */
         bool has_diverged;
         bool has_tried_flashback;
         bool has_asked_others; /* whether they have more */
@@ -32,9 +41,13 @@ enum progress stage_look(struct agent *a, struct step *s);
 /* Counts an applier that is at work as progress: to give up on it would only make it begin again. */
 void stage_watch_applier(struct agent *a);
 
+/* Whether a start has failed for a cause that its job has removed. If so, prepares for another start. */
+bool stage_start_is_mended(struct step *s, enum progress progress);
+
 /* Stages that several steps share. */
 step_stage stage_start; /* starts a stopped server, closed and following nobody */
 step_stage stage_known; /* waits until a running server has said what it is */
+step_stage stage_start_and_wait; /* both of these */
 step_stage stage_close; /* closes a running standby; refuses a primary */
 step_stage stage_follow; /* tells a running standby whom to follow */
 step_stage stage_streaming; /* waits until it receives from the primary */

@@ -31,19 +31,13 @@ static enum progress promote_compare(struct agent *a, struct step *s)
         return a->server->view.has_discarded ? step_fail(s, VIEW_DISCARDED) : STEP_NEXT;
 }
 
-/* Of two members, the other one was the master. */
+/* Fetches transactions that another standby has received and this one has not. */
 static enum progress promote_fetch(struct agent *a, struct step *s)
 {
-        if (s->fresh && (!a->server->view.is_read_only || a->settings.n_members <= 2 ||
-                         s->notes->has_asked_others))
-                return STEP_NEXT;
-        s->notes->has_asked_others = true;
         a->moved = clock_now(); /* the job has its own limit */
         if (s->fresh)
                 s->work_limit = PROMOTE_LIMIT;
-        if (stage_try(a, s, work_fetch) == STEP_WAIT)
-                return STEP_WAIT;
-        return s->found->has_fetched || !s->result.ok ? step_goto(s, promote_apply) : STEP_NEXT;
+        return stage_try(a, s, work_fetch);
 }
 
 /* Where the disk was told to sync less, a machine that failed has lost what others may still have. */
@@ -81,26 +75,55 @@ static enum progress promote_opened(struct agent *a, struct step *s)
                 return step_fail(s, "the server exited during the promotion");
         if (stage_look(a, s) != STEP_NEXT)
                 return STEP_WAIT;
-        if (!a->server->view.is_read_only)
-                return promotion_end(a, s);
-        /* The earlier stages were skipped if an outdated view showed the server as writable. */
-        return a->promoting ? STEP_WAIT : step_goto(s, promote_apply);
+        return a->server->view.is_read_only && a->promoting ? STEP_WAIT : STEP_NEXT;
 }
 
-static step_stage *const promote_stages[] = {
-        promotion_check, stage_start,  stage_known,    promote_apply, promote_compare,
-        promote_fetch,   promote_open, promote_opened, NULL,
-};
+/* The stages skip a server that is writable already. If it then turns out to be read-only, they are repeated. */
+static enum progress promote_stages(struct agent *a, struct step *s)
+{
+        struct notes *n = s->notes;
 
-const struct step_kind step_promote = { .stages = promote_stages,
+        STAGES(s) {
+                RUN(s, promotion_check(a, s));
+                RUN(s, stage_start_and_wait(a, s));
+                do {
+                        RUN(s, promote_apply(a, s));
+                        RUN(s, promote_compare(a, s));
+                        /* With two members there is no other standby to ask. */
+                        if (a->server->view.is_read_only && a->settings.n_members > 2 &&
+                            !n->has_asked_others) {
+                                n->has_asked_others = true;
+                                RUN(s, promote_fetch(a, s));
+                                if (s->found->has_fetched || !s->result.ok) {
+                                        RUN(s, promote_apply(a, s));
+                                        RUN(s, promote_compare(a, s));
+                                }
+                        }
+                        RUN(s, promote_open(a, s));
+                        RUN(s, promote_opened(a, s));
+                } while (a->server->view.is_read_only);
+        }
+        return promotion_end(a, s);
+}
+
+const struct step_kind step_promote = { .run = promote_stages,
                                         .limit = PROMOTE_LIMIT,
                                         .is_patient = true };
 
-static step_stage *const restart_stages[] = {
-        promotion_check, stage_start,    stage_known, restart_compare,
-        promote_open,    promote_opened, NULL,
-};
+static enum progress restart_stages(struct agent *a, struct step *s)
+{
+        STAGES(s) {
+                RUN(s, promotion_check(a, s));
+                RUN(s, stage_start_and_wait(a, s));
+                do {
+                        RUN(s, restart_compare(a, s));
+                        RUN(s, promote_open(a, s));
+                        RUN(s, promote_opened(a, s));
+                } while (a->server->view.is_read_only);
+        }
+        return promotion_end(a, s);
+}
 
-const struct step_kind step_restart = { .stages = restart_stages,
+const struct step_kind step_restart = { .run = restart_stages,
                                         .limit = PROMOTE_LIMIT,
                                         .is_patient = true };

@@ -15,8 +15,6 @@ enum {
 #define REFUSAL_LIMIT_FAR (5 * USEC_PER_SEC)
 #define PATIENCE (10 * USEC_PER_SEC) /* with a server that does not say what it is */
 
-static step_stage rejoin_start, rejoin_follow, rejoin_save;
-
 static enum progress refuse_primary(struct agent *a, struct step *s)
 {
         if (a->watch.state == WATCH_ALIVE &&
@@ -26,12 +24,6 @@ static enum progress refuse_primary(struct agent *a, struct step *s)
 }
 
 /* --- A copy */
-
-/* What only this server has is lost with it. */
-static enum progress copy_save(struct agent *a, struct step *s)
-{
-        return stage_work(a, s, work_evidence);
-}
 
 /* The server that is here goes on meanwhile. */
 static enum progress copy_make(struct agent *a, struct step *s)
@@ -52,21 +44,26 @@ static enum progress copy_take(struct agent *a, struct step *s)
         return progress;
 }
 
-static enum progress copy_wait(struct agent *a, struct step *s)
-{
-        agent_log(a, "info", "waiting until the clone replicates from %s", s->order.primary.name);
-        return STEP_NEXT;
-}
-
 static enum progress tidy(struct agent *a, struct step *s)
 {
         attempts_note_streaming(&a->attempts, s->order.is_repair);
         return stage_work(a, s, work_tidy);
 }
 
-#define COPY_STAGES                                                                                \
-        copy_make, stage_close, copy_take, stage_start, stage_known, stage_follow, copy_wait,      \
-                stage_streaming, tidy
+static enum progress copy_stages(struct agent *a, struct step *s)
+{
+        STAGES(s) {
+                RUN(s, copy_make(a, s));
+                RUN(s, stage_close(a, s));
+                RUN(s, copy_take(a, s));
+                RUN(s, stage_start_and_wait(a, s));
+                RUN(s, stage_follow(a, s));
+                agent_log(a, "info", "waiting until the clone replicates from %s",
+                          s->order.primary.name);
+                RUN(s, stage_streaming(a, s));
+        }
+        return STEP_NEXT;
+}
 
 /* --- clone */
 
@@ -81,19 +78,31 @@ static enum progress clone_check(struct agent *a, struct step *s)
         return refuse_primary(a, s);
 }
 
-/* Whoever orders a copy wants it in any case. */
-static enum progress clone_save(struct agent *a, struct step *s)
+static enum progress clone_stages(struct agent *a, struct step *s)
 {
-        return stage_try(a, s, work_evidence);
+        STAGES(s) {
+                RUN(s, clone_check(a, s));
+                /* The operator wants the clone even if the transactions that it loses cannot be saved. */
+                RUN(s, stage_try(a, s, work_evidence));
+                RUN(s, copy_stages(a, s));
+                RUN(s, tidy(a, s));
+        }
+        return STEP_NEXT;
 }
 
-static step_stage *const clone_stages[] = { clone_check, clone_save, COPY_STAGES, NULL };
-
-const struct step_kind step_clone = { .stages = clone_stages,
+const struct step_kind step_clone = { .run = clone_stages,
                                       .limit = REJOIN_LIMIT,
                                       .is_patient = true };
 
 /* --- rejoin */
+
+/* Fails this round, and asks for another one with @remedy. */
+static enum progress retry(struct step *s, enum remedy remedy)
+{
+        s->notes->remedy = remedy;
+        s->notes->retries = true;
+        return STEP_FAILED;
+}
 
 /* At a boot the distribution may start the server at the same moment: one of the two ends, and the other one will do. */
 static enum progress take_that_of_others(struct step *s)
@@ -101,7 +110,7 @@ static enum progress take_that_of_others(struct step *s)
         if (s->notes->crossed++ >= CROSSED_MAX)
                 return STEP_FAILED;
         s->notes->explaining = false;
-        return step_goto(s, rejoin_start);
+        return retry(s, REMEDY_START);
 }
 
 /* Somebody may have killed the server: a copy is for one that ends again. */
@@ -110,41 +119,23 @@ static enum progress start_again(struct agent *a, struct step *s)
         if (a->watch.state == WATCH_ALIVE || s->found->is_not_the_data)
                 return take_that_of_others(s);
         if (a->watch.state == WATCH_NONE && a->watch.inspected && a->server->directory.absent)
-                return step_goto(s, rejoin_save);
+                return retry(s, REMEDY_REPAIR);
         if (s->notes->is_second_start)
-                return a->disk.state == DISK_WELL ? step_goto(s, rejoin_save) : STEP_FAILED;
+                return a->disk.state == DISK_WELL ? retry(s, REMEDY_REPAIR) : STEP_FAILED;
         agent_log(a, "warning", "%s: starting it again", s->error);
         s->notes->is_second_start = true;
         s->notes->explaining = false;
-        return step_goto(s, rejoin_start);
+        return retry(s, REMEDY_START);
 }
 
 static enum progress rejoin_start(struct agent *a, struct step *s)
 {
-        enum progress progress;
+        enum progress progress = stage_start(a, s);
 
-        if (s->notes->details.copy) {
-                progress = clone_check(a, s);
-                return progress == STEP_NEXT ? step_goto(s, rejoin_save) : progress;
-        }
-        progress = stage_start(a, s);
-        return progress == STEP_FAILED ? start_again(a, s) : progress;
-}
-
-static enum progress rejoin_known(struct agent *a, struct step *s)
-{
-        enum progress progress = stage_known(a, s);
-
-        if (progress == STEP_FAILED)
-                return start_again(a, s);
-        return progress == STEP_NEXT ? refuse_primary(a, s) : progress;
-}
-
-static enum progress rejoin_follow(struct agent *a, struct step *s)
-{
-        enum progress progress = stage_follow(a, s);
-
-        return progress == STEP_FAILED && s->result.diverged ? step_goto(s, rejoin_save) : progress;
+        /* Neither another start nor a clone helps against a wrong option or a port that is in use. */
+        if (progress != STEP_FAILED || (s->found->is_not_the_data && a->watch.state != WATCH_ALIVE))
+                return progress;
+        return start_again(a, s);
 }
 
 /* A transaction that cannot be applied is tried once more: the reason may have been a full disk, or a lock. */
@@ -154,9 +145,9 @@ static enum progress apply_again(struct agent *a, struct step *s)
 
         (void)step_fail(s, "%s", error);
         if (s->notes->is_second_try)
-                return a->disk.state == DISK_WELL ? step_goto(s, rejoin_save) : STEP_FAILED;
+                return a->disk.state == DISK_WELL ? retry(s, REMEDY_REPAIR) : STEP_FAILED;
         s->notes->is_second_try = true;
-        return step_goto(s, rejoin_follow);
+        return retry(s, REMEDY_FOLLOW);
 }
 
 /*
@@ -192,26 +183,19 @@ static enum progress rejoin_wait(struct agent *a, struct step *s)
         if (v->is_purged) {
                 (void)step_fail(s, "%s no longer has the binary log that this server needs",
                                 s->order.primary.name);
-                return step_goto(s, rejoin_save);
+                return retry(s, REMEDY_REPAIR);
         }
         return !v->applies && v->applier_error[0] ? apply_again(a, s) : STEP_WAIT;
 }
 
-static enum progress rejoin_end(struct agent *a, struct step *s)
-{
-        enum progress progress = tidy(a, s);
-
-        return progress == STEP_NEXT ? STEP_DONE : progress;
-}
-
-/* Only reached by a server that cannot go on as it is; why is in the step's error. */
+/* Saves the transactions that a repair would lose. The step's error says why the repair is needed. */
 static enum progress rejoin_save(struct agent *a, struct step *s)
 {
         if (s->fresh) {
                 memcpy(s->notes->why, s->error, sizeof(s->notes->why));
                 s->notes->has_diverged = s->result.diverged;
         }
-        return copy_save(a, s);
+        return stage_work(a, s, work_evidence);
 }
 
 static enum progress rejoin_flashback(struct agent *a, struct step *s)
@@ -223,8 +207,10 @@ static enum progress rejoin_flashback(struct agent *a, struct step *s)
                 return STEP_NEXT;
         n->has_tried_flashback = true;
         progress = stage_work(a, s, work_flashback);
+        if (progress == STEP_NEXT)
+                n->remedy = REMEDY_FOLLOW;
         if (progress != STEP_FAILED)
-                return progress == STEP_NEXT ? step_goto(s, rejoin_follow) : progress;
+                return progress;
         snprintf(n->why, sizeof(n->why), "it has diverged, and a flashback is not possible: %.200s",
                  s->error);
         return STEP_NEXT;
@@ -249,13 +235,57 @@ static enum progress rejoin_judge(struct agent *a, struct step *s)
         return STEP_NEXT;
 }
 
-/* clang-format off */
-static step_stage *const rejoin_stages[] = {
-        rejoin_start, rejoin_known, rejoin_follow, rejoin_wait, rejoin_end,
-        rejoin_save, rejoin_flashback, rejoin_judge, COPY_STAGES, NULL,
-};
-/* clang-format on */
+/* One attempt to make the server replicate. A stage that fails may ask for another with retry(). */
+static enum progress rejoin_round(struct agent *a, struct step *s)
+{
+        struct notes *n = s->notes;
 
-const struct step_kind step_rejoin = { .stages = rejoin_stages,
+        STAGES(s) {
+                if (n->remedy == REMEDY_START) {
+                        do {
+                                RUN(s, rejoin_start(a, s));
+                                ATTEMPT(s, stage_known(a, s));
+                        } while (stage_start_is_mended(s, s->outcome));
+                        if (s->outcome == STEP_FAILED)
+                                return start_again(a, s);
+                        RUN(s, refuse_primary(a, s));
+                } else if (n->remedy == REMEDY_REPAIR) {
+                        RUN(s, rejoin_save(a, s));
+                        RUN(s, rejoin_flashback(a, s)); /* after a success, REMEDY_FOLLOW will do */
+                }
+                if (n->remedy == REMEDY_REPAIR) {
+                        RUN(s, rejoin_judge(a, s));
+                        RUN(s, copy_stages(a, s));
+                        return STEP_NEXT;
+                }
+                ATTEMPT(s, stage_follow(a, s));
+                if (s->outcome == STEP_FAILED)
+                        return s->result.diverged ? retry(s, REMEDY_REPAIR) : STEP_FAILED;
+                RUN(s, rejoin_wait(a, s));
+        }
+        return STEP_NEXT;
+}
+
+static enum progress rejoin_stages(struct agent *a, struct step *s)
+{
+        struct notes *n = s->notes;
+
+        STAGES(s) {
+                if (n->details.copy) {
+                        RUN(s, clone_check(a, s));
+                        n->remedy = REMEDY_REPAIR;
+                }
+                do {
+                        n->retries = false;
+                        ATTEMPT(s, rejoin_round(a, s));
+                } while (n->retries);
+                if (s->outcome == STEP_FAILED)
+                        return STEP_FAILED;
+                RUN(s, tidy(a, s));
+        }
+        return STEP_NEXT;
+}
+
+const struct step_kind step_rejoin = { .run = rejoin_stages,
                                        .limit = REJOIN_LIMIT,
                                        .is_patient = true };

@@ -6,27 +6,27 @@
 /* for the shutdown before a copy is taken: commits may wait for that */
 #define REPLACED_LIMIT (5 * USEC_PER_SEC)
 
-/* The stage before the one that waits for the server is the one that starts it. */
-static enum progress start_again_if_mended(struct step *s, enum progress progress,
-                                           unsigned stages_back)
+bool stage_start_is_mended(struct step *s, enum progress progress)
 {
-        if (progress != STEP_FAILED || !s->found->is_mended || s->stage < stages_back)
-                return progress;
+        if (progress != STEP_FAILED || !s->found->is_mended)
+                return false;
         s->found->is_mended = s->notes->explaining = false;
         s->error[0] = '\0';
-        s->stage -= stages_back;
-        return STEP_AGAIN;
+        return true;
 }
 
 enum progress stage_start(struct agent *a, struct step *s)
 {
+        enum progress progress;
+
         /* A unit may have started one just now. A second server would wait for its locks. */
         if (s->fresh && a->watch.state == WATCH_NONE)
                 watch_look(a);
         if (s->fresh && a->watch.state != WATCH_NONE)
                 return a->watch.state == WATCH_ALIVE ? STEP_NEXT : STEP_AGAIN;
         a->starts_standby = true;
-        return start_again_if_mended(s, stage_work(a, s, work_start), 0);
+        progress = stage_work(a, s, work_start);
+        return stage_start_is_mended(s, progress) ? STEP_AGAIN : progress;
 }
 
 static enum progress explain(struct agent *a, struct step *s)
@@ -35,7 +35,7 @@ static enum progress explain(struct agent *a, struct step *s)
                 s->notes->explaining = true;
                 return STEP_AGAIN;
         }
-        return start_again_if_mended(s, stage_work(a, s, work_explain), 1);
+        return stage_work(a, s, work_explain);
 }
 
 enum progress stage_known(struct agent *a, struct step *s)
@@ -45,6 +45,17 @@ enum progress stage_known(struct agent *a, struct step *s)
         if (s->fresh)
                 view_hurry(a);
         return a->server->view.known ? STEP_NEXT : STEP_WAIT;
+}
+
+enum progress stage_start_and_wait(struct agent *a, struct step *s)
+{
+        STAGES(s) {
+                do {
+                        RUN(s, stage_start(a, s));
+                        ATTEMPT(s, stage_known(a, s));
+                } while (stage_start_is_mended(s, s->outcome));
+        }
+        return s->outcome;
 }
 
 enum progress stage_close(struct agent *a, struct step *s)
@@ -80,10 +91,18 @@ static enum progress start_look(struct agent *a, struct step *s)
         return a->watch.state == WATCH_ALIVE ? stage_look(a, s) : step_fail(s, "the server exited");
 }
 
-static step_stage *const start_stages[] = { stage_start, stage_known,  start_apply,
-                                            start_look,  start_verify, NULL };
+static enum progress start_stages(struct agent *a, struct step *s)
+{
+        STAGES(s) {
+                RUN(s, stage_start_and_wait(a, s));
+                RUN(s, start_apply(a, s));
+                RUN(s, start_look(a, s));
+                RUN(s, start_verify(a, s));
+        }
+        return STEP_NEXT;
+}
 
-const struct step_kind step_start = { .stages = start_stages,
+const struct step_kind step_start = { .run = start_stages,
                                       .limit = START_LIMIT,
                                       .is_patient = true };
 
@@ -122,25 +141,20 @@ static enum progress demote_close(struct agent *a, struct step *s)
         return progress;
 }
 
-static enum progress demote_verify(struct agent *a, struct step *s)
+static enum progress demote_stages(struct agent *a, struct step *s)
 {
-        if (a->watch.state != WATCH_NONE)
-                return step_fail(s, "a server was started again after the shutdown");
-        return STEP_DONE;
+        STAGES(s) {
+                RUN(s, demote_quiet(a, s));
+                RUN(s, demote_close(a, s));
+        }
+        return STEP_NEXT;
 }
 
-static step_stage *const demote_stages[] = { demote_quiet, demote_close, demote_verify, NULL };
-
-const struct step_kind step_demote = { .stages = demote_stages,
+const struct step_kind step_demote = { .run = demote_stages,
                                        .limit = 60 * USEC_PER_SEC,
                                        .is_patient = true };
 
 /* --- checkpoint */
-
-static enum progress checkpoint_check(struct agent *a, struct step *s)
-{
-        return s->notes->before_restart ? stage_work(a, s, work_inspect) : STEP_NEXT;
-}
 
 /* Without it, only the next start is slower. */
 static enum progress checkpoint_flush(struct agent *a, struct step *s)
@@ -148,7 +162,7 @@ static enum progress checkpoint_flush(struct agent *a, struct step *s)
         if (s->fresh && (server_role(a) != ROLE_PRIMARY || a->health.ill))
                 return STEP_NEXT;
         if (s->fresh) {
-                task_reset(a, &settle_task);
+                task_reset(a, &settle_task); /* it restores the settings right after this step */
                 a->server->is_settled = false;
         }
         return stage_try(a, s, work_flush);
@@ -160,10 +174,20 @@ static enum progress checkpoint_target(struct agent *a, struct step *s)
                                                               : STEP_DONE;
 }
 
-static step_stage *const checkpoint_stages[] = { checkpoint_check, checkpoint_flush,
-                                                 checkpoint_target, NULL };
+static enum progress checkpoint_stages(struct agent *a, struct step *s)
+{
+        struct notes *n = s->notes;
 
-const struct step_kind step_checkpoint = { .stages = checkpoint_stages,
+        STAGES(s) {
+                if (n->before_restart)
+                        RUN(s, stage_work(a, s, work_inspect));
+                RUN(s, checkpoint_flush(a, s));
+                RUN(s, checkpoint_target(a, s));
+        }
+        return STEP_NEXT;
+}
+
+const struct step_kind step_checkpoint = { .run = checkpoint_stages,
                                            .limit = 60 * USEC_PER_SEC,
                                            .is_patient = true };
 
@@ -171,8 +195,6 @@ const struct step_kind step_checkpoint = { .stages = checkpoint_stages,
 
 static enum progress bootstrap_create(struct agent *a, struct step *s)
 {
-        if (s->notes->details.adopt)
-                return STEP_NEXT;
         if (s->fresh && a->watch.state == WATCH_ALIVE)
                 return step_fail(s,
                                  "a server is already running here: use its database with --adopt");
@@ -192,35 +214,31 @@ static enum progress bootstrap_known(struct agent *a, struct step *s)
         return stage_known(a, s);
 }
 
-static enum progress bootstrap_work(struct agent *a, struct step *s)
+static enum progress bootstrap_stages(struct agent *a, struct step *s)
 {
-        enum progress progress = stage_work(a, s, work_bootstrap);
+        struct notes *n = s->notes;
 
-        if (progress != STEP_NEXT || !s->found->needs_restart)
-                return progress == STEP_NEXT ? STEP_DONE : progress;
-        agent_log(a, "info", "shutting down the server for its restart");
-        s->notes->details.may_restart = false;
+        STAGES(s) {
+                if (!n->details.adopt)
+                        RUN(s, bootstrap_create(a, s));
+                do {
+                        RUN(s, stage_start(a, s));
+                        ATTEMPT(s, bootstrap_known(a, s));
+                } while (stage_start_is_mended(s, s->outcome));
+                if (s->outcome == STEP_FAILED)
+                        return STEP_FAILED;
+                RUN(s, stage_work(a, s, work_bootstrap));
+                if (s->found->needs_restart) {
+                        agent_log(a, "info", "shutting down the server for its restart");
+                        n->details.may_restart = false;
+                        RUN(s, step_close(a, s, CLOSE_FAST));
+                        RUN(s, stage_start_and_wait(a, s));
+                        RUN(s, stage_work(a, s, work_bootstrap));
+                }
+        }
         return STEP_NEXT;
 }
 
-static enum progress bootstrap_close(struct agent *a, struct step *s)
-{
-        return step_close(a, s, CLOSE_FAST);
-}
-
-static step_stage *const bootstrap_stages[] = {
-        bootstrap_create,
-        stage_start,
-        bootstrap_known,
-        bootstrap_work,
-        /* Only reached by a server that lacks something. */
-        bootstrap_close,
-        stage_start,
-        stage_known,
-        bootstrap_work,
-        NULL,
-};
-
-const struct step_kind step_bootstrap = { .stages = bootstrap_stages,
+const struct step_kind step_bootstrap = { .run = bootstrap_stages,
                                           .limit = 600 * USEC_PER_SEC,
                                           .is_patient = true };

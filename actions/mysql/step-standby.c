@@ -52,17 +52,20 @@ enum progress stage_streaming(struct agent *a, struct step *s)
         return STEP_WAIT;
 }
 
-static step_stage *const follow_stages[] = { standby_check, stage_follow, stage_streaming, NULL };
+static enum progress follow_stages(struct agent *a, struct step *s)
+{
+        STAGES(s) {
+                RUN(s, standby_check(a, s));
+                RUN(s, stage_follow(a, s));
+                RUN(s, stage_streaming(a, s));
+        }
+        return STEP_NEXT;
+}
 
-const struct step_kind step_follow = { .stages = follow_stages, .limit = STANDBY_LIMIT };
-const struct step_kind step_unfreeze = { .stages = follow_stages, .limit = STANDBY_LIMIT };
+const struct step_kind step_follow = { .run = follow_stages, .limit = STANDBY_LIMIT };
+const struct step_kind step_unfreeze = { .run = follow_stages, .limit = STANDBY_LIMIT };
 
 /* --- freeze */
-
-static enum progress freeze_work(struct agent *a, struct step *s)
-{
-        return stage_work(a, s, work_freeze);
-}
 
 static enum progress freeze_wait(struct agent *a, struct step *s)
 {
@@ -73,9 +76,17 @@ static enum progress freeze_wait(struct agent *a, struct step *s)
         return a->server->view.is_receiver_on ? STEP_WAIT : STEP_NEXT;
 }
 
-static step_stage *const freeze_stages[] = { standby_check, freeze_work, freeze_wait, NULL };
+static enum progress freeze_stages(struct agent *a, struct step *s)
+{
+        STAGES(s) {
+                RUN(s, standby_check(a, s));
+                RUN(s, stage_work(a, s, work_freeze));
+                RUN(s, freeze_wait(a, s));
+        }
+        return STEP_NEXT;
+}
 
-const struct step_kind step_freeze = { .stages = freeze_stages, .limit = STANDBY_LIMIT };
+const struct step_kind step_freeze = { .run = freeze_stages, .limit = STANDBY_LIMIT };
 
 /* --- position */
 
@@ -86,9 +97,7 @@ static enum progress position_look(struct agent *a, struct step *s)
         return stage_look(a, s);
 }
 
-static step_stage *const position_stages[] = { position_look, NULL };
-
-const struct step_kind step_position = { .stages = position_stages, .limit = 10 * USEC_PER_SEC };
+const struct step_kind step_position = { .run = position_look, .limit = 10 * USEC_PER_SEC };
 
 /* --- slots */
 
@@ -100,6 +109,4 @@ static enum progress slots_work(struct agent *a, struct step *s)
         return a->server->view.is_read_only ? STEP_DONE : stage_work(a, s, work_settle);
 }
 
-static step_stage *const slots_stages[] = { slots_work, NULL };
-
-const struct step_kind step_slots = { .stages = slots_stages, .limit = 10 * USEC_PER_SEC };
+const struct step_kind step_slots = { .run = slots_work, .limit = 10 * USEC_PER_SEC };

@@ -3,10 +3,33 @@
 
 #include "actions/postgres/server.h"
 
+/* Why a promotion cannot complete on the server as it runs. */
+enum obstacle {
+        OBSTACLE_NONE,
+        OBSTACLE_EXITED,
+        OBSTACLE_ARCHIVE, /* restore_command hangs */
+        OBSTACLE_PAUSED, /* replay has paused again */
+};
+
+/* What a round of a rejoin does to the server. Each remedy includes those above it. */
+enum remedy {
+        REMEDY_UNKNOWN, /* look at the server first */
+        REMEDY_FOLLOW, /* wait until it streams */
+        REMEDY_START,
+        REMEDY_REPLACE, /* shut it down, and rewind or clone its files */
+        REMEDY_REPAIR, /* first count the transactions that this loses */
+};
+
 /* What stages remember. */
 struct notes {
         struct details details; /* for the jobs of this step */
         bool before_restart; /* the server is to be closed and started next */
+        enum obstacle obstacle;
+        enum remedy remedy;
+        bool retries; /* the round has failed, and has chosen the remedy for another one */
+        bool needs_restart; /* for a setting to take effect */
+        bool is_check_due; /* the server does not stream yet: compare the histories again */
+
         /* A query of this step. */
         bool asking;
         bool answered;

@@ -52,23 +52,24 @@ static enum progress checkpoint_work(struct agent *a, struct step *s)
         return stage_work(a, s, work_prepare);
 }
 
-/* An error in the files is told while the server runs, which will not start with it. */
-static enum progress checkpoint_look(struct agent *a, struct step *s)
+static enum progress checkpoint_stages(struct agent *a, struct step *s)
 {
-        return s->notes->before_restart ? stage_work(a, s, work_check_restart) : STEP_NEXT;
-}
+        struct notes *n = s->notes;
 
-/* A slot that was created a moment ago has no copy on the target of the switchover yet. */
-static enum progress checkpoint_copy_slots(struct agent *a, struct step *s)
-{
-        return s->target[0] == '\0' ? STEP_NEXT : stage_user_slots(a, s);
+        STAGES(s) {
+                /* Report a broken configuration while the server still runs: it would not start again. */
+                if (n->before_restart)
+                        RUN(s, stage_work(a, s, work_check_restart));
+                RUN(s, checkpoint_work(a, s));
+                /* A slot that was created a moment ago has no copy on the target of the switchover yet. */
+                if (s->target[0] != '\0')
+                        RUN(s, stage_user_slots(a, s));
+        }
+        return STEP_NEXT;
 }
-
-static step_stage *const checkpoint_stages[] = { checkpoint_look, checkpoint_work,
-                                                 checkpoint_copy_slots, NULL };
 
 const struct step_kind step_checkpoint = {
-        .stages = checkpoint_stages,
+        .run = checkpoint_stages,
         .limit = 60 * USEC_PER_SEC,
         .is_patient = true,
 };

@@ -33,13 +33,21 @@ static enum progress lead_checkpoint(struct agent *a, struct step *s)
         return STEP_NEXT;
 }
 
-static step_stage *const lead_stages[] = {
-        stage_start, stage_known, lead_point, lead_wait, lead_checkpoint, NULL,
-};
+static enum progress lead_stages(struct agent *a, struct step *s)
+{
+        STAGES(s) {
+                RUN(s, stage_start(a, s));
+                RUN(s, stage_known(a, s));
+                RUN(s, lead_point(a, s));
+                RUN(s, lead_wait(a, s));
+                RUN(s, lead_checkpoint(a, s));
+        }
+        return STEP_NEXT;
+}
 
 const struct step_kind step_lead = {
         .name = "change of the upstream",
-        .stages = lead_stages,
+        .run = lead_stages,
         .limit = LEAD_LIMIT,
         .is_patient = true,
 };
@@ -52,11 +60,19 @@ static enum progress adopt_backup(struct agent *a, struct step *s)
         return stage_work(a, s, work_adopt_backup);
 }
 
-static step_stage *const adopt_stages[] = { adopt_backup, stage_start, stage_known, stage_starters,
-                                            NULL };
+static enum progress adopt_stages(struct agent *a, struct step *s)
+{
+        STAGES(s) {
+                RUN(s, adopt_backup(a, s));
+                RUN(s, stage_start(a, s));
+                RUN(s, stage_known(a, s));
+                RUN(s, stage_starters(a, s));
+        }
+        return STEP_NEXT;
+}
 
 const struct step_kind step_adopt_backup = {
-        .stages = adopt_stages,
+        .run = adopt_stages,
         .limit = LEAD_LIMIT,
         .is_patient = true,
 };

@@ -10,8 +10,6 @@ static bool is_writable(const struct agent *a)
         return a->server->view.known && !a->server->view.in_recovery;
 }
 
-static step_stage promote_leave_archive, promote_renew;
-
 static void on_command(const struct process_result *result, void *userdata)
 {
         struct agent *a = userdata;
@@ -91,11 +89,10 @@ static bool is_held_by_archive(const struct agent *a, const struct step *s)
         return !is_writable(a) && !s->notes->details.without_archive && recovery_hangs_in_command(a);
 }
 
-static enum progress start_again(struct agent *a, struct step *s)
+static enum progress stop_at(struct step *s, enum obstacle obstacle)
 {
-        agent_log(a, "warning", "the server exited during the promotion: starting it again");
-        s->notes->started_again = true;
-        return step_goto(s, stage_start);
+        s->notes->obstacle = obstacle;
+        return STEP_NEXT;
 }
 
 /* No commit is acknowledged but as the store has it. Without an order, an earlier one must not keep commits waiting. */
@@ -114,9 +111,9 @@ static enum progress promote_open(struct agent *a, struct step *s)
         if (a->server->view.leads && a->settings.own->upstream[0] != '\0')
                 s->notes->leaves_upstream = true;
         if (a->watch.state != WATCH_ALIVE && !s->notes->started_again)
-                return start_again(a, s);
+                return stop_at(s, OBSTACLE_EXITED);
         if (s->fresh && is_held_by_archive(a, s))
-                return step_goto(s, promote_leave_archive);
+                return stop_at(s, OBSTACLE_ARCHIVE);
         return stage_open(a, s);
 }
 
@@ -138,7 +135,8 @@ static enum progress promote_compare(struct agent *a, struct step *s)
         if (progress != STEP_NEXT || !s->found->limits_low)
                 return progress;
         agent_log(a, "warning", "%s: restarting the server for its promotion", s->found->doubt);
-        return step_goto(s, promote_renew);
+        s->notes->needs_restart = true;
+        return STEP_NEXT;
 }
 
 /* The request has ended any pause that was seen before it. */
@@ -152,40 +150,17 @@ static bool is_paused_again(const struct agent *a, const struct step *s)
 static enum progress promote_opened(struct agent *a, struct step *s)
 {
         if (is_paused_again(a, s))
-                return step_goto(s, promote_compare);
+                return stop_at(s, OBSTACLE_PAUSED);
         if (a->watch.state != WATCH_ALIVE && !s->notes->started_again)
-                return start_again(a, s);
+                return stop_at(s, OBSTACLE_EXITED);
         if (is_held_by_archive(a, s))
-                return step_goto(s, promote_leave_archive);
+                return stop_at(s, OBSTACLE_ARCHIVE);
         return stage_opened(a, s);
-}
-
-static enum progress promote_leave_archive(struct agent *a, struct step *s)
-{
-        if (s->fresh)
-                agent_log(a, "warning", "restore_command hangs: restarting the server without it");
-        s->notes->details.without_archive = true;
-        return step_close(a, s, CLOSE_IMMEDIATE);
-}
-
-static enum progress promote_renew(struct agent *a, struct step *s)
-{
-        enum progress progress = step_close(a, s, CLOSE_FAST);
-
-        return progress == STEP_NEXT ? step_goto(s, stage_start) : progress;
-}
-
-static enum progress promote_again(struct agent *a, struct step *s)
-{
-        (void)a;
-        return step_goto(s, stage_start);
 }
 
 /* A new master that cannot stop the old one is still better than none. */
 static enum progress promote_count(struct agent *a, struct step *s)
 {
-        if (!s->notes->leaves_upstream)
-                return STEP_NEXT;
         if (stage_work(a, s, work_count_promotion) == STEP_WAIT)
                 return STEP_WAIT;
         if (s->error[0] != '\0')
@@ -203,27 +178,48 @@ static enum progress promote_verify(struct agent *a, struct step *s)
         return progress;
 }
 
-static step_stage *const promote_stages[] = {
-        promotion_check,
-        promote_compare,
-        stage_start,
-        stage_known,
-        promote_synchronize,
-        promote_open,
-        promote_opened,
-        stage_guarded,
-        promote_count,
-        promote_verify,
-        /* Only reached from where the archive hangs. */
-        promote_leave_archive,
-        promote_again,
-        /* Only reached from where a setting is too low. */
-        promote_renew,
-        NULL,
-};
+static enum progress promote_stages(struct agent *a, struct step *s)
+{
+        struct notes *n = s->notes;
+
+        STAGES(s) {
+                RUN(s, promotion_check(a, s));
+                do {
+                        n->obstacle = OBSTACLE_NONE;
+                        n->needs_restart = false;
+                        RUN(s, promote_compare(a, s));
+                        if (n->needs_restart)
+                                RUN(s, step_close(a, s, CLOSE_FAST));
+                        RUN(s, stage_start(a, s));
+                        RUN(s, stage_known(a, s));
+                        RUN(s, promote_synchronize(a, s));
+                        RUN(s, promote_open(a, s));
+                        if (n->obstacle == OBSTACLE_NONE)
+                                RUN(s, promote_opened(a, s));
+
+                        if (n->obstacle == OBSTACLE_EXITED) {
+                                agent_log(
+                                        a, "warning",
+                                        "the server exited during the promotion: starting it again");
+                                n->started_again = true;
+                        } else if (n->obstacle == OBSTACLE_ARCHIVE) {
+                                agent_log(
+                                        a, "warning",
+                                        "restore_command hangs: restarting the server without it");
+                                n->details.without_archive = true;
+                                RUN(s, step_close(a, s, CLOSE_IMMEDIATE));
+                        }
+                } while (n->obstacle != OBSTACLE_NONE);
+                RUN(s, stage_guarded(a, s));
+                if (n->leaves_upstream)
+                        RUN(s, promote_count(a, s));
+                RUN(s, promote_verify(a, s));
+        }
+        return STEP_NEXT;
+}
 
 const struct step_kind step_promote = {
-        .stages = promote_stages,
+        .run = promote_stages,
         .limit = 60 * USEC_PER_SEC,
         .is_patient = true,
 };

@@ -51,31 +51,34 @@ static enum progress recover_wait(struct agent *a, struct step *s)
         return STEP_WAIT;
 }
 
-/* Replay also pauses where the primary of that time raised a limit. The next start raises it here. */
-static enum progress recover_compare(struct agent *a, struct step *s)
+static enum progress recover_stages(struct agent *a, struct step *s)
 {
-        enum progress progress = stage_work(a, s, work_limits);
+        struct notes *n = s->notes;
 
-        if (progress != STEP_NEXT || !s->found->limits_low)
-                return progress;
-        if (++s->notes->attempts >= STARTS_MAX)
-                return step_fail(s, "%s", s->found->doubt);
-        agent_log(a, "info", "%s: starting the server again", s->found->doubt);
-        return step_goto(s, stage_leave_target);
+        STAGES(s) {
+                for (;;) {
+                        RUN(s, stage_leave_target(a, s));
+                        RUN(s, recover_start(a, s));
+                        RUN(s, stage_known(a, s));
+                        RUN(s, recover_wait(a, s));
+                        /*
+                         * Replay also pauses where the primary of that time raised a limit, such as
+                         * max_connections. The next start raises it here.
+                         */
+                        RUN(s, stage_work(a, s, work_limits));
+                        if (!s->found->limits_low)
+                                break;
+                        if (++n->attempts >= STARTS_MAX)
+                                return step_fail(s, "%s", s->found->doubt);
+                        agent_log(a, "info", "%s: starting the server again", s->found->doubt);
+                }
+                RUN(s, stage_work(a, s, work_tell_recovered));
+        }
+        return STEP_NEXT;
 }
-
-static enum progress recover_tell(struct agent *a, struct step *s)
-{
-        return stage_work(a, s, work_tell_recovered);
-}
-
-static step_stage *const recover_stages[] = {
-        stage_leave_target, recover_start, stage_known, recover_wait,
-        recover_compare,    recover_tell,  NULL,
-};
 
 const struct step_kind step_recover = {
-        .stages = recover_stages,
+        .run = recover_stages,
         .limit = RECOVER_LIMIT,
         .is_patient = true,
 };

@@ -30,7 +30,13 @@ static enum progress count_lost(struct agent *a, struct step *s)
 
 /* --- rejoin */
 
-static step_stage rejoin_check, rejoin_start, compare_copy, rejoin_wait;
+/* Fails this round, and asks for another one with @remedy. */
+static enum progress retry(struct step *s, enum remedy remedy)
+{
+        s->notes->remedy = remedy;
+        s->notes->retries = true;
+        return STEP_FAILED;
+}
 
 /*
  * A server that was rewound or copied needs WAL of its primary before it answers. Started to follow nobody, because the
@@ -54,16 +60,17 @@ static enum progress rejoin_follow(struct agent *a, struct step *s)
 {
         enum progress progress;
 
+        s->notes->remedy = REMEDY_REPAIR;
         if (s->notes->details.is_stale) {
                 s->notes->attempts = ATTEMPTS_MAX;
                 return STEP_NEXT;
         }
         if (a->watch.state != WATCH_ALIVE || !a->server->view.known || s->notes->details.copy)
-                return step_goto(s, count_lost);
+                return STEP_NEXT;
         progress = stage_work(a, s, work_follow);
         if (progress == STEP_NEXT) {
                 watch_signal(a, SIGHUP);
-                return step_goto(s, a->server->is_unchecked ? compare_copy : rejoin_wait);
+                s->notes->remedy = REMEDY_FOLLOW;
         }
         return progress == STEP_FAILED && s->result.diverged ? STEP_NEXT : progress;
 }
@@ -74,18 +81,13 @@ static enum progress rejoin_check(struct agent *a, struct step *s)
         return s->notes->attempts < ATTEMPTS_MAX ? STEP_NEXT : stage_work(a, s, work_check_clone);
 }
 
-static enum progress rejoin_close(struct agent *a, struct step *s)
-{
-        return stage_close(a, s);
-}
-
 /* At a boot the distribution may start the server at the moment at which its files are to be replaced. */
 static enum progress close_that_of_others(struct agent *a, struct step *s)
 {
         if (a->watch.state != WATCH_ALIVE || s->notes->crossed++ >= CROSSED_MAX)
                 return STEP_FAILED;
         agent_log(a, "info", "%s", s->error);
-        return step_goto(s, rejoin_known);
+        return retry(s, REMEDY_UNKNOWN);
 }
 
 /* Whatever a rejoin or copy has come to, once its files are in place. */
@@ -116,7 +118,7 @@ static enum progress rejoin_work(struct agent *a, struct step *s)
                 s->notes->from_backup = s->found->from_backup;
                 crash_forget(a);
         }
-        return progress == STEP_FAILED ? close_that_of_others(a, s) : progress;
+        return progress;
 }
 
 /* A copy of everything is the last resort, and none for a server that is kept from starting by something else. */
@@ -134,7 +136,7 @@ static enum progress copy_primary(struct agent *a, struct step *s)
         s->error[0] = '\0';
         s->notes->from_backup = s->notes->explaining = s->notes->started_again = false;
         s->notes->details.copy = s->notes->details.from_primary = true;
-        return step_goto(s, rejoin_close);
+        return retry(s, REMEDY_REPLACE);
 }
 
 /* Passes on the @progress of a stage that waits for a new server, unless that is from a backup and gets nowhere. */
@@ -166,7 +168,7 @@ static enum progress try_harder(struct agent *a, struct step *s, unsigned attemp
         s->notes->attempts = attempts;
         s->notes->explaining = false;
         s->notes->details.force = true;
-        return step_goto(s, rejoin_check);
+        return retry(s, REMEDY_REPAIR);
 }
 
 /*
@@ -183,14 +185,7 @@ static enum progress start_again(struct agent *a, struct step *s)
                 agent_log(a, "warning", "%s: starting it again", s->error);
         s->notes->started_again = true;
         s->notes->explaining = false;
-        return step_goto(s, rejoin_start);
-}
-
-static enum progress rejoin_start(struct agent *a, struct step *s)
-{
-        enum progress progress = stage_start(a, s);
-
-        return progress == STEP_FAILED ? start_again(a, s) : progress;
+        return retry(s, REMEDY_START);
 }
 
 /*
@@ -221,7 +216,7 @@ static enum progress rejoin_answers(struct agent *a, struct step *s)
 {
         enum progress progress = unless_backup_fails(a, s, stage_known(a, s));
 
-        if (progress == STEP_FAILED)
+        if (progress == STEP_FAILED && !s->notes->retries)
                 return start_again(a, s);
         return progress == STEP_WAIT && lacks_wal(a, s) ? try_harder(a, s, ATTEMPTS_MAX) : progress;
 }
@@ -284,15 +279,18 @@ static enum progress rejoin_wait(struct agent *a, struct step *s)
         struct instant now = clock_now();
         enum progress progress = stage_streaming(a, s);
 
+        s->notes->is_check_due = false;
         if (progress == STEP_NEXT)
                 return STEP_NEXT;
         if (progress == STEP_FAILED || patience_is_over(a, s, now)) {
                 s->notes->moved = now;
-                return start_again(a, s) == STEP_WAIT ? STEP_WAIT : progress;
+                (void)start_again(a, s); /* with no remedy left, a running server is waited for */
+                return s->notes->retries ? STEP_FAILED : progress;
         }
-        if (!s->notes->asking && instant_reached(instant_after(s->notes->checked, CHECK_INTERVAL), now))
-                return step_goto(s, rejoin_compare);
-        return STEP_WAIT;
+        s->notes->is_check_due = !s->notes->asking &&
+                                 instant_reached(instant_after(s->notes->checked, CHECK_INTERVAL),
+                                                 now);
+        return s->notes->is_check_due ? STEP_NEXT : STEP_WAIT;
 }
 
 static enum progress rejoin_tidy(struct agent *a, struct step *s)
@@ -302,19 +300,66 @@ static enum progress rejoin_tidy(struct agent *a, struct step *s)
         return stage_work(a, s, work_tidy);
 }
 
-static enum progress rejoin_adopt(struct agent *a, struct step *s)
+/* One attempt to make the server stream. A stage that fails may ask for another with retry(). */
+static enum progress rejoin_round(struct agent *a, struct step *s)
 {
-        return s->type == FAILOVER_STEP_BOOTSTRAP ? stage_starters(a, s) : STEP_NEXT;
+        struct notes *n = s->notes;
+
+        STAGES(s) {
+                if (n->remedy == REMEDY_UNKNOWN) {
+                        RUN(s, rejoin_known(a, s));
+                        RUN(s, rejoin_follow(a, s)); /* chooses REMEDY_FOLLOW or REMEDY_REPAIR */
+                }
+                if (n->remedy >= REMEDY_REPAIR) {
+                        RUN(s, rejoin_check(a, s));
+                        RUN(s, count_lost(a, s));
+                }
+                if (n->remedy >= REMEDY_REPLACE) {
+                        RUN(s, stage_close(a, s));
+                        ATTEMPT(s, rejoin_work(a, s));
+                        if (s->outcome == STEP_FAILED)
+                                return close_that_of_others(a, s);
+                }
+                if (n->remedy >= REMEDY_START) {
+                        ATTEMPT(s, stage_start(a, s));
+                        if (s->outcome == STEP_FAILED)
+                                return start_again(a, s);
+                        RUN(s, rejoin_answers(a, s));
+                }
+                if (n->remedy >= REMEDY_START || a->server->is_unchecked) {
+                        RUN(s, compare_copy(a, s));
+                        RUN(s, copy_slots(a, s));
+                        RUN(s, rejoin_compare(a, s));
+                }
+                RUN(s, rejoin_wait(a, s));
+                while (n->is_check_due) {
+                        RUN(s, rejoin_compare(a, s));
+                        RUN(s, rejoin_wait(a, s));
+                }
+        }
+        return STEP_NEXT;
 }
 
-static step_stage *const rejoin_stages[] = {
-        rejoin_known, rejoin_follow,  rejoin_check,   count_lost,  rejoin_close, rejoin_work,
-        rejoin_start, rejoin_answers, compare_copy,   copy_slots,  rejoin_compare, rejoin_wait,
-        rejoin_tidy,  rejoin_adopt, NULL,
-};
+static enum progress rejoin_stages(struct agent *a, struct step *s)
+{
+        struct notes *n = s->notes;
+
+        STAGES(s) {
+                do {
+                        n->retries = false;
+                        ATTEMPT(s, rejoin_round(a, s));
+                } while (n->retries);
+                if (s->outcome == STEP_FAILED)
+                        return STEP_FAILED;
+                RUN(s, rejoin_tidy(a, s));
+                if (s->type == FAILOVER_STEP_BOOTSTRAP)
+                        RUN(s, stage_starters(a, s));
+        }
+        return STEP_NEXT;
+}
 
 const struct step_kind step_rejoin = {
-        .stages = rejoin_stages,
+        .run = rejoin_stages,
         .limit = REJOIN_LIMIT,
         .is_patient = true,
 };
@@ -338,7 +383,7 @@ static enum progress clone_work(struct agent *a, struct step *s)
         }
         if (progress == STEP_NEXT || progress == STEP_FAILED)
                 note_attempt(a, s->found);
-        return progress == STEP_FAILED ? close_that_of_others(a, s) : progress;
+        return progress;
 }
 
 static enum progress clone_wait(struct agent *a, struct step *s)
@@ -369,13 +414,50 @@ static enum progress clone_streams(struct agent *a, struct step *s)
         return unless_backup_fails(a, s, stage_streaming(a, s));
 }
 
-static step_stage *const clone_stages[] = {
-        rejoin_known,  clone_check, count_lost,    rejoin_close, clone_work,      clone_start,
-        clone_answers, compare_copy, copy_slots, clone_wait, clone_streams, rejoin_tidy, stage_starters, NULL,
-};
+/* Repeated if somebody else starts the server meanwhile, or if a restored backup does not stream. */
+static enum progress clone_round(struct agent *a, struct step *s)
+{
+        struct notes *n = s->notes;
+
+        STAGES(s) {
+                if (n->remedy == REMEDY_UNKNOWN) {
+                        RUN(s, rejoin_known(a, s));
+                        RUN(s, clone_check(a, s));
+                        RUN(s, count_lost(a, s));
+                }
+                RUN(s, stage_close(a, s));
+                ATTEMPT(s, clone_work(a, s));
+                if (s->outcome == STEP_FAILED)
+                        return close_that_of_others(a, s);
+                RUN(s, clone_start(a, s));
+                RUN(s, clone_answers(a, s));
+                RUN(s, compare_copy(a, s));
+                RUN(s, copy_slots(a, s));
+                RUN(s, clone_wait(a, s));
+                RUN(s, clone_streams(a, s));
+        }
+        return STEP_NEXT;
+}
+
+static enum progress clone_stages(struct agent *a, struct step *s)
+{
+        struct notes *n = s->notes;
+
+        STAGES(s) {
+                do {
+                        n->retries = false;
+                        ATTEMPT(s, clone_round(a, s));
+                } while (n->retries);
+                if (s->outcome == STEP_FAILED)
+                        return STEP_FAILED;
+                RUN(s, rejoin_tidy(a, s));
+                RUN(s, stage_starters(a, s));
+        }
+        return STEP_NEXT;
+}
 
 const struct step_kind step_clone = {
-        .stages = clone_stages,
+        .run = clone_stages,
         .limit = REJOIN_LIMIT,
         .is_patient = true,
 };
@@ -391,45 +473,53 @@ static enum progress bootstrap_work(struct agent *a, struct step *s)
         if (s->fresh && a->watch.state == WATCH_ALIVE && a->server->view.streaming)
                 return step_fail(s, "the database is a standby that still streams from %s: adopt that one", a->server->view.upstream);
         progress = stage_work(a, s, work_bootstrap);
-        if (progress == STEP_NEXT) {
+        if (progress == STEP_NEXT)
                 watch_signal(a, SIGHUP);
-                return step_goto(s, stage_starters);
-        }
         if (progress != STEP_FAILED || !s->found->needs_restart || !s->notes->details.may_restart)
                 return progress;
         agent_log(a, "info", "shutting down the server for its restart");
         s->notes->details.may_restart = false;
+        s->notes->needs_restart = true;
         s->error[0] = '\0';
         return STEP_NEXT;
 }
 
-/* The promotion starts it again. */
-static enum progress bootstrap_close(struct agent *a, struct step *s)
+static enum progress bootstrap_stages(struct agent *a, struct step *s)
 {
-        return step_close(a, s, CLOSE_FAST);
+        struct notes *n = s->notes;
+
+        STAGES(s) {
+                RUN(s, bootstrap_work(a, s));
+                if (n->needs_restart) {
+                        RUN(s, step_close(a, s, CLOSE_FAST)); /* the promotion starts it again */
+                        RUN(s, bootstrap_work(a, s));
+                }
+                RUN(s, stage_starters(a, s));
+                RUN(s, stage_inspect(a, s));
+        }
+        return STEP_NEXT;
 }
 
-static step_stage *const bootstrap_stages[] = {
-        bootstrap_work, bootstrap_close, bootstrap_work, stage_starters, stage_inspect, NULL,
-};
-
 const struct step_kind step_bootstrap = {
-        .stages = bootstrap_stages,
+        .run = bootstrap_stages,
         .limit = 600 * USEC_PER_SEC,
         .is_patient = true,
 };
 
-static enum progress end_recovery(struct agent *a, struct step *s)
+static enum progress recovered_stages(struct agent *a, struct step *s)
 {
-        return stage_work(a, s, work_end_recovery);
+        STAGES(s) {
+                RUN(s, stage_leave_target(a, s));
+                RUN(s, stage_work(a, s, work_end_recovery));
+                RUN(s, bootstrap_work(a, s));
+                RUN(s, stage_starters(a, s));
+                RUN(s, stage_inspect(a, s));
+        }
+        return STEP_NEXT;
 }
 
-static step_stage *const recovered_stages[] = {
-        stage_leave_target, end_recovery, bootstrap_work, stage_starters, stage_inspect, NULL,
-};
-
 const struct step_kind step_adopt_recovered = {
-        .stages = recovered_stages,
+        .run = recovered_stages,
         .limit = REJOIN_LIMIT,
         .is_patient = true,
 };

@@ -16,28 +16,43 @@ static enum progress start_verify(struct agent *a, struct step *s)
         return STEP_DONE;
 }
 
-static step_stage *const start_stages[] = { stage_start, stage_known, start_verify, NULL };
+static enum progress start_stages(struct agent *a, struct step *s)
+{
+        STAGES(s) {
+                RUN(s, stage_start(a, s));
+                RUN(s, stage_known(a, s));
+                RUN(s, start_verify(a, s));
+        }
+        return STEP_NEXT;
+}
 
 const struct step_kind step_start = {
-        .stages = start_stages,
+        .run = start_stages,
         .limit = START_LIMIT,
         .is_patient = true,
 };
 
 /* --- Restarting a standby with the settings that it needs */
 
-static step_stage *const renew_stages[] = { stage_close, stage_start, stage_known, start_verify, NULL };
+static enum progress renew_stages(struct agent *a, struct step *s)
+{
+        STAGES(s) {
+                RUN(s, stage_close(a, s));
+                RUN(s, stage_start(a, s));
+                RUN(s, stage_known(a, s));
+                RUN(s, start_verify(a, s));
+        }
+        return STEP_NEXT;
+}
 
 const struct step_kind step_renew = {
         .name = "restart of the standby",
-        .stages = renew_stages,
+        .run = renew_stages,
         .limit = START_LIMIT,
         .is_patient = true,
 };
 
 /* --- Starting the crashed primary again, in place */
-
-static step_stage restart_await_pg_ctl;
 
 static enum progress restart_work(struct agent *a, struct step *s)
 {
@@ -49,21 +64,6 @@ static enum progress restart_work(struct agent *a, struct step *s)
         if (!s->fresh)
                 watch_look(a);
         return stage_work(a, s, work_restart);
-}
-
-/*
- * Somebody else was faster, or the server has started itself again behind the crash of one of its processes:
- * it has read the guard. One that cannot open as it is, because a setting was lowered, is closed and started.
- */
-static enum progress restart_opened(struct agent *a, struct step *s)
-{
-        enum progress progress = stage_opened(a, s);
-
-        if (progress != STEP_FAILED || s->notes->started_again || a->watch.state == WATCH_ALIVE)
-                return progress;
-        agent_log(a, "warning", "%s: starting it again", s->error);
-        s->notes->started_again = true;
-        return step_goto(s, restart_work);
 }
 
 /*
@@ -84,7 +84,8 @@ static enum progress restart_compare(struct agent *a, struct step *s)
         if (progress != STEP_NEXT || !s->found->limits_hidden)
                 return progress;
         agent_log(a, "info", "%s: starting the server again", s->found->doubt);
-        return step_goto(s, restart_await_pg_ctl);
+        s->notes->needs_restart = true;
+        return STEP_NEXT;
 }
 
 /* pg_ctl reports a failure if its server ends before it has seen it running. */
@@ -105,10 +106,7 @@ static enum progress restart_renew(struct agent *a, struct step *s)
 {
         if (s->fresh)
                 watch_signal(a, SIGINT);
-        if (a->watch.state != WATCH_NONE)
-                return STEP_WAIT;
-        s->notes->started_again = true;
-        return step_goto(s, restart_work);
+        return a->watch.state == WATCH_NONE ? STEP_NEXT : STEP_WAIT;
 }
 
 static enum progress restart_verify(struct agent *a, struct step *s)
@@ -119,14 +117,42 @@ static enum progress restart_verify(struct agent *a, struct step *s)
         return a->health.hung ? STEP_WAIT : STEP_DONE; /* until it answers, or the step's limit */
 }
 
-static step_stage *const restart_stages[] = {
-        restart_work, stage_known, restart_compare, stage_open, restart_opened, stage_guarded, restart_verify,
-        /* Only reached from where the old settings are found. */
-        restart_await_pg_ctl, restart_renew, NULL,
-};
+/*
+ * A server that somebody else has started, or that has restarted itself after the crash of a backend, has
+ * read the guard and must be promoted. If it exits instead, because a setting was lowered, it is started once
+ * more.
+ */
+static enum progress restart_stages(struct agent *a, struct step *s)
+{
+        struct notes *n = s->notes;
+
+        STAGES(s) {
+                for (;; n->started_again = true) {
+                        n->needs_restart = false;
+                        RUN(s, restart_work(a, s));
+                        RUN(s, stage_known(a, s));
+                        RUN(s, restart_compare(a, s));
+                        if (n->needs_restart) {
+                                RUN(s, restart_await_pg_ctl(a, s));
+                                RUN(s, restart_renew(a, s));
+                                continue;
+                        }
+                        RUN(s, stage_open(a, s));
+                        ATTEMPT(s, stage_opened(a, s));
+                        if (s->outcome != STEP_FAILED)
+                                break;
+                        if (n->started_again || a->watch.state == WATCH_ALIVE)
+                                return STEP_FAILED;
+                        agent_log(a, "warning", "%s: starting it again", s->error);
+                }
+                RUN(s, stage_guarded(a, s));
+                RUN(s, restart_verify(a, s));
+        }
+        return STEP_NEXT;
+}
 
 const struct step_kind step_restart = {
-        .stages = restart_stages,
+        .run = restart_stages,
         .limit = START_LIMIT,
         .is_patient = true,
 };
@@ -152,17 +178,23 @@ static enum progress demote_close(struct agent *a, struct step *s)
 
 static enum progress demote_verify(struct agent *a, struct step *s)
 {
-        if (a->watch.state != WATCH_NONE)
-                return step_fail(s, "a server was started again after the shutdown");
         if (a->watch.inspected && a->watch.trouble[0] != '\0')
                 return step_fail(s, "it is shut down, but %s", a->watch.trouble);
         return STEP_DONE;
 }
 
-static step_stage *const demote_stages[] = { demote_ask, demote_close, demote_verify, NULL };
+static enum progress demote_stages(struct agent *a, struct step *s)
+{
+        STAGES(s) {
+                RUN(s, demote_ask(a, s));
+                RUN(s, demote_close(a, s));
+                RUN(s, demote_verify(a, s));
+        }
+        return STEP_NEXT;
+}
 
 const struct step_kind step_demote = {
-        .stages = demote_stages,
+        .run = demote_stages,
         .limit = 60 * USEC_PER_SEC,
         .is_patient = true,
 };

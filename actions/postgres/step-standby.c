@@ -74,23 +74,35 @@ static enum progress follow_wait(struct agent *a, struct step *s)
         struct instant now = clock_now();
         enum progress progress = stage_streaming(a, s);
 
-        if (progress == STEP_WAIT && !s->notes->asking &&
-            instant_reached(instant_after(s->notes->checked, CHECK_INTERVAL), now))
-                return step_goto(s, follow_work);
-        return progress;
+        s->notes->is_check_due = progress == STEP_WAIT && !s->notes->asking &&
+                                 instant_reached(instant_after(s->notes->checked, CHECK_INTERVAL),
+                                                 now);
+        return s->notes->is_check_due ? STEP_NEXT : progress;
 }
 
-static step_stage *const follow_stages[] = {
-        standby_check, follow_work, stage_start, stage_known, follow_wait, NULL,
-};
+static enum progress follow_stages(struct agent *a, struct step *s)
+{
+        struct notes *n = s->notes;
+
+        STAGES(s) {
+                RUN(s, standby_check(a, s));
+                do {
+                        RUN(s, follow_work(a, s));
+                        RUN(s, stage_start(a, s));
+                        RUN(s, stage_known(a, s));
+                        RUN(s, follow_wait(a, s));
+                } while (n->is_check_due);
+        }
+        return STEP_NEXT;
+}
 
 const struct step_kind step_follow = {
-        .stages = follow_stages,
+        .run = follow_stages,
         .limit = STANDBY_LIMIT,
 };
 
 const struct step_kind step_unfreeze = {
-        .stages = follow_stages,
+        .run = follow_stages,
         .limit = STANDBY_LIMIT,
 };
 
@@ -121,15 +133,18 @@ static enum progress freeze_wait(struct agent *a, struct step *s)
         return s->notes->quiet >= FROZEN_ANSWERS ? STEP_NEXT : STEP_WAIT;
 }
 
-static step_stage *const freeze_stages[] = {
-        standby_check,
-        freeze_work,
-        freeze_wait,
-        NULL,
-};
+static enum progress freeze_stages(struct agent *a, struct step *s)
+{
+        STAGES(s) {
+                RUN(s, standby_check(a, s));
+                RUN(s, freeze_work(a, s));
+                RUN(s, freeze_wait(a, s));
+        }
+        return STEP_NEXT;
+}
 
 const struct step_kind step_freeze = {
-        .stages = freeze_stages,
+        .run = freeze_stages,
         .limit = STANDBY_LIMIT,
 };
 
@@ -142,10 +157,8 @@ static enum progress position_look(struct agent *a, struct step *s)
         return stage_look(a, s);
 }
 
-static step_stage *const position_stages[] = { position_look, NULL };
-
 const struct step_kind step_position = {
-        .stages = position_stages,
+        .run = position_look,
         .limit = 10 * USEC_PER_SEC,
 };
 
@@ -202,9 +215,17 @@ static enum progress slots_advance(struct agent *a, struct step *s)
                               "");
 }
 
-static step_stage *const slots_stages[] = { slots_await_round, slots_create, slots_advance, NULL };
+static enum progress slots_stages(struct agent *a, struct step *s)
+{
+        STAGES(s) {
+                RUN(s, slots_await_round(a, s));
+                RUN(s, slots_create(a, s));
+                RUN(s, slots_advance(a, s));
+        }
+        return STEP_NEXT;
+}
 
 const struct step_kind step_slots = {
-        .stages = slots_stages,
+        .run = slots_stages,
         .limit = 10 * USEC_PER_SEC,
 };

@@ -1,4 +1,6 @@
 /* Beginning and end of a promotion, under the hold. */
+#include <assert.h>
+
 #include "actions/agent/agent.h"
 #include "actions/agent/hold/hold.h"
 
@@ -16,6 +18,9 @@ enum progress promotion_begin(struct agent *a, struct step *s)
 {
         enum progress progress = promotion_check(a, s);
 
+        /* Only the acting agent opens a server, in a step that needs a hold, under an epoch that is on disk. */
+        assert(a->step == s && step_specs[s->type].may_write && step_specs[s->type].needs_hold);
+        assert(a->locked && epoch_is_durable(a) && !a->closing.active);
         if (progress == STEP_NEXT)
                 a->promoting = a->may_write = true;
         return progress;

@@ -4,6 +4,8 @@ import os
 import signal
 from pathlib import Path
 
+import pytest
+
 from agents import ask, missing
 from expect import wait_for
 from harness.selection import databases

@@ -196,10 +196,19 @@ static enum progress shut(struct agent *a, struct step *s)
         return step_close(a, s, s->mode);
 }
 
-static step_stage *const promote_stages[] = { promotion_check, ask, open_it, is_open, NULL };
-static step_stage *const demote_stages[] = { shut, NULL };
-static const struct step_kind promote = { .stages = promote_stages, .limit = 10 * USEC_PER_SEC };
-static const struct step_kind demote = { .stages = demote_stages, .limit = 10 * USEC_PER_SEC };
+static enum progress promote_stages(struct agent *a, struct step *s)
+{
+        STAGES(s) {
+                RUN(s, promotion_check(a, s));
+                RUN(s, ask(a, s));
+                RUN(s, open_it(a, s));
+                RUN(s, is_open(a, s));
+        }
+        return STEP_NEXT;
+}
+
+static const struct step_kind promote = { .run = promote_stages, .limit = 10 * USEC_PER_SEC };
+static const struct step_kind demote = { .run = shut, .limit = 10 * USEC_PER_SEC };
 
 static const struct database idle = {
         .name = "idle",
