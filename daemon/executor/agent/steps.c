@@ -83,6 +83,31 @@ static struct step *step_by_id(struct steps *q, uint64_t id)
         return NULL;
 }
 
+static bool is_demotion(const struct step *step)
+{
+        return strcmp(step->name, "demote") == 0;
+}
+
+/*
+ * An agent cancels a demotion when it gets another, as when the lease runs out and we ask for the kill. The shutdown
+ * goes on, so a failure must not be reported: the engine would raise the alarm that writes may not have stopped.
+ */
+static bool is_overtaken(const struct steps *q, const struct step *step)
+{
+        for (const struct step *later = step + 1; is_demotion(step) && later < q->list + q->n;
+             later++)
+                if (is_demotion(later) && later->is_sent && later->id >= STEP_ID_OURS)
+                        return is_of_engine(step);
+        return false;
+}
+
+static void end_overtaken(struct steps *q)
+{
+        for (size_t i = q->n; i-- > 0;)
+                if (q->list[i].is_overtaken)
+                        fail(q, &q->list[i], ""); /* without an error, that is a success */
+}
+
 bool steps_done(struct steps *q, json_t *message, struct step *ret)
 {
         struct step *step = NULL;
@@ -94,7 +119,12 @@ bool steps_done(struct steps *q, json_t *message, struct step *ret)
                 return false;
         *ret = *step;
         ret->message = NULL;
+        step->is_overtaken = !message_is_true(message, "ok") && is_overtaken(q, step);
+        if (step->is_overtaken)
+                return true;
         take_out(q, step);
+        if (is_demotion(ret) && message_is_true(message, "ok"))
+                end_overtaken(q);
         if (is_of_engine(ret) &&
             json_object_set_new(message, "service", json_string(q->service->conf->name)) == 0)
                 executor_tell_engine(q->service->executor, json_incref(message));

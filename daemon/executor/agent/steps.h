@@ -26,6 +26,7 @@ struct step {
         struct instant send_by;
         bool may_write; /* the database may accept writes once the agent has it */
         json_t *message; /* until it is sent to the agent */
+        bool is_overtaken; /* a demotion that has given way to a later one, and ends with that */
         bool is_sent;
         bool is_orphan; /* its engine has gone: nobody waits for the answer */
 };
