@@ -184,8 +184,12 @@ void describe_note(const struct node_note *note, const struct describe_names *na
         case NODE_NOTE_INTRUDER:
                 say_service(&t, note, names);
                 say_member(&t, names, note->member);
-                say(&t, note->ok ? " no longer accepts writes without the lease"
-                                 : " accepts writes without the lease: a second writable database");
+                if (note->is_unrelated)
+                        say(&t, note->ok ? " has stopped its unrelated database"
+                                         : " runs a database that never had the service's data: clone the master there");
+                else
+                        say(&t, note->ok ? " no longer accepts writes without the lease"
+                                         : " accepts writes without the lease: a second writable database");
                 break;
         case NODE_NOTE_TWIN:
                 say(&t, note->ok ? "a second machine is no longer seen as " : "two machines run as ");

@@ -13,6 +13,7 @@
 #include "actions/agent/headway.h"
 #include "actions/agent/hold/hold.h"
 #include "actions/agent/lending.h"
+#include "actions/agent/report/mastership.h"
 #include "actions/agent/report/report.h"
 #include "actions/agent/settings.h"
 #include "actions/agent/step.h"
@@ -70,6 +71,7 @@ struct agent {
         struct sync sync;
         struct attempts attempts;
         struct proofs proofs;
+        struct mastership mastership;
         struct lending lending;
         struct task tasks[TASKS_MAX];
         struct step *step;

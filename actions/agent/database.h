@@ -153,6 +153,7 @@ struct database {
 
         const char *log_name; /* for people */
         const char *scratch_name; /* of a file in the data directory that no copy takes along */
+        const char *permanent_name; /* of one that the server never replaces; see mastership.h */
         /* in a child; false if there is no database */
         bool (*find_log)(const char *data_dir, struct commit_log *ret);
 

@@ -224,6 +224,7 @@ const struct database mysql = {
         .more_proofs = 1U << PROOF_STANDBYS | 1U << PROOF_RECEIVER,
 
         .log_name = "the binary log",
+        .permanent_name = "mysql",
         .scratch_name = "failoverd.tmp",
         .find_log = find_log,
 

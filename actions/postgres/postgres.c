@@ -282,6 +282,7 @@ const struct database postgres = {
         .find_streaming = work_find_streaming,
 
         .log_name = "pg_wal",
+        .permanent_name = "global/pg_control",
         .scratch_name = "pgsql_tmp.failoverd",
         .find_log = server_find_log,
 

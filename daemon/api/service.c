@@ -182,7 +182,7 @@ static void reply_store_error(struct call *c, enum store_error error)
         else if (error == STORE_KEY_NOT_FOUND)
                 api_reply_json(
                         c->request, HTTP_OK,
-                        json_pack("{s:b, s:s}", "ok", 1, "text", "there was nothing to change"));
+                        json_pack("{s:b, s:b, s:s}", "ok", 1, "changed", 0, "text", "there was nothing to change"));
         else
                 api_reply_error(c->request, HTTP_INTERNAL, "%s", store_error_message(error));
 }

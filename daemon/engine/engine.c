@@ -101,7 +101,7 @@ static int priority_of(const struct node_note *note)
                 return LOG_ALERT;
         case NODE_NOTE_INTRUDER:
         case NODE_NOTE_TWIN:
-                return note->ok ? LOG_NOTICE : LOG_ALERT;
+                return note->ok || note->is_unrelated ? LOG_NOTICE : LOG_ALERT;
         case NODE_NOTE_LEASE_REFUSED:
         case NODE_NOTE_LEASE_RAN_OUT:
         case NODE_NOTE_BAD_MESSAGE:
@@ -153,7 +153,7 @@ static bool is_repeated(struct engine *e, const struct node_note *note)
 
 static const char *message_id_of(const struct node_note *note)
 {
-        if (note->ok)
+        if (note->ok || note->is_unrelated)
                 return NULL;
         if (note->type == NODE_NOTE_TWIN)
                 return MESSAGE_TWIN;

@@ -15,7 +15,7 @@ enum { TABLES_NAMED_MAX = 4 }; /* in the sentence */
 
 struct lost {
         const char *service;
-        json_int_t n, time, first, last, n_more_tables;
+        json_int_t n, time, first, last, n_more_tables, mastership;
         json_t *tables;
         const char *list, *evidence, *read_with, *incomplete;
 };
@@ -27,11 +27,12 @@ static bool read_message(json_t *message, struct lost *ret)
         json_error_t error;
 
         if (json_unpack_ex(message, &error, 0,
-                           "{s:s, s:I, s?I, s?I, s?I, s?o, s?I, s?s, s?s, s?s, s?s}", "service",
-                           &l.service, "transactions", &l.n, "time", &l.time, "first", &l.first,
-                           "last", &l.last, "tables", &l.tables, "more_tables", &l.n_more_tables,
-                           "list", &l.list, "evidence", &l.evidence, "read_with", &l.read_with,
-                           "incomplete", &l.incomplete) < 0)
+                           "{s:s, s:I, s?I, s?I, s?I, s?o, s?I, s?s, s?s, s?s, s?s, s?I}",
+                           "service", &l.service, "transactions", &l.n, "time", &l.time, "first",
+                           &l.first, "last", &l.last, "tables", &l.tables, "more_tables",
+                           &l.n_more_tables, "list", &l.list, "evidence", &l.evidence, "read_with",
+                           &l.read_with, "incomplete", &l.incomplete, "mastership",
+                           &l.mastership) < 0)
                 complaint = error.text;
         else if (l.n < 0 || l.time < 0 || l.first < 0 || l.last < l.first || l.n_more_tables < 0)
                 complaint = "a number is negative, or \"last\" is before \"first\"";
@@ -63,13 +64,17 @@ static void put_tables(struct buffer *b, const struct lost *l)
 }
 
 /* To be freed. */
-static char *describe(const struct lost *l)
+static char *describe(const struct lost *l, const char *verb)
 {
         char count[64], time[WALL_TEXT_SIZE];
         struct buffer b = { 0 };
 
-        (void)snprintf(count, sizeof(count), "%lld transaction%s lost", l->n, l->n == 1 ? "" : "s");
-        buffer_put_text(&b, l->n == 0 && l->incomplete ? "transactions may be lost" : count);
+        if (l->n == 0 && l->incomplete)
+                (void)snprintf(count, sizeof(count), "transactions may be %s", verb);
+        else
+                (void)snprintf(count, sizeof(count), "%lld transaction%s %s", l->n,
+                               l->n == 1 ? "" : "s", verb);
+        buffer_put_text(&b, count);
         if (l->incomplete) {
                 buffer_put_text(&b, " (not exact: ");
                 buffer_put_text(&b, l->incomplete);
@@ -93,20 +98,34 @@ static char *print_details(const struct lost *l)
 {
         char first[WALL_TEXT_SIZE], last[WALL_TEXT_SIZE];
         json_t *details = json_pack(
-                "{s:I, s:s*, s:s*, s:O*, s:I, s:s*, s:s*, s:s*, s:s*}", "transactions", l->n,
+                "{s:I, s:s*, s:s*, s:O*, s:I, s:s*, s:s*, s:s*, s:s*, s:o*}", "transactions", l->n,
                 "first", l->first ? clock_print_wall((uint64_t)l->first, first) : NULL, "last",
                 l->last ? clock_print_wall((uint64_t)l->last, last) : NULL, "tables", l->tables,
                 "more_tables", l->n_more_tables, "list", l->list, "evidence", l->evidence,
-                "read_with", l->read_with, "incomplete", l->incomplete);
+                "read_with", l->read_with, "incomplete", l->incomplete, "mastership",
+                l->mastership > 0 ? json_integer(l->mastership) : NULL);
         char *text = json_dumps(details, JSON_COMPACT);
 
         json_decref(details);
         return text;
 }
 
+/* Whether a client was told of these commits follows from the history, which this node may not have yet. */
+static void tell_journal(const struct lost *l)
+{
+        _cleanup_(freep) char *text = describe(l, "missing on the master");
+
+        charset_make_plain(text);
+        log_event(&(struct log_fields){ .priority = LOG_WARNING, .service = l->service },
+                  "%s; see failoverctl lost %s", text, l->service);
+}
+
 void lost_record(struct engine *e, json_t *message)
 {
         bool is_repeated = message_is_true(message, "again");
+        struct history_event event = {
+                .kind = "compared", .text = "the master has every commit of this former master"
+        };
         _cleanup_(freep) char *text = NULL;
         _cleanup_(freep) char *details = NULL;
         struct lost l;
@@ -114,15 +133,14 @@ void lost_record(struct engine *e, json_t *message)
         if (!read_message(message, &l) ||
             (is_repeated && (uint64_t)l.time + HISTORY_TTL < clock_wall()))
                 return;
-        text = describe(&l);
-        details = print_details(&l);
-        engine_history_add(e, &(struct history_event){ .service = l.service,
-                                                       .kind = "lost",
-                                                       .wall = (uint64_t)l.time,
-                                                       .text = text,
-                                                       .details = details });
-        charset_make_plain(text);
-        if (!is_repeated)
-                log_event(&(struct log_fields){ .priority = LOG_WARNING, .service = l.service },
-                          "%s; see failoverctl lost %s", text, l.service);
+        if (l.n > 0 || l.incomplete) {
+                event.kind = "lost";
+                event.text = text = describe(&l, "lost");
+                if (!is_repeated)
+                        tell_journal(&l);
+        }
+        event.service = l.service;
+        event.wall = (uint64_t)l.time;
+        event.details = details = print_details(&l);
+        engine_history_add(e, &event);
 }

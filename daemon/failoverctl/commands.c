@@ -22,8 +22,8 @@ static const struct ctl_command daily[] = {
           0, 1, 0, false, true, ctl_who_is_master, "who-is-master orders",
           "A majority of the members confirms the answer.\n"
           "Exit status: 0 there is a master, 1 there is none, 3 unknown, because no majority answers." },
-        { "switchover", "SERVICE [--to NODE] [--at TIME]", "move the master without losing data",
-          1, 1, CTL_OPTION_TO | CTL_OPTION_AT | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_switchover,
+        { "switchover", "[SERVICE] [--to NODE] [--at TIME]", "move the master without losing data",
+          0, 1, CTL_OPTION_TO | CTL_OPTION_AT | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_switchover,
           "switchover orders --to db2",
           "Without --to, the best candidate becomes master. Waits until it is done, refused or undone. With --at, "
           "the master switches over at that time, unless \"failoverctl cancel\" is run before.\n"
@@ -39,8 +39,8 @@ static const struct ctl_command daily[] = {
           "begin drains this node, and keeps it from taking over, even after a reboot. It is refused if the cluster "
           "cannot do without the node. end first waits up to 5 min until the node is ready.\n"
           "Exit status: 0 done, 1 a service has stayed, 4 refused, 5 timed out." },
-        { "restart", "SERVICE [--all]", "restart this node's database without a failover",
-          1, 1, CTL_OPTION_ALL | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_restart,
+        { "restart", "[SERVICE] [--all]", "restart this node's database without a failover",
+          0, 1, CTL_OPTION_ALL | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_restart,
           "restart orders --all",
           "Applies settings that need a restart. A checkpoint runs first, so a master is unavailable for only a "
           "fraction of a second. If the server's configuration has an error, nothing is stopped. Also restarts the "
@@ -194,8 +194,8 @@ static const struct ctl_command setup[] = {
 static const struct ctl_command recovery[] = {
         { "lost", "[SERVICE]", "show the transactions that failovers have lost",
           0, 1, CTL_OPTION_ACKNOWLEDGE, false, true, ctl_lost, "lost orders",
-          "They are known once the old master is back. Run this as root on that node to list each transaction. "
-          "A loss stays in the headline of status for a day, or until you acknowledge it." },
+          "Says for each failover that nothing was lost, what was lost, or that it is not known. Run this as root on "
+          "the old master to list each transaction." },
         { "promote", "SERVICE", "make a standby cluster accept writes",
           1, 1, CTL_OPTION_YES | CTL_OPTION_DRY_RUN, false, true, ctl_promote, "promote orders",
           "Refused while the leader streams from its upstream. Asks for confirmation.\n"

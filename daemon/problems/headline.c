@@ -6,11 +6,9 @@
 #include "election/base/words.h"
 
 enum {
-        PART_SIZE = 512,
+        PART_SIZE = 1024,
         NAMES_MAX = 3, /* in one sentence */
-        MINUTE_MSEC = 60 * 1000,
-        HOUR_MSEC = 60 * MINUTE_MSEC,
-        DAY_MSEC = 24 * HOUR_MSEC,
+        DAY_MSEC = 24 * 3600 * 1000,
 };
 
 enum serving { SERVED, UNKNOWN, NOT_SERVED, SERVINGS };
@@ -22,7 +20,6 @@ struct headline {
         const json_t *service; /* NULL: all of them */
         enum serving serving;
         bool lacks_history;
-        bool is_uncounted; /* a failover may have lost something that nobody has reported */
         char title[PART_SIZE], text[PART_SIZE], loss[PART_SIZE];
 };
 
@@ -60,16 +57,9 @@ __attribute__((format(printf, 2, 3))) static void say(char *part, const char *fo
 
 static void say_length(char *part, json_int_t msec)
 {
-        if (msec < 1000)
-                say(part, " %lld ms", msec);
-        else if (msec < MINUTE_MSEC && msec % 1000 != 0)
-                say(part, " %.1f s", (double)msec / 1000);
-        else if (msec / MINUTE_MSEC < 2)
-                say(part, " %lld s", msec / 1000);
-        else if (msec / HOUR_MSEC < 2)
-                say(part, " %lld min", msec / MINUTE_MSEC);
-        else
-                say(part, " %lld h", msec / HOUR_MSEC);
+        char length[LENGTH_SIZE];
+
+        say(part, " %s", print_length(msec, length));
 }
 
 /* In whole seconds, and at least one: the two times are of different clocks. */
@@ -181,58 +171,6 @@ static void admit_blindness(struct headline *h, const json_t *blinding)
             lacks_quorum ? "has no quorum" : "has no current view of the cluster");
 }
 
-/* An old master counts what it has lost before it follows the new one. */
-static bool has_rejoined(const json_t *service, const json_t *node)
-{
-        const json_t *master = problems_node_named(service, text_at(service, "holder"));
-
-        return bool_at(node, "streaming") ||
-               (is_at(node, "role", "standby") &&
-                integer_at(node, "timeline") >= integer_at(master, "timeline"));
-}
-
-/* Whether a failover of the last day has deposed @node, and no loss has been recorded since. */
-static bool has_no_record(const struct headline *h, const json_t *node)
-{
-        const json_t *deposed = json_object_get(value_at(h->service, "recent.deposed"),
-                                                text_at(node, "node")),
-                     *loss;
-        size_t i;
-
-        json_array_foreach(value_at(h->service, "recent.losses"), i, loss)
-                if (integer_at(loss, "time_ms") >= json_integer_value(deposed))
-                        return false;
-        return deposed && !is_at(node, "node", text_at(h->service, "holder")) &&
-               integer_at(h->status, "time_ms") - json_integer_value(deposed) < DAY_MSEC;
-}
-
-static void tell_count(struct headline *h)
-{
-        const json_t *node;
-        bool has_failed_over = false;
-        size_t i;
-
-        json_array_foreach(json_object_get(h->service, "nodes"), i, node) {
-                if (!has_no_record(h, node))
-                        continue;
-                has_failed_over = true;
-                if (bool_at(h->service, "custom_agent"))
-                        say(h->text, " Its agent may not count lost writes.");
-                else if (!has_rejoined(h->service, node))
-                        say(h->text, " Whether it lost transactions is not known until %s rejoins.",
-                            text_at(node, "node"));
-                else
-                        continue;
-                if (integer_at(h->service, "replication.wanted") > 0)
-                        say(h->text,
-                            " With synchronous replication, an automatic failover keeps all acknowledged commits.");
-                h->is_uncounted = true;
-                return;
-        }
-        if (has_failed_over && !h->loss[0])
-                say(h->text, " No loss is on record.");
-}
-
 static void tell_change(struct headline *h)
 {
         const json_t *change = value_at(h->service, "recent.change");
@@ -257,6 +195,12 @@ static void tell_change(struct headline *h)
                     bool_at(h->service, "database") ? " without a commit" : " without a master");
         }
         say(h->text, ".");
+        /* Beside an earlier loss, this would read like a denial. */
+        if (is_at(change, "loss.answer", "none") && !h->loss[0])
+                say(h->text, " %s", text_at(change, "loss.text"));
+        if (has_failed && bool_at(h->service, "database") && !has_value(change, "loss") &&
+            !bool_at(h->service, "standby_cluster"))
+                h->lacks_history = true;
 }
 
 static bool misses_standby(const json_t *service)
@@ -271,34 +215,71 @@ static bool misses_standby(const json_t *service)
         return json_array_size(nodes) > 1;
 }
 
-static void tell_losses(struct headline *h)
+/*
+ * A loss or a doubt stays until somebody has seen it. One that no comparison could ever settle goes
+ * after a day: an earlier version has recorded it, or the agent is not ours.
+ */
+static bool is_open(const struct headline *h, const json_t *entry)
 {
-        const char *name = text_at(h->service, "name");
-        const json_t *entry;
+        return !bool_at(entry, "acknowledged") &&
+               (age_msec(h, entry) < DAY_MSEC ||
+                (bool_at(entry, "lasting") && !bool_at(h->service, "custom_agent")));
+}
+
+static bool tell_count(struct headline *h)
+{
+        const json_t *entry, *last = NULL;
         bool is_exact = true;
         json_int_t n = 0;
         size_t i;
 
-        json_array_foreach(h->problems, i, entry)
-                if (problem_is(entry, PROBLEM_TWO_MASTERS) && concerns(h, entry))
-                        say(h->loss, " %s accepts writes for %s that will be LOST.",
-                            text_at(entry, "node"), name);
         json_array_foreach(value_at(h->service, "recent.losses"), i, entry) {
-                if (bool_at(entry, "acknowledged") || age_msec(h, entry) >= DAY_MSEC)
+                if (!is_open(h, entry))
                         continue;
                 n += MIN(integer_at(entry, "transactions"), INT32_MAX);
                 is_exact &= bool_at(entry, "exact");
+                last = entry;
         }
-        if (n == 0 && is_exact)
-                return;
+        if (!last)
+                return false;
         if (n == 0)
                 say(h->loss, " Transactions may have been LOST");
         else
                 say(h->loss, " %s%lld transaction%s LOST", is_exact ? "" : "About ", n,
                     n == 1 ? " was" : "s were");
-        if (integer_at(h->service, "replication.wanted") > 0)
-                say(h->loss, ", counting commits that no client saw succeed");
-        say(h->loss, ": see \"failoverctl lost %s\".", name);
+        say(h->loss, " (found");
+        say_length(h->loss, age_msec(h, last));
+        say(h->loss, " ago).");
+        return true;
+}
+
+static bool tell_doubt(struct headline *h)
+{
+        const json_t *doubts = value_at(h->service, "recent.doubts");
+
+        for (size_t i = json_array_size(doubts); i-- > 0;) {
+                if (!is_open(h, json_array_get(doubts, i)))
+                        continue;
+                say(h->loss, " %s", text_at(json_array_get(doubts, i), "text"));
+                return true;
+        }
+        return false;
+}
+
+static void tell_losses(struct headline *h)
+{
+        const char *name = text_at(h->service, "name");
+        const json_t *p;
+        bool has_count;
+        size_t i;
+
+        json_array_foreach(h->problems, i, p)
+                if (problem_is(p, PROBLEM_TWO_MASTERS) && concerns(h, p))
+                        say(h->loss, " %s accepts writes for %s that will be LOST.",
+                            text_at(p, "node"), name);
+        has_count = tell_count(h);
+        if (tell_doubt(h) || has_count)
+                say(h->loss, " See \"failoverctl lost %s\".", name);
 }
 
 static void judge_service(struct headline *h)
@@ -313,8 +294,6 @@ static void judge_service(struct headline *h)
         if (h->serving != SERVED)
                 return;
         tell_change(h);
-        if (bool_at(h->service, "database"))
-                tell_count(h);
         if (misses_standby(h->service))
                 say(h->text, " There is no standby now.");
 }
@@ -362,11 +341,9 @@ static void sum_up(struct headline *h, const json_t *services)
                     json_object_size(named) == 1 ? "is" : "are");
         say_names(h->title, named);
         if (json_object_size(losers) > 0) {
-                say(h->loss, "Check for LOST transactions in");
+                say(h->loss, "Transactions were or may have been LOST in");
                 say_names(h->loss, losers);
         }
-        if (h->is_uncounted)
-                say(h->text, "It is not known whether a recent failover lost transactions.");
 }
 
 static void say_verdict(const struct headline *h, char *part)
@@ -394,17 +371,30 @@ static void say_verdict(const struct headline *h, char *part)
         say(part, ".");
 }
 
+static const char *level_of(const struct headline *h)
+{
+        const json_t *p;
+        size_t i;
+
+        if (h->serving == NOT_SERVED)
+                return "critical";
+        json_array_foreach(h->problems, i, p)
+                if (concerns(h, p) && problem_severity(p) == PROBLEM_CRITICAL)
+                        return "warning";
+        return h->serving == SERVED && !h->loss[0] ? "ok" : "warning";
+}
+
 static void attach(struct headline *h, json_t *object)
 {
         char verdict[PART_SIZE] = "";
 
         if (h->lacks_history)
-                say(h->text, " This member's older version does not report losses here.");
+                say(h->text, " This member's older version cannot rule out a loss.");
         say_verdict(h, verdict);
         (void)json_object_set_new(object, "headline",
-                                  json_pack("{s:s, s:s, s:s, s:s, s:s}", "state",
-                                            serving_names[h->serving], "title", h->title, "text",
-                                            h->text, "loss", h->loss, "verdict", verdict));
+                                  json_pack("{s:s, s:s, s:s, s:s, s:s, s:s}", "level", level_of(h),
+                                            "state", serving_names[h->serving], "title", h->title,
+                                            "text", h->text, "loss", h->loss, "verdict", verdict));
 }
 
 /* The last report of a dead machine looks recent for a whole TTL. */
@@ -435,7 +425,6 @@ void problems_add_headlines(json_t *status, const json_t *problems)
                 mark_unreachable(status, service);
                 judge_service(&h);
                 all.serving = MAX(all.serving, h.serving);
-                all.is_uncounted |= h.is_uncounted;
                 all.lacks_history |= h.lacks_history;
                 if (json_array_size(services) == 1)
                         all = h;

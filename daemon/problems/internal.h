@@ -61,6 +61,27 @@ const char *proof_why_absent(const json_t *service);
 /* For an entry of a node's "proofs". */
 bool proof_is_old(const json_t *proof);
 
+/* entries.c */
+enum { LENGTH_SIZE = 32 };
+/* Milliseconds since 1970, or 0. */
+json_int_t wall_msec_at(const json_t *entry, const char *path);
+/* Such as "3.1 s" or "5 min". Returns @ret. */
+const char *print_length(json_int_t msec, char ret[static LENGTH_SIZE]);
+void set_text(json_t *entry, const char *key, const char *format, ...)
+        __attribute__((format(printf, 3, 4)));
+
+static inline bool is_earlier(const json_t *entry, const json_t *other)
+{
+        return strcmp(text_at(entry, "at"), text_at(other, "at")) < 0;
+}
+
+/* loss.c */
+/* Gives the @changes their "loss", and marks the @events that report on it. */
+void loss_explain(const json_t *changes, const json_t *events);
+bool loss_is_exact(const json_t *report);
+/* @entry is a "lost" event, or a change whose loss is not known. */
+bool loss_is_acknowledged(const json_t *events, const json_t *entry);
+
 /* What goes between a sentence and its reason, which may be empty. */
 static inline const char *colon_before(const char *reason)
 {

@@ -149,19 +149,29 @@ bool problem_is_planned(const json_t *problem);
 enum problem_severity problem_severity(const json_t *problem);
 
 /*
- * Sets "headline" in @status and in each of its services: { state, title, text, loss, verdict }. The
- * state is "served", "not_served" or "unknown"; the others are sentences, and text and loss can be
+ * Sets "headline" in @status and in each of its services: { state, level, title, text, loss, verdict }.
+ * The state is "served", "not_served" or "unknown", and the level, which chooses a color, "ok",
+ * "warning" or "critical". The others are sentences, and text and loss can be
  * empty. Also sets "unreachable" in each node whose last report no longer proves anything.
  */
 void problems_add_headlines(json_t *status, const json_t *problems);
 
-/* The details of such an event are a format: { "losses": [ the time_ms of each "lost" event ] }. */
+/* The details of such an event are a format: { "losses": [ the time_ms of each loss or doubt ] }. */
 #define PROBLEMS_ACKNOWLEDGED_KIND "acknowledged"
+/* A former master has found nothing that its successor lacks: { "mastership": EPOCH }. */
+#define PROBLEMS_COMPARED_KIND "compared"
 
 /*
- * A new value for a service's "recent", from its whole @history: { change: { kind, node, from,
- * time_ms, outage_ms }, losses: [ { time_ms, transactions, exact, acknowledged } ] }.
+ * Adds to the entries of both lists what follows from the others: "summary", "label", "ordered_by",
+ * "unprotected_ms", "loss", and "folded" if another entry tells the same. Call it once. The
+ * @changes are oldest first, and so are the @events of each kind.
  */
+void problems_explain_history(const json_t *changes, const json_t *events, bool has_database);
+/* What a display says of an entry, also of one from a member that explains nothing. */
+const char *problems_summary(const json_t *entry);
+const char *problems_label(const json_t *entry);
+
+/* A new value for a service's "recent" (see openapi.json), from its explained @history. */
 json_t *problems_recent(const json_t *history);
 
 /* For a change of master in the history: a word such as "failover" or "switchover". */

@@ -1,21 +1,7 @@
 /* What the history of a service says about its outages and its lost transactions. */
-#include <stdlib.h>
 #include <sys/param.h>
-#include <time.h>
 
 #include "daemon/problems/internal.h"
-
-/* Milliseconds since 1970, or 0. */
-static json_int_t time_of(const json_t *entry)
-{
-        struct tm tm = { 0 };
-        const char *rest = strptime(text_at(entry, "at"), "%Y-%m-%dT%H:%M:%S", &tm);
-
-        if (!rest)
-                return 0;
-        return (json_int_t)timegm(&tm) * 1000 +
-               (*rest == '.' ? strtol(rest + 1, NULL, 10) % 1000 : 0);
-}
 
 const char *problems_change_kind(const json_t *change)
 {
@@ -63,7 +49,10 @@ json_int_t problems_outage_msec(const json_t *change)
         /* The new master writes its steps after its first commit. */
         if (!find_by(steps, "node", text_at(change, "node")) || (commit && !bool_at(commit, "ok")))
                 return -1;
-        /* A master of version 1.0, or one that never saw the last one serve, leaves only the steps. */
+        /* It never saw the last master serve, so both may have been down for any length of time. */
+        if (expiry && has_value(change, "account"))
+                return -1;
+        /* A master of version 1.0 leaves only the steps. */
         takeover += integer_at(commit, "took_ms");
         if (is_at(change, "cause", "restart"))
                 return takeover;
@@ -72,7 +61,8 @@ json_int_t problems_outage_msec(const json_t *change)
         if (!closing)
                 return -1;
         /* The first spans two clocks. The second misses any time in which no successor was running. */
-        return MAX(time_of(change) - began, integer_at(release, "at_ms") - began + takeover);
+        return MAX(wall_msec_at(change, "at") - began,
+                   integer_at(release, "at_ms") - began + takeover);
 }
 
 static json_t *last_move(const json_t *changes)
@@ -83,11 +73,14 @@ static json_t *last_move(const json_t *changes)
 
                 if (is_at(change, "cause", "restart") || is_at(change, "cause", "undone"))
                         continue;
-                return json_pack(
-                        "{s:s, s:s, s:O*, s:I, s:o*}", "kind", problems_change_kind(change), "node",
-                        text_at(change, "node"), "from",
-                        i > 0 ? value_at(json_array_get(changes, i - 1), "node") : NULL, "time_ms",
-                        time_of(change), "outage_ms", outage >= 0 ? json_integer(outage) : NULL);
+                return json_pack("{s:s, s:s, s:O*, s:I, s:o*, s:O*}", "kind",
+                                 problems_change_kind(change), "node", text_at(change, "node"),
+                                 "from",
+                                 i > 0 ? value_at(json_array_get(changes, i - 1), "node")
+                                       : value_at(change, "account.from"),
+                                 "time_ms", wall_msec_at(change, "at"), "outage_ms",
+                                 outage >= 0 ? json_integer(outage) : NULL, "loss",
+                                 value_at(change, "loss"));
         }
         return NULL;
 }
@@ -102,44 +95,58 @@ static json_t *deposed_nodes(const json_t *changes)
                 if (i > 0 && strcmp(problems_change_kind(change), "failover") == 0)
                         (void)json_object_set_new(nodes,
                                                   text_at(json_array_get(changes, i - 1), "node"),
-                                                  json_integer(time_of(change)));
+                                                  json_integer(wall_msec_at(change, "at")));
                 (void)json_object_del(nodes, text_at(change, "node"));
         }
         return nodes;
 }
 
-static bool is_acknowledged(const json_t *events, json_int_t time)
+static json_t *losses_in(const json_t *events)
 {
-        const json_t *event, *named;
-        size_t i, k;
-
-        json_array_foreach(events, i, event)
-                if (is_at(event, "kind", PROBLEMS_ACKNOWLEDGED_KIND))
-                        json_array_foreach(value_at(event, "details.losses"), k, named)
-                                if (json_integer_value(named) == time)
-                                        return true;
-        return false;
-}
-
-json_t *problems_recent(const json_t *history)
-{
-        const json_t *events = json_object_get(history, "events"), *event;
-        const json_t *changes = json_object_get(history, "history");
-        json_t *losses = json_array();
+        json_t *losses = json_array(), *event;
         size_t i;
 
         json_array_foreach(events, i, event) {
                 json_int_t n = integer_at(event, "details.transactions");
-                bool is_exact = has_value(event, "details") &&
-                                !has_value(event, "details.incomplete");
 
-                if (is_at(event, "kind", "lost") && (n > 0 || !is_exact))
-                        (void)json_array_append_new(
-                                losses,
-                                json_pack("{s:I, s:I, s:b, s:b}", "time_ms", time_of(event),
-                                          "transactions", n, "exact", is_exact, "acknowledged",
-                                          is_acknowledged(events, time_of(event))));
+                /* A change for which nothing could be counted is among the doubts. */
+                if (!is_at(event, "kind", "lost") || is_at(event, "label", "discarded") ||
+                    bool_at(event, "repeated") ||
+                    (n == 0 && (loss_is_exact(event) || has_value(event, "change"))))
+                        continue;
+                (void)json_array_append_new(
+                        losses,
+                        json_pack("{s:I, s:I, s:b, s:b, s:b}", "time_ms", wall_msec_at(event, "at"),
+                                  "transactions", n, "exact", loss_is_exact(event), "acknowledged",
+                                  loss_is_acknowledged(events, event), "lasting",
+                                  has_value(event, "change") &&
+                                          has_value(event, "details.mastership")));
         }
-        return json_pack("{s:o*, s:o, s:o}", "change", last_move(changes), "deposed",
-                         deposed_nodes(changes), "losses", losses);
+        return losses;
+}
+
+static json_t *doubts_in(const json_t *changes)
+{
+        json_t *doubts = json_array(), *change;
+        size_t i;
+
+        json_array_foreach(changes, i, change)
+                if (is_at(change, "loss.answer", "unknown"))
+                        (void)json_array_append_new(
+                                doubts, json_pack("{s:I, s:s, s:b, s:b}", "time_ms",
+                                                  wall_msec_at(change, "at"), "text",
+                                                  text_at(change, "loss.text"), "acknowledged",
+                                                  bool_at(change, "loss.acknowledged"), "lasting",
+                                                  has_value(change, "account")));
+        return doubts;
+}
+
+json_t *problems_recent(const json_t *history)
+{
+        const json_t *changes = json_object_get(history, "history");
+
+        return json_pack("{s:o*, s:o, s:o, s:o}", "change", last_move(changes), "deposed",
+                         deposed_nodes(changes), "losses",
+                         losses_in(json_object_get(history, "events")), "doubts",
+                         doubts_in(changes));
 }

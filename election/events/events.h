@@ -285,7 +285,7 @@ struct node_note {
         bool ok;
         bool is_unrelated; /* INTRUDER: its database never had the data of the service */
         bool is_kept_out; /* TWIN: this machine is the second one */
-        bool is_failback; /* MOVED: the master begins one */
+        const char *history_kind; /* MOVED, FAILOVER: it is also an event of that kind */
         bool is_change; /* FAILOVER: it goes into the history, as a change of master */
         usec_t took;
         char text[FAILOVER_REASON_SIZE];

@@ -243,6 +243,7 @@ static void freeze_early(struct failover *f, const struct failover_view *v)
 static void close_for_upgrade(struct failover *f, const struct failover_view *v)
 {
         failover_note(f, "the database's binaries were upgraded: restarting it");
+        f->effects[f->n_effects - 1].history_kind = "upgrade";
         care_run(f, v, FAILOVER_STEP_DEMOTE, FAILOVER_STEP_LIMIT, NODE_NOBODY);
         f->effects[f->n_effects - 1].mode = FAILOVER_MODE_FAST;
 }

@@ -388,6 +388,14 @@ static inline bool order_is_open(const struct failover *f, const struct failover
                f->orders.answered != v->order.id;
 }
 
+/* account.c */
+/* Notes why this node stops serving, if @rule says that it does. Call it before the state changes. */
+void account_moved(struct failover *f, const struct failover_view *v,
+                   const struct master_rule *rule, const char *detail);
+void account_campaign(struct failover *f, const struct failover_view *v);
+/* The account of the change that is now complete. */
+struct failover_account account_close(struct failover *f, const struct failover_view *v);
+
 /* Whether the operator wants @node to be the next master, whatever may be lost. */
 static inline bool order_forces(const struct failover_view *v, node_id node)
 {

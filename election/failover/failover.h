@@ -19,6 +19,7 @@
 #include "election/base/status/proofs.h"
 #include "election/base/steps.h"
 #include "election/base/time.h"
+#include "election/failover/account.h"
 #include "election/failover/fencing.h"
 #include "election/failover/position.h"
 #include "election/failover/sync.h"
@@ -215,6 +216,7 @@ struct failover_report {
         unsigned conditions; /* enum condition; includes those of @checks */
         struct proof proofs[PROOF_KINDS]; /* with their age at @heard */
         enum failover_cause yielded; /* see failover_yielded() */
+        struct failover_departure departure; /* see failover_departure() */
         usec_t outage; /* see failover_outage() */
         uint64_t followed; /* see failover_followed() */
 };
@@ -340,7 +342,7 @@ enum failover_effect_type {
         FAILOVER_END_ORDER, /* the operator's @order has ended: @text begins with its outcome */
         /* the restart that was ordered here has ended: @ok, @took without the database, @text */
         FAILOVER_RESTARTED,
-        FAILOVER_HISTORY, /* a change of master is complete: @cause and @text say why, @took how long */
+        FAILOVER_HISTORY, /* a change of master is complete: @cause, @text, @account, and @took */
         /* follows each FAILOVER_HISTORY: @ok if the master has committed, after an outage of @took, if known */
         FAILOVER_SERVED,
         FAILOVER_SUSPENSION, /* one has ended after @took: @ok if the master continues, @text */
@@ -356,7 +358,8 @@ struct failover_effect {
         enum failover_mode mode;
         enum failover_bootstrap bootstrap;
         bool for_restart; /* of a checkpoint: the server is to be closed and started next */
-        bool is_failback; /* of a move: it begins one */
+        const char *history_kind; /* of a move or a note: it is also an event of that kind */
+        struct failover_account account;
         node_id peer;
         enum failover_state from;
         enum failover_state to;
@@ -428,7 +431,8 @@ struct failover_intruder {
 
 /*
  * Takes the newest report of @node into account, also where this node is no member of the service. Returns
- * whether @i->certain has changed. Silence changes nothing: nobody has said that it was closed.
+ * whether @i->certain has changed, or the database has turned out to be related after all.
+ * Silence changes nothing: nobody has said that it was closed.
  */
 bool failover_intruder_look(struct failover_intruder *i, const struct failover_config *c,
                             const struct failover_view *v, node_id node, bool is_self);
@@ -467,6 +471,9 @@ bool failover_may_suspend(const struct failover *f);
 bool failover_hands_over(const struct failover *f);
 /* The fault for which this node last began to hand over; none if it has been the master since. */
 enum failover_cause failover_yielded(const struct failover *f);
+/* On the last holder of the lease: why it has stopped serving, if it has. */
+struct failover_departure failover_departure(const struct failover *f,
+                                             const struct failover_view *v);
 /* Why a master that is drained stays where it is; empty if it does not, or that is not known yet. */
 const char *failover_stays(const struct failover *f);
 

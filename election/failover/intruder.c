@@ -38,13 +38,14 @@ static bool is_other(const struct failover_view *v, const struct failover_report
                r->role == FAILOVER_ROLE_PRIMARY && r->writable;
 }
 
-/* Such as the empty one that a package has made, and that waits for its clone. */
+/* Such as the empty one that a package has made, and that waits for its clone. MariaDB's has no identifier at all. */
 static bool is_unrelated(const struct failover_view *v, const struct failover_report *r)
 {
+        uint64_t reported = v->reports[v->holder].position.system_id;
+        uint64_t recorded = v->has_recorded ? v->recorded.system_id : 0;
         uint64_t id = r->position.system_id;
 
-        return id != 0 && id != v->reports[v->holder].position.system_id &&
-               !(v->has_recorded && id == v->recorded.system_id);
+        return (reported != 0 || recorded != 0) && (id == 0 || (id != reported && id != recorded));
 }
 
 /* What a master said while it was one comes in bursts; what it says now, at its interval. */
@@ -66,7 +67,7 @@ bool failover_intruder_look(struct failover_intruder *i, const struct failover_c
                             const struct failover_view *v, node_id node, bool is_self)
 {
         const struct failover_report *r = &v->reports[node];
-        bool was_certain = i->certain;
+        bool was_certain = i->certain, was_unrelated = i->is_unrelated;
 
         if (is_self ? !is_ours(v, r) : !is_other(v, r, node)) {
                 i->certain = i->suspected = false;
@@ -76,10 +77,10 @@ bool failover_intruder_look(struct failover_intruder *i, const struct failover_c
                 i->since = r->heard;
         i->last = r->heard;
         i->suspected = true;
-        i->is_unrelated = is_unrelated(v, r);
+        i->is_unrelated = is_unrelated(v, r) && (!was_certain || was_unrelated);
         i->certain |= is_self ||
                       instant_reached(
                               instant_after(i->since, confirmed_after(c, r, v->holder == node)),
                               r->heard);
-        return i->certain != was_certain;
+        return i->certain && (!was_certain || i->is_unrelated != was_unrelated);
 }

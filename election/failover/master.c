@@ -71,6 +71,8 @@ static void campaign(struct failover *f, const struct failover_view *v)
         assert(v->lease == FAILOVER_LEASE_FREE || v->lease == FAILOVER_LEASE_UNUSED);
         assert(!v->deposed);
         f->change.began = v->freed_at.usec ? v->freed_at : v->now;
+        if (f->change.cause_code != FAILOVER_CAUSE_FIRST)
+                account_campaign(f, v);
         sync_campaign(f, v);
         failover_add(f, FAILOVER_CAMPAIGN);
         set_deadline(f, v, f->config.ttl / 2);
@@ -135,6 +137,7 @@ static void rule(struct failover *f, const struct failover_view *v)
                 e->took = v->now.usec - f->change.began.usec;
                 e->ok = true;
                 e->cause = f->change.cause_code;
+                e->account = account_close(f, v);
                 failover_text(e, "%s", f->change.cause);
                 outage_change_is_complete(f);
         }
@@ -392,7 +395,7 @@ static void move(struct failover *f, const struct failover_view *v, const struct
                  const char *detail)
 {
         struct failover_effect moved = { .type = FAILOVER_MOVED,
-                                         .is_failback = rule->event == MASTER_OUTRANKED,
+                                         .history_kind = rule->event == MASTER_OUTRANKED ? "failback" : NULL,
                                          .from = f->state,
                                          .to = rule->next };
 
@@ -413,6 +416,7 @@ static void move(struct failover *f, const struct failover_view *v, const struct
                 restart_moved(f, &moved);
         if (rule->action)
                 rule->action(f, v);
+        account_moved(f, v, rule, detail);
         f->state = rule->next;
         f->since = v->now;
         if (f->state == FAILOVER_MASTER || f->state == FAILOVER_PROMOTING)

@@ -22,6 +22,40 @@ const char *failover_state_name(enum failover_state s)
         return NAME_OF(names, s);
 }
 
+const char *failover_trigger_name(enum failover_trigger t)
+{
+        static const char *const names[] = {
+                [TRIGGER_SWITCHOVER] = "switchover",
+                [TRIGGER_FAILOVER] = "failover",
+                [TRIGGER_RESTART] = "restart",
+                [TRIGGER_DRAIN] = "drain",
+                [TRIGGER_MAINTENANCE] = "maintenance",
+                [TRIGGER_STOP] = "stop",
+                [TRIGGER_UPGRADE] = "upgrade",
+                [TRIGGER_FAILBACK] = "failback",
+                [TRIGGER_ADDRESS] = "address",
+                [TRIGGER_HEALTH] = "health",
+                [TRIGGER_DATABASE] = "database",
+                [TRIGGER_OUTSIDE_RESTART] = "outside_restart",
+                [TRIGGER_LEASE] = "lease",
+                [TRIGGER_SILENCE] = "silence",
+                [TRIGGER_STEP] = "step",
+        };
+
+        return NAME_OF(names, t);
+}
+
+const char *failover_certainty_name(enum failover_certainty c)
+{
+        static const char *const names[] = {
+                [CERTAINTY_NONE] = "none",           [CERTAINTY_NO_COMMITS] = "no_commits",
+                [CERTAINTY_SAME_NODE] = "same_node", [CERTAINTY_HANDOVER] = "handover",
+                [CERTAINTY_SYNC] = "sync",
+        };
+
+        return NAME_OF(names, c);
+}
+
 const char *failover_cause_name(enum failover_cause c)
 {
         static const char *const names[] = {

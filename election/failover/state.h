@@ -19,6 +19,8 @@ struct failover_change {
         char cause[FAILOVER_REASON_SIZE]; /* for the history; empty once that has it */
         enum failover_cause cause_code;
         enum failover_cause yielded; /* see failover_yielded() */
+        struct failover_departure departure; /* see failover_departure() */
+        struct failover_account account; /* from the campaign until the history has it */
         bool is_resuming; /* the promotion only continues the mastership of an earlier process */
         bool leads; /* its last mastership is that of a standby cluster, and opens nothing */
 };

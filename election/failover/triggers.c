@@ -71,8 +71,9 @@ static const char *database_trouble(const struct failover_report *own)
         case FAILOVER_DATABASE_CRASHED:
                 return "it crashed";
         case FAILOVER_DATABASE_DOWN:
-        case FAILOVER_DATABASE_STOPPING:
                 return "it was stopped";
+        case FAILOVER_DATABASE_STOPPING: /* a crash looks the same until the last process has gone */
+                return "it crashed or was stopped";
         case FAILOVER_DATABASE_ABSENT:
                 return "its data directory is gone";
         case FAILOVER_DATABASE_FOREIGN:

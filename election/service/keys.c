@@ -6,6 +6,9 @@
 #include <string.h>
 
 #include "election/base/records.h"
+#include "election/base/words.h"
+
+#define ACCOUNT_MARK " [from="
 
 void service_key_path(enum service_key key, const char *service,
                       char ret[static SERVICE_KEY_PATH_SIZE])
@@ -178,27 +181,71 @@ static const char *parse_cause(const char *text, enum failover_cause *ret)
         return text;
 }
 
+static void print_account(const struct failover_account *a, char *ret, size_t size)
+{
+        words_print(
+                ret, size,
+                ACCOUNT_MARK "%s trigger=%s certainty=%s behind=%" PRIu64 " %s unseen=%" PRIu64
+                             "] %s",
+                name_is_valid(a->from) ? a->from : "?", failover_trigger_name(a->departure.trigger),
+                failover_certainty_name(a->certainty), a->behind,
+                a->counts_transactions ? "transactions" : "bytes", a->unseen, a->departure.detail);
+}
+
+/* A name of a later version counts as no trigger, or as no certainty. */
+static void parse_account(const char *text, struct failover_account *ret)
+{
+        char trigger[32], certainty[32], unit[32];
+        const char *end = strchr(text, ']');
+        struct failover_account a = { 0 };
+
+        if (!end || sscanf(text,
+                           ACCOUNT_MARK "%63s trigger=%31s certainty=%31s behind=%" SCNu64
+                                        " %31s unseen=%" SCNu64,
+                           a.from, trigger, certainty, &a.behind, unit, &a.unseen) != 6)
+                return;
+        for (enum failover_trigger t = 0; t < TRIGGERS; t++)
+                if (strcmp(trigger, failover_trigger_name(t)) == 0)
+                        a.departure.trigger = t;
+        for (enum failover_certainty c = 0; c < CERTAINTIES; c++)
+                if (strcmp(certainty, failover_certainty_name(c)) == 0)
+                        a.certainty = c;
+        a.counts_transactions = strcmp(unit, "transactions") == 0;
+        words_print(a.departure.detail, sizeof(a.departure.detail), "%s",
+                    end + 1 + strspn(end + 1, " "));
+        *ret = a;
+}
+
 void service_change_print(const struct service_change *change,
                           char ret[static SERVICE_KEY_VALUE_SIZE])
 {
-        char prefix[NAME_SIZE] = "";
+        char prefix[NAME_SIZE] = "", text[SERVICE_KEY_VALUE_SIZE];
+        size_t n = strlen(change->text);
 
-        if (change->cause != cause_implied_by(change->text))
+        memcpy(text, change->text, n + 1);
+        if (change->account.from[0])
+                print_account(&change->account, text + n, sizeof(text) - n);
+        if (change->cause != cause_implied_by(text))
                 print_prefix(change->cause, prefix);
-        (void)snprintf(ret, SERVICE_KEY_VALUE_SIZE, "%" PRIu64 " %s %" PRIu64 " %" PRIu64 " %s%s",
-                       change->epoch, change->node, change->wall, change->took, prefix,
-                       change->text);
+        words_print(ret, SERVICE_KEY_VALUE_SIZE, "%" PRIu64 " %s %" PRIu64 " %" PRIu64 " %s%s",
+                    change->epoch, change->node, change->wall, change->took, prefix, text);
 }
 
 bool service_change_parse(const char *value, struct service_change *ret)
 {
-        struct service_change change;
+        struct service_change change = { 0 };
+        const char *text, *account;
         int n = 0;
 
         if (!value || sscanf(value, "%" SCNu64 " %63s %" SCNu64 " %" SCNu64 " %n", &change.epoch,
                              change.node, &change.wall, &change.took, &n) != 4)
                 return false;
-        change.text = parse_cause(value + n, &change.cause);
+        text = parse_cause(value + n, &change.cause);
+        account = strstr(text, ACCOUNT_MARK);
+        words_print(change.text, sizeof(change.text), "%.*s",
+                    (int)(account ? (size_t)(account - text) : strlen(text)), text);
+        if (account)
+                parse_account(account, &change.account);
         *ret = change;
         return true;
 }

@@ -21,7 +21,9 @@
  *      restarting/NODE         1                               with a TTL: failoverd restarts there; for monitoring
  *
  * The TEXT of a change begins with "[CAUSE] ", unless it is one of the sentences that imply their cause. Earlier
- * versions write only those sentences, and show the prefix as part of the text.
+ * versions write only those sentences, and show the prefix as part of the text. They do the same with its account:
+ *
+ *      TEXT [from=NODE trigger=NAME certainty=NAME behind=NUMBER bytes|transactions unseen=TIME] DETAIL
  */
 #pragma once
 
@@ -34,7 +36,7 @@
 
 enum {
         SERVICE_KEY_PATH_SIZE = 128, /* with the final NUL, as all of these */
-        SERVICE_KEY_VALUE_SIZE = FAILOVER_REASON_SIZE + 256,
+        SERVICE_KEY_VALUE_SIZE = FAILOVER_REASON_SIZE + ACCOUNT_DETAIL_SIZE + 384,
 };
 
 #define SERVICE_PAUSE_KEEPS "keep"
@@ -98,7 +100,8 @@ struct service_change {
         uint64_t wall; /* since 1970 */
         usec_t took;
         enum failover_cause cause;
-        const char *text;
+        char text[FAILOVER_REASON_SIZE];
+        struct failover_account account;
 };
 
 void service_order_print(const struct failover_order *order,

@@ -222,10 +222,11 @@ void service_order_history(struct service_node *n, const struct node_service *s,
                            const struct failover_effect *f)
 {
         struct service_change change = { .epoch = s->view.epoch, .wall = n->wall, .took = f->took,
-                                         .cause = f->cause, .text = f->text };
+                                         .cause = f->cause, .account = f->account };
         char value[SERVICE_KEY_VALUE_SIZE];
 
         (void)snprintf(change.node, sizeof(change.node), "%s", service_member_name(n, n->config.self));
+        memcpy(change.text, f->text, sizeof(change.text));
         service_change_print(&change, value);
         write_system(n, s, SERVICE_KEY_HISTORY, SERVICE_APPEND, value, HISTORY_TTL);
 }

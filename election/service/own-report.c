@@ -146,6 +146,7 @@ void service_own_report(struct service_node *n, struct node_service *s)
                 .can_leave = true,
                 .vips_digest = s->config.failover.options.vips_digest,
                 .yielded = failover_yielded(s->failover),
+                .departure = failover_departure(s->failover, &s->view),
                 .outage = failover_outage(s->failover, &s->view),
                 .followed = s->view.lease == FAILOVER_LEASE_FREE ? failover_followed(s->failover)
                                                                  : 0,

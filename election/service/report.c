@@ -29,6 +29,8 @@ enum extension {
         EXTENSION_CAN_LEAVE = 48,
         EXTENSION_OUTAGE = 84,
         EXTENSION_FOLLOWED = 85,
+        EXTENSION_TRIGGER = 96,
+        EXTENSION_TRIGGER_DETAIL = 97,
 };
 
 static void put_text(struct buffer *b, uint8_t tag, const char *text)
@@ -155,6 +157,13 @@ static enum failover_cause get_cause(struct reader *r)
         return cause < FAILOVER_CAUSES ? (enum failover_cause)cause : FAILOVER_CAUSE_NONE;
 }
 
+static enum failover_trigger get_trigger(struct reader *r)
+{
+        uint64_t trigger = get_number(r);
+
+        return trigger < TRIGGERS ? (enum failover_trigger)trigger : TRIGGER_UNKNOWN;
+}
+
 static enum gate_state get_gate(struct reader *r)
 {
         uint64_t state = get_number(r);
@@ -203,6 +212,8 @@ static void put_extensions(struct buffer *b, const struct failover_report *r)
         for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++)
                 put_proof(b, kind, &r->proofs[kind]);
         put_number(b, EXTENSION_YIELDED, r->yielded);
+        put_number(b, EXTENSION_TRIGGER, r->departure.trigger);
+        put_text(b, EXTENSION_TRIGGER_DETAIL, r->departure.detail);
         put_number(b, EXTENSION_GATE, r->gate);
         put_number(b, EXTENSION_SUSPENDED, r->state == FAILOVER_SUSPENDED);
         put_number(b, EXTENSION_KEPT, r->is_kept);
@@ -245,6 +256,12 @@ static void get_extension(struct reader *r, struct failover_report *ret)
                 break;
         case EXTENSION_YIELDED:
                 ret->yielded = get_cause(r);
+                break;
+        case EXTENSION_TRIGGER:
+                ret->departure.trigger = get_trigger(r);
+                break;
+        case EXTENSION_TRIGGER_DETAIL:
+                reader_get_string(r, ret->departure.detail, sizeof(ret->departure.detail));
                 break;
         case EXTENSION_SUSPENDED:
                 if (get_number(r) != 0)

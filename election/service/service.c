@@ -183,6 +183,7 @@ static void note_text(struct service_node *n, size_t service, const struct failo
         add_note(n, service,
                  (struct node_note){ .type = NODE_NOTE_FAILOVER,
                                      .is_change = f->type == FAILOVER_HISTORY,
+                                     .history_kind = f->history_kind,
                                      .took = f->took },
                  f->text);
 }
@@ -192,7 +193,7 @@ static void note_move(struct service_node *n, size_t service, const struct failo
         add_note(n, service,
                  (struct node_note){
                          .type = NODE_NOTE_MOVED, .state_from = f->from, .state_to = f->to,
-                         .is_failback = f->is_failback },
+                         .history_kind = f->history_kind },
                  f->text);
 }
 

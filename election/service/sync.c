@@ -49,6 +49,7 @@ static void tell_span(struct service_node *n, size_t service, const struct sync_
         } else if (s->view.reports[n->config.self].conditions & CONDITION_FOREIGN_ACKS) {
                 event.text =
                         "something other than a standby can acknowledge commits: they are safe on this machine only";
+                event.details = "{\"foreign_acks\":true}";
         }
         backend_note(n->node,
                      &(struct node_note){

@@ -81,7 +81,7 @@ void service_view(const struct service_node *n, size_t service, struct instant n
                 memcpy(ret->stays, failover_stays(s->failover), sizeof(ret->stays));
         memcpy(ret->reports, s->view.reports, sizeof(ret->reports));
         for (unsigned id = 0; id <= MEMBERS_MAX; id++)
-                ret->intruders[id] = s->intruders[id].certain;
+                ret->intruders[id] = s->intruders[id].certain && !s->intruders[id].is_unrelated;
         if (ret->holds && service_lease_lasts(n, s))
                 show_lasting(n, s, now, ret);
 }

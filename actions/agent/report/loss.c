@@ -120,15 +120,42 @@ static char *print_message(const struct loss *l, bool has_list)
         json_t *tables = first_tables(l);
         size_t n_more = json_object_size(l->tables) - json_object_size(tables);
         json_t *message = json_pack(
-                "{s:s, s:I, s:I, s:I, s:I, s:o, s:I, s:s*, s:s*, s:s*, s:s*}", "type", "lost",
+                "{s:s, s:I, s:I, s:I, s:I, s:o, s:I, s:s*, s:s*, s:s*, s:s*, s:I}", "type", "lost",
                 "time", (json_int_t)clock_wall(), "transactions", (json_int_t)l->n_transactions,
                 "first", (json_int_t)l->first, "last", (json_int_t)l->last, "tables", tables,
                 "more_tables", (json_int_t)n_more, "list", has_list ? l->path : NULL, "evidence",
-                l->evidence, "read_with", l->read_with, "incomplete", l->incomplete);
+                l->evidence, "read_with", l->read_with, "incomplete", l->incomplete, "mastership",
+                (json_int_t)mastership_find(l->work));
         char *text = json_dumps(message, JSON_COMPACT);
 
         json_decref(message);
         return text;
+}
+
+static void save_message(const struct work *w, const char *message)
+{
+        (void)mkdir(work_state_file(w, LISTS), 0700); /* it may be there */
+        (void)file_write(work_state_file(w, LAST_MESSAGE), message,
+                         0600); /* else it is told only now */
+        mastership_forget(w);
+}
+
+static void send_message(const char *message)
+{
+        (void)puts(message);
+        (void)fflush(stdout); /* if the agent is gone, the next one tells it */
+}
+
+void loss_tell_none(struct work *w)
+{
+        _cleanup_(freep) char *message = mastership_find(w)
+                                                 ? print_message(&(struct loss){ .work = w }, false)
+                                                 : NULL;
+
+        if (!message)
+                return;
+        save_message(w, message);
+        send_message(message);
 }
 
 void loss_tell(struct loss *l)
@@ -137,20 +164,20 @@ void loss_tell(struct loss *l)
         char path[PATH_SIZE];
         bool has_list;
 
-        if (l->n_transactions == 0 && !l->incomplete)
+        if (l->n_transactions == 0 && !l->incomplete) {
+                loss_tell_none(l->work);
                 return;
+        }
         has_list = l->list && fflush(l->list) == 0 && !ferror(l->list) &&
                    fsync(fileno(l->list)) == 0;
         message = print_message(l, has_list);
         if (!message)
                 return;
-        work_state_path(l->work, LAST_MESSAGE, path);
-        (void)file_write(path, message, 0600); /* else it is told only now */
+        save_message(l->work, message);
         work_state_path(l->work, LIST_UNFINISHED, path);
         if (!has_list || rename(path, l->path) < 0 || file_sync_parent(l->path) < 0)
                 work_log("warning", "cannot write the list of lost transactions to %s", l->path);
-        (void)puts(message);
-        (void)fflush(stdout); /* if the agent is gone, the next one tells it */
+        send_message(message);
         evidence_keep_newest(l->work, LISTS, LISTS_MAX);
 }
 

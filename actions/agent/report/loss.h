@@ -34,8 +34,10 @@ void loss_add_rows(struct loss *l, const char *table, uint64_t n);
 void loss_commit(struct loss *l, const char *id, uint64_t wall);
 void loss_roll_back(struct loss *l);
 
-/* Keeps the list and tells the sum, unless it is certain that nothing was lost. */
+/* Keeps the list and tells the sum. */
 void loss_tell(struct loss *l);
+/* A comparison has found nothing missing. That is told only of a former master's data; see mastership.h. */
+void loss_tell_none(struct work *w);
 
 /* At the agent's start: the last sum may not have reached the history before the machine went down. */
 void loss_tell_again(struct agent *a);

@@ -43,6 +43,10 @@ const struct task_rule mysql_tasks[] = {
         /* Steps and settle_task change the accounts too, so a lock in the server keeps them apart (accounts.c). */
         { &passwords_task,      ON_ANYTHING, FINISH,   START,    CANCEL,   START,     START,     false },
         { &environment_task,    ON_RUNNING,  FINISH,   START,    START,    START,     START,     false },
+
+        /* During a step, the rejoin may still find that the server has diverged. */
+        { &comparison_task,     ON_STANDBY,  CANCEL,   CANCEL,   FINISH,   FINISH,    FINISH,    false },
+        { &mastership_task,     ON_MASTER,   FINISH,   FINISH,   FINISH,   START,     FINISH,    false },
         { 0 },
 };
 /* clang-format on */

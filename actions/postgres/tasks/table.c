@@ -43,6 +43,10 @@ const struct task_rule postgres_tasks[] = {
         { &passwords_task,      ON_ANYTHING, FINISH,   START,    CANCEL,   START,     START,     false },
         { &environment_task,    ON_RUNNING,  FINISH,   START,    START,    START,     START,     false },
         { &user_slots_task,     ON_ANY_ROLE, FINISH,   FINISH,   FINISH,   FINISH,    FINISH,    false },
+
+        /* During a step, the rejoin may still find that the server has diverged. */
+        { &comparison_task,     ON_STANDBY,  CANCEL,   CANCEL,   FINISH,   FINISH,    FINISH,    false },
+        { &mastership_task,     ON_MASTER,   FINISH,   FINISH,   FINISH,   START,     FINISH,    false },
         { 0 },
 };
 /* clang-format on */

@@ -25,7 +25,7 @@ static bool is_public(const char *name)
                 "to",       "method",      "stop", "name",      "order",      "address", "set",
                 "delete",   "prune",       "role", "peerURLs",  "clientURLs", "roles",   "grant",
                 "revoke",   "permissions", "ttl",  "enabled",   "anonymous",  "member",  "serial",
-                "services", "master",      "at",   "confirmed", "force",
+                "services", "master",      "at",   "confirmed", "force",      "node",    "shutdown",
         };
 
         for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
@@ -42,6 +42,13 @@ static void add_parameter(struct audit_entry *e, const char *name, const char *v
         (void)snprintf(e->what + n, sizeof(e->what) - n, " %s=%s", name, value);
 }
 
+static void note_node(struct audit_entry *e, const char *name, const char *value)
+{
+        if ((strcmp(name, "to") == 0 || strcmp(name, "node") == 0 || strcmp(name, "name") == 0) &&
+            value && name_is_valid(value))
+                (void)snprintf(e->node, sizeof(e->node), "%s", value);
+}
+
 static void add_form(struct audit_entry *e, const char *body, size_t n, const char *query)
 {
         char *body_copy = body ? must_copy(body, n) : NULL;
@@ -52,6 +59,7 @@ static void add_form(struct audit_entry *e, const char *body, size_t n, const ch
         if (form_parse(body_copy, n, query_copy, &form, cause) < 0)
                 form.n = 0;
         for (size_t i = 0; i < form.n; i++) {
+                note_node(e, form.fields[i].name, form.fields[i].value);
                 if (is_public(form.fields[i].name))
                         add_parameter(e, form.fields[i].name, form.fields[i].value);
         }
@@ -65,6 +73,7 @@ static void add_object(struct audit_entry *e, json_t *object)
         json_t *value;
 
         json_object_foreach(object, name, value) {
+                note_node(e, name, json_string_value(value));
                 if (is_public(name) && !json_is_null(value)) {
                         char *text = json_dumps(value, JSON_COMPACT | JSON_ENCODE_ANY);
 
@@ -108,6 +117,13 @@ static const char *failure_name(int status)
         if (status == 409)
                 return "refused";
         return status < HTTP_INTERNAL ? "not done" : "unknown";
+}
+
+bool audit_took_effect(int status, const void *body, size_t n)
+{
+        json_auto_t *answer = n <= BODY_MAX ? json_loadb(body, n, 0, NULL) : NULL;
+
+        return status / 100 == 2 && !json_is_false(json_object_get(answer, "changed"));
 }
 
 const char *audit_result(int status, const void *body, size_t n, char ret[static AUDIT_TEXT_SIZE])
@@ -160,6 +176,13 @@ static void record(struct audit *a, const char *kind, struct audit_entry e, cons
         charset_make_plain(text);
         fields = json_pack("{s:s, s:s, s:s, s:o}", "who", who, "from", from, "what", e.what,
                            "result", api_json_string(result));
+        if (e.command && strcmp(kind, "order") == 0) {
+                json_auto_t *more = json_pack("{s:s, s:s, s:s, s:o}", "command", e.command, "node",
+                                              e.node, "words", e.words, "index",
+                                              api_json_u64(e.index));
+
+                (void)json_object_update(fields, more);
+        }
         details = json_dumps(fields, JSON_COMPACT);
         publish(a, &(struct history_event){ .service = e.service[0] ? e.service : NULL,
                                             .kind = kind,

@@ -32,11 +32,21 @@ struct audit_entry {
         char service[NAME_SIZE]; /* empty: the cluster */
         bool is_gossip; /* such orders may be many, and must not push others out of the history */
         char what[AUDIT_TEXT_SIZE];
+
+        /* Only for the commands in commands.c. */
+        const char *command;
+        char node[NAME_SIZE]; /* whom it is about, or empty */
+        char words[AUDIT_TEXT_SIZE];
+        uint64_t index; /* of the log, when it came */
 };
 
 /* Says in @e what @r asks for, without its secrets. Its parameters are read if @is_order. */
 void audit_describe(const struct api *a, const struct http_request *r, bool is_order,
                     struct audit_entry *e);
+/* Completes @e, which has its "what", if that is a command that the history shows to everybody. */
+void audit_name_command(const struct api *a, struct audit_entry *e);
+/* Whether an answer says that the order has changed something. */
+bool audit_took_effect(int status, const void *body, size_t n);
 /* The result of an order by its answer; @status 0: the client has gone before. Returns @ret. */
 const char *audit_result(int status, const void *body, size_t n, char ret[static AUDIT_TEXT_SIZE]);
 

@@ -32,6 +32,8 @@ static void on_ended(struct http_request *r, int status, const void *body, size_
         struct visit *v = r->visit;
         char result[AUDIT_TEXT_SIZE];
 
+        if (v->entry.command && !audit_took_effect(status, body, n))
+                v->entry.command = NULL;
         /* An order that needs no right brings its own secret, which the handler judges. */
         if (v->is_admitted && v->demand.right == RIGHT_NONE && status / 100 != 2)
                 audit_refusal(&v->gate->audit, &v->entry, audit_result(status, body, n, result));

@@ -115,6 +115,7 @@ bool gate_judge(struct visit *v)
 
         if (!why && v->demand.kind == DEMAND_ORDER) {
                 audit_describe(v->gate->api, v->request, true, &v->entry);
+                audit_name_command(v->gate->api, &v->entry);
                 v->is_admitted = true;
         }
         if (needs_confirmation(v))

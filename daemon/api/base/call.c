@@ -83,7 +83,10 @@ static void on_written(struct call *c, const struct node_effect *answer)
         if (answer->outcome != NODE_OK || !answer->result)
                 api_reply_outcome(c->request, answer);
         else if (answer->result->error == STORE_OK || answer->result->error == STORE_KEY_NOT_FOUND)
-                api_reply_json(c->request, HTTP_OK, json_object());
+                api_reply_json(c->request, HTTP_OK,
+                               answer->result->error == STORE_OK
+                                       ? json_object()
+                                       : json_pack("{s:b}", "changed", 0));
         else
                 api_reply_error(c->request, HTTP_INTERNAL, "%s",
                                 store_error_message(answer->result->error));

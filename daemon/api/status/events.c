@@ -47,7 +47,8 @@ static void visit_service(struct api *a, struct events_choice choice, event_visi
                 for (const struct store_node *c = store_node_first(k); c; c = store_node_next(c)) {
                         const struct store_view key = store_node_view(c);
 
-                        if (key.value && key.created >= choice.since)
+                        if (key.value && key.created >= choice.since &&
+                            (!choice.before || key.created < choice.before))
                                 visit(userdata, &key,
                                       (struct history_event){ .service = choice.service,
                                                               .kind = kind });

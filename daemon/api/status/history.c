@@ -11,7 +11,20 @@
 #include "system/clock.h"
 
 enum { RECENT_MAX = 20 }; /* entries */
-enum { SUMMARY_CHANGES_MAX = 8 };
+enum { SUMMARY_CHANGES_MAX = 8 }; /* that are read with their steps */
+
+/* NULL if there is none. */
+static json_t *account_json(const struct failover_account *a)
+{
+        if (!a->from[0])
+                return NULL;
+        return json_pack("{s:o, s:s, s:o, s:s, s:o, s:s, s:o}", "from", api_json_string(a->from),
+                         "trigger", failover_trigger_name(a->departure.trigger), "detail",
+                         api_json_string(a->departure.detail), "certainty",
+                         failover_certainty_name(a->certainty), "behind", api_json_u64(a->behind),
+                         "unit", a->counts_transactions ? "transactions" : "bytes", "unseen_ms",
+                         api_json_msec(a->unseen));
+}
 
 /* NULL if the value is something else. */
 static json_t *change_json(const char *value)
@@ -20,10 +33,11 @@ static json_t *change_json(const char *value)
 
         if (!service_change_parse(value, &change))
                 return NULL;
-        return json_pack("{s:o, s:o, s:o, s:o, s:s, s:o}", "epoch", api_json_u64(change.epoch),
-                         "node", api_json_string(change.node), "at", api_json_time(change.wall),
-                         "took_ms", api_json_msec(change.took), "cause",
-                         failover_cause_name(change.cause), "text", api_json_string(change.text));
+        return json_pack("{s:o, s:o, s:o, s:o, s:s, s:o, s:o*}", "epoch",
+                         api_json_u64(change.epoch), "node", api_json_string(change.node), "at",
+                         api_json_time(change.wall), "took_ms", api_json_msec(change.took), "cause",
+                         failover_cause_name(change.cause), "text", api_json_string(change.text),
+                         "account", account_json(&change.account));
 }
 
 static int compare_created(const void *a, const void *b)
@@ -61,13 +75,16 @@ static void add_outages(json_t *changes)
         }
 }
 
-/* Those that were recorded from the index @since on, oldest first. */
-static json_t *changes_json(struct api *a, const char *service, uint64_t since)
+/*
+ * The changes that were recorded from the index @since on, oldest first; @ret_n says how many.
+ * Some earlier ones precede them, without their steps, because their losses may still be open.
+ */
+static json_t *changes_json(struct api *a, const char *service, uint64_t since, size_t *ret_n)
 {
         json_t *list = json_array(), *steps;
         struct store_view *views = NULL;
         size_t n = 0, n_max = 0;
-        uint64_t earlier = 0; /* the index of the change before the first one that is wanted */
+        uint64_t steps_since = 0;
 
         for (const struct store_node *c = first_change(a, service); c; c = store_node_next(c)) {
                 MUST_GROW(views, n, n_max);
@@ -75,43 +92,50 @@ static json_t *changes_json(struct api *a, const char *service, uint64_t since)
         }
         if (n > 0)
                 qsort(views, n, sizeof(*views), compare_created);
-        /* The steps of an old master are found through the change before, so that one is read too. */
+        *ret_n = 0;
         for (size_t i = 0; i < n; i++) {
-                bool is_needed = views[i + 1 < n ? i + 1 : i].created >= since;
-                json_t *change = is_needed ? change_json(views[i].value) : NULL;
+                bool is_wanted = views[i].created >= since;
 
-                if (change && json_array_append_new(list, change) == 0 && views[i].created < since)
-                        earlier = views[i].created;
+                if ((is_wanted || n - i <= HISTORY_KIND_MAX) &&
+                    json_array_append_new(list, change_json(views[i].value)) == 0)
+                        *ret_n += is_wanted;
+                if (!is_wanted && n - i > SUMMARY_CHANGES_MAX)
+                        steps_since = views[i].created;
         }
         free(views);
-        if (json_array_size(list) == 0)
-                return list;
-        steps = api_events(a,
-                           (struct events_choice){ service, .only_steps = true, .since = earlier });
+        steps = api_events(
+                a, (struct events_choice){ service, .only_steps = true, .since = steps_since });
         steps_attach(list, steps);
         json_decref(steps);
         add_outages(list);
-        if (earlier > 0)
-                (void)json_array_remove(list, 0);
         return list;
+}
+
+static bool has_database(const struct api *a, const char *service)
+{
+        return service && conf_service_by_name(a->conf, service)->database;
 }
 
 void api_history(struct api *a, struct http_request *r, const struct api_target *t)
 {
         const char *name = t->conf->name;
+        json_t *events = api_events(a, (struct events_choice){ name, .with_cluster = true });
+        size_t n;
+        json_t *changes = changes_json(a, name, 0, &n);
 
-        api_reply_json(
-                r, HTTP_OK,
-                json_pack("{s:s, s:o, s:o*}", "service", name, "history", changes_json(a, name, 0),
-                          "events",
-                          api_events(a, (struct events_choice){ name, .with_cluster = true })));
+        problems_explain_history(changes, events, has_database(a, name));
+        api_reply_json(r, HTTP_OK,
+                       json_pack("{s:s, s:o, s:o*}", "service", name, "history", changes, "events",
+                                 events));
 }
 
 void api_cluster_history(struct api *a, struct http_request *r, const struct form *form)
 {
+        json_t *events = api_events(a, (struct events_choice){ 0 });
+
         (void)form;
-        api_reply_json(r, HTTP_OK,
-                       json_pack("{s:o*}", "events", api_events(a, (struct events_choice){ 0 })));
+        problems_explain_history(NULL, events, false);
+        api_reply_json(r, HTTP_OK, json_pack("{s:o*}", "events", events));
 }
 
 static int compare_indexes(const void *a, const void *b)
@@ -119,13 +143,6 @@ static int compare_indexes(const void *a, const void *b)
         const uint64_t *x = a, *y = b;
 
         return (*x > *y) - (*x < *y);
-}
-
-static json_t *history_since(struct api *a, const char *service, uint64_t since)
-{
-        return json_pack("{s:o, s:o*, s:b}", "history", changes_json(a, service, since), "events",
-                         api_events(a, (struct events_choice){ service, .since = since }), "more",
-                         since > 0);
 }
 
 /* The oldest of the @max newest among @indexes, which are sorted for that; 0 if there are no more. */
@@ -137,20 +154,40 @@ static uint64_t first_of_newest(size_t max, uint64_t *indexes, size_t n)
         return indexes[n - max];
 }
 
-/* Parsing whole histories would hold up the loop. Losses count however much has happened since. */
-static json_t *summarize(struct api *a, const char *service, uint64_t since)
+static void add_events(struct api *a, struct events_choice choice, json_t *list)
 {
-        static const char *const kinds[] = { "lost", PROBLEMS_ACKNOWLEDGED_KIND };
-        json_auto_t *part = json_pack("{s:o, s:[]}", "history", changes_json(a, service, since),
-                                      "events");
+        json_auto_t *events = api_events(a, choice);
 
-        for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
-                json_auto_t *events = api_events(
-                        a, (struct events_choice){ service, .kind = kinds[i] });
+        (void)json_array_extend(list, events); /* may be none */
+}
 
-                (void)json_array_extend(json_object_get(part, "events"), events); /* may be none */
-        }
-        return problems_recent(part);
+/*
+ * Sets the entries from the index @since on, and the summary. Parsing whole histories would hold up
+ * the loop, so of the earlier events only the kinds are read that tell of a loss.
+ */
+static void read_recent(struct api *a, const char *service, uint64_t since,
+                        struct recent_history *ret)
+{
+        static const char *const kinds[] = { "lost", PROBLEMS_COMPARED_KIND,
+                                             PROBLEMS_ACKNOWLEDGED_KIND };
+        json_t *shown = api_events(a, (struct events_choice){ service, .since = since }),
+               *events = json_array();
+        size_t n;
+        json_t *changes = changes_json(a, service, since, &n);
+        json_auto_t *all = json_pack("{s:o, s:o}", "history", changes, "events", events);
+
+        for (size_t i = 0; since > 0 && i < sizeof(kinds) / sizeof(kinds[0]); i++)
+                add_events(a, (struct events_choice){ service, .kind = kinds[i], .before = since },
+                           events);
+        if (service)
+                add_events(a, (struct events_choice){ .kind = "order", .since = since }, events);
+        (void)json_array_extend(events, shown); /* may be none */
+        problems_explain_history(changes, events, has_database(a, service));
+        ret->summary = service ? problems_recent(all) : NULL;
+        while (json_array_size(changes) > n)
+                (void)json_array_remove(changes, 0);
+        ret->json = json_pack("{s:O, s:o*, s:b}", "history", changes, "events", shown, "more",
+                              since > 0);
 }
 
 void api_update_recent_history(struct api *a, const char *service, struct recent_history *recent)
@@ -158,7 +195,7 @@ void api_update_recent_history(struct api *a, const char *service, struct recent
         _cleanup_(buffer_done) struct buffer found = { 0 };
         struct recent_history next = { .store_index = store_index(api_store(a)) };
         uint64_t *indexes;
-        size_t n_changes, n_entries;
+        size_t n_entries;
 
         if (recent->json && recent->store_index == next.store_index)
                 return;
@@ -168,7 +205,6 @@ void api_update_recent_history(struct api *a, const char *service, struct recent
 
                 buffer_put(&found, &key.created, sizeof(key.created));
         }
-        n_changes = found.n / sizeof(*indexes);
         api_events_indexes(a, (struct events_choice){ .service = service }, &found);
         n_entries = found.n / sizeof(*indexes);
         api_events_indexes(a, (struct events_choice){ service, .only_steps = true }, &found);
@@ -179,13 +215,20 @@ void api_update_recent_history(struct api *a, const char *service, struct recent
         if (recent->json && next.n_keys == recent->n_keys && next.newest == recent->newest)
                 return;
 
-        if (service)
-                next.summary = summarize(a, service,
-                                         first_of_newest(SUMMARY_CHANGES_MAX, indexes, n_changes));
-        next.json = history_since(a, service, first_of_newest(RECENT_MAX, indexes, n_entries));
+        read_recent(a, service, first_of_newest(RECENT_MAX, indexes, n_entries), &next);
         json_decref(recent->json);
         json_decref(recent->summary);
         *recent = next;
+}
+
+static void add_open(json_t *times, const json_t *entries)
+{
+        const json_t *entry;
+        size_t i;
+
+        json_array_foreach(entries, i, entry)
+                if (!json_is_true(json_object_get(entry, "acknowledged")))
+                        (void)json_array_append(times, json_object_get(entry, "time_ms"));
 }
 
 /* It names each loss, so that it never covers one that is recorded later. */
@@ -193,8 +236,7 @@ void api_acknowledge_lost(struct api *a, struct http_request *r, const struct ap
 {
         const char *uninformed = engine_why_uninformed(a->engine);
         _cleanup_(freep) char *details = NULL;
-        json_t *times, *answer, *loss;
-        size_t i;
+        json_t *times, *answer;
 
         if (uninformed) {
                 api_reply_error(r, HTTP_SERVUNAVAIL, "%s %s", a->conf->node.name, uninformed);
@@ -202,9 +244,8 @@ void api_acknowledge_lost(struct api *a, struct http_request *r, const struct ap
         }
         api_update_recent_history(a, t->conf->name, &a->histories[t->service]);
         times = json_array();
-        json_array_foreach(json_object_get(a->histories[t->service].summary, "losses"), i, loss)
-                if (!json_is_true(json_object_get(loss, "acknowledged")))
-                        (void)json_array_append(times, json_object_get(loss, "time_ms"));
+        add_open(times, json_object_get(a->histories[t->service].summary, "doubts"));
+        add_open(times, json_object_get(a->histories[t->service].summary, "losses"));
         answer = json_pack("{s:o}", "losses", times);
         details = json_dumps(answer, JSON_COMPACT);
         if (json_array_size(times) > 0)
@@ -213,7 +254,7 @@ void api_acknowledge_lost(struct api *a, struct http_request *r, const struct ap
                         &(struct history_event){
                                 .service = t->conf->name,
                                 .kind = PROBLEMS_ACKNOWLEDGED_KIND,
-                                .text = "an operator has acknowledged the lost transactions",
+                                .text = "an operator has taken note of what was or may have been lost",
                                 .details = details });
         api_reply_json(r, json_array_size(times) > 0 ? 202 : HTTP_OK, answer);
 }
@@ -226,9 +267,9 @@ void api_record_steps(struct api *a, const struct node_note *note)
         _cleanup_(freep) char *details = NULL;
         _cleanup_(freep) char *text = NULL;
 
-        if (note->is_failback)
+        if (note->history_kind)
                 engine_history_add(a->engine, &(struct history_event){ .service = conf->name,
-                                                                       .kind = "failback",
+                                                                       .kind = note->history_kind,
                                                                        .text = note->text });
         if (!steps)
                 return;

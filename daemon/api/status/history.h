@@ -10,6 +10,7 @@ struct events_choice {
         bool only_steps; /* otherwise all kinds except STEPS_KIND */
         const char *kind; /* NULL: any */
         uint64_t since; /* the index in the store from which on they were recorded */
+        uint64_t before; /* likewise, their end; 0: none */
 };
 
 /* Oldest first; NULL if there are none. */
@@ -21,5 +22,5 @@ void api_events_indexes(struct api *a, struct events_choice choice, struct buffe
 /* Brings @recent up to date with the history of @service. */
 void api_update_recent_history(struct api *a, const char *service, struct recent_history *recent);
 
-/* Records the steps of a change of master when @note ends them, and the start of a failback. */
+/* Records the steps of a change of master when @note ends them, and a note that is an event. */
 void api_record_steps(struct api *a, const struct node_note *note);

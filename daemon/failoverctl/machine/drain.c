@@ -250,6 +250,8 @@ static enum ctl_exit drain(struct draining *d)
                        d->is_stop ? "&stop=true" : "");
         if (!d->c->options.timeout)
                 ctl_url_add(url, "patient", "true");
+        if (d->is_shutdown)
+                ctl_url_add(url, "shutdown", "true");
         if (d->only[0])
                 ctl_url_add(url, "services", d->only);
         ask_here(d, CTL_POST, url, &a);

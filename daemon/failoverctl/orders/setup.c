@@ -327,5 +327,9 @@ enum ctl_exit ctl_clone(struct ctl *c)
 
 enum ctl_exit ctl_restart(struct ctl *c)
 {
+        enum ctl_exit exit_status = ctl_ask_for_service(c);
+
+        if (exit_status != CTL_YES)
+                return exit_status;
         return c->options.all ? ctl_restart_all(c) : set_up(c, &restart, NULL);
 }

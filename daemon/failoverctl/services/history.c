@@ -61,8 +61,13 @@ void ctl_fetch_recent(struct ctl *c, const struct ctl_answer *status)
 
 bool ctl_is_audit(const json_t *event)
 {
-        return is_at(event, "kind", "order") || is_at(event, "kind", "gossip") || is_at(event, "kind", "refused") ||
-               is_at(event, "kind", "refused-tls");
+        return bool_at(event, "folded") || (is_at(event, "kind", "order") && !has_text(event, "label")) ||
+               is_at(event, "kind", "gossip") || is_at(event, "kind", "refused") || is_at(event, "kind", "refused-tls");
+}
+
+enum ctl_color ctl_loss_color(const json_t *change)
+{
+        return is_at(change, "loss.answer", "none") ? CTL_DIM : CTL_RED;
 }
 
 const char *ctl_print_outage(const json_t *change, char ret[static 40])
@@ -81,6 +86,7 @@ const char *ctl_print_outage(const json_t *change, char ret[static 40])
 static void print_entry(const struct ctl *c, struct ctl_table *t, const json_t *entry)
 {
         bool is_change = !json_object_get(entry, "kind");
+        bool is_raw = c->options.audit && is_at(entry, "kind", "order");
         int64_t took = integer_at(entry, "took_ms");
         struct ctl_cell *row;
         char length[40];
@@ -89,9 +95,10 @@ static void print_entry(const struct ctl *c, struct ctl_table *t, const json_t *
                 return;
         row = ctl_table_row(t);
         ctl_cell(&row[0], CTL_DIM, "%s", text_at(entry, "at"));
-        ctl_cell(&row[1], CTL_PLAIN, "%s", is_change ? problems_change_kind(entry) : text_at(entry, "kind"));
-        ctl_cell(&row[2], CTL_BOLD, "%s", text_at(entry, "node"));
-        ctl_cell(&row[5], CTL_PLAIN, "%s", text_at(entry, "text"));
+        ctl_cell(&row[1], CTL_PLAIN, "%s", is_raw ? text_at(entry, "kind") : problems_label(entry));
+        ctl_cell(&row[2], CTL_BOLD, "%s", text_at(entry, !is_raw && has_text(entry, "label") && has_text(entry, "details.node")
+                                                                 ? "details.node" : "node"));
+        ctl_cell(&row[5], CTL_PLAIN, "%s", is_raw ? text_at(entry, "text") : problems_summary(entry));
         if (is_change) {
                 ctl_cell(&row[3], CTL_PLAIN, "%" PRId64, integer_at(entry, "epoch"));
                 ctl_cell(&row[4], CTL_PLAIN, "%s", ctl_print_outage(entry, length));
@@ -100,6 +107,8 @@ static void print_entry(const struct ctl *c, struct ctl_table *t, const json_t *
         } else if (took > 0) {
                 ctl_cell(&row[5], CTL_PLAIN, "%s (%s)", text_at(entry, "text"), ctl_print_msec(took, length));
         }
+        if (has_text(entry, "loss.text"))
+                ctl_cell(&ctl_table_row(t)[5], ctl_loss_color(entry), "%s", text_at(entry, "loss.text"));
 }
 
 static bool is_earlier(const json_t *entry, const json_t *other)
@@ -150,14 +159,10 @@ enum ctl_exit ctl_show_history(struct ctl *c, void (*show)(const struct ctl *c, 
                 ctl_ask(c, &(struct ctl_question){ .path = "/v1/history", .timeout = c->options.timeout }, &a);
         else
                 ask_service(c, service, "/history", &a);
-        if (a.status != 200 || !a.body) {
+        if (a.status != 200 || !a.body)
                 exit_status = ctl_complain(c, &a);
-        } else {
+        else
                 show(c, a.body);
-                if (!c->options.json && find_by(json_object_get(a.body, "events"), "kind", "lost"))
-                        puts("\nA commit counts as lost even if no client was told that it succeeded, "
-                             "as when it was\nstill waiting for a synchronous standby.");
-        }
         ctl_answer_done(&a);
         return exit_status;
 }

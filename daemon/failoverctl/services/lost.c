@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "daemon/failoverctl/ctl.h"
+#include "daemon/failoverctl/services/services.h"
 #include "daemon/problems/problems.h"
 #include "election/base/charset.h"
 #include "system/clock.h"
@@ -89,7 +90,8 @@ static void print_loss(const struct ctl *c, const json_t *event, FILE *list)
         const json_t *details = json_object_get(event, "details");
 
         ctl_print_colored(c, stdout, CTL_BOLD, "%s", text_at(event, "node"));
-        printf(": %s\n", text_at(event, "text"));
+        printf(": %s%s\n", problems_summary(event),
+               bool_at(event, "repeated") ? "; the old master has reported these too" : "");
         print_field("found", text_at(event, "at"));
         if (json_object_size(json_object_get(details, "tables")) > 0) {
                 printf("  tables     ");
@@ -118,24 +120,55 @@ static json_t *read_list(FILE *list)
         return transactions;
 }
 
-/* Whether one of the losses in @recent up to the time @until_msec is not acknowledged. */
-static bool has_open_loss(const json_t *recent, int64_t until_msec)
+/* Whether @list has a loss or doubt of the time @msec, or of any time if that is 0, that is not acknowledged. */
+static bool has_open(const json_t *list, int64_t msec)
 {
-        const json_t *loss;
+        const json_t *entry;
         size_t i;
 
-        json_array_foreach(value_at(recent, "losses"), i, loss)
-                if (!bool_at(loss, "acknowledged") && integer_at(loss, "time_ms") <= until_msec)
+        json_array_foreach(list, i, entry)
+                if (!bool_at(entry, "acknowledged") &&
+                    (msec == 0 || integer_at(entry, "time_ms") == msec))
                         return true;
         return false;
+}
+
+static bool has_open_loss(const json_t *recent, int64_t msec)
+{
+        return has_open(value_at(recent, "losses"), msec) ||
+               has_open(value_at(recent, "doubts"), msec);
+}
+
+/* Returns a new array of the changes of master that could have lost something, and prints the answer for each. */
+static json_t *show_answers(const struct ctl *c, const json_t *changes)
+{
+        json_t *answers = json_array(), *change;
+        size_t i;
+
+        json_array_foreach(changes, i, change) {
+                if (strcmp(problems_label(change), "failover") != 0 &&
+                    (!has_value(change, "loss") || is_at(change, "loss.basis", "handover") ||
+                     is_at(change, "loss.basis", "same_node")))
+                        continue;
+                (void)json_array_append(answers, change);
+                if (c->options.json)
+                        continue;
+                printf("%s  %s to %s\n  ", text_at(change, "at"), problems_label(change),
+                       text_at(change, "node"));
+                ctl_print_colored(c, stdout, ctl_loss_color(change), "%s",
+                                  has_value(change, "loss") ? text_at(change, "loss.text")
+                                                            : "No answer is on record.");
+                putchar('\n');
+        }
+        return answers;
 }
 
 static void show_losses(const struct ctl *c, const json_t *body)
 {
         json_auto_t *recent = problems_recent(body);
         json_t *losses = json_array(), *event;
-        json_t *answer = json_pack("{s:s, s:o}", "service", text_at(body, "service"), "lost",
-                                   losses);
+        json_t *answer = json_pack("{s:s, s:o, s:o}", "service", text_at(body, "service"), "lost",
+                                   losses, "changes", show_answers(c, value_at(body, "history")));
         size_t i;
 
         json_array_foreach(json_object_get(body, "events"), i, event) {
@@ -154,16 +187,18 @@ static void show_losses(const struct ctl *c, const json_t *body)
         }
         if (c->options.json)
                 ctl_print_json(answer);
-        else if (json_array_size(losses) == 0)
-                puts("no lost transactions on record; those of a former master are not known "
-                     "until it returns");
-        else if (has_open_loss(recent, INT64_MAX))
-                printf("\nWhen you have dealt with this, run \"failoverctl lost %s --acknowledge\".\n",
+        else if (json_array_size(losses) == 0 && !has_value(answer, "changes.0"))
+                puts("no failovers and no lost transactions in the last 30 days");
+        else if (has_open_loss(recent, 0))
+                printf("\n%sWhen you have dealt with this, run \"failoverctl lost %s --acknowledge\".\n",
+                       has_open(value_at(recent, "doubts"), 0)
+                               ? "An old master is compared only if it comes back with its data.\n"
+                               : "",
                        text_at(body, "service"));
         json_decref(answer);
 }
 
-/* The member writes to the history in the background. @times are those of the losses, oldest first. */
+/* The member writes to the history in the background. @times are those of the losses. */
 static bool wait_until_recorded(struct ctl *c, const json_t *times)
 {
         usec_t deadline = ctl_now() + (c->options.timeout ? c->options.timeout : RECORD_PATIENCE);
@@ -206,7 +241,7 @@ static enum ctl_exit acknowledge(struct ctl *c)
                 ctl_print_json(a.body);
         else
                 puts(a.status == 202
-                             ? "the lost transactions are acknowledged; they stay in the history"
+                             ? "acknowledged; the history keeps what was or may have been lost"
                              : "there is nothing to acknowledge");
         return CTL_YES;
 }

@@ -19,9 +19,9 @@ enum ctl_color ctl_severity_color(const json_t *problem)
 
 enum ctl_color ctl_headline_color(const json_t *headline)
 {
-        if (is_at(headline, "state", "served"))
+        if (is_at(headline, "level", "ok"))
                 return CTL_GREEN;
-        return is_at(headline, "state", "not_served") ? CTL_RED : CTL_YELLOW;
+        return is_at(headline, "level", "critical") ? CTL_RED : CTL_YELLOW;
 }
 
 static void print_problem(const struct ctl *c, const json_t *p)

@@ -18,6 +18,7 @@ void ctl_fetch_recent(struct ctl *c, const struct ctl_answer *status);
 
 /* Whether an event says who has sent a command or was refused, and not what has happened. */
 bool ctl_is_audit(const json_t *event);
+enum ctl_color ctl_loss_color(const json_t *change);
 
 /* "3.4 s", or "over 314 ms" if only the takeover was timed, or "" for the first master. */
 const char *ctl_print_outage(const json_t *change, char ret[static 40]);

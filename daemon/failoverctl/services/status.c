@@ -376,19 +376,25 @@ static void print_evidence(const struct ctl *c, const json_t *status, const json
         json_decref(evidence);
 }
 
-static void print_headline(const struct ctl *c, const json_t *headline, const char *indent)
+/* A line for each sentence. */
+static void print_sentences(const struct ctl *c, enum ctl_color color, const char *s, const char *indent)
 {
-        ctl_print_colored(c, stdout, ctl_headline_color(headline), "%s%s", indent, text_at(headline, "title"));
-        if (has_text(headline, "loss"))
-                ctl_print_colored(c, stdout, CTL_RED, " %s", text_at(headline, "loss"));
-        putchar('\n');
-        for (const char *s = text_at(headline, "text"); *s;) { /* a line for each sentence */
+        while (*s) {
                 const char *stop = strstr(s, ". ");
                 size_t n = stop ? (size_t)(stop - s) + 1 : strlen(s);
 
-                printf("%s%s%.*s\n", indent, indent, (int)n, s);
+                ctl_print_colored(c, stdout, color, "%s%s%.*s", indent, indent, (int)n, s);
+                putchar('\n');
                 s += n + (stop != NULL);
         }
+}
+
+static void print_headline(const struct ctl *c, const json_t *headline, const char *indent)
+{
+        ctl_print_colored(c, stdout, ctl_headline_color(headline), "%s%s", indent, text_at(headline, "title"));
+        putchar(has_text(headline, "loss") ? ' ' : '\n');
+        print_sentences(c, CTL_RED, text_at(headline, "loss"), "");
+        print_sentences(c, CTL_PLAIN, text_at(headline, "text"), indent);
 }
 
 static void print_status(const struct ctl *c, const json_t *status, const json_t *problems)

@@ -4,6 +4,7 @@
 
 #include "daemon/failoverctl/services/services.h"
 #include "daemon/failoverctl/top/top.h"
+#include "daemon/problems/problems.h"
 
 static const char *time_of(const json_t *entry, char ret[static 32])
 {
@@ -32,7 +33,7 @@ static void describe_change(const json_t *change, char *ret, size_t size)
         const char *outage = ctl_print_outage(change, length);
 
         (void)snprintf(ret, size, "%s is master%s%s: %s", text_at(change, "node"),
-                       outage[0] ? " after an outage of " : "", outage, text_at(change, "text"));
+                       outage[0] ? " after an outage of " : "", outage, problems_summary(change));
 }
 
 static void draw_entry(const json_t *entry, struct sheet *s, bool is_detailed)
@@ -45,8 +46,8 @@ static void draw_entry(const json_t *entry, struct sheet *s, bool is_detailed)
         if (is_change)
                 describe_change(entry, text, sizeof(text));
         else
-                (void)snprintf(text, sizeof(text), "%s, %s: %s", text_at(entry, "kind"),
-                               text_at(entry, "node"), text_at(entry, "text"));
+                (void)snprintf(text, sizeof(text), "%s, %s: %s", problems_label(entry),
+                               text_at(entry, "node"), problems_summary(entry));
         sheet_put(s, CTL_DIM, "%s  ", time_of(entry, at));
         if (!is_detailed) {
                 sheet_put(s, is_change ? CTL_BOLD : CTL_PLAIN, "%s", text);
@@ -54,6 +55,10 @@ static void draw_entry(const json_t *entry, struct sheet *s, bool is_detailed)
                 return;
         }
         sheet_wrap(s, is_change ? CTL_BOLD : CTL_PLAIN, text);
+        if (has_text(entry, "loss.text")) {
+                s->column = 11;
+                sheet_wrap(s, ctl_loss_color(entry), text_at(entry, "loss.text"));
+        }
         json_array_foreach(json_object_get(entry, "steps"), i, step)
                 draw_step(step, s);
 }
@@ -64,14 +69,15 @@ void top_draw_history(const struct top *t, struct sheet *s, size_t n_max, bool i
                      *events = json_object_get(t->feed.history, "events");
         size_t n_changes = json_array_size(changes), n_events = json_array_size(events);
 
-        if (!is_detailed && n_changes > 0)
-                draw_entry(json_array_get(changes, --n_changes), s, false);
         for (size_t n = 0; n < n_max && n_changes + n_events > 0;) {
                 const json_t *change = n_changes > 0 ? json_array_get(changes, n_changes - 1)
                                                      : NULL;
                 const json_t *event = n_events > 0 ? json_array_get(events, n_events - 1) : NULL;
+                /* Other events must not push the last change of master out of sight. */
+                bool is_last_chance = n + 1 == n_max && n_changes == json_array_size(changes);
 
-                if (change && strcmp(text_at(change, "at"), text_at(event, "at")) >= 0) {
+                if (change &&
+                    (is_last_chance || strcmp(text_at(change, "at"), text_at(event, "at")) >= 0)) {
                         draw_entry(change, s, is_detailed);
                         n_changes--;
                         n++;

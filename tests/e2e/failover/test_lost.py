@@ -16,6 +16,7 @@ from lab import SERVICE, Node
 from observer import unused_numbers
 from pairlab import firewall
 from safety import predicts
+from synclab import wait_until_told
 
 pytestmark = pytest.mark.needs("nftables")
 
@@ -126,7 +127,7 @@ def test_crash_of_the_server_loses_what_the_standby_lacks(lab):
         master.sql("INSERT INTO ledger (n) VALUES (5)")
     assert 5 not in numbers(standby)
     for command in "lost", "history":
-        assert "even if no client was told" in standby.ctl(command, SERVICE)
+        assert "1 transaction was LOST" in wait_until_told(standby, "1 transaction lost", command, SERVICE)
 
 
 def tables_of(loss):

@@ -197,7 +197,7 @@ def test_a_failover_opens_into_its_steps_and_losses(lab):
 
     lab.wait_well()
     headline = "orders is served by %s. 1 transaction was LOST" % standby.name
-    page.sees("#verdict.ok", "served by " + standby.name, "1 transaction was LOST", "without a commit", "No other")
+    page.sees("#verdict.warning", "served by " + standby.name, "1 transaction was LOST", "without a commit", "No other")
     said = lab.witness.ctl("status", SERVICE)
     check(said.startswith(headline) and "All is well" not in said and "web1" not in said, said)
     check(lab.witness.ctl("check", "service", SERVICE).startswith("FAILOVERD OK: " + headline), "the plugin")

@@ -671,7 +671,8 @@ static void texts_name_their_service_once_if_there_are_several(void **state)
 
 /* clang-format off */
 #define QUIET "'recent': {}"
-#define FAILED_OVER "'recent': {'change': {'kind': 'failover', 'node': 'a', 'from': 'b', 'time_ms': -10000, 'outage_ms': 3400}, 'deposed': {'b': -10000}}"
+#define FAILED_OVER "'recent': {'change': {'kind': 'failover', 'node': 'a', 'from': 'b', 'time_ms': -10000, 'outage_ms': 3400, 'loss': {'answer': 'none', 'text': 'None.'}}}"
+#define DOUBT(keys) "'recent': {'doubts': [{'time_ms': 0, 'text': 'Not known.', " keys "}]}"
 #define LOST(keys) "'recent': {'losses': [{'time_ms': 0, " keys "}]}, 'replication': {'wanted': 0}"
 #define THREE "'transactions': 3, 'exact': true"
 #define NO_QUORUM "'raft': {'leader': null}"
@@ -679,15 +680,15 @@ static void texts_name_their_service_once_if_there_are_several(void **state)
 /* Each is STATE|TITLE|LOSS|TEXT|VERDICT, or the beginning of that. */
 static const struct example headlines[] = {
         { "served|s is served by a.|||All is well.", .service = QUIET },
-        { "served|s is served by a.||This member's older version does not report losses here.|No fault is known.", .service = "" },
-        { "served|s is served by a.||It failed over 15 s ago, after 3.4 s without a commit. No loss is on record.|All is well.", .service = FAILED_OVER },
-        { "served|s is served by a.||It failed over 15 s ago, after 3.4 s without a commit. Whether it lost transactions is not known until b rejoins. "
-          "With synchronous replication, an automatic failover keeps all acknowledged commits. "
+        { "served|s is served by a.||This member's older version cannot rule out a loss.|No fault is known.", .service = "" },
+        { "served|s is served by a.||It failed over 15 s ago, after 3.4 s without a commit. None.|All is well.", .service = FAILED_OVER },
+        { "served|s is served by a.||It failed over 15 s ago, after 3.4 s without a commit. None. "
           "There is no standby now.|1 critical problem, 1 warning.", .service = FAILED_OVER ", " NO_STANDBY, .standby = "'age_ms': 9000, 'streaming': false" },
-        { "served|s is served by a.||Whether it lost transactions is not known until b rejoins.", .service = "'recent': {'deposed': {'b': 0}}", .standby = "'streaming': false" },
-        { "served|s is served by a.||Its agent may not count lost writes.|", .service = "'recent': {'deposed': {'b': 0}}, 'custom_agent': true, 'replication': {'wanted': 0}" },
+        { "served|s is served by a.|Not known. See \"failoverctl lost s\".||No other fault is known.", .service = DOUBT("'lasting': true"), .status = "'time_ms': 86400000" },
+        { "served|s is served by a.|||All is well.", .service = DOUBT("'lasting': false"), .status = "'time_ms': 86400000" },
+        { "served|s is served by a.|||All is well.", .service = DOUBT("'acknowledged': true") },
         { "served|s is served by a.|||All is well.", .service = FAILED_OVER, .status = "'time_ms': 86400000" },
-        { "served|s is served by a.|3 transactions were LOST: see \"failoverctl lost s\".||No other fault is known.", .service = LOST(THREE), .status = "'time_ms': 86399999" },
+        { "served|s is served by a.|3 transactions were LOST (found 23 h ago). See \"failoverctl lost s\".||No other fault is known.", .service = LOST(THREE), .status = "'time_ms': 86399999" },
         { "served|s is served by a.|||All is well.", .service = LOST(THREE), .status = "'time_ms': 86400000" },
         { "served|s is served by a.|||All is well.", .service = LOST(THREE ", 'acknowledged': true") },
         { "served|s is served by a.|Transactions may have been LOST", .service = LOST("'exact': false") },
@@ -708,7 +709,7 @@ static const struct example headlines[] = {
         { "unknown|s may be down: its master a does not answer.", .status = "'node': 'b', " MEMBER("a", "'up': false") },
         { "unknown|a cannot tell whether s is served.||It has no quorum", .status = NO_QUORUM, .master = "'state': 'suspended'" },
         { "unknown|a cannot tell whether s is served.|3 transactions", .status = "'raft': {'current': false}", .service = LOST(THREE) },
-        { "not_served|2 of 2 services are NOT served: x and y.|Check for LOST transactions in y.", .status = "'services': [{'name': 'x'}, {'name': 'y', " LOST(THREE) "}]" },
+        { "not_served|2 of 2 services are NOT served: x and y.|Transactions were or may have been LOST in y.", .status = "'services': [{'name': 'x'}, {'name': 'y', " LOST(THREE) "}]" },
 };
 
 #define STEP(name, node, at, took) "{'name': '" name "', 'node': '" node "', 'at_ms': " #at ", 'took_ms': " #took "}"
@@ -745,6 +746,9 @@ static void the_headline_says_whether_clients_are_served(void **state)
                                text_at(h, "verdict"));
                 if (strncmp(found, headlines[i].wanted, strlen(headlines[i].wanted)) != 0)
                         fail_msg("\"%s\", not \"%s\"", found, headlines[i].wanted);
+                assert_int_equal(is_at(h, "level", "ok"),
+                                 is_at(h, "state", "served") && !has_text(h, "loss") &&
+                                         !find_by(problems, "severity", "critical"));
         }
 }
 

@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
@@ -96,13 +97,31 @@ static void a_cause_survives_any_wording(void **state)
         (void)state;
         for (change.cause = 0; change.cause < FAILOVER_CAUSES; change.cause++) {
                 for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
-                        change.text = texts[i];
+                        (void)snprintf(change.text, sizeof(change.text), "%s", texts[i]);
                         service_change_print(&change, value);
                         assert_true(service_change_parse(value, &back));
                         assert_int_equal(back.cause, change.cause);
                         assert_string_equal(back.text, change.text);
                 }
         }
+}
+
+static void an_account_follows_the_text_and_cannot_change_the_cause(void **state)
+{
+        static const char text[] =
+                "17 db2 1 2 [expired] the lease of db1 expired [from=db1 trigger=database "
+                "certainty=none behind=49 transactions unseen=3000] [x] handed over by y";
+        char value[SERVICE_KEY_VALUE_SIZE];
+        struct service_change change;
+
+        (void)state;
+        assert_true(service_change_parse(text, &change));
+        assert_int_equal(change.cause, FAILOVER_CAUSE_EXPIRED);
+        assert_string_equal(change.text, "the lease of db1 expired");
+        assert_int_equal(change.account.departure.trigger, TRIGGER_DATABASE);
+        assert_int_equal(change.account.behind, 49);
+        service_change_print(&change, value);
+        assert_string_equal(value, text);
 }
 
 static void what_is_no_such_value_is_refused(void **state)
@@ -132,6 +151,7 @@ int main(void)
                 cmocka_unit_test(outcome_does_not_depend_on_the_reason),
                 cmocka_unit_test(change_is_written_and_read),
                 cmocka_unit_test(a_cause_survives_any_wording),
+                cmocka_unit_test(an_account_follows_the_text_and_cannot_change_the_cause),
                 cmocka_unit_test(what_is_no_such_value_is_refused),
         };
 

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "actions/agent/jobs/evidence.h"
+#include "actions/agent/report/mastership.h"
 #include "actions/mysql/jobs/base/base.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "actions/mysql/jobs/rejoin/rejoin.h"
@@ -188,9 +189,15 @@ static int save(struct evidence *e)
         char path[PATH_SIZE + NAME_TEXT_SIZE + 32], name[NAME_TEXT_SIZE], tables[TABLES_SIZE];
         uint64_t n_rows;
 
-        name_it(&e->lost, name);
-        if (is_saved(dir, name))
+        if (e->n == 0) {
+                loss_tell_none(w);
                 return 0;
+        }
+        name_it(&e->lost, name);
+        if (is_saved(dir, name)) {
+                mastership_forget(w); /* that attempt may have ended before its report */
+                return 0;
+        }
         (void)mkdir(dir, 0700); /* writing tells if it is not there */
         snprintf(path, sizeof(path), "%s/%020" PRIu64 "_%s", dir, w->order.epoch, name);
         TRY(write_evidence(e, path));
@@ -258,7 +265,7 @@ static int ask_server(struct evidence *e, MYSQL *there)
                 return 0;
         }
         TRY(replica_get_surplus(e->work, here, there, &e->lost, &e->n));
-        return e->n == 0 ? 0 : save(e);
+        return save(e);
 }
 
 static int find_and_save(struct work *w, const struct options *o, MYSQL *there)
@@ -282,7 +289,7 @@ static int find_and_save(struct work *w, const struct options *o, MYSQL *there)
                         w, r,
                         "cannot identify the diverged transactions: the binary log cannot be read");
         if (!theirs.partial && !e.lost.partial)
-                return e.n == 0 ? 0 : save(&e);
+                return save(&e);
         return ask_server(&e, there);
 }
 

@@ -357,8 +357,12 @@ static bool tell(struct work *w, const struct source *source, enum naming naming
         s.fork = has_history ? find_fork(&s, source) : find_fork_by_source(&s, source);
         s.first_change = s.fork;
         (void)snprintf(name, sizeof(name), "%08" PRIX32 "-%016" PRIX64, s.timeline, s.fork);
-        if (ends_before_fork(&s) || loss_is_told(w, name))
+        if (loss_is_told(w, name))
                 return true;
+        if (ends_before_fork(&s)) {
+                loss_tell_none(w);
+                return true;
+        }
         if (!has_history && s.fork == 0) {
                 tell_uncounted(w, name);
                 return true;
@@ -368,8 +372,10 @@ static bool tell(struct work *w, const struct source *source, enum naming naming
         if (s.commits.n > 0)
                 read_from(&s, find_beginning(&s),
                           &(struct wal_reader){ NULL, take_change, &s, s.deadline });
-        if (has_all_commits && s.commits.n_tests == s.commits.n)
+        if (has_all_commits && s.commits.n_tests == s.commits.n) {
+                loss_tell_none(w);
                 return true;
+        }
         if (s.commits.n > 0 && s.tables.runs_here)
                 wait_for_replay(&s);
         loss_init(&loss, w, name);
@@ -379,6 +385,8 @@ static bool tell(struct work *w, const struct source *source, enum naming naming
                 return false;
         if (loss.n_transactions > 0 || s.incomplete)
                 tell_with_evidence(&s, &loss);
+        else
+                loss_tell_none(w);
         return true;
 }
 

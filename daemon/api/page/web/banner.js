@@ -1,9 +1,9 @@
-// The daemon's headline, and the warning when the page cannot know. The color says whether clients are served.
+// The daemon's headline, and the warning when the page cannot know.
 
 import { h } from "./dom.js";
 import { feed, mayRead } from "./feed.js";
 import { capital, duration, time } from "./format.js";
-import { mark, servingOf, worstOf } from "./marks.js";
+import { levelOf, mark, worstOf } from "./marks.js";
 import { problemsOf } from "./problems.js";
 
 const ago = ms => `${duration(Math.max(1000, Math.round(ms / 1000) * 1000)).replace(".0", "")} ago`;
@@ -58,7 +58,7 @@ export function verdict(chosen) {
   const { title, text, loss, verdict: summary } = (chosen ?? status).headline;
   const worst = worstOf(problemsOf(status, chosen));
   return {
-    level: servingOf(chosen ?? status),
+    level: levelOf(chosen ?? status),
     title,
     loss,
     text: blind ? blindness(status, blind) : text,

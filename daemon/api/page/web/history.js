@@ -9,6 +9,7 @@ const PAGE = 10;
 const FAILOVERS = ["check", "unhealthy", "address", "released", "expired", "unknown"];
 const CAUSES = { handover: "Switchover to", first: "Started on", restart: "Restart on", undone: "Switchover undone on" };
 const KINDS = { order: "Command", lost: "Lost transactions", "refused-tls": "Refused TLS" };
+const LOSSES = { lost: "data lost", unknown: "loss not known" };
 const AUDIT = ["order", "gossip", "refused", "refused-tls"];
 
 let limit = PAGE;
@@ -18,7 +19,8 @@ const older = new Map(); // by service, "" for the cluster: the whole history, o
 const keyOf = entry => `${entry.service ?? ""} ${entry.at} ${entry.kind} ${entry.node} ${entry.text}`;
 const byTime = (a, b) => Date.parse(a.at) - Date.parse(b.at);
 
-// An old master counts its losses when it returns. They belong to the last change that took the service from it.
+const isAudit = event => event.folded || (AUDIT.includes(event.kind) && !event.label);
+
 function entriesOf(service, recent) {
   const all = list => {
     const entries = [...older.get(service)?.[list] ?? [], ...recent[list] ?? []]
@@ -26,12 +28,9 @@ function entriesOf(service, recent) {
       .filter(entry => (entry.service ?? "") === service);
     return [...new Map(entries.map(entry => [keyOf(entry), entry])).values()].sort(byTime);
   };
-  const events = all("events").filter(event => showsAudit || !AUDIT.includes(event.kind));
-  const changes = all("history").map((change, i, list) => ({ ...change, from: list[i - 1]?.node, losses: [] }));
-  for (const loss of events.filter(event => event.kind === "lost")) {
-    changes.findLast(change => change.from === loss.node && change.node !== loss.node && byTime(change, loss) <= 0)
-      ?.losses.push(loss);
-  }
+  const events = all("events").filter(event => showsAudit || !isAudit(event));
+  const reportsOn = change => events.filter(event => event.kind === "lost" && event.change === change.epoch);
+  const changes = all("history").map(change => ({ ...change, reports: change.loss?.basis === "same_node" ? [] : reportsOn(change) }));
   return [...changes, ...events];
 }
 
@@ -54,28 +53,29 @@ function steps(change) {
 function changeDetails(change) {
   return h("div", { class: "opened" },
     change.steps ? steps(change) : h("p", { class: "quiet" }, "No steps were recorded."),
-    change.losses.map(loss => h("p", { class: "lost" }, `${loss.node}: ${loss.text}`)),
-    change.losses.length === 0 && FAILOVERS.includes(change.cause) &&
-      h("p", { class: "quiet" }, "No lost transactions are on record. An old master counts them when it returns."));
+    change.reports.map(report =>
+      h("p", { class: report.label ? "quiet" : "lost" }, `${report.node}: ${report.summary ?? report.text}`)));
 }
 
 function item(entry, namesService) {
   const isChange = !entry.kind;
+  const isRaw = showsAudit && entry.kind === "order";
+  const kind = (!isRaw && entry.label) || entry.kind;
   const isFailover = FAILOVERS.includes(entry.cause);
   const title = isChange ? `${isFailover ? "Failover to" : CAUSES[entry.cause] ?? "New master:"} ${entry.node}`
-    : `${KINDS[entry.kind] ?? words(entry.kind)} on ${entry.node}`;
+    : `${KINDS[kind] ?? words(kind)} on ${entry.node}`;
   const summary = [
     h("span", { class: "headline" },
       h("strong", {}, namesService && entry.service && `${entry.service} · `, title),
       isChange && entry.cause !== "first" &&
         h("span", { class: "tag" }, `outage ${"outage_ms" in entry ? "" : "over "}${duration(entry.outage_ms ?? entry.took_ms)}`),
       !isChange && entry.took_ms > 0 && h("span", { class: "tag" }, duration(entry.took_ms)),
-      entry.losses?.length > 0 && h("span", { class: "tag lost" }, "data lost"),
+      LOSSES[entry.loss?.answer] && h("span", { class: "tag lost" }, LOSSES[entry.loss.answer]),
       h("time", { class: "quiet", datetime: entry.at }, time(entry.at))),
-    h("span", { class: "quiet" }, entry.text),
+    h("span", { class: "quiet" }, (!isRaw && entry.summary) || entry.text, entry.loss && `. ${entry.loss.text}`),
   ];
   const content = () => (isChange ? changeDetails(entry) : h("div", { class: "opened" }, fields(entry.details)));
-  const style = isFailover ? "change failover" : isChange ? "change" : entry.kind === "lost" ? "event loss" : "event";
+  const style = isFailover ? "change failover" : isChange ? "change" : kind === "lost" ? "event loss" : "event";
   return h("li", { "data-key": keyOf(entry), class: style },
     isChange || entry.details ? disclosure(keyOf(entry), summary, content) : h("div", {}, summary));
 }
@@ -129,5 +129,5 @@ export function historyCard(history, services) {
     timeline("latest", shown),
     (entries.length > limit || Boolean(cut)) && h("button", { onclick: showOlder }, "Show older"),
     h("label", { class: "quiet", "data-key": "audit" },
-      h("input", { type: "checkbox", checked: showsAudit, onchange: showAudit }), " Show commands and refusals"));
+      h("input", { type: "checkbox", checked: showsAudit, onchange: showAudit }), " Show all requests and details"));
 }

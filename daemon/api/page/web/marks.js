@@ -28,5 +28,5 @@ export const worstOf = problems => SEVERITIES.find(level => problems.some(p => s
 // What the member has said about a service counts only while it is current.
 export const ifCurrent = level => (isCurrent() ? level : "unknown");
 
-// Whether the clients of a service, or of all, are served.
-export const servingOf = ({ headline }) => ({ served: "ok", not_served: "critical" })[headline?.state] ?? "warning";
+// Of a service, or of all: "ok" only if clients are served, nothing is lost and no problem is critical.
+export const levelOf = ({ headline }) => headline?.level ?? "warning";

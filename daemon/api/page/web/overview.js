@@ -2,7 +2,7 @@
 
 import { h, redraw } from "./dom.js";
 import { count } from "./format.js";
-import { bySeverity, ifCurrent, mark, servingOf, worstOf } from "./marks.js";
+import { bySeverity, ifCurrent, levelOf, mark, worstOf } from "./marks.js";
 import { addressesOf, lossOf, prospectOf } from "./service.js";
 import { table } from "./widgets.js";
 
@@ -28,7 +28,7 @@ function row({ service, problems }) {
   return {
     key: service.name,
     cells: [
-      h("a", { href: `#${encodeURIComponent(service.name)}` }, mark(ifCurrent(servingOf(service))), service.name),
+      h("a", { href: `#${encodeURIComponent(service.name)}` }, mark(ifCurrent(levelOf(service))), service.name),
       service.holder ?? "none",
       prospectOf(service).title,
       service.database ? lossOf(service).title : null,

@@ -4,7 +4,7 @@ import { h } from "./dom.js";
 import { isCurrent } from "./feed.js";
 import { amount, capital, duration, words } from "./format.js";
 import { lagChart } from "./lag.js";
-import { ifCurrent, mark, servingOf } from "./marks.js";
+import { ifCurrent, levelOf, mark } from "./marks.js";
 import { orderButtons } from "./orders.js";
 import { isHeard, topology } from "./topology.js";
 import { disclosure, fields, table } from "./widgets.js";
@@ -84,7 +84,7 @@ export function serviceCard(status, service) {
     service.observed && "observed", service.replication && `${service.replication.mode} replication`];
   return h("section", { class: "card service judged", "data-key": `service ${name}` },
     h("header", {},
-      h("h2", {}, mark(ifCurrent(servingOf(service))), name,
+      h("h2", {}, mark(ifCurrent(levelOf(service))), name,
         tags.filter(Boolean).map(tag => h("span", { class: "tag" }, capital(tag)))),
       orderButtons(service)),
     status.services.length > 1 && isCurrent() && h("p", { class: "story" },

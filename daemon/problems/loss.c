@@ -1,0 +1,253 @@
+/*
+ * Whether a change of master has lost commits. There are three answers, and every display takes
+ * them from here: "none", with the reason why that is certain; "lost"; or "unknown", with a bound.
+ *
+ * Certainty has two sources: what the new master knew when it took over, and the old master's
+ * comparison of its data with the new one's. The absence of a report proves nothing, because the
+ * old master may have been wiped or replaced.
+ */
+#include "daemon/problems/internal.h"
+#include "election/base/units.h"
+#include "election/base/words.h"
+
+enum {
+        TEXT_SIZE = 320,
+        CLOCKS_MSEC = 1000, /* by which two members' clocks may differ without a warning */
+};
+
+/* One change of master, among the @changes and @events of its service. */
+struct inquiry {
+        const json_t *changes, *events;
+        size_t at;
+        json_t *change;
+        /* The master before, and the last holder of the lease. They differ after a failed promotion. */
+        const char *master, *holder;
+};
+
+static bool is_report(const json_t *event)
+{
+        return is_at(event, "kind", "lost") || is_at(event, "kind", PROBLEMS_COMPARED_KIND);
+}
+
+bool loss_is_exact(const json_t *report)
+{
+        return has_value(report, "details") && !has_value(report, "details.incomplete");
+}
+
+bool loss_is_acknowledged(const json_t *events, const json_t *entry)
+{
+        json_int_t time = wall_msec_at(entry, "at");
+        const json_t *event, *named;
+        size_t i, k;
+
+        json_array_foreach(events, i, event)
+                if (is_at(event, "kind", PROBLEMS_ACKNOWLEDGED_KIND))
+                        json_array_foreach(value_at(event, "details.losses"), k, named)
+                                if (json_integer_value(named) == time)
+                                        return true;
+        return false;
+}
+
+/* Later commits were made by a server that somebody had started by hand, and no promise covers them. */
+static bool ends_before(const json_t *report, const json_t *change)
+{
+        return wall_msec_at(report, "details.last") <= wall_msec_at(change, "at") + CLOCKS_MSEC;
+}
+
+/* A report names the mastership in which its data were written. That of an older agent has only its time. */
+static bool is_about(const struct inquiry *q, const json_t *report)
+{
+        const json_t *next = json_array_get(q->changes, q->at + 1);
+        json_int_t mastership = integer_at(report, "details.mastership");
+
+        if (mastership == 0)
+                return !is_earlier(report, q->change) && (!next || is_earlier(report, next)) &&
+                       ends_before(report, q->change);
+        for (size_t i = q->at; i-- > 0;)
+                if (!is_at(json_array_get(q->changes, i), "node", text_at(report, "node")))
+                        return mastership > integer_at(json_array_get(q->changes, i), "epoch") &&
+                               mastership < integer_at(q->change, "epoch");
+        return mastership < integer_at(q->change, "epoch");
+}
+
+static json_t *report_of(const struct inquiry *q, const char *node)
+{
+        json_t *event, *found = NULL;
+        size_t i;
+
+        if (is_at(q->change, "node", node))
+                return NULL;
+        json_array_foreach(q->events, i, event)
+                if (is_report(event) && is_at(event, "node", node) && is_about(q, event) &&
+                    (!found || is_earlier(event, found)))
+                        found = event;
+        return found;
+}
+
+/* A standby that was ahead of the new master reports some of the old master's commits once more. */
+static bool repeats(const json_t *event, const json_t *report)
+{
+        return is_at(event, "kind", "lost") && !is_at(event, "node", text_at(report, "node")) &&
+               !has_value(event, "details.mastership") && has_value(event, "details.first") &&
+               is_at(event, "details.first", text_at(report, "details.first")) &&
+               wall_msec_at(event, "details.last") <= wall_msec_at(report, "details.last") &&
+               integer_at(event, "details.transactions") <=
+                       integer_at(report, "details.transactions");
+}
+
+static void mark_report(const struct inquiry *q, json_t *report, bool is_harmless)
+{
+        json_int_t n = integer_at(report, "details.transactions");
+
+        (void)json_object_set(report, "change", value_at(q->change, "epoch"));
+        if (!is_harmless || !is_at(report, "kind", "lost"))
+                return;
+        set_text(report, "label", "discarded");
+        if (n == 0)
+                set_text(report, "summary", "unacknowledged transactions may have been discarded");
+        else
+                set_text(report, "summary", "%s%lld unacknowledged transaction%s discarded",
+                         loss_is_exact(report) ? "" : "about ", n, n == 1 ? "" : "s");
+}
+
+static void mark_reports(const struct inquiry *q, json_t *report, bool is_harmless)
+{
+        json_t *event;
+        size_t i;
+
+        mark_report(q, report, is_harmless);
+        json_array_foreach(q->events, i, event) {
+                if (!repeats(event, report))
+                        continue;
+                mark_report(q, event, is_harmless);
+                (void)json_object_set(event, "repeated", json_true());
+        }
+}
+
+/* What the new master knew counts only if it took over from the master before. */
+static const char *certainty_of(const struct inquiry *q)
+{
+        if (strcmp(q->master, q->holder) != 0 || is_at(q->change, "account.certainty", "none"))
+                return "";
+        if (!has_value(q->change, "account") && is_at(q->change, "node", q->master))
+                return "same_node";
+        return text_at(q->change, "account.certainty");
+}
+
+static void answer_none(json_t *loss, const char *basis, const char *node)
+{
+        /* clang-format off */
+        static const struct {
+                const char *basis, *before, *after; /* the old master's name */
+        } reasons[] = {
+                { "sync",       "the commits of ", " had waited for a synchronous standby" },
+                { "handover",   "",                " had shut down and handed over all its data" },
+                { "same_node",  "",                " went on with its own data" },
+                { "comparison", "the data of ",    " were compared with its successor's" },
+        };
+        /* clang-format on */
+
+        set_text(loss, "answer", "none");
+        set_text(loss, "basis", "%s", basis);
+        for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]); i++)
+                if (strcmp(basis, reasons[i].basis) == 0)
+                        set_text(loss, "text", "No acknowledged commit was lost: %s%s%s.",
+                                 reasons[i].before, node, reasons[i].after);
+}
+
+static void print_bound(const struct inquiry *q, char ret[static TEXT_SIZE])
+{
+        json_int_t behind = integer_at(q->change, "account.behind");
+        json_int_t seconds = (integer_at(q->change, "account.unseen_ms") + 999) / 1000;
+        char amount[48], time[48] = "after that";
+
+        if (is_at(q->change, "account.unit", "transactions"))
+                words_print(amount, sizeof(amount), "%lld transaction%s", behind,
+                            behind == 1 ? "" : "s");
+        else
+                size_print_rounded((uint64_t)behind, amount, sizeof(amount));
+        if (seconds > 0)
+                words_print(time, sizeof(time), "in about %lld s after that", seconds);
+        words_print(
+                ret, TEXT_SIZE,
+                " %s lacked %s of what %s had last reported, and may lack what was committed %s.",
+                text_at(q->change, "node"), behind > 0 ? amount : "nothing", q->holder, time);
+}
+
+static void answer_unknown(const struct inquiry *q, json_t *loss, const char *node,
+                           const json_t *report)
+{
+        char bound[TEXT_SIZE] = "";
+
+        if (is_at(q->change, "account.certainty", "none"))
+                print_bound(q, bound);
+        set_text(loss, "answer", "unknown");
+        set_text(loss, "text", "It is NOT KNOWN whether commits of %s were lost: %s.%s",
+                 node[0] ? node : "the old master",
+                 report                           ? text_at(report, "details.incomplete")
+                 : is_at(q->change, "node", node) ? "it came back with less than it had"
+                                                  : "no comparison with its data is on record",
+                 bound);
+        (void)json_object_set(loss, "acknowledged",
+                              json_boolean(loss_is_acknowledged(q->events, q->change)));
+}
+
+/* The answer for the commits of @node. */
+static json_t *answer_for(const struct inquiry *q, const char *node)
+{
+        json_t *report = report_of(q, node), *loss = json_object();
+        json_int_t n = integer_at(report, "details.transactions");
+        const char *certainty = certainty_of(q);
+        bool is_harmless = strcmp(certainty, "sync") == 0 && ends_before(report, q->change);
+
+        if (report)
+                mark_reports(q, report, is_harmless);
+        if (n > 0)
+                (void)json_object_set_new(loss, is_harmless ? "discarded" : "transactions",
+                                          json_integer(n));
+        if (n > 0 && !is_harmless) {
+                set_text(loss, "answer", "lost");
+                set_text(loss, "text", "%s%lld transaction%s LOST.",
+                         loss_is_exact(report) ? "" : "About ", n, n == 1 ? " was" : "s were");
+        } else if (certainty[0]) {
+                answer_none(loss, certainty, node);
+        } else if (loss_is_exact(report)) {
+                answer_none(loss, "comparison", node);
+        } else {
+                answer_unknown(q, loss, node, report);
+        }
+        return loss;
+}
+
+static void judge(const struct inquiry *q)
+{
+        json_auto_t *of_holder = answer_for(q, q->holder);
+        json_auto_t *of_master = NULL;
+
+        /* If the master before is back in office, only the failed successor can have had more. */
+        if (strcmp(q->master, q->holder) != 0 && !is_at(q->change, "node", q->master))
+                of_master = answer_for(q, q->master);
+        (void)json_object_set(q->change, "loss",
+                              of_master && (!is_at(of_master, "answer", "none") ||
+                                            is_at(q->change, "node", q->holder))
+                                      ? of_master
+                                      : of_holder);
+}
+
+void loss_explain(const json_t *changes, const json_t *events)
+{
+        struct inquiry q = { .changes = changes, .events = events };
+
+        json_array_foreach(changes, q.at, q.change) {
+                bool has_account = has_value(q.change, "account");
+
+                q.holder = text_at(q.change, "account.from");
+                q.master = q.at > 0 ? text_at(json_array_get(changes, q.at - 1), "node") : q.holder;
+                if (!has_account)
+                        q.holder = q.master;
+                /* Version 1.0 gave no account, and its switchovers need no question mark now. */
+                if (has_account ? !is_at(q.change, "account.certainty", "no_commits")
+                                : strcmp(problems_change_kind(q.change), "failover") == 0)
+                        judge(&q);
+        }
+}

@@ -1,0 +1,236 @@
+/*
+ * The history as a story. The members record facts separately: a command, a change of master, a
+ * span without a synchronous standby. This file connects them, so that one line tells each event
+ * with its cause, its author and its effect.
+ */
+#include "daemon/problems/internal.h"
+#include "election/base/words.h"
+
+enum {
+        TEXT_SIZE = 512,
+        /* A master that goes on without a standby within this time does so because of the event. */
+        FOLD_MSEC = 15 * 1000,
+        CLOCKS_MSEC = 1000, /* by which the effect may seem to come first */
+};
+
+/* By the trigger in a change's account, or else by its cause. */
+/* clang-format off */
+static const struct explanation {
+        const char *trigger;
+        const char *before, *after; /* the old master's name; NULL: the change's own text will do */
+        const char *commands[2]; /* that can have ordered it */
+} explanations[] = {
+        { "switchover",      "an operator moved it from ", "",               { "switchover" } },
+        { "failover",        "an operator forced it away from ", "",         { "failover" } },
+        { "restart",         "an operator restarted the database on ", "",   { "restart" } },
+        { "drain",           "", " was drained",                             { "drain" } },
+        { "maintenance",     "", " went into maintenance",                   { "drain" } },
+        { "stop",            "failoverd was stopped on ", "",                { "stop", "shutdown" } },
+        { "upgrade",         "the database's programs were upgraded on ", "", { 0 } },
+        { "failback",        "it failed back from ", " to a node with a higher priority", { 0 } },
+        { "address",         "clients could not reach ", "",                 { 0 } },
+        { "health",          "the service was unhealthy on ", "",            { 0 } },
+        { "database",        "the database failed on ", "",                  { 0 } },
+        { "outside_restart", "the database on ", " had restarted after a crash, or by hand", { 0 } },
+        { "lease",           "", " could not renew its lease in time",       { 0 } },
+        { "silence",         "", " stopped answering, and its lease expired", { 0 } },
+        { "step",            "a change of role failed on ", "",              { 0 } },
+        { "first",           NULL, NULL,                                     { "bootstrap", "promote" } },
+};
+/* clang-format on */
+
+static const struct explanation *explanation_of(const json_t *change)
+{
+        const char *trigger = is_at(change, "cause", "first") ? "first"
+                                                              : text_at(change, "account.trigger");
+
+        for (size_t i = 0; i < sizeof(explanations) / sizeof(explanations[0]); i++)
+                if (strcmp(trigger, explanations[i].trigger) == 0)
+                        return &explanations[i];
+        return NULL;
+}
+
+static void fold(json_t *event)
+{
+        (void)json_object_set(event, "folded", json_true());
+}
+
+/* --- Commands */
+
+/* A local user has no address that would tell the machine. */
+static void set_author(json_t *entry, const json_t *command)
+{
+        set_text(entry, "ordered_by", "%s via %s", text_at(command, "details.who"),
+                 text_at(command, "node"));
+}
+
+static void explain_command(json_t *event)
+{
+        set_text(event, "label", "%s", text_at(event, "details.command"));
+        set_text(event, "summary", "%s", text_at(event, "details.words"));
+        /* systemd sends these two, and does not say for whom. */
+        if (!is_at(event, "label", "stop") && !is_at(event, "label", "shutdown"))
+                set_author(event, event);
+}
+
+/* An epoch is the log index of its grant, so this needs the clocks only if the epoch has stayed. */
+static bool leads_to(const json_t *command, const json_t *before, const json_t *change)
+{
+        json_int_t index = integer_at(command, "details.index"),
+                   epoch = integer_at(change, "epoch");
+        bool is_of_machine = !has_text(command, "service") || is_at(command, "label", "restart");
+
+        if (is_of_machine && !is_at(command, "details.node", text_at(change, "account.from")))
+                return false;
+        if (is_at(command, "label", "restart") || is_at(command, "label", "promote"))
+                return index >= epoch && is_earlier(command, change);
+        return index >= integer_at(before, "epoch") && index < epoch;
+}
+
+static json_t *command_behind(const json_t *changes, size_t at, const struct explanation *x,
+                              const json_t *events)
+{
+        json_t *event, *found = NULL;
+        size_t i;
+
+        for (size_t k = 0; k < 2 && x->commands[k]; k++)
+                json_array_foreach(events, i, event)
+                        if (is_at(event, "label", x->commands[k]) && !bool_at(event, "folded") &&
+                            leads_to(event, at > 0 ? json_array_get(changes, at - 1) : NULL,
+                                     json_array_get(changes, at)) &&
+                            integer_at(event, "details.index") >=
+                                    integer_at(found, "details.index"))
+                                found = event;
+        return found;
+}
+
+static void explain_change(const json_t *changes, size_t at, const json_t *events)
+{
+        json_t *change = json_array_get(changes, at), *command;
+        const struct explanation *x = explanation_of(change);
+        const char *detail = text_at(change, "account.detail");
+
+        if (!x)
+                return;
+        if (x->before)
+                set_text(change, "summary", "%s%s%s%s%s", x->before,
+                         text_at(change, "account.from"), x->after, colon_before(detail), detail);
+        command = command_behind(changes, at, x, events);
+        if (!command)
+                return;
+        fold(command);
+        if (has_text(command, "ordered_by"))
+                set_author(change, command);
+        else
+                set_text(change, "summary", "%s", text_at(command, "summary"));
+}
+
+/* --- Spans without a synchronous standby */
+
+static bool takes_standby_away(const json_t *entry)
+{
+        static const char *const labels[] = { "stop",  "shutdown",    "restart",
+                                              "clone", "maintenance", "member" };
+
+        for (size_t i = 0; i < sizeof(labels) / sizeof(labels[0]); i++)
+                if (is_at(entry, "label", labels[i]))
+                        return !bool_at(entry, "folded");
+        return !has_value(entry, "kind") || is_at(entry, "kind", "upgrade");
+}
+
+/* The latest of @found and the entries of @list that can have caused the span that @begin opens. */
+static json_t *find_cause(const json_t *list, const json_t *begin, json_t *found)
+{
+        json_int_t time = wall_msec_at(begin, "at");
+        json_t *entry;
+        size_t i;
+
+        json_array_foreach(list, i, entry) {
+                json_int_t after;
+
+                if (!takes_standby_away(entry) || json_object_get(entry, "unprotected_ms"))
+                        continue;
+                after = time - wall_msec_at(entry, "at");
+                if (after <= FOLD_MSEC && after >= -integer_at(entry, "took_ms") - CLOCKS_MSEC &&
+                    (!found || (is_earlier(found, entry) && after >= 0)))
+                        found = entry;
+        }
+        return found;
+}
+
+static json_t *find_end(const json_t *events, size_t begin)
+{
+        for (size_t i = begin + 1; i < json_array_size(events); i++)
+                if (is_at(json_array_get(events, i), "kind", "protected"))
+                        return json_array_get(events, i);
+        return NULL;
+}
+
+/* A span that nothing explains keeps a line of its own: the standby has failed. */
+static void fold_span(const json_t *changes, const json_t *events, size_t at)
+{
+        json_t *begin = json_array_get(events, at), *end = find_end(events, at);
+        json_t *cause = find_cause(events, begin, find_cause(changes, begin, NULL));
+
+        if (cause && !bool_at(begin, "details.foreign_acks"))
+                fold(begin);
+        else
+                cause = begin;
+        if (end)
+                fold(end);
+        (void)json_object_set(cause, "unprotected_ms",
+                              end ? value_at(end, "took_ms") : json_null());
+}
+
+/* --- The lines */
+
+static void finish_summary(json_t *entry)
+{
+        char span[TEXT_SIZE] = "", length[LENGTH_SIZE];
+
+        if (has_value(entry, "unprotected_ms"))
+                words_print(span, sizeof(span), "; unprotected for %s",
+                            print_length(integer_at(entry, "unprotected_ms"), length));
+        else if (json_object_get(entry, "unprotected_ms") && !is_at(entry, "kind", "unprotected"))
+                words_print(span, sizeof(span), "; unprotected since then");
+        if (span[0] || has_text(entry, "ordered_by"))
+                set_text(entry, "summary", "%s%s%s%s", problems_summary(entry),
+                         has_text(entry, "ordered_by") ? "; ordered by " : "",
+                         text_at(entry, "ordered_by"), span);
+}
+
+void problems_explain_history(const json_t *changes, const json_t *events, bool has_database)
+{
+        json_t *entry;
+        size_t i;
+
+        if (has_database)
+                loss_explain(changes, events);
+        json_array_foreach(events, i, entry) {
+                if (is_at(entry, "kind", "order") && has_text(entry, "details.command"))
+                        explain_command(entry);
+                if (is_at(entry, "kind", PROBLEMS_COMPARED_KIND))
+                        fold(entry); /* the change tells the result */
+        }
+        for (i = 0; i < json_array_size(changes); i++)
+                explain_change(changes, i, events);
+        json_array_foreach(events, i, entry)
+                if (is_at(entry, "kind", "unprotected"))
+                        fold_span(changes, events, i);
+        json_array_foreach(changes, i, entry)
+                finish_summary(entry);
+        json_array_foreach(events, i, entry)
+                finish_summary(entry);
+}
+
+const char *problems_summary(const json_t *entry)
+{
+        return text_at(entry, has_text(entry, "summary") ? "summary" : "text");
+}
+
+const char *problems_label(const json_t *entry)
+{
+        if (!has_value(entry, "kind"))
+                return problems_change_kind(entry);
+        return text_at(entry, has_text(entry, "label") ? "label" : "kind");
+}

@@ -1,0 +1,134 @@
+/* What follows from the entries of a history: the loss of each change, its cause, and who ordered it. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "daemon/problems/problems.h"
+#include "system/json.h"
+
+/* clang-format off */
+#define AT(second) "'1970-01-01T00:00:" #second ".000Z'"
+#define FIRST "{'epoch': 1, 'node': 'a', 'cause': 'first', 'at': " AT(01) "}"
+#define CHANGE(epoch, from, to, trigger, certainty) \
+        ", {'epoch': " #epoch ", 'node': '" to "', 'cause': 'expired', 'at': " AT(epoch) ", 'account': {'from': '" from "'," \
+        " 'trigger': '" trigger "', 'certainty': '" certainty "', 'behind': 49, 'unit': 'transactions', 'unseen_ms': 3100}}"
+#define ASYNC FIRST CHANGE(20, "a", "b", "silence", "none")
+#define SYNC FIRST CHANGE(20, "a", "b", "silence", "sync")
+#define PLANNED(trigger) FIRST CHANGE(20, "a", "b", trigger, "handover")
+#define EVENT(kind, node, second, details) \
+        "{'kind': '" kind "', 'node': '" node "', 'text': 'x', 'took_ms': 9000, 'at': " AT(second) ", 'details': {" details "}}"
+#define COMMITS(n, last) "'transactions': " #n ", 'first': " AT(15) ", 'last': " AT(last)
+#define LOST(last) EVENT("lost", "a", 30, "'mastership': 1, " COMMITS(3, last))
+#define COMPARED(node, mastership) EVENT("compared", node, 50, "'mastership': " #mastership)
+#define UNCOUNTED EVENT("lost", "a", 30, "'mastership': 1, 'incomplete': 'why'")
+#define COMMAND(name, node, index) \
+        EVENT("order", node, 19, "'command': '" name "', 'node': '" node "', 'who': 'ann', 'words': 'said', 'index': " #index)
+
+static const struct {
+        const char *answer; /* for the second change */
+        size_t n_losses; /* in the headline */
+        const char *changes, *events;
+} losses[] = {
+        { "unknown", 0, ASYNC, "" },
+        { "none",    0, ASYNC, COMPARED("a", 1) },
+        { "unknown", 0, ASYNC, COMPARED("c", 1) },
+        /* The replacement of a has been the master since, and was compared after that. */
+        { "unknown", 0, ASYNC CHANGE(30, "b", "a", "drain", "handover") CHANGE(40, "a", "b", "drain", "handover"), COMPARED("a", 30) },
+        { "unknown", 0, ASYNC, UNCOUNTED },
+        { "lost",    1, ASYNC, LOST(16) },
+        { "lost",    1, ASYNC, LOST(16) "," COMPARED("a", 1) },
+        { "lost",    1, ASYNC, LOST(16) "," EVENT("lost", "c", 31, COMMITS(2, 16)) },
+        { "lost",    1, ASYNC, EVENT("lost", "a", 30, COMMITS(3, 16)) }, /* by an agent of 1.0 */
+        { "none",    0, SYNC,  "" },
+        { "none",    0, SYNC,  LOST(16) },
+        { "none",    0, SYNC,  UNCOUNTED },
+        { "lost",    1, SYNC,  LOST(25) }, /* somebody has started the old master by hand */
+        { "none",    1, SYNC,  EVENT("lost", "c", 31, COMMITS(2, 16)) }, /* written on a standby */
+        { "lost",    1, PLANNED("drain"), LOST(16) },
+        /* The promotion of c has failed in between. */
+        { "unknown", 0, FIRST CHANGE(20, "c", "b", "step", "sync"), COMPARED("c", 10) },
+};
+
+static const struct {
+        const char *summary; /* of the second change */
+        size_t n_lines; /* that the events keep for themselves */
+        const char *changes, *events;
+} stories[] = {
+        { "the database's programs were upgraded on a", 1, PLANNED("upgrade"), COMMAND("drain", "a", 19) },
+        { "a was drained; ordered by ann via a", 0, PLANNED("drain"), COMMAND("drain", "a", 19) },
+        { "a was drained", 2, PLANNED("drain"), COMMAND("drain", "c", 19) "," COMMAND("drain", "a", 20) },
+        { "said; unprotected since then", 0, PLANNED("stop"), COMMAND("shutdown", "a", 19) "," EVENT("unprotected", "b", 21, "") },
+        { "a was drained; unprotected for 9 s", 0, PLANNED("drain"), EVENT("unprotected", "b", 21, "") "," EVENT("protected", "b", 30, "") },
+        { "a was drained", 1, PLANNED("drain"), EVENT("unprotected", "b", 41, "") "," EVENT("protected", "b", 50, "") },
+        { "a was drained", 1, PLANNED("drain"), EVENT("unprotected", "b", 21, "'foreign_acks': true") },
+};
+/* clang-format on */
+
+static json_t *explained(const char *changes, const char *events)
+{
+        char text[4096];
+        json_t *history;
+
+        (void)snprintf(text, sizeof(text), "{'history': [%s], 'events': [%s]}", changes, events);
+        for (char *quote = text; (quote = strchr(quote, '\''));)
+                *quote = '"';
+        history = json_loads(text, 0, NULL);
+        assert_non_null(history);
+        problems_explain_history(value_at(history, "history"), value_at(history, "events"), true);
+        return history;
+}
+
+static void only_certainty_or_a_comparison_rules_out_a_loss(void **state)
+{
+        (void)state;
+        for (size_t i = 0; i < sizeof(losses) / sizeof(losses[0]); i++) {
+                json_auto_t *history = explained(losses[i].changes, losses[i].events);
+                json_auto_t *recent = problems_recent(history);
+
+                if (!is_at(history, "history.1.loss.answer", losses[i].answer) ||
+                    json_array_size(value_at(recent, "losses")) != losses[i].n_losses ||
+                    has_value(recent, "doubts.0") != (strcmp(losses[i].answer, "unknown") == 0))
+                        fail_msg("row %zu: %s", i, text_at(history, "history.1.loss.text"));
+        }
+}
+
+static void an_unknown_loss_comes_with_its_bound(void **state)
+{
+        json_auto_t *history = explained(ASYNC, "");
+
+        (void)state;
+        assert_non_null(
+                strstr(text_at(history, "history.1.loss.text"), "b lacked 49 transactions"));
+        assert_non_null(strstr(text_at(history, "history.1.loss.text"), "about 4 s"));
+}
+
+static void one_line_tells_cause_author_and_effect(void **state)
+{
+        (void)state;
+        for (size_t i = 0; i < sizeof(stories) / sizeof(stories[0]); i++) {
+                json_auto_t *history = explained(stories[i].changes, stories[i].events);
+                size_t n_lines = 0, k;
+                const json_t *event;
+
+                assert_string_equal(text_at(history, "history.1.summary"), stories[i].summary);
+                json_array_foreach(value_at(history, "events"), k, event)
+                        n_lines += !bool_at(event, "folded");
+                assert_int_equal(n_lines, stories[i].n_lines);
+        }
+}
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                cmocka_unit_test(only_certainty_or_a_comparison_rules_out_a_loss),
+                cmocka_unit_test(an_unknown_loss_comes_with_its_bound),
+                cmocka_unit_test(one_line_tells_cause_author_and_effect),
+        };
+
+        return cmocka_run_group_tests(tests, NULL, NULL);
+}
