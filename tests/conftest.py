@@ -4,8 +4,8 @@ import os
 
 import environment
 
-pytest_plugins = ["harness.isolation", "harness.journal", "harness.labs", "harness.selection", "harness.summary",
-                  "harness.tiers"]
+pytest_plugins = ["harness.isolation", "harness.journal", "harness.labs", "harness.alerts", "harness.selection",
+                  "harness.summary", "harness.tiers"]
 
 environment.clean()
 

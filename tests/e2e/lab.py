@@ -17,6 +17,7 @@ import time
 
 import agents
 import environment
+from alerts import watched_log
 from expect import LIMIT, Failure, check, kill_pids, now, pids_in, run, wait_for
 from seeds import SEEDS
 
@@ -179,7 +180,7 @@ class Node:
 
     def start(self):
         """Starts failoverd under a stand-in for the service manager, which starts it again."""
-        log = open(self.log_path, "ab")
+        log = watched_log(self.log_path)
         self.supervisor = subprocess.Popen(
             self.inside(self.lab.supervise, os.path.join(self.dir, "supervisor.pid"),
                         os.path.join(self.build, "failoverd"), "-c", self.conf),

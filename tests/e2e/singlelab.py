@@ -10,6 +10,7 @@ import subprocess
 import tempfile
 import urllib.parse
 
+from alerts import watched_log
 from expect import LIMIT, Failure, check, equal, run, wait_for
 from storelab import FORM, faults_in
 
@@ -36,7 +37,7 @@ class Daemon:
         command = [*wrapper, os.path.join(self.build, "failoverd"), "-c", self.conf]
         if self.descriptors_max:
             command = ["prlimit", "--nofile=%d" % self.descriptors_max, *command]
-        with open(self.log_path, "ab") as log:
+        with watched_log(self.log_path) as log:
             self.process = subprocess.Popen(command, stdout=log, stderr=log, stdin=subprocess.DEVNULL,
                                             start_new_session=True)
         wait_for("the API", self.answers)

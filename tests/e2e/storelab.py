@@ -21,6 +21,7 @@ import tempfile
 import time
 import urllib.parse
 
+from alerts import watched_log
 from expect import LIMIT, check, equal, kill_pids, live_processes, now, pids_in, run, wait_for
 
 API, RAFT = 4001, 7001
@@ -82,7 +83,7 @@ class Machine:
         run("ip", "-n", name, "link", "set", "eth0", "up")
 
     def spawn(self, *command, log=None, **options):
-        with open(log or self.log_path, "ab") as file:
+        with watched_log(log or self.log_path) as file:
             child = subprocess.Popen(["ip", "netns", "exec", self.name, *command], stdout=file, stderr=file,
                                      stdin=subprocess.DEVNULL, start_new_session=True, **options)
         self.children.append(child)

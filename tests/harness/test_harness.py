@@ -21,6 +21,18 @@ def download(): return network()
 def test_first(lab): assert lab != OUTSIDE
 def test_second(lab, download): assert download == OUTSIDE != lab == network()
 """
+ALERTS = """
+import os, pytest, alerts
+def alert(folder):
+    with alerts.watched_log(folder / "log") as log: log.write(b"failoverd[1] ALARM: two machines run as a")
+    os.remove(folder / "log")
+@pytest.mark.alerts("twin")
+def test_expected(tmp_path): alert(tmp_path)
+@pytest.mark.alerts("old_copy")
+def test_of_another_kind(tmp_path): alert(tmp_path)
+def test_unexpected(tmp_path): alert(tmp_path)
+def test_quiet(): pass
+"""
 
 
 def start(config, *command, **variables):
@@ -47,6 +59,14 @@ def test_mistyped_unit_test_fails(pytestconfig, build):
 def test_missing_build_folder_is_refused(pytestconfig):
     status, output = start(pytestconfig, sys.executable, "-m", "pytest", "--build=/nonexistent", "tests/scenarios")
     assert status == pytest.ExitCode.USAGE_ERROR and "/nonexistent is no folder" in output
+
+
+def test_alert_that_a_test_does_not_expect_fails_it(pytestconfig, tmp_path):
+    test = tmp_path / "test_alerts.py"
+    test.write_text(ALERTS)
+    _, output = start(pytestconfig, sys.executable, "-m", "pytest", "-p", "harness.alerts", str(test),
+                      PYTHONPATH="tests:tests/e2e", PYTEST_DISABLE_PLUGIN_AUTOLOAD="1")
+    assert ".FF." in output and "unexpected alert" in output
 
 
 def test_interrupted_run_says_that_its_count_is_partial(pytestconfig, tmp_path):

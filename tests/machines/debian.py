@@ -15,6 +15,7 @@ import subprocess
 import tempfile
 from typing import Iterator, NamedTuple, Sequence
 
+import alerts
 from expect import LIMIT, Failure, run, wait_for
 
 
@@ -281,8 +282,14 @@ class Machine:
         """Also when it is off."""
         return command("journalctl", "--no-pager", "-D", self.root + "/var/log/journal", *options, check=False)
 
+    def collect_alerts(self) -> None:
+        """Passes those that are new to alerts.py."""
+        lines = self.journal("-q", "-p", "crit", "-t", "failoverd", "--cursor-file", self.folder + "/alerts")
+        alerts.add(line for line in lines.splitlines() if " failoverd[" in line)
+
     def wipe(self) -> None:
         """Ends it and removes its disk."""
+        self.collect_alerts()
         if self.process is not None:
             with contextlib.suppress(OSError, Failure):
                 self.cut()
@@ -330,6 +337,10 @@ class Network:
         for name in [*self.addresses, "client", "switch"]:
             command("ip", "netns", "del", self.namespace(name), check=False)
         shutil.rmtree(self.folder, ignore_errors=True)
+
+    def collect_alerts(self) -> None:
+        for machine in self.machines.values():
+            machine.collect_alerts()
 
     def boot(self) -> None:
         """All at once."""

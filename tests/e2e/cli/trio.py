@@ -9,6 +9,7 @@ import signal
 import subprocess
 import tempfile
 
+from alerts import watched_log
 from expect import LIMIT, run, wait_for
 
 MEMBERS = 3
@@ -56,7 +57,7 @@ class Member:
         self.process = None
 
     def start(self):
-        with open(self.log, "ab") as log:
+        with watched_log(self.log) as log:
             self.process = subprocess.Popen([self.cluster.failoverd, "-c", self.conf], stdout=log,
                                             stderr=log, stdin=subprocess.DEVNULL, start_new_session=True)
 

@@ -16,6 +16,7 @@ import termios
 import time
 
 from agents import BIN, VERSION, clock
+from alerts import watched_log
 from executor.machine import VIP, process_start, process_state
 from expect import LIMIT, Failure, check, wait_for
 
@@ -144,7 +145,7 @@ gossip {{ {commands} }}
     def start(self, environment=None):
         argv = [self.program, str(self.conf), "/usr/bin/python3", "-IS", f"{self.dir}/relay.py", "engine",
                 str(self.socket_path)]
-        with open(self.log, "ab") as log:
+        with watched_log(self.log) as log:
             self.process = subprocess.Popen(argv, stderr=log, stdin=subprocess.DEVNULL, start_new_session=True,
                                             env={**os.environ, **(environment or {})})
         return self

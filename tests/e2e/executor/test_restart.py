@@ -9,6 +9,7 @@ import subprocess
 import pytest
 
 from agents import clock
+from alerts import watched_log
 from executor.host import LAB, LONG_TTL, add_address, agent_of_primary, hold, let_run_out, ready_agent, status
 from executor.machine import VIP, has_address, process_start, process_state
 from expect import LIMIT, check, equal, wait_for
@@ -192,7 +193,7 @@ def test_the_supervisor_starts_it_again(host):
     pidfile = host.dir / "pid"
     argv = [LAB.parent / "lib" / "supervise.sh", pidfile, host.program, host.conf,
             "/usr/bin/python3", host.dir / "relay.py", "engine", host.socket_path]
-    with open(host.log, "ab") as log:
+    with watched_log(host.log) as log:
         host.process = subprocess.Popen([str(a) for a in argv], stderr=log)
     engine = host.accept("engine")
     engine.hear("hello")
