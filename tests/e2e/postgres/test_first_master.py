@@ -91,6 +91,6 @@ def test_first_master_is_made_where_the_data_is(sandbox, build):
         status, said = ctl(lab.db1, "bootstrap", "--adopt", "--restart")
         equal(status, 0, "the status of the right one:\n" + said)
         equal(lab.db1.sql("SELECT count(*) FROM years"), "500000", "rows on db1")
-        wait_for("the empty one to be closed", lambda: "no longer accepts writes" in lab.db2.log(), poll=0.1)
+        wait_for("the empty one to be closed", lambda: "stopped its unrelated" in lab.db2.log(), poll=0.1)
         equal(lab.db2.ctl_json("status")["services"][0]["two_masters"]["count"], 0, "second masters")
         look_behind(lab)
