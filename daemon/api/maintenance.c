@@ -2,20 +2,26 @@
  * /v1/maintenance: planned work on a member. Only that member can begin it, which proves that its
  * version knows the keys.
  */
+#include <inttypes.h>
+#include <string.h>
+
 #include "daemon/api/handlers.h"
+#include "election/base/words.h"
 #include "election/service/keys.h"
+#include "system/clock.h"
 
 #define RESTART_LIMIT (15 * USEC_PER_SEC)
 
-static void announce(struct api *a, struct http_request *r, enum service_key key, usec_t ttl)
+static void announce(struct api *a, struct http_request *r, enum service_key key, const char *value)
 {
+        usec_t ttl = key == SERVICE_KEY_RESTARTING ? RESTART_LIMIT : 0;
         char path[SERVICE_KEY_PATH_SIZE];
 
         service_key_path(key, a->conf->node.name, path);
         call_write_own_key(a, r,
                            (struct store_key_command){ .action = STORE_SET,
                                                        .path = path,
-                                                       .value = "1",
+                                                       .value = value,
                                                        .has_ttl = ttl > 0,
                                                        .ttl = ttl });
 }
@@ -23,13 +29,17 @@ static void announce(struct api *a, struct http_request *r, enum service_key key
 void api_maintenance_begin(struct api *a, struct http_request *r, const struct form *form)
 {
         (void)form;
-        announce(a, r, SERVICE_KEY_MAINTENANCE, 0);
+        announce(a, r, SERVICE_KEY_MAINTENANCE, "1");
 }
 
 void api_maintenance_restart(struct api *a, struct http_request *r, const struct form *form)
 {
-        (void)form;
-        announce(a, r, SERVICE_KEY_RESTARTING, RESTART_LIMIT);
+        const char *respite = form_value(form, "respite");
+        char value[SERVICE_KEY_VALUE_SIZE] = "1";
+
+        if (respite && strcmp(respite, "true") == 0)
+                words_print(value, sizeof(value), "%" PRIu64, clock_now().usec);
+        announce(a, r, SERVICE_KEY_RESTARTING, value);
 }
 
 void api_maintenance_end(struct api *a, struct http_request *r, const struct form *form)

@@ -97,12 +97,14 @@ static json_t *step_arguments(const struct conf *conf, const struct conf_service
 
 static json_t *hold_object(const struct conf_service *s, const struct node_effect *e)
 {
-        return json_pack("{s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "type", "hold", "service", s->name,
-                         "epoch", integer(e->epoch), "incarnation", integer(e->hold.incarnation),
-                         "demote_at", integer(e->hold.demote_at.usec), "close_by",
-                         integer(e->hold.close_by.usec), "valid_until",
-                         integer(e->hold.valid_until.usec), "ttl", integer(e->hold.ttl), "suspend_until",
-                         integer(e->hold.suspend_until.usec), "resumes", integer(e->hold.resumes));
+        return json_pack("{s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:o*}", "type", "hold",
+                         "service", s->name, "epoch", integer(e->epoch), "incarnation",
+                         integer(e->hold.incarnation), "demote_at", integer(e->hold.demote_at.usec),
+                         "close_by", integer(e->hold.close_by.usec), "valid_until",
+                         integer(e->hold.valid_until.usec), "ttl", integer(e->hold.ttl),
+                         "suspend_until", integer(e->hold.suspend_until.usec), "resumes",
+                         integer(e->hold.resumes), "respite",
+                         e->hold.is_respite ? json_true() : NULL);
 }
 
 void hands_tell(struct link *l, const struct conf *conf, const struct node_effect *effect)

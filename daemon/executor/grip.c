@@ -204,7 +204,7 @@ static void climb_down(struct service *s)
 static void begin_letting_go(struct service *s)
 {
         s->letting_go_since = clock_now();
-        if (lease_lasts(s->hold.close_by, s->letting_go_since)) {
+        if (hold_is_extended(&s->hold, s->letting_go_since)) {
                 s->hold.demote_at = s->letting_go_since;
                 s->hold.close_by = instant_after(s->letting_go_since, s->hold.ttl);
                 s->hold.suspend_until = INSTANT_NEVER;
@@ -323,7 +323,7 @@ static const char *hold_refusal(const struct service *s, const struct hold *hold
                 return "the suspension that it continues has ended";
         if (hold->demote_at.usec > hold->close_by.usec)
                 return "it ends before the release begins";
-        if (hold_is_too_long(hold->close_by, s->conf->ttl, now))
+        if (hold_is_too_long(hold, s->conf->ttl, now))
                 return "it is longer than the TTL";
         if (instant_reached(hold->demote_at, now) && !grip_is_suspended(s->grip))
                 return "it has already expired";
@@ -378,6 +378,7 @@ void grip_hold(struct service *s, const json_t *message)
         (void)message_get_u64(message, "ttl", &hold.lease_ttl); /* or it stays 0 */
         (void)message_get_u64(message, "suspend_until", &hold.suspend_until.usec); /* both are optional */
         (void)message_get_u64(message, "resumes", &hold.resumes);
+        hold.is_respite = message_is_true(message, "respite");
         if (grip_is_suspended(s->grip) && hold.epoch > s->hold.epoch && !continues(s, &hold))
                 grip_end_suspension(s, "another node may have had the lease");
         refusal = hold_refusal(s, &hold);
@@ -463,7 +464,7 @@ void grip_adopt(struct service *s)
         case HOLD_FILE_LIVE:
                 s->epoch_seen = s->hold.epoch;
                 (void)set_grip(s, GRIP_HELD); /* logged, and ends the executor */
-                if (s->hold_file_lasts) {
+                if (lease_lasts(s->hold.close_by, clock_now())) {
                         log_info("took over the kept master of %s", s->conf->name);
                         return;
                 }

@@ -19,12 +19,23 @@ struct hold {
         usec_t lease_ttl; /* shorter, if the lease is older than the configuration; 0: not known */
         struct instant suspend_until; /* NEVER: the service is released at demote_at */
         uint64_t resumes; /* the suspended epoch that this one continues, or 0 */
+        bool is_respite; /* it may be longer than the TTL by LEASE_RESPITE */
 };
 
-static inline bool hold_is_too_long(struct instant close_by, usec_t ttl, struct instant now)
+static inline bool hold_is_too_long(const struct hold *h, usec_t ttl, struct instant now)
 {
-        return instant_until(close_by, now) >
-               ttl + (lease_lasts(close_by, now) ? LEASE_LASTING : 0);
+        if (lease_lasts(h->close_by, now))
+                ttl += LEASE_LASTING;
+        else if (h->is_respite)
+                ttl += LEASE_RESPITE;
+        return instant_until(h->close_by, now) > ttl;
+}
+
+/* Whether more than a TTL is left of @h, so that it relies on the key kept/SERVICE. */
+static inline bool hold_is_extended(const struct hold *h, struct instant now)
+{
+        return lease_lasts(h->close_by, now) ||
+               (h->is_respite && instant_until(h->close_by, now) > h->ttl);
 }
 
 /* Whether a service is held, and how far letting go has come. */

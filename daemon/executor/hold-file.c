@@ -26,10 +26,11 @@ static json_t *content_of(const struct service *s)
 {
         const struct hold *hold = &s->hold;
         json_t *file = json_pack(
-                "{s:s, s:I, s:I, s:I, s:I, s:I, s:s}", "service", s->conf->name, "epoch",
+                "{s:s, s:I, s:I, s:I, s:I, s:I, s:s, s:o*}", "service", s->conf->name, "epoch",
                 (json_int_t)hold->epoch, "incarnation", (json_int_t)hold->incarnation, "demote_at",
                 (json_int_t)hold->demote_at.usec, "close_by", (json_int_t)hold->close_by.usec,
-                "ttl", (json_int_t)hold->ttl, "boot_id", s->executor->boot_id);
+                "ttl", (json_int_t)hold->ttl, "boot_id", s->executor->boot_id, "respite",
+                hold->is_respite ? json_true() : NULL);
 
         if (file && holdings_save(s, file) == 0)
                 return file;
@@ -79,12 +80,12 @@ void hold_file_write(struct service *s)
 
         json_decref(content);
         if (r == 0) {
-                s->hold_file_lasts = lease_lasts(s->hold.close_by, clock_now());
+                s->is_hold_file_extended = hold_is_extended(&s->hold, clock_now());
                 return;
         }
         (void)log_warning(r, "cannot write the hold file of %s", s->conf->name);
-        /* K3: no successor may adopt a lasting hold that has been replaced. */
-        if (s->hold_file_lasts && !lease_lasts(s->hold.close_by, clock_now()))
+        /* K3, K8: no successor may adopt an extended hold that has been replaced. */
+        if (s->is_hold_file_extended && !hold_is_extended(&s->hold, clock_now()))
                 hold_file_remove(s);
 }
 
@@ -130,12 +131,13 @@ static bool read_hold(const struct service *s, const json_t *object, struct hold
                 return false;
         ret->ttl = s->conf->ttl;
         (void)message_get_u64(object, "ttl", &ret->ttl); /* older ones do not say it */
+        ret->is_respite = message_is_true(object, "respite");
         return message_get_u64(object, "epoch", &ret->epoch) &&
                message_get_u64(object, "incarnation", &ret->incarnation) &&
                message_get_u64(object, "demote_at", &ret->demote_at.usec) &&
                message_get_u64(object, "close_by", &ret->close_by.usec) &&
                ret->demote_at.usec <= ret->close_by.usec &&
-               !hold_is_too_long(ret->close_by, ret->ttl, clock_now());
+               !hold_is_too_long(ret, ret->ttl, clock_now());
 }
 
 enum hold_file hold_file_read(struct service *s)
@@ -149,7 +151,7 @@ enum hold_file hold_file_read(struct service *s)
                 return HOLD_FILE_NONE;
         }
         s->hold = hold;
-        s->hold_file_lasts = lease_lasts(hold.close_by, now);
+        s->is_hold_file_extended = hold_is_extended(&hold, now);
         holdings_load(s, object);
         json_decref(object);
         return instant_reached(s->hold.close_by, now) ? HOLD_FILE_OVER : HOLD_FILE_LIVE;

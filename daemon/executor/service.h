@@ -35,7 +35,7 @@ struct service {
         uint64_t epoch_seen; /* the highest one */
         uint64_t epoch_dead; /* let go of by ourselves: never held again */
         bool has_hold_file;
-        bool hold_file_lasts; /* the hold in it does */
+        bool is_hold_file_extended; /* the hold in it is */
         int hold_fd; /* of that file, kept open for renewals; or -1 */
         int timer_fd;
         struct event *timer;

@@ -30,6 +30,9 @@ struct instant lease_gate_closes_at(usec_t ttl, struct instant demote_at, struct
 /* The hold of a kept master ends this much later than others, which no boot lives to see (K2). */
 #define LEASE_LASTING (USEC_PER_SEC * 3600 * 24 * 365 * 20)
 
+/* The hold of a master that restarts failoverd ends this much later (K7). */
+#define LEASE_RESPITE (15 * USEC_PER_SEC)
+
 static inline bool lease_lasts(struct instant end, struct instant now)
 {
         return instant_until(end, now) > LEASE_LASTING / 2;

@@ -89,6 +89,7 @@ struct node_hold {
         /* suspend the service at @demote_at, and give up then; NEVER: close it */
         struct instant suspend_until;
         uint64_t resumes; /* the suspended epoch that this one continues, or 0 */
+        bool is_respite; /* it may be longer than the TTL by LEASE_RESPITE */
 };
 
 struct node_run {

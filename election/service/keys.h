@@ -9,7 +9,7 @@
  *      paused/SERVICE          1|keep|alone                    only while the service is paused
  *      follows/SERVICE         1                               only while the service is a standby cluster
  *      stale/SERVICE           EPOCH NODES                     these must be cloned from a later master; a bit for each
- *      kept/SERVICE            EPOCH INCARNATION               this master may go on without a quorum
+ *      kept/SERVICE            EPOCH INCARNATION [STAMP]       this master may go on without a quorum; a respite has a TTL
  *      removed/SERVICE         MASTER EPOCH                    until a grant after that epoch, unless it is 0
  *      bystanders/SERVICE      EPOCH INCARNATION NODES         with etcd: these expire no lease of the service
  *      sync/SERVICE            EPOCH MASTER MEMBERS COPIES FLOOR STANDBYS NUMBER SINCE
@@ -18,7 +18,7 @@
  *                                                              struct fencing_record
  *      history/SERVICE/NUMBER  EPOCH NODE WALL TOOK TEXT       a change of master; times in microseconds
  *      maintenance/NODE        1                               that member takes no service
- *      restarting/NODE         1                               with a TTL: failoverd restarts there; for monitoring
+ *      restarting/NODE         1|STAMP                         with a TTL: failoverd restarts there; STAMP asks for a respite
  *
  * The TEXT of a change begins with "[CAUSE] ", unless it is one of the sentences that imply their cause. Earlier
  * versions write only those sentences, and show the prefix as part of the text. They do the same with its account:

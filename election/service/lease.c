@@ -158,6 +158,7 @@ static void send_hold(struct service_node *n, size_t service)
                                      .valid_until = h->valid_until,
                                      .ttl = ttl_held(n, s),
                                      .suspend_until = h->suspend_until,
+                                     .is_respite = h->close_by.usec == s->respite.close_by.usec,
                                      .resumes = h->resumes };
         backend_effect(n->node, &e);
 }
@@ -183,8 +184,22 @@ static void extend(struct service_node *n, size_t service, struct instant stampe
 
         assert(instant_reached(stamped, n->now)); /* rule L1 */
         /* An adopted hold with a longer TTL may end later, and yet begin its release sooner. */
-        if (!instant_reached(instant_after(stamped, chain.demote), s->holder.demote_at))
+        if (!instant_reached(instant_after(stamped, chain.demote), s->holder.demote_at) ||
+            service_respite_ends(n, service, stamped))
                 hold_from(n, service, stamped);
+}
+
+void service_lease_take_respite(struct service_node *n, size_t service, struct instant stamp)
+{
+        struct node_service *s = &n->services[service];
+        struct lease_chain chain = service_lease_chain(&s->config, ttl_held(n, s));
+        struct instant from = instant_after(stamp, LEASE_RESPITE);
+        struct instant close_by = instant_after(from, chain.end);
+
+        if (instant_reached(close_by, s->respite.close_by))
+                return;
+        s->respite = (struct node_respite){ .close_by = close_by, .stamp = stamp };
+        hold_from(n, service, from);
 }
 
 /*
@@ -374,6 +389,9 @@ void service_lease_adopt(struct service_node *n, const struct node_adopted *adop
         h->valid_until = adopted->close_by;
         h->hands_close_by = adopted->close_by;
         n->services[adopted->service].pause.hands_rely = lease_lasts(h->close_by, n->now);
+        if (!lease_lasts(h->close_by, n->now))
+                n->services[adopted->service].respite =
+                        (struct node_respite){ .close_by = h->close_by, .is_adopted = true };
         h->renew_at = n->now;
 }
 
@@ -428,6 +446,13 @@ static usec_t renew_interval(const struct service_node *n, const struct node_ser
         return part_of(s->config.renew, &s->config, ttl_held(n, s));
 }
 
+usec_t service_lease_margin(const struct service_node *n, const struct node_service *s)
+{
+        usec_t demote = service_lease_chain(&s->config, ttl_held(n, s)).demote;
+
+        return demote > renew_interval(n, s) ? demote - renew_interval(n, s) : 0;
+}
+
 static void renew(struct service_node *n, size_t service)
 {
         struct node_service *s = &n->services[service];
@@ -435,6 +460,7 @@ static void renew(struct service_node *n, size_t service)
                                      .old_incarnation = s->holder.old_incarnation,
                                      .may_confirm = is_valid(n, s),
                                      .must_store = service_pause_needs_entry(n, s) ||
+                                                   service_respite_needs_entry(n, service) ||
                                                    service_bystanders_need_entry(n, s),
                                      .interval = renew_interval(n, s),
                                      .position_at = s->status_at };
@@ -451,7 +477,7 @@ static void let_go(struct service_node *n, size_t service)
         struct node_holder *h = &n->services[service].holder;
 
         h->over = true;
-        if (service_lease_lasts(n, &n->services[service]))
+        if (instant_until(h->close_by, n->now) > n->services[service].config.ttl)
                 h->valid_until = h->demote_at = h->close_by = n->now;
         if (h->epoch != 0)
                 backend_effect(n->node, &(struct node_effect){ .type = NODE_LET_GO,

@@ -150,6 +150,7 @@ void service_order_read_all(struct service_node *n)
                 return;
         n->has_read_keys = true;
         service_maintenance_read(n);
+        service_respite_read(n);
         for (size_t i = 0; i < n->config.n_services; i++) {
                 struct node_service *s = &n->services[i];
                 struct service_value pause = system_key(n, SERVICE_KEY_PAUSED, s);
@@ -351,8 +352,7 @@ static const char *move_objection(const struct service_node *n, const struct nod
                 return "the service has no master to switch over from; "
                        "see failoverctl why-not and failoverctl failover";
         if (event->order.due == 0 && s->view.lease == FAILOVER_LEASE_THEIRS &&
-            instant_reached(s->over_at, n->now) &&
-            service_pause_spares(n, s->config.name, s->view.epoch))
+            instant_reached(s->over_at, n->now) && service_pause_is_indefinite(n, s))
                 return "the master does not answer, but may still be serving under pause --keep-master; "
                        "if its machine is off, run failoverctl resume --master-is-off";
         if (event->order.due == 0 && service_bystanders_miss_master(n, s, n->now))

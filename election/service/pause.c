@@ -16,6 +16,7 @@ struct claim {
         uint64_t version;
         uint64_t epoch;
         uint64_t incarnation;
+        struct instant stamp; /* only for a respite */
 };
 
 static struct claim claim_of(const struct service_node *n, const char *service)
@@ -23,7 +24,8 @@ static struct claim claim_of(const struct service_node *n, const char *service)
         struct service_value key = service_key_get(n, SERVICE_KEY_KEPT, service);
         struct claim c = { .version = key.version };
 
-        if (!key.text || sscanf(key.text, "%" SCNu64 " %" SCNu64, &c.epoch, &c.incarnation) != 2)
+        if (!key.text || sscanf(key.text, "%" SCNu64 " %" SCNu64 " %" SCNu64, &c.epoch,
+                                &c.incarnation, &c.stamp.usec) < 2)
                 c.epoch = 0;
         return c;
 }
@@ -31,6 +33,18 @@ static struct claim claim_of(const struct service_node *n, const char *service)
 bool service_pause_spares(const struct service_node *n, const char *service, uint64_t epoch)
 {
         return epoch != 0 && claim_of(n, service).epoch == epoch;
+}
+
+bool service_pause_is_respite(const struct node_service *s)
+{
+        return s->pause.stamp.usec != INSTANT_NEVER.usec;
+}
+
+bool service_pause_is_indefinite(const struct service_node *n, const struct node_service *s)
+{
+        struct claim c = claim_of(n, s->config.name);
+
+        return c.epoch != 0 && c.epoch == s->view.epoch && c.stamp.usec == INSTANT_NEVER.usec;
 }
 
 const char *service_pause_objection(const struct service_node *n, const struct node_order *order)
@@ -88,6 +102,7 @@ void service_pause_read(struct service_node *n, struct node_service *s, const ch
         k->version = c.version;
         k->renewed_seen = l ? l->renewed : 0;
         k->epoch_own = c.incarnation == n->config.incarnation ? c.epoch : 0;
+        k->stamp = c.stamp;
         k->is_withdrawn = false;
         k->retry_at = n->now;
         if (k->epoch_own != 0)
@@ -104,7 +119,8 @@ static bool is_wanted(const struct service_node *n, const struct node_service *s
 
 static bool is_claimed(const struct node_service *s)
 {
-        return s->pause.epoch_own == s->holder.epoch && !s->pause.is_withdrawn;
+        return s->pause.epoch_own == s->holder.epoch && !s->pause.is_withdrawn &&
+               !service_pause_is_respite(s);
 }
 
 bool service_pause_needs_entry(const struct service_node *n, const struct node_service *s)
@@ -201,6 +217,7 @@ static bool may_withdraw(const struct service_node *n, const struct node_service
         struct instant last = instant_later(s->pause.extended_at, n->started);
 
         return l && l->holder == n->config.self && !may_still_last(n, s, l) &&
+               !service_respite_needs_key(n, s) &&
                instant_reached(instant_after(last, l->ttl), n->now);
 }
 
@@ -227,6 +244,7 @@ void service_pause_look(struct service_node *n)
         for (size_t i = 0; i < n->config.n_services; i++) {
                 struct node_service *s = &n->services[i];
 
+                service_respite_look(n, i);
                 if ((s->pause.is_ordered || s->pause.version != 0) &&
                     instant_reached(s->pause.retry_at, n->now))
                         look_at_service(n, s);

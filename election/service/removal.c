@@ -155,6 +155,8 @@ static void delete_keys(struct service_node *n, struct node_service *s)
         for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
                 uint64_t version = service_key_get(n, keys[i], s->config.name).version;
 
+                if (keys[i] == SERVICE_KEY_KEPT && service_pause_is_respite(s))
+                        continue; /* rule K8: its master may not know of the removal */
                 if (version != 0)
                         service_key_write(n, s, keys[i],
                                           (struct service_write){ .action = SERVICE_DELETE,

@@ -78,11 +78,19 @@ struct node_pause {
         uint64_t version; /* of the key; 0: there is none */
         uint64_t renewed_seen; /* `renewed` of the lease when this version was first seen */
         uint64_t epoch_own; /* that it names, if this process wrote it; else 0 */
+        struct instant stamp; /* that it names if it is for a respite; else NEVER */
         bool is_withdrawn; /* we have asked to delete this version */
         struct instant extended_at; /* we last relied on the key */
         bool hands_rely; /* they may have a lasting hold */
         struct instant recalled_by; /* close_by of the hold that has replaced it */
         struct instant retry_at;
+};
+
+/* The last hold that may rely on a key with a TTL; see respite.c. */
+struct node_respite {
+        struct instant close_by;
+        struct instant stamp; /* from which it counts, if this process has given it */
+        bool is_adopted; /* and the hands have confirmed no shorter one */
 };
 
 /* The key removed/SERVICE; see removal.c. */
@@ -130,6 +138,7 @@ struct node_service {
         struct failover_intruder intruders[MEMBERS_MAX + 1]; /* by node */
         struct node_holder holder;
         struct node_pause pause;
+        struct node_respite respite;
         struct node_removal removal;
         struct node_bystanders bystanders;
         struct node_pledge pledge;
@@ -203,6 +212,7 @@ struct service_node {
         } watchdog;
         struct node_drain drain;
         node_set maintenance; /* the members that are in it */
+        struct instant respite_asked; /* the time in our key restarting/NODE */
         struct node_history_entry *history; /* what the store does not have yet, oldest first */
         struct node_service services[];
 };
@@ -261,6 +271,10 @@ void service_lease_release(struct service_node *n, size_t service, node_id reser
 enum failover_lease_state service_lease_state(const struct service_node *n, size_t service);
 /* Whether the newest hold is one without an end. */
 bool service_lease_lasts(const struct service_node *n, const struct node_service *s);
+/* The least time that is left until the release begins, while renewals succeed. */
+usec_t service_lease_margin(const struct service_node *n, const struct node_service *s);
+/* Rule K7: gives the hold of a respite that counts from @stamp, unless it has done so. */
+void service_lease_take_respite(struct service_node *n, size_t service, struct instant stamp);
 bool service_lease_wanted(const struct node_service *s);
 bool service_lease_hands_answer(const struct service_node *n, const struct node_service *s);
 struct instant service_lease_deadline(const struct service_node *n);
@@ -305,6 +319,10 @@ bool service_pause_needs_entry(const struct service_node *n, const struct node_s
 bool service_pause_extends(struct service_node *n, struct node_service *s);
 /* The hands have confirmed a hold. */
 void service_pause_acknowledged(struct service_node *n, struct node_service *s);
+/* Whether there is a key kept/SERVICE that expires by itself. */
+bool service_pause_is_respite(const struct node_service *s);
+/* Whether the lease is spared until somebody deletes that key. */
+bool service_pause_is_indefinite(const struct service_node *n, const struct node_service *s);
 
 /* removal.c */
 /* For an order to remove a service, and for one to a removed service: why not, or NULL. */
@@ -326,6 +344,18 @@ void service_suspend_ended(struct service_node *n, const struct node_service *s,
 /* What the history should say of the suspension of @s if this process ended now. */
 struct history_event service_suspend_cut_short(const struct service_node *n,
                                                const struct node_service *s);
+
+/* respite.c */
+void service_respite_read(struct service_node *n);
+void service_respite_look(struct service_node *n, size_t service);
+/* Whether the next renewal must go into the log. */
+bool service_respite_needs_entry(const struct service_node *n, size_t service);
+/* Whether the hands have confirmed the hold for the restart that has just been announced. */
+bool service_respite_is_secured(const struct service_node *n, const struct node_service *s);
+/* Whether the renewal that was sent at @stamped replaces the longer hold that we have adopted. */
+bool service_respite_ends(const struct service_node *n, size_t service, struct instant stamped);
+void service_respite_acknowledged(struct node_service *s);
+bool service_respite_needs_key(const struct service_node *n, const struct node_service *s);
 
 /* maintenance.c */
 void service_maintenance_read(struct service_node *n);

@@ -581,6 +581,7 @@ void service_take(struct service_node *n, const struct node_event *event)
                 s->holder.hands_suspend = event->ok;
                 s->holder.hands_close_by = event->close_by;
                 service_pause_acknowledged(n, s);
+                service_respite_acknowledged(s);
                 break;
         case NODE_HANDS_DONE:
                 got_done(n, event);

@@ -66,6 +66,9 @@ struct node_service_view {
         bool is_kept; /* the lease does not expire: see pause.c */
         bool is_keep_pending; /* but its holder has not reported yet that it needs no quorum */
         bool lasts; /* this node is that holder */
+        bool has_respite; /* the lease expires later than its TTL says: see respite.c */
+        bool is_restart_secured; /* the hands here have the hold of that respite */
+        usec_t restart_margin; /* how long this master can do without failoverd, unless it lasts */
         bool is_removed;
         node_id last_master; /* of a removed service */
         node_id informant; /* knows of a change of master that this member cannot read; or NODE_NOBODY */

@@ -37,6 +37,14 @@ static void show_lasting(const struct service_node *n, const struct node_service
         v->state = v->reports[v->holder].state = FAILOVER_MASTER;
 }
 
+static void show_restart_margin(const struct service_node *n, const struct node_service *s,
+                                struct instant now, struct node_service_view *v)
+{
+        v->is_restart_secured = service_respite_is_secured(n, s);
+        v->restart_margin = v->is_restart_secured ? instant_until(s->holder.demote_at, now)
+                                                  : service_lease_margin(n, s);
+}
+
 void service_view(const struct service_node *n, size_t service, struct instant now,
                   struct node_service_view *ret)
 {
@@ -60,7 +68,10 @@ void service_view(const struct service_node *n, size_t service, struct instant n
                 .is_removed = s->removal.is_removed,
                 .last_master = s->removal.master,
                 .is_kept = s->view.lease != FAILOVER_LEASE_FREE &&
-                           service_pause_spares(n, s->config.name, s->view.epoch),
+                           service_pause_is_indefinite(n, s),
+                .has_respite = s->view.lease != FAILOVER_LEASE_FREE &&
+                               service_pause_is_respite(s) &&
+                               service_pause_spares(n, s->config.name, s->view.epoch),
                 .is_keep_pending = service_pause_is_pending(s),
                 .informant = informant,
                 .successor = s->claim.has_held ? informant : NODE_NOBODY,
@@ -84,6 +95,8 @@ void service_view(const struct service_node *n, size_t service, struct instant n
                 ret->intruders[id] = s->intruders[id].certain && !s->intruders[id].is_unrelated;
         if (ret->holds && service_lease_lasts(n, s))
                 show_lasting(n, s, now, ret);
+        else if (ret->holds)
+                show_restart_margin(n, s, now, ret);
 }
 
 struct failover_config service_judge(const struct service_node *n, size_t service)

@@ -305,7 +305,9 @@ static void hold(struct bench *b, node_id node, const struct node_effect *e)
         struct bench_machine *m = &b->machines[node];
 
         /* The executor refuses a hold that is longer than the TTL. */
-        if (instant_until(e->hold.close_by, b->now) > b->services[e->service].ttl && !lease_lasts(e->hold.close_by, b->now))
+        if (instant_until(e->hold.close_by, b->now) >
+                    b->services[e->service].ttl + (e->hold.is_respite ? LEASE_RESPITE : 0) &&
+            !lease_lasts(e->hold.close_by, b->now))
                 return;
         m->held[e->service] = true;
         m->holds[e->service] = (struct node_adopted){ .service = e->service,

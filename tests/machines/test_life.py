@@ -36,6 +36,17 @@ def test_restart_moves_nothing(pair):
         pair.moves_nothing(lambda m=machine: m.run("systemctl", "restart", "failoverd"))
 
 
+@pytest.mark.long
+def test_restart_that_takes_longer_than_the_ttl_moves_nothing(pair):
+    primary, _ = pair.wait_whole()
+    folder = "/run/systemd/system/failoverd.service.d"
+    primary.run("sh", "-ec", "mkdir -p %s; printf '[Service]\\nExecStartPre=/bin/sleep 11\\n' >%s/slow.conf;"
+                " systemctl daemon-reload" % (folder, folder))
+    pair.moves_nothing(lambda: primary.run("systemctl", "restart", "failoverd"))
+    check("the lease is extended" in primary.run("journalctl", "-u", "failoverd"), "the journal names no margin")
+    primary.run("sh", "-ec", "rm %s/slow.conf; systemctl daemon-reload" % folder)
+
+
 def reboot(pair, machines, moves):
     """In good order: all that was acknowledged stays, whoever is the master afterwards."""
     since = now()

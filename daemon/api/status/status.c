@@ -249,6 +249,12 @@ static json_t *service_json(struct api *a, const struct api_target *t, struct in
                 (void)json_object_set_new(o, "master_kept_pending", json_true());
         if (v.is_kept && v.reports[v.holder].is_kept && v.reports[v.holder].can_leave)
                 (void)json_object_set_new(o, "master_independent", json_true());
+        if (v.has_respite)
+                (void)json_object_set_new(o, "respite", json_true());
+        if (v.holds && !v.lasts)
+                (void)json_object_set_new(o, "restart_within_ms", api_json_msec(v.restart_margin));
+        if (v.is_restart_secured)
+                (void)json_object_set_new(o, "restart_secured", json_true());
         if (t->conf->observer)
                 (void)json_object_set_new(o, "observed", json_true());
         (void)json_object_set_new(o, "vips", vips_json(t->conf));

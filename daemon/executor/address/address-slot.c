@@ -83,14 +83,22 @@ int slot_choose_interface(struct address_slot *a)
                        : r;
 }
 
+/* An extended hold has begun, or has been taken back. */
+static bool has_hold_jumped(const struct address_slot *a)
+{
+        struct instant close_by = a->service->hold.close_by;
+
+        return instant_until(close_by, a->ends_at) > LEASE_RESPITE / 2 ||
+               instant_until(a->ends_at, close_by) > USEC_PER_SEC;
+}
+
 int slot_renew(struct address_slot *a)
 {
         uint32_t lifetime = slot_lifetime(a->service);
         struct instant now = clock_now();
         int r;
 
-        if (!instant_reached(a->renew_at, now) &&
-            lease_lasts(a->ends_at, now) == lease_lasts(a->service->hold.close_by, now))
+        if (!instant_reached(a->renew_at, now) && !has_hold_jumped(a))
                 return 0;
         r = netlink_vip_renew(slot_netlink(a), &a->vip, a->ifindex, lifetime);
         if (r == 0 && a->has_route)

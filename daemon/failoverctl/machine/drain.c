@@ -19,11 +19,12 @@
 #define DRAIN_TIMEOUT_MAX (3600 * USEC_PER_SEC)
 #define SILENCE_MAX (2 * USEC_PER_SEC) /* of the member here: one that hangs stops nothing */
 #define ABSENCE_MAX (500 * USEC_PER_MSEC) /* one that has died is started again at once */
+#define RESPITE_WAIT_MAX (4 * USEC_PER_SEC)
 #define FOLLOW_MAX (10 * USEC_PER_SEC) /* until the database here is a standby of the new master */
 #define PROGRESS_INTERVAL (3 * USEC_PER_SEC)
 #define POLL_INTERVAL (20 * USEC_PER_MSEC)
 
-/* On a busy machine, a restart of failoverd takes longer than a shorter lease allows. */
+/* On a busy machine, a restart of failoverd takes longer than a shorter lease allows by itself. */
 enum { RESTART_TTL_MIN_MSEC = 1000 };
 
 struct draining {
@@ -61,15 +62,18 @@ static void ask_here(const struct draining *d, enum ctl_method method, const cha
         }
 }
 
-void ctl_announce_restart(struct ctl *c)
+static void announce(struct ctl *c, const char *path)
 {
-        const struct ctl_question q = { .method = CTL_POST,
-                                        .path = "/v1/maintenance/restart",
-                                        .timeout = ABSENCE_MAX };
+        const struct ctl_question q = { .method = CTL_POST, .path = path, .timeout = ABSENCE_MAX };
         struct ctl_answer a;
 
         ctl_ask_one(c, 0, &q, &a);
         ctl_answer_done(&a);
+}
+
+void ctl_announce_restart(struct ctl *c)
+{
+        announce(c, "/v1/maintenance/restart");
 }
 
 static bool is_held(const json_t *service)
@@ -298,7 +302,8 @@ bool ctl_restart_needs_drain(const json_t *status)
                         continue;
                 if (!is_at(service, "mode", "automatic"))
                         return false;
-                needs = needs || integer_at(service, "ttl_ms") < RESTART_TTL_MIN_MSEC;
+                needs = needs || (integer_at(service, "ttl_ms") < RESTART_TTL_MIN_MSEC &&
+                                  !bool_at(service, "restart_secured"));
         }
         return needs;
 }
@@ -341,6 +346,51 @@ void ctl_list_abandoned(const json_t *status, const struct conf *next,
         }
 }
 
+static bool lacks_respite(const json_t *status)
+{
+        const json_t *service;
+        size_t i;
+
+        json_array_foreach(json_object_get(status, "services"), i, service)
+                if (has_value(service, "restart_within_ms") && !bool_at(service, "restart_secured"))
+                        return true;
+        return false;
+}
+
+/* Replaces @status with the last one. Waiting costs nothing while the member answers and renews. */
+static void secure_respite(const struct draining *d, struct ctl_answer *status)
+{
+        usec_t began = ctl_now();
+
+        announce(d->c, "/v1/maintenance/restart?respite=true");
+        while (lacks_respite(status->body) && ctl_now() - began < RESPITE_WAIT_MAX) {
+                struct ctl_answer next;
+
+                ctl_pause(POLL_INTERVAL);
+                ask_here(d, CTL_GET, "/v1/status", &next);
+                if (next.status != 200) {
+                        ctl_answer_done(&next);
+                        return;
+                }
+                ctl_answer_done(status);
+                *status = next;
+        }
+}
+
+static void print_margins(const json_t *status)
+{
+        const json_t *service;
+        size_t i;
+
+        json_array_foreach(json_object_get(status, "services"), i, service)
+                if (has_value(service, "restart_within_ms"))
+                        printf("%s: the lease %s, so failoverd must be back within %.1f s\n",
+                               text_at(service, "name"),
+                               bool_at(service, "restart_secured") ? "is extended"
+                                                                   : "could not be extended",
+                               (double)integer_at(service, "restart_within_ms") / 1000);
+}
+
 /* Says what a restart does with the services, and returns whether they are to move. */
 static bool plan_restart(struct draining *d)
 {
@@ -363,9 +413,11 @@ static bool plan_restart(struct draining *d)
                     &a);
         if (d->c->conf && !is_refused)
                 ctl_list_abandoned(a.body, d->c->conf, d->only);
-        has_short_lease = ctl_restart_needs_drain(a.body);
         if (has_text(a.body, "raft.leader"))
-                ctl_announce_restart(d->c);
+                secure_respite(d, &a);
+        has_short_lease = ctl_restart_needs_drain(a.body);
+        if (!has_short_lease)
+                print_margins(a.body);
         ctl_answer_done(&a);
         d->is_stop = d->only[0] != '\0';
         if (has_short_lease) {

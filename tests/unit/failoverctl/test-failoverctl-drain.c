@@ -27,7 +27,11 @@ static bool needs_drain(json_t *first, json_t *second)
 
 static void only_the_master_of_a_short_lease_switches_over(void **state)
 {
+        json_t *secured = service("a", 500, "automatic", false);
+
         (void)state;
+        assert_int_equal(json_object_set_new(secured, "restart_secured", json_true()), 0);
+        assert_false(needs_drain(secured, NULL));
         assert_true(needs_drain(service("a", 999, "automatic", false), NULL));
         assert_false(needs_drain(service("a", 1000, "automatic", false), NULL));
         assert_false(needs_drain(service("b", 500, "automatic", false), NULL));

@@ -1,0 +1,150 @@
+/* A master that announces a restart of failoverd gets more time, and still never shares its lease. */
+#include <inttypes.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "election/base/words.h"
+#include "tests/lib/node-rig.h"
+
+static void start(struct bench *b)
+{
+        bench_start(b, &(struct bench_setup){ 0 });
+        bench_lead(b, 3);
+        bench_master(b, 1);
+        bench_wait(b, BENCH_TTL);
+}
+
+static void announce(struct bench *b)
+{
+        char path[SERVICE_KEY_PATH_SIZE], value[SERVICE_KEY_VALUE_SIZE];
+
+        service_key_path(SERVICE_KEY_RESTARTING,
+                         service_member_name(b->machines[1].node->services, 1), path);
+        words_print(value, sizeof(value), "%" PRIu64, bench_clock(b, 1).usec);
+        (void)bench_write(
+                b, 1,
+                &(struct store_key_command){
+                        .action = STORE_SET, .path = path, .value = value, .system = true });
+        bench_wait(b, BENCH_HEARTBEAT);
+}
+
+static void stop_with_respite(struct bench *b)
+{
+        announce(b);
+        assert_true(bench_view(b, 1).is_restart_secured);
+        assert_true(bench_view(b, 1).restart_margin > LEASE_RESPITE);
+        assert_true(bench_view(b, 3).has_respite && !bench_view(b, 3).is_kept);
+        bench_stop(b, 1);
+}
+
+static void assert_replaced_just_after(struct bench *b, struct instant close_by)
+{
+        bench_wait(b, instant_until(close_by, bench_clock(b, 1)));
+        assert_int_equal(bench_lease(b, 3)->state, STORE_LEASE_HELD);
+        assert_int_equal(bench_lease(b, 3)->holder, 1);
+        bench_wait(b, USEC_PER_SEC);
+        assert_int_equal(bench_lease(b, 3)->holder, 2);
+}
+
+static void slow_restarts_move_nothing_and_the_ttl_applies_again_afterwards(void **state)
+{
+        struct bench b;
+        uint64_t epoch;
+
+        (void)state;
+        start(&b);
+        epoch = bench_lease(&b, 3)->epoch;
+        for (unsigned terms = 5; terms > 0; terms--) {
+                stop_with_respite(&b);
+                bench_wait(&b, terms * BENCH_TTL);
+                bench_run(&b, 1, true);
+                bench_wait(&b, BENCH_TTL / 2);
+                assert_true(bench_view(&b, 1).holds && bench_lease(&b, 3)->epoch == epoch);
+                bench_forget(&b);
+        }
+        bench_wait(&b, BENCH_TTL);
+        assert_false(bench_view(&b, 3).has_respite);
+        assert_true(instant_until(b.machines[1].holds[0].close_by, b.now) < BENCH_TTL);
+        bench_stop(&b, 1);
+        assert_replaced_just_after(&b, b.machines[1].holds[0].close_by);
+        bench_done(&b);
+}
+
+static void master_that_does_not_return_is_replaced_when_its_hold_has_ended(void **state)
+{
+        struct bench b;
+
+        (void)state;
+        start(&b);
+        stop_with_respite(&b);
+        assert_replaced_just_after(&b, b.machines[1].holds[0].close_by);
+        bench_done(&b);
+}
+
+static void lease_is_spared_until_the_hands_confirm_the_shorter_hold(void **state)
+{
+        struct instant close_by;
+        struct bench b;
+
+        (void)state;
+        start(&b);
+        stop_with_respite(&b);
+        close_by = b.machines[1].holds[0].close_by;
+        b.machines[1].no_acks = true;
+        bench_run(&b, 1, true);
+        bench_wait(&b, USEC_PER_SEC);
+        b.machines[1].mute_hands = true;
+        assert_replaced_just_after(&b, close_by);
+        bench_done(&b);
+}
+
+static void master_without_the_log_gets_no_more_time(void **state)
+{
+        struct bench b;
+
+        (void)state;
+        start(&b);
+        bench_isolate(&b, 1, true);
+        announce(&b);
+        assert_false(bench_view(&b, 1).is_restart_secured);
+        assert_int_equal(bench_view(&b, 1).restart_margin,
+                         b.services[0].chain.demote - BENCH_RENEW);
+        bench_done(&b);
+}
+
+static void respite_puts_no_end_to_a_kept_master(void **state)
+{
+        struct bench b;
+
+        (void)state;
+        start(&b);
+        announce(&b);
+        (void)bench_order(&b, 3, NODE_ORDER_KEEP_MASTER, NODE_NOBODY);
+        bench_wait(&b, BENCH_TTL);
+        announce(&b);
+        assert_true(lease_lasts(b.machines[1].holds[0].close_by, b.now));
+        b.machines[1].no_acks = b.machines[1].mute_hands = true;
+        (void)bench_order(&b, 3, NODE_ORDER_RESUME, NODE_NOBODY);
+        announce(&b);
+        bench_stop(&b, 1);
+        bench_wait(&b, 2 * LEASE_RESPITE);
+        assert_true(bench_view(&b, 3).is_kept && bench_lease(&b, 3)->holder == 1);
+        bench_done(&b);
+}
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                cmocka_unit_test(slow_restarts_move_nothing_and_the_ttl_applies_again_afterwards),
+                cmocka_unit_test(master_that_does_not_return_is_replaced_when_its_hold_has_ended),
+                cmocka_unit_test(lease_is_spared_until_the_hands_confirm_the_shorter_hold),
+                cmocka_unit_test(master_without_the_log_gets_no_more_time),
+                cmocka_unit_test(respite_puts_no_end_to_a_kept_master),
+        };
+
+        return cmocka_run_group_tests(tests, NULL, NULL);
+}
