@@ -104,6 +104,8 @@ static struct failover_options options_of(const struct conf_service *s)
                 .upgrade_restart = s->on_upgrade == CONF_AUTOMATIC,
                 .max_loss = s->max_loss,
                 .max_lost_transactions = s->max_lost_transactions,
+                .max_switchover_lag = s->max_switchover_lag,
+                .max_switchover_transactions = s->max_switchover_transactions,
                 .sync = sync_policy_of(s),
                 .priority = s->priority,
                 .failback = s->failback || s->reads_from[0] != '\0',

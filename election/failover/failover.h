@@ -387,6 +387,7 @@ struct failover_options {
         bool upgrade_restart; /* a database whose programs were replaced is restarted by itself */
         uint64_t max_loss; /* bytes */
         uint64_t max_lost_transactions; /* instead, where they have names */
+        uint64_t max_switchover_lag, max_switchover_transactions; /* likewise; 0: the default */
         struct sync_policy sync;
         struct fencing_policy fencing;
         char site[NAME_SIZE];

@@ -30,12 +30,18 @@ static bool would_strand_elastic(const struct failover *f, const struct failover
         return health_is_good(f, v) && v->drain != FAILOVER_DRAIN_STOP;
 }
 
-static bool is_far_behind(const struct failover_position *standby,
+static uint64_t lag_max(const struct failover_options *o, const struct failover_position *own)
+{
+        if (position_counts_transactions(own))
+                return o->max_switchover_transactions ? o->max_switchover_transactions
+                                                      : FAILOVER_LAG_TRANSACTIONS_MAX;
+        return o->max_switchover_lag ? o->max_switchover_lag : FAILOVER_LAG_MAX;
+}
+
+static bool is_far_behind(const struct failover *f, const struct failover_position *standby,
                           const struct failover_position *own)
 {
-        return position_missing(standby, own) > (position_counts_transactions(own)
-                                                         ? FAILOVER_LAG_TRANSACTIONS_MAX
-                                                         : FAILOVER_LAG_MAX);
+        return position_missing(standby, own) > lag_max(&f->config.options, own);
 }
 
 /* @verdict is about a member of the service. */
@@ -71,7 +77,7 @@ static bool is_fit(const struct failover *f, const struct failover_view *v,
                               "%s has %" PRIu64 " of %" PRIu64
                               " failover slots ready; see \"failoverctl why-not\"",
                               name, r->facts.failover_slots, own->facts.failover_slots);
-        if (!is_far_behind(&r->position, &own->position))
+        if (!is_far_behind(f, &r->position, &own->position))
                 return true;
         position_print_distance(&own->position, position_missing(&r->position, &own->position),
                                 distance);
@@ -137,7 +143,7 @@ bool target_may_get_fit(const struct failover *f, const struct failover_view *v,
                 node_id node = f->config.members[i];
                 const struct failover_report *r = &v->reports[node];
                 bool catches_up = r->streaming &&
-                                  is_far_behind(&r->position, &own_report(f, v)->position);
+                                  is_far_behind(f, &r->position, &own_report(f, v)->position);
 
                 if (target != NODE_NOBODY && target != node)
                         continue;

@@ -65,6 +65,30 @@ static void loss_is_counted_in_transactions(void **state)
                             "11 transactions behind the last master, max_lost_transactions is 10");
 }
 
+static void options_say_how_far_behind_the_target_of_a_switchover_may_be(void **state)
+{
+        struct failover_view v = { .now = { USEC_PER_SEC },
+                                   .lease = FAILOVER_LEASE_OURS,
+                                   .holder = SELF };
+        struct failover_config c = config;
+        char why[FAILOVER_REASON_SIZE];
+
+        (void)state;
+        v.reports[SELF] = standby(NODE_NOBODY, 5000);
+        v.reports[OTHER] = standby(SELF, 4000);
+        c.options.max_switchover_lag = 1000;
+        assert_true(failover_would_switch(&c, &v, OTHER, why));
+        c.options.max_switchover_lag = 999;
+        assert_false(failover_would_switch(&c, &v, OTHER, why));
+
+        v.reports[SELF].position = with(2, "0-1-20100");
+        v.reports[OTHER].position = with(2, "0-1-100");
+        assert_false(failover_would_switch(&c, &v, OTHER, why));
+        assert_string_equal(why, "db2 is 20000 transactions behind");
+        c.options.max_switchover_transactions = 20000;
+        assert_true(failover_would_switch(&c, &v, OTHER, why));
+}
+
 /* It has as many as the last master, but 20 of them are others. */
 static void other_transactions_make_up_for_nothing(void **state)
 {
@@ -266,6 +290,7 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(loss_is_counted_in_transactions),
+                cmocka_unit_test(options_say_how_far_behind_the_target_of_a_switchover_may_be),
                 cmocka_unit_test(other_transactions_make_up_for_nothing),
                 cmocka_unit_test(standby_that_has_not_heard_of_the_last_master_is_only_behind),
                 cmocka_unit_test(transactions_that_the_master_never_had_are_named_when_found_twice),
