@@ -27,6 +27,7 @@ struct check {
         struct loop_timer timer;
         uint64_t look; /* the id of the one under way; 0: none */
         struct instant began;
+        struct instant failing_since; /* the end of the first bad look in a row; or NEVER */
         bool is_void; /* it was begun in another role */
         struct event *probe; /* waits for the result of a built-in one */
         struct instant quiet_until; /* the journal has heard that it does not vote */
@@ -56,6 +57,19 @@ static bool applies(const struct check *c, enum failover_state state)
 }
 
 /*
+ * A standby's check may fail because the master has died, and red would then prevent the failover.
+ * So the deciding result counts only if the master has outlived the first bad one.
+ */
+static bool may_be_masters_fault(const struct check *c)
+{
+        const struct checks_config *config = &c->all->config;
+
+        return !c->tally.is_red && c->tally.n_bad + 1 >= c->tally.conf->fall &&
+               !instant_reached(c->failing_since,
+                                config->master_seen(config->service, config->userdata));
+}
+
+/*
  * While we open or close the service ourselves, it is no news that it does not answer. Nor is it
  * that a standby does not replicate when there is no master.
  */
@@ -64,7 +78,7 @@ static bool is_excused(const struct check *c)
         enum failover_state state = c->all->state;
 
         if (c->tally.conf->when == CONF_WHEN_STANDBY)
-                return state != FAILOVER_STANDBY;
+                return state != FAILOVER_STANDBY || may_be_masters_fault(c);
         return state != FAILOVER_MASTER && !failover_stands_by(state);
 }
 
@@ -155,6 +169,10 @@ static void count(struct check *c, struct result result)
         if ((result.status == RESULT_UNKNOWN && c->tally.conf->unknown_is_bad) ||
             (result.status != RESULT_OK && c->tally.conf->script[0]))
                 result.status = RESULT_CRITICAL;
+        if (tally_is_bad(&c->tally, &result) && c->failing_since.usec == INSTANT_NEVER.usec)
+                c->failing_since = clock_now();
+        else if (!tally_is_bad(&c->tally, &result) && result.status != RESULT_UNKNOWN)
+                c->failing_since = INSTANT_NEVER;
         tally_add(&c->tally, &result, is_excused(c));
         if (tally_color(&c->tally) != before)
                 tell(c, c->tally.is_red ? LOG_WARNING : LOG_INFO,
@@ -348,6 +366,7 @@ void checks_moved(struct checks *all, enum failover_state state)
                         continue;
                 c->tally = (struct tally){ .conf = c->tally.conf };
                 c->perfdata.n = 0;
+                c->failing_since = INSTANT_NEVER;
                 c->is_void = true;
                 if (c->look == 0)
                         loop_timer_start(&c->timer, 0);

@@ -23,6 +23,8 @@ struct checks_config {
         void (*changed)(size_t service, const struct failover_findings *findings, void *userdata);
         /* Likewise: a check has turned red, or green after red. */
         void (*turned)(const char *service, const char *text, void *userdata);
+        /* When the master last reported that it is well; INSTANT_NEVER if it now says otherwise. */
+        struct instant (*master_seen)(size_t service, void *userdata);
         void *userdata;
 };
 

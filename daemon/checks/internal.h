@@ -112,6 +112,7 @@ struct tally {
 
 /* With @is_excused a bad result does not vote. */
 void tally_add(struct tally *t, const struct result *result, bool is_excused);
+bool tally_is_bad(const struct tally *t, const struct result *result);
 enum failover_color tally_color(const struct tally *t);
 
 /* What @n checks say together. */

@@ -3,10 +3,16 @@
 
 #include <stdio.h>
 
+bool tally_is_bad(const struct tally *t, const struct result *result)
+{
+        return result->status == RESULT_CRITICAL ||
+               (result->status == RESULT_WARNING && t->conf->warning_is_bad);
+}
+
 void tally_add(struct tally *t, const struct result *result, bool is_excused)
 {
         bool is_warning = result->status == RESULT_WARNING;
-        bool is_bad = result->status == RESULT_CRITICAL || (is_warning && t->conf->warning_is_bad);
+        bool is_bad = tally_is_bad(t, result);
 
         t->has_result = true;
         t->last = *result;

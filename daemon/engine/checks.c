@@ -2,6 +2,7 @@
 #include "daemon/checks/checks.h"
 
 #include "daemon/engine/internal.h"
+#include "system/clock.h"
 
 static void on_changed(size_t service, const struct failover_findings *findings, void *userdata)
 {
@@ -17,11 +18,26 @@ static void on_turned(const char *service, const char *text, void *userdata)
         engine_history_add(userdata, &event);
 }
 
+static struct instant master_seen(size_t service, void *userdata)
+{
+        const struct engine *e = userdata;
+        const struct failover_report *r;
+        struct node_service_view v;
+
+        node_service_view(e->node, service, clock_now(), &v);
+        if (v.lease != FAILOVER_LEASE_THEIRS)
+                return INSTANT_FOREVER; /* there is none to blame */
+        r = &v.reports[v.holder];
+        return r->state == FAILOVER_MASTER && (r->healthy || !e->conf->services[service]->database)
+                       ? r->heard
+                       : INSTANT_NEVER;
+}
+
 void engine_checks_configure(struct engine *e)
 {
         for (size_t i = 0; i < e->conf->n_services; i++) {
                 const struct checks_config config = {
-                        e->base, e->link, e->conf, i, on_changed, on_turned, e,
+                        e->base, e->link, e->conf, i, on_changed, on_turned, master_seen, e,
                 };
 
                 if (e->checks[i])

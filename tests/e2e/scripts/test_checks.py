@@ -139,6 +139,21 @@ def test_search_for_a_process_does_not_find_itself(lab):
         expect(lab.db1, "state", runs="red")
 
 
+@pytest.mark.long
+def test_standbys_check_turns_red_only_while_the_master_lives(lab):
+    master, standby = lab.wait_whole()
+    for node in master, standby:
+        say(node, 0)
+    lab.use(blocks(follows='script = "exit `cat @HERE@/status`"  when = standby'))
+    for status, state in (1, "red"), (0, "green"):
+        say(standby, status)
+        expect(standby, "state", follows=state)
+    master.isolate()
+    say(standby, 1)
+    wait_for("the failover", standby.has_address, poll=0.1)
+    master.heal()
+
+
 def test_scripts_of_keepalived_vote_on_request(lab):
     for failure in ("echo refused >&2; exit 1", "exit 7", "sleep 1000"):
         master, standby = lab.wait_whole()
