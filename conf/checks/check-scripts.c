@@ -1,5 +1,6 @@
 /* The check and hook blocks of a service: each says one thing to do, and can do it here. */
 #include <errno.h>
+#include <fnmatch.h>
 #include <pwd.h>
 #include <string.h>
 
@@ -123,6 +124,15 @@ int complete_hook(const struct loading *l, void *block)
                       type_hook_point.accepted);
 }
 
+/* At a shutdown, failoverd-handover.service holds back the jobs of these units until the hook ends. */
+static bool waits_for_proxy(const struct conf_hook *h)
+{
+        return (h->on == CONF_BEFORE_DEMOTE || h->on == CONF_AFTER_DEMOTE) &&
+               !strstr(h->command, "--no-block") &&
+               (fnmatch("*systemctl* stop *@(haproxy|nginx)*", h->command, FNM_EXTMATCH) == 0 ||
+                fnmatch("*service @(haproxy|nginx) stop*", h->command, FNM_EXTMATCH) == 0);
+}
+
 int check_hook(const struct loading *l, const void *block)
 {
         const struct conf_hook *h = block;
@@ -130,6 +140,10 @@ int check_hook(const struct loading *l, const void *block)
         if (is_blank(h->command))
                 return REFUSE(l, h, "command",
                               "command: it is empty; write what /bin/sh should run");
+        if (waits_for_proxy(h))
+                WARN(l, h, "command",
+                     "command: when the machine shuts down, this hook and the unit that it stops would "
+                     "wait for each other; write \"systemctl stop --no-block\"");
         warn_of_user(l, h, h->user);
         return 0;
 }

@@ -19,6 +19,8 @@
 #include "daemon/executor/privileges.h"
 #include "daemon/failoverctl/ctl.h"
 #include "election/base/try.h"
+#include "election/base/words.h"
+#include "system/files.h"
 #include "system/fork.h"
 #include "system/program.h"
 
@@ -401,6 +403,30 @@ static void check_unit(const struct question *q)
                      "failoverd does not start at boot; run: systemctl enable failoverd");
 }
 
+#define RULESETS "/etc/{nftables.conf,sysconfig/nftables.conf,nftables/*,nftables.d/*}"
+
+static void check_rulesets(const struct question *q)
+{
+        glob_t found = { 0 };
+
+        (void)glob(RULESETS, GLOB_BRACE, NULL, &found); /* or the list is empty */
+        for (size_t i = 0; i < found.gl_pathc; i++) {
+                _cleanup_(freep) char *rules = NULL;
+                char text[512];
+
+                if (file_read(found.gl_pathv[i], &rules) < 0 ||
+                    !strstr(rules, "table inet failoverd-"))
+                        continue;
+                words_print(
+                        text, sizeof(text),
+                        "%s has a saved gate, which blocks clients if it is loaded while failoverd is "
+                        "stopped; delete the tables failoverd-* from that file",
+                        found.gl_pathv[i]);
+                find(q, "warn", text);
+        }
+        globfree(&found);
+}
+
 enum ctl_exit ctl_preflight(struct ctl *c)
 {
         enum ctl_exit exit_status;
@@ -442,6 +468,7 @@ enum ctl_exit ctl_preflight(struct ctl *c)
         for (size_t i = 0; is_here(&q) && i < c->conf->n_fences; i++)
                 check_fence(&q, c->conf->fences[i]);
         check_unit(&q);
+        check_rulesets(&q);
         if (conf_uses_etcd(c->conf))
                 ctl_check_etcd(c->conf, q.lines);
         if (exit_status == CTL_YES)

@@ -516,6 +516,10 @@ static void what_is_doubtful_is_warned_of(void **state)
         assert_warning(state, CLUSTER("") "} service \"s\" {\n" POSTGRES "}", 0, NULL);
         assert_warning(state, CLUSTER("") "} service \"s\" {\n}", 1,
                        "service \"s\" has no database, agent or virtual IP");
+#define HOOK(command) CLUSTER("") "} service s { hook after_demote { user = root command = '" command "' } " POSTGRES "}"
+        assert_warning(state, HOOK("systemctl stop haproxy"), 1, "command: when the machine shuts down");
+        assert_warning(state, HOOK("systemctl stop --no-block haproxy"), 0, NULL);
+        assert_warning(state, HOOK("systemctl stop pgbouncer"), 0, NULL);
         assert_warning(
                 state,
                 CLUSTER("") "} service \"s\" {\n agent { user = root\n command = \"/none --x\" } }",
