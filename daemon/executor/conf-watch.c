@@ -10,6 +10,7 @@
 #include "system/json.h"
 
 #define SETTLE (300 * USEC_PER_MSEC) /* an editor saves a file in several steps */
+#define RECHECK (5 * USEC_PER_SEC) /* a repair may change no file, as when a user is created */
 #define DROPIN_DIR "conf.d"
 
 static const char *file_name_of(const char *path)
@@ -60,6 +61,13 @@ static bool is_in_force(const struct executor *x, const struct conf *files)
         return is_same;
 }
 
+/* A change of the files may have started the timer already, for an earlier moment. */
+static void read_again_later(struct conf_watch *w)
+{
+        if (!evtimer_pending(w->settled.event, NULL))
+                loop_timer_start(&w->settled, RECHECK);
+}
+
 void conf_watch_take(struct executor *x, const struct reading *r)
 {
         /* A refusal is reported until the next reload, or until the change is undone. */
@@ -70,6 +78,8 @@ void conf_watch_take(struct executor *x, const struct reading *r)
                 error = json_string("the name of the node or the cluster");
         else if (r->complaint.text[0])
                 error = place_of(&r->complaint);
+        if (error)
+                read_again_later(&x->conf_watch);
         json_decref(x->conf_watch.report);
         x->conf_watch.report = report_on(x, error || !r->conf ? x->conf : r->conf, error);
         (void)json_object_set_new(x->conf_watch.report, "refused", /* or it is only logged */
@@ -152,8 +162,10 @@ void conf_watch_begin(struct executor *x, const struct reading *first)
         if (!w->changed || event_add(w->changed, NULL) < 0)
                 (void)log_warning(0, "cannot watch the configuration files with inotify, so an "
                                      "error in them shows only at a reload");
-        if (first->complaint.text[0])
+        if (first->complaint.text[0]) {
                 w->report = report_on(x, x->conf, place_of(&first->complaint));
+                read_again_later(w);
+        }
 }
 
 void conf_watch_done(struct conf_watch *w)

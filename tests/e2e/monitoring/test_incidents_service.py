@@ -202,6 +202,14 @@ def new_drop_in_has_a_typo(lab, master, standby):
     os.unlink(standby.dir + "/conf.d/typo.conf")
 
 
+def drop_in_is_repaired_where_nobody_watches(lab, master, standby):
+    os.makedirs(standby.dir + "/conf.d", exist_ok=True)
+    write(lab.dir + "/linked", "servise {\n")
+    os.symlink(lab.dir + "/linked", standby.dir + "/conf.d/linked.conf")
+    yield master
+    write(lab.dir + "/linked", "")
+
+
 def files_give_a_member_another_address(lab, master, standby):
     write(standby.conf, lab.configuration(standby).replace(lab.witness.address, "192.0.2.9"))
     yield master
@@ -227,6 +235,7 @@ INCIDENTS = [
     pytest.param(standbys_hook_program_is_deleted, "hook_unusable cannot_fail_over", marks=pytest.mark.long),
     (configuration_has_a_typo, "config_invalid"),
     pytest.param(new_drop_in_has_a_typo, "config_invalid", marks=pytest.mark.long),
+    pytest.param(drop_in_is_repaired_where_nobody_watches, "config_invalid", marks=pytest.mark.long),
     (files_give_a_member_another_address, "members_differ"),
     (witness_has_the_address, "address_stray"),
     pytest.param(standby_has_another_address, "addresses_differ", marks=pytest.mark.long),
