@@ -146,6 +146,20 @@ def test_standby_with_an_archive_keeps_its_own_retry_interval(w):
         assert two.sql("SHOW wal_retrieve_retry_interval") == expected
 
 
+@pytest.mark.long
+def test_standby_of_an_adopted_database_asks_its_master_for_signs_of_life(w):
+    one, _, two, agent = w.pair()
+    shared = Path(two.data, "failoverd.conf")
+    shared.write_text(shared.read_text().replace("wal_receiver_timeout = 10s\n", ""))  # only --initdb writes it
+    agent.run("demote", 1, mode="fast")
+    agent.run("rejoin", 1, primary=one.member())
+    assert two.sql("SHOW wal_receiver_timeout") == "10s"
+    own_settings(two, "wal_receiver_timeout = 77s")
+    two.sql("SELECT pg_reload_conf()")
+    wait_for("the node's own value", lambda: two.sql("SHOW wal_receiver_timeout") == "77s", poll=0.2)
+    assert two.sql("SHOW wal_retrieve_retry_interval") == "100ms"
+
+
 def test_no_setting_yields_to_less_than_may_be_in_use(w):
     node, agent, _ = w.primary()
     node.sql("SELECT pg_create_physical_replication_slot('own' || n) FROM generate_series(1, 6) n")

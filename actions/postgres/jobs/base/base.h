@@ -51,6 +51,8 @@ DEFINE_CLEANUP(PGresult *, PQclear)
 #define WORK_LOGICAL_CONF "failover-slots.conf"
 /* Likewise: wal_retrieve_retry_interval, which a primary with subscriptions does without. */
 #define WORK_RETRY_CONF "retry.conf"
+/* Its last line on a standby. With the default of 60 s, a hung receiver would show only after 36 s. */
+#define WORK_TIMEOUT_LINE "wal_receiver_timeout = '10s'\n"
 
 /* Writes @text to @path if it says something else. A new file is as readable as the server's own. */
 int work_write_if_new(struct work *w, const char *path, const char *text);

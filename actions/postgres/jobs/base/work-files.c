@@ -535,14 +535,16 @@ static void keep_limits(const char *conf, struct buffer *b)
 }
 
 /* The interval also paces restore_command, so a node that has both in its files keeps its own. */
-static const char *retry_line(const struct work *w, const char *dir)
+static const char *retry_lines(const struct work *w, const char *dir)
 {
         _cleanup_(freep) char *own = work_read_conf(w, dir);
         _cleanup_(freep) char *altered = includes_read(work_text("%s/postgresql.auto.conf", dir));
         _cleanup_(freep) char *interval = text_setting_value(own, "wal_retrieve_retry_interval");
         _cleanup_(freep) char *command = text_setting_value(work_text("%s\n%s", own, altered), "restore_command");
+        _cleanup_(freep) char *timeout = text_setting_value(own, "wal_receiver_timeout");
 
-        return interval && command && command[0] != '\0' ? "" : RETRY_LINE;
+        return work_text("%s%s", interval && command && command[0] != '\0' ? "" : RETRY_LINE,
+                         timeout ? "" : WORK_TIMEOUT_LINE);
 }
 
 int work_write_replication_conf(struct work *w, const char *dir, const struct member *primary, enum archive_use archive)
@@ -566,7 +568,7 @@ int work_write_replication_conf(struct work *w, const char *dir, const struct me
         tell_overridden(w, dir);
         r = write_standby_conf(w, archive);
         if (r == 0 && work_write_if_new(w, work_state_file(w, WORK_RETRY_CONF),
-                                        work_text(WORK_FILE_HEAD ".\n%s", primary ? retry_line(w, dir) : RETRY_LINE)) < 0)
+                                        work_text(WORK_FILE_HEAD ".\n%s", primary ? retry_lines(w, dir) : RETRY_LINE)) < 0)
                 w->error[0] = '\0'; /* a promotion may only be slower */
         if (r == 0)
                 r = work_write_if_new(w, path, (const char *)b.bytes);
@@ -737,7 +739,7 @@ char *work_plan_overrides(const struct work *w)
 
         put_place(&b, w, w->settings->data_dir);
         buffer_put_text(&b, STANDBY_LINES NO_PRIMARY_LINES NO_TARGET_LINES NO_ARCHIVE_LINE);
-        buffer_put_text(&b, retry_line(w, w->settings->data_dir));
+        buffer_put_text(&b, retry_lines(w, w->settings->data_dir));
         buffer_put_u8(&b, '\0');
         return (char *)b.bytes;
 }

@@ -1,4 +1,6 @@
 /* Takes back the overrides of the administrator's settings that are no longer needed. */
+#include <string.h>
+
 #include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/jobs/config/config.h"
 
@@ -6,6 +8,12 @@
 static const char retry_harms_sql[] =
         "SELECT 1 FROM pg_settings WHERE name = 'wal_retrieve_retry_interval' AND NOT pg_is_in_recovery()"
         " AND sourcefile LIKE '%/" WORK_RETRY_CONF "' AND EXISTS (SELECT FROM pg_subscription)";
+
+/* On a primary it would apply to subscriptions, whose publishers may be silent for longer. */
+static const char timeout_yields_sql[] =
+        "SELECT 1 FROM pg_settings s WHERE name = 'wal_receiver_timeout'"
+        " AND sourcefile LIKE '%/" WORK_RETRY_CONF "' AND (NOT pg_is_in_recovery() OR EXISTS"
+        " (SELECT FROM pg_file_settings f WHERE lower(f.name) = s.name AND f.sourcefile <> s.sourcefile))";
 
 /* Our reload would apply what the administrator has only prepared. */
 static const char unread_sql[] =
@@ -24,8 +32,22 @@ bool overrides_are_stale(struct work *w, PGconn *conn)
 {
         _cleanup_(freep) char *text = required_review(w);
 
-        return (text || (work_is_guarded(w) && has_row(w, conn, retry_harms_sql))) &&
+        return (text || has_row(w, conn, timeout_yields_sql) ||
+                (work_is_guarded(w) && has_row(w, conn, retry_harms_sql))) &&
                !has_row(w, conn, unread_sql);
+}
+
+static int drop_timeout(struct work *w)
+{
+        const char *path = work_state_file(w, WORK_RETRY_CONF);
+        _cleanup_(freep) char *text = NULL;
+        char *line;
+
+        TRY(work_read(w, path, &text));
+        line = strstr(text, WORK_TIMEOUT_LINE);
+        if (line)
+                *line = '\0';
+        return work_write(w, path, text);
 }
 
 int overrides_renew(struct work *w, PGconn *conn)
@@ -35,6 +57,8 @@ int overrides_renew(struct work *w, PGconn *conn)
 
         if (text)
                 TRY(work_write(w, work_file(w, WORK_SHARED_CONF), text));
+        if (conn && has_row(w, conn, timeout_yields_sql))
+                TRY(drop_timeout(w));
         if (conn && has_row(w, conn, retry_harms_sql))
                 TRY(work_write(w, work_state_file(w, WORK_RETRY_CONF), WORK_FILE_HEAD ".\n"));
         return conn ? work_ask(w, conn, "SELECT pg_reload_conf()", reloaded) : 0;
