@@ -1,13 +1,18 @@
 /* What the agent tells of a PostgreSQL server. */
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/server.h"
 #include "election/base/words.h"
 #include "system/files.h"
+#include "system/io.h"
 
 #define USUAL_SPEED (UINT64_C(128) << 20) /* bytes of WAL that are replayed in a second */
+
+enum { CONTROL_CHECKPOINT_OFFSET = 32 }; /* of checkPoint in PostgreSQL's ControlFileData */
 
 static bool is_of_another_version(const struct agent *a)
 {
@@ -67,6 +72,21 @@ static const char *restore_trouble(const struct view *v)
                        : "a restored backup is recovering to its target";
 }
 
+/* A snapshot leaves no mark, except that its checkpoint is older than the one at which the server stopped. */
+static bool has_gone_back(const struct agent *a, const char *control)
+{
+        _cleanup_(closep) int fd = -1;
+        uint64_t checkpoint;
+
+        if (a->watch.state != WATCH_NONE || !a->watch.inspected || a->step)
+                return false;
+        fd = open(control, O_RDONLY | O_CLOEXEC);
+        return fd >= 0 &&
+               pread(fd, &checkpoint, sizeof(checkpoint), CONTROL_CHECKPOINT_OFFSET) ==
+                       sizeof(checkpoint) &&
+               checkpoint < a->server->directory.control.checkpoint;
+}
+
 /* Restore tools remove the control file first, and write it last. */
 static bool is_restoring(const struct agent *a)
 {
@@ -76,7 +96,8 @@ static bool is_restoring(const struct agent *a)
                 return a->server->view.has_target;
         words_print(control, sizeof(control), "%s/global/pg_control", a->settings.data_dir);
         return restore_is_pending(&a->settings) ||
-               (a->server->directory.has_control && !file_exists(control));
+               (a->server->directory.has_control &&
+                (!file_exists(control) || has_gone_back(a, control)));
 }
 
 static bool is_unchecked(const struct agent *a)

@@ -144,6 +144,28 @@ def test_no_other_start_opens_a_backup_that_has_a_target(lab):
 
 @pytest.mark.long
 @pytest.mark.own_lab
+def test_resume_does_not_undo_a_restored_snapshot(lab):
+    master, _ = lab.wait_whole()
+    snapshot = master.data_dir + "-snapshot"
+    stop_in_a_pause(master)
+    run("cp", "-a", master.data_dir, snapshot)
+    master.ctl("restart", SERVICE)
+    master.sql("INSERT INTO ledger VALUES (1)")
+    pg_ctl(master, "stop")
+    wait_until_told(master, "on %s is down" % master.name, "status")
+    master.ctl("resume", SERVICE, "--dry-run")
+
+    shutil.rmtree(master.data_dir)
+    os.rename(snapshot, master.data_dir)
+    lab.outlast_lease()
+    assert "is being restored" in master.ctl("resume", SERVICE, check=False)
+    master.ctl("bootstrap", SERVICE, "--adopt", "--yes")
+    wait_until_told(master, "is resumed", "resume", SERVICE)
+    assert master.is_primary() and master.sql("SELECT count(*) FROM ledger") == "0"
+
+
+@pytest.mark.long
+@pytest.mark.own_lab
 @pytest.mark.needs("pgbackrest")
 def test_pgbackrest_makes_a_standby_and_restores_to_a_time(lab):
     repository = own_folder(lab.dir + "/repository")
