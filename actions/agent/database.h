@@ -144,7 +144,7 @@ struct database {
         bool (*try_commit)(struct agent *a);
         work_job *stamp; /* tells work_stamp() what the probes depend on, at little cost */
         work_job *try_login; /* has a standby of order.primary all the access that it needs? */
-        /* On the master. Sets @ret[i] if member i of the settings streams from it. */
+        /* Sets @ret[i] if member i of the settings streams from order.primary, or else from here. */
         int (*find_streaming)(struct work *w, bool *ret);
 
         const struct password_ways *passwords; /* for passwords_task */

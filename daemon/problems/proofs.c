@@ -130,7 +130,9 @@ bool problems_of_failed_proofs(const struct subject *s, const json_t *service, c
         bool has_said_reason = false;
 
         for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++) {
-                const json_t *proof = proof_of(s, service, node, kind);
+                /* Standbys try each other too, but need no proof of that. */
+                const json_t *proof = kind == PROOF_STANDBYS ? proof_at(node, kind)
+                                                             : proof_of(s, service, node, kind);
                 const char *text = text_at(proof, "text");
 
                 if (!is_at(proof, "state", "failed"))

@@ -5,9 +5,13 @@
 bool proof_is_relevant(const struct agent *a, enum proof_kind kind)
 {
         enum role role = a->database->role(a);
+        struct member upstream;
 
         if (a->watch.state != WATCH_ALIVE || a->watch.foreign || role == ROLE_UNKNOWN)
                 return false;
+        if (kind == PROOF_STANDBYS && role != ROLE_PRIMARY) /* it may have to follow another one */
+                return a->settings.n_members > 2 && a->database->find_upstream(a, &upstream) &&
+                       !upstream.is_upstream;
         return proof_applies(kind, role == ROLE_PRIMARY);
 }
 

@@ -199,11 +199,22 @@ static int visit_standbys(struct work *w)
                 n_tried++;
         }
         work_prove(w, PROOF_STANDBYS, r,
-                   n_tried > 0 ? "the master can log in to each standby that streams from it"
+                   n_tried > 0 ? "this node can log in to the standbys that stream from the master"
                                : "none was streaming at the last probe, which repeats every 5 s");
         if (n_tried == 0)
                 w->proofs[PROOF_STANDBYS].state = PROOF_UNPROVED;
         return 0;
+}
+
+static bool may_have_standbys(const struct agent *a)
+{
+        return proof_is_relevant(a, PROOF_STANDBYS);
+}
+
+static void prepare_visits(struct agent *a, struct work_order *order, struct details *details)
+{
+        if (a->database->role(a) != ROLE_PRIMARY)
+                prepare_login(a, order, details);
 }
 
 static void limit_visits(struct agent *a, struct task *t)
@@ -220,5 +231,7 @@ const struct task_kind standbys_probe = {
         .limit = USEC_INFINITY,
         .borrows = true,
         .watch = limit_visits,
+        .is_due = may_have_standbys,
+        .prepare = prepare_visits,
         .on_done = take_logins,
 };

@@ -8,6 +8,7 @@
 #include "actions/mysql/jobs/base/base.h"
 #include "actions/mysql/jobs/data/data.h"
 #include "actions/mysql/jobs/jobs.h"
+#include "actions/mysql/jobs/rejoin/rejoin.h"
 #include "election/base/cleanup.h"
 #include "election/base/crc32c.h"
 #include "election/base/endpoint.h"
@@ -173,6 +174,8 @@ int work_try_login(struct work *w)
         _cleanup_(sql_closep) MYSQL *m = NULL;
 
         TRY(sql_probe_member(w, &w->order.primary, &m));
+        if (w->settings->may_clone && sql_dialect(m)->copy_programs[0])
+                TRY(transfer_test_way(w, &w->order.primary));
         return check_rights(w, m, sql_dialect(m)->rights->members, w->settings->replication_user);
 }
 
@@ -215,7 +218,8 @@ static int list_receivers(struct work *w, MYSQL_RES **ret)
 {
         _cleanup_(sql_closep) MYSQL *m = NULL;
 
-        TRY(sql_connect_here(w, &m));
+        TRY(w->order.has_primary ? sql_probe_member(w, &w->order.primary, &m)
+                                 : sql_connect_here(w, &m));
         return sql_query(
                 w, m,
                 "SELECT regexp_replace(host, ':[0-9]+$', '') FROM information_schema.processlist"

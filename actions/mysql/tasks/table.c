@@ -33,7 +33,7 @@ const struct task_rule mysql_tasks[] = {
         /* A checkpoint can take minutes, and clients are served meanwhile, so the probes go on. */
         { &server_probe,        ON_ANY_ROLE, FINISH,   FINISH,   FINISH,   START,     FINISH,    false },
         { &credentials_probe,   ON_STANDBY,  CANCEL,   FINISH,   FINISH,   START,     FINISH,    false },
-        { &standbys_probe,      ON_PRIMARY,  FINISH,   FINISH,   FINISH,   START,     FINISH,    false },
+        { &standbys_probe,      ON_ANY_ROLE, FINISH,   CANCEL,   FINISH,   START,     FINISH,    false },
         { &links_task,          ON_PRIMARY,  FINISH,   FINISH,   FINISH,   START,     FINISH,    false },
         { &errant_task,         ON_STANDBY,  FINISH,   START,    START,    START,     START,     false },
         { &log_task,            ON_RUNNING,  FINISH,   START,    START,    START,     START,     false },

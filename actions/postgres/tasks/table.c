@@ -32,7 +32,7 @@ const struct task_rule postgres_tasks[] = {
         { &commit_probe,        ON_MASTER,   FINISH,   FINISH,   FINISH,   START,     FINISH,    false },
         { &server_probe,        ON_ANY_ROLE, FINISH,   FINISH,   FINISH,   START,     FINISH,    false },
         { &credentials_probe,   ON_STANDBY,  CANCEL,   FINISH,   FINISH,   START,     FINISH,    false },
-        { &standbys_probe,      ON_PRIMARY,  FINISH,   FINISH,   FINISH,   START,     FINISH,    false },
+        { &standbys_probe,      ON_ANY_ROLE, FINISH,   CANCEL,   FINISH,   START,     FINISH,    false },
         { &service_trial_task,  ON_OURS,     FINISH,   FINISH,   FINISH,   FINISH,    FINISH,    false },
         { &service_apply_task,  ON_RUNNING,  FINISH,   FINISH,   FINISH,   FINISH,    FINISH,    true },
         { &upstream_task,       ON_STANDBY,  FINISH,   FINISH,   FINISH,   FINISH,    FINISH,    false },

@@ -22,6 +22,15 @@ def lab(build):
         yield lab.start_pair()
 
 
+@pytest.mark.long
+def test_firewall_between_the_standbys_is_named(lab):
+    first, second, third = lab.wait_whole()
+    firewall(third, "input ip saddr %s tcp dport %d drop" % (second.address, PORT))
+    wait_until_told(first, "the database on %s could not follow a standby" % second.name, "status")
+    firewall(third)
+    wait_for("the end of the warning", lambda: "standby_closed" not in first.ctl("status", check=False), poll=0.2)
+
+
 @pytest.mark.timing
 def test_lease_passes_on_unseen(lab):
     """The master stands still while another one follows it, and a third one that."""

@@ -14,6 +14,7 @@ from harness.selection import databases
 from lab import SERVICE
 from monitoring.incidents import POLL, added, get, live_through, table, wait_commits_wait, wait_quiet
 from pairlab import firewall
+from synclab import wait_until_told
 
 pytestmark = pytest.mark.needs("curl")
 
@@ -206,6 +207,15 @@ INCIDENTS = [
 @databases("mariadb", long=["mysql"])
 def test_all_name_the_problem_until_it_is_repaired(lab, incident, codes, record_property):
     live_through(lab, incident, codes, record_property)
+
+
+@databases(long=["mariadb"])
+def test_firewall_in_front_of_the_copy_port_is_named(lab):
+    master, standby = lab.wait_whole()
+    firewall(standby, "input tcp dport 4444 drop")
+    wait_until_told(master, "block port 4444 (copy_port) of " + standby.name, "status")
+    firewall(standby)
+    wait_quiet(master)
 
 
 @databases(long=["mariadb", "mysql"])

@@ -113,6 +113,9 @@ int transfer_make_secret(struct work *w, char ret[static SECRET_SIZE]);
 /* Returns a socket on @address and @port, or fails the job. */
 int transfer_listen(struct work *w, const char *address, unsigned port);
 
+/* Fails the job if a firewall is in front of copy_port on @to, whose machine must be up. */
+int transfer_test_way(struct work *w, const struct member *to);
+
 struct transfer {
         int fd;
         struct ssl_st *tls; /* or NULL */

@@ -122,6 +122,19 @@ int transfer_listen(struct work *w, const char *address, unsigned port)
                       : fd;
 }
 
+/* Between clones nobody listens, so a refusal is the normal answer. */
+int transfer_test_way(struct work *w, const struct member *to)
+{
+        unsigned port = w->settings->own->copy_port;
+        _cleanup_(closep) int fd = open_socket(to->address, port, false);
+
+        if (fd >= 0 || fd == -ECONNREFUSED)
+                return 0;
+        return work_fail_errno(
+                w, fd, "a firewall seems to block port %u (copy_port) of %s, which clones need",
+                port, to->name);
+}
+
 static int receive_all(const struct transfer *t, void *ret, size_t n)
 {
         for (char *at = ret; n > 0;) {

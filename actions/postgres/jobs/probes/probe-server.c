@@ -77,8 +77,9 @@ static const char read_only_sql[] =
         "  WHERE lower(name) = 'default_transaction_read_only' ORDER BY seqno DESC LIMIT 1) latest"
         " WHERE setting ~* '^(on|t|y|1)' AND pg_is_in_recovery()";
 
+/* The replication user sees no state. */
 static const char streaming_sql[] =
-        "SELECT application_name FROM pg_stat_replication WHERE state = 'streaming'";
+        "SELECT application_name FROM pg_stat_replication WHERE state = 'streaming' OR state IS NULL";
 
 static const char stamp_sql[] =
         "SELECT hashtext(concat(pg_conf_load_time(), (pg_stat_file(current_setting('hba_file'), true)).change,"
@@ -256,14 +257,20 @@ int work_probe_server(struct work *w)
         return 0;
 }
 
-static int check_rewind_rights(struct work *w)
+static void assume_same_database(struct work *w)
 {
-        _cleanup_(buffer_done) struct buffer sql = { 0 };
-        _cleanup_(PQclearp) PGresult *result = NULL;
         struct own_settings *own = w->settings->own;
 
         /* A standby has the same databases, so this spares the primary a refused login. */
         snprintf(own->primary_dbname, sizeof(own->primary_dbname), "%s", own->dbname);
+}
+
+static int check_rewind_rights(struct work *w)
+{
+        _cleanup_(buffer_done) struct buffer sql = { 0 };
+        _cleanup_(PQclearp) PGresult *result = NULL;
+
+        assume_same_database(w);
         work_put_access_question(&sql, w->settings);
         buffer_put_text(&sql, remote_stamp_sql);
         buffer_put_u8(&sql, '\0');
@@ -290,16 +297,28 @@ static bool lists(const PGresult *names, const char *name)
         return false;
 }
 
+/* A standby that catches up may not be open yet. Only the master can tell that by the state. */
+static bool is_starting(const struct work *w, const struct member *m)
+{
+        _cleanup_(freep) char *conninfo = work_conninfo(w, m, w->settings->own->dbname);
+
+        return w->order.has_primary && m != settings_self(w->settings) &&
+               PQping(conninfo) == PQPING_REJECT;
+}
+
 int work_find_streaming(struct work *w, bool *ret)
 {
         _cleanup_(PQfinishp) PGconn *conn = NULL;
         _cleanup_(PQclearp) PGresult *streaming = NULL;
 
-        TRY(work_connect_locally(w, NULL, NULL, &conn));
+        assume_same_database(w);
+        TRY(w->order.has_primary ? source_connect(w, &conn)
+                                 : work_connect_locally(w, NULL, NULL, &conn));
         streaming = PQexec(conn, streaming_sql);
         if (PQresultStatus(streaming) != PGRES_TUPLES_OK)
                 return work_fail(w, "%s", PQerrorMessage(conn));
         for (size_t i = 0; i < w->settings->n_members; i++)
-                ret[i] = lists(streaming, w->settings->members[i].name);
+                ret[i] = lists(streaming, w->settings->members[i].name) &&
+                         !is_starting(w, &w->settings->members[i]);
         return 0;
 }
