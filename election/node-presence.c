@@ -28,7 +28,12 @@ enum {
         WATCHDOG_SOFTDOG = 1 << 3,
 };
 
-enum { KERNEL_LACKS_ADDRESS_TAGS = 1 << 0 };
+/* A second byte of flags, at the end. */
+enum {
+        MORE_LACKS_ADDRESS_TAGS = 1 << 0,
+        MORE_REFUSED_RELOAD = 1 << 1,
+        MORE_DISK_SPACE = 1 << 2, /* the size and the free bytes follow */
+};
 
 void node_presence_write_begun(struct node *n, uint64_t generation)
 {
@@ -191,6 +196,37 @@ static void get_watchdog(struct reader *r, struct node_watchdog *w)
         reader_get_string(r, w->unguarded, sizeof(w->unguarded));
 }
 
+static void put_more(struct buffer *b, const struct node_faults *faults)
+{
+        uint8_t flags = (uint8_t)((faults->lacks_address_tags ? MORE_LACKS_ADDRESS_TAGS : 0) |
+                                  (faults->has_refused_reload ? MORE_REFUSED_RELOAD : 0) |
+                                  (faults->disk_size > 0 ? MORE_DISK_SPACE : 0));
+
+        if (faults->address_conflict[0] || flags)
+                buffer_put_string(b, faults->address_conflict);
+        if (flags)
+                buffer_put_u8(b, flags);
+        if (flags & MORE_DISK_SPACE) {
+                buffer_put_u64(b, faults->disk_size);
+                buffer_put_u64(b, faults->disk_free);
+        }
+}
+
+static void get_more(struct reader *r, struct node_faults *faults)
+{
+        uint8_t flags;
+
+        if (r->n > 0)
+                reader_get_string(r, faults->address_conflict, sizeof(faults->address_conflict));
+        flags = r->n > 0 ? reader_get_u8(r) : 0;
+        faults->lacks_address_tags = flags & MORE_LACKS_ADDRESS_TAGS;
+        faults->has_refused_reload = flags & MORE_REFUSED_RELOAD;
+        if (flags & MORE_DISK_SPACE) {
+                faults->disk_size = reader_get_u64(r);
+                faults->disk_free = reader_get_u64(r);
+        }
+}
+
 void node_presence_tell(struct node *n, node_id to)
 {
         const struct node_faults *faults = node_faults_of(n, n->config.self);
@@ -221,10 +257,7 @@ void node_presence_tell(struct node *n, node_id to)
                 put_watchdog(b, &n->watchdog);
         node_link_put(n, to, b);
         node_twin_put(n, b);
-        if (faults->address_conflict[0] || faults->lacks_address_tags)
-                buffer_put_string(b, faults->address_conflict);
-        if (faults->lacks_address_tags)
-                buffer_put_u8(b, KERNEL_LACKS_ADDRESS_TAGS);
+        put_more(b, faults);
         node_send_end(n);
 }
 
@@ -260,10 +293,7 @@ void node_presence_told(struct node *n, node_id from, struct reader *r)
                 node_link_get(n, from, r);
         if (r->n > 0)
                 node_twin_get(n, from, r);
-        if (r->n > 0)
-                reader_get_string(r, faults.address_conflict, sizeof(faults.address_conflict));
-        if (r->n > 0)
-                faults.lacks_address_tags = reader_get_u8(r) & KERNEL_LACKS_ADDRESS_TAGS;
+        get_more(r, &faults);
         if (r->failed)
                 return;
         n->presences[from].is_told = true;

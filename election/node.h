@@ -238,7 +238,9 @@ struct node_device {
 /* What only a member itself can find out. It is passed on for monitoring, and decides nothing. */
 struct node_faults {
         bool is_config_invalid;
+        bool has_refused_reload;
         bool do_members_differ;
+        uint64_t disk_size, disk_free; /* of its data directory; 0: not known */
         bool lacks_address_tags; /* its kernel does */
         bool has_stray_vips[SERVICES_MAX];
         char address_conflict

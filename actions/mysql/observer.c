@@ -31,6 +31,9 @@ struct observer {
         unsigned n_answered;
         struct instant silent_at; /* without a finding until then, the server hangs */
         struct finding found;
+        uint32_t group_id; /* 0 outside of a cluster */
+        struct instant group_since;
+        usec_t ttl;
         int exit_status;
 };
 
@@ -46,6 +49,14 @@ static void tell(struct observer *o, json_t *message)
                 end(o, 1);
 }
 
+/* A new membership is held back until every report of the previous one is replaced or outdated. */
+static json_int_t settled_group_id(const struct observer *o)
+{
+        usec_t delay = o->ttl + o->settings.health_timeout + 2 * o->settings.health_interval;
+
+        return instant_until(clock_now(), o->group_since) > delay ? o->group_id : 0;
+}
+
 static void tell_status(struct observer *o)
 {
         static const char *const roles[] = {
@@ -55,17 +66,21 @@ static void tell_status(struct observer *o)
         };
         const struct finding *f = &o->found;
 
-        tell(o, json_pack("{s:s, s:s, s:s, s:b, s:s}", "type", "status", "state", f->state, "role",
-                          roles[f->standing], "healthy",
+        tell(o, json_pack("{s:s, s:s, s:s, s:b, s:s, s:I}", "type", "status", "state", f->state,
+                          "role", roles[f->standing], "healthy",
                           f->standing == GROUP_READER || f->standing == GROUP_WRITER, "reason",
-                          f->reason));
+                          f->reason, "group_id", settled_group_id(o)));
 }
 
 static void find(struct observer *o, const char *state, enum group_standing standing,
                  const char *reason)
 {
         struct finding *f = &o->found;
+        uint32_t id = standing == GROUP_OUTSIDE ? 0 : group_id(&o->facts);
 
+        if (id != o->group_id)
+                o->group_since = clock_now();
+        o->group_id = id;
         o->silent_at = INSTANT_FOREVER;
         if (strcmp(f->state, state) == 0 && f->standing == standing &&
             strcmp(f->reason, reason) == 0)
@@ -171,6 +186,7 @@ static void on_message(struct link *l, const char *type, json_t *message, void *
         }
         tell(o, json_pack("{s:s, s:i, s:s, s:i}", "type", "hello", "protocol", 1, "agent", "mysql",
                           "pid", getpid()));
+        (void)message_get_u64(message, "ttl_usec", &o->ttl); /* every hello has it */
         interval = timeval_of(o->settings.health_interval);
         if (event_add(o->tick, &interval) < 0)
                 end(o, 1);

@@ -110,13 +110,6 @@ static const char *copy_trouble(const struct agent *a)
         return is_unchecked(a) ? "its clone may lack databases" : "";
 }
 
-static const char *delay_trouble(const struct view *v)
-{
-        return v->awaits_delay && !v->receiver
-                       ? "a delayed standby connects only when it has replayed the WAL that it has"
-                       : "";
-}
-
 /* The first that there is. A database that is well may have one, too. */
 static void describe_reason(const struct agent *a, struct status *s)
 {
@@ -127,7 +120,6 @@ static void describe_reason(const struct agent *a, struct status *s)
                 a->health.reason,
                 a->disk.reason,
                 access_trouble(a),
-                delay_trouble(&a->server->view),
                 upstream_trouble(a),
                 a->sync.found.delay,
                 a->server->fitness.text,
@@ -171,6 +163,7 @@ static void describe_alive(const struct agent *a, struct status *s)
         s->facts.deposed = v->deposed;
         s->facts.has_more = v->has_more;
         s->facts.delay = v->delay;
+        s->facts.awaits_delay = v->awaits_delay && !v->receiver;
         if (v->in_recovery && v->delay == 0)
                 s->facts.replay_left = replay_time_left(&a->server->speed, USUAL_SPEED);
         s->facts.replay_paused = v->paused;

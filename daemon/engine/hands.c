@@ -321,6 +321,16 @@ static void read_proof(const json_t *proof, struct proof *ret)
         proof_set_text(ret, text ? text : "");
 }
 
+static uint64_t read_disk_use(const json_t *message)
+{
+        uint64_t size, left;
+
+        if (!message_get_u64(message, "disk_size", &size) ||
+            !message_get_u64(message, "disk_free", &left) || left >= size)
+                return 0;
+        return 1000 - (uint64_t)(1000 * (double)left / (double)size);
+}
+
 static void read_facts(const json_t *message, struct database_facts *ret)
 {
         for (const struct fact *f = fact_table; f->key; f++) {
@@ -357,6 +367,7 @@ static void read_status(const struct conf *conf, const json_t *message,
                 .upstream = upstream ? conf_member_id(conf, upstream) : NODE_NOBODY,
         };
         read_facts(message, &ret->facts);
+        ret->facts.disk_used_permille = read_disk_use(message);
         (void)message_get_u64(message, "replayed", &ret->replayed);
         read_position(message, &ret->position, gtid_error);
         read_sync(json_object_get(message, "sync"), ret);

@@ -53,6 +53,8 @@ struct engine_vitals {
         json_t *files, *strays, *conflict,
                 *fences; /* from the last messages of these types, or NULL */
         bool lacks_address_tags;
+        uint64_t disk_size, disk_free; /* as last measured */
+        bool is_measuring;
         struct instant timer_due;
         usec_t stalls[ENGINE_STALL_SECONDS]; /* the longest of each second: a ring */
         size_t second;

@@ -1,11 +1,16 @@
 /* What only the engine can tell those who monitor it. No decision uses any of it. */
 #include <stdio.h>
+#include <sys/statvfs.h>
 
+#include "daemon/base/worker.h"
 #include "daemon/engine/internal.h"
 #include "daemon/gossip/gossip.h"
+#include "election/base/memory.h"
 #include "election/base/words.h"
 #include "system/clock.h"
 #include "system/link.h"
+
+enum { MEASURE_EVERY_SECONDS = 5 };
 
 /*
  * A process that stands still keeps its connections. The leader misses its answers, and a
@@ -143,6 +148,41 @@ static bool is_standby_with_vips(struct engine *e, size_t service)
                v.state == FAILOVER_STANDBY && v.holder != e->conf->self;
 }
 
+struct measuring {
+        struct job job;
+        char dir[CONF_PATH_SIZE];
+        struct statvfs fs;
+};
+
+static void measure(struct job *job)
+{
+        struct measuring *m = (struct measuring *)job;
+
+        (void)statvfs(m->dir, &m->fs); /* or the size stays 0 */
+}
+
+static void on_measured(struct job *job, void *userdata)
+{
+        const struct statvfs *fs = &((struct measuring *)job)->fs;
+        struct engine *e = userdata;
+
+        e->vitals.is_measuring = false;
+        e->vitals.disk_size = (uint64_t)fs->f_blocks * fs->f_frsize;
+        e->vitals.disk_free = (uint64_t)fs->f_bavail * fs->f_frsize;
+}
+
+/* On the thread for that disk's small files, because renewals must go on while it hangs. */
+static void measure_disk(struct engine *e)
+{
+        struct measuring *m = must_alloc(1, sizeof(*m));
+
+        m->job = (struct job){ measure, on_measured };
+        words_print(m->dir, sizeof(m->dir), "%s", e->conf->node.data_dir);
+        if (!e->memo.worker)
+                e->memo.worker = worker_new(e->base, e);
+        e->vitals.is_measuring = worker_add(e->memo.worker, &m->job);
+}
+
 static void tell_faults(struct engine *e)
 {
         const json_t *files = e->vitals.files;
@@ -150,6 +190,9 @@ static void tell_faults(struct engine *e)
                 .is_config_invalid = json_string_length(json_object_get(files, "error")) > 0,
                 .do_members_differ = json_array_size(json_object_get(files, "differences")) > 0,
                 .lacks_address_tags = e->vitals.lacks_address_tags,
+                .has_refused_reload = message_is_true(files, "refused"),
+                .disk_size = e->vitals.disk_size,
+                .disk_free = e->vitals.disk_free,
         };
 
         for (size_t i = 0; i < e->conf->n_services; i++)
@@ -164,6 +207,8 @@ static void tell_faults(struct engine *e)
 void engine_vitals_second(struct engine *e)
 {
         engine_fence_look(e);
+        if (e->vitals.second % MEASURE_EVERY_SECONDS == 0 && !e->vitals.is_measuring)
+                measure_disk(e);
         tell_faults(e);
         e->vitals.second = (e->vitals.second + 1) % ENGINE_STALL_SECONDS;
         e->vitals.stalls[e->vitals.second] = 0;

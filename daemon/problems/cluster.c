@@ -23,6 +23,20 @@ void problems_of_disk_space(const struct subject *s, const json_t *disk, const c
                 problem_escalate(problem);
 }
 
+static void judge_own_space(const struct subject *s, const json_t *disk)
+{
+        if (integer_at(disk, "free") < OWN_FREE_ENOUGH_BYTES)
+                problems_of_disk_space(s, disk, "failoverd's");
+}
+
+static void add_refused_reload(const struct subject *s)
+{
+        problem_advise(problem_add(s, PROBLEM_CONFIG_INVALID,
+                                   "%s has refused a reload, and still uses its old configuration",
+                                   s->node),
+                       "run \"failoverctl reload\" there to see why");
+}
+
 static void add_hung_disk(const struct subject *s)
 {
         problem_advise(problem_add(s, PROBLEM_LOG_DISK, "failoverd's disk on %s hangs", s->node),
@@ -106,6 +120,9 @@ static void judge_member(json_t *list, const json_t *status, const json_t *membe
                             s.node, text_at(member, "address_conflict"));
         if (bool_at(member, "config_invalid"))
                 problems_add_invalid_config(list, s.node, "its configuration files");
+        else if (bool_at(member, "reload_refused"))
+                add_refused_reload(&s);
+        judge_own_space(&s, json_object_get(member, "disk_space"));
         if (bool_at(member, "members_differ"))
                 problem_advise(problem_add(&s, PROBLEM_MEMBERS_DIFFER,
                                            "the files on %s differ from the cluster's member list",
@@ -181,11 +198,7 @@ static void judge_files(const struct subject *s, const json_t *files)
         if (has_text(files, "error"))
                 problems_add_invalid_config(s->list, s->node, text_at(files, "error"));
         else if (bool_at(files, "refused"))
-                problem_advise(
-                        problem_add(s, PROBLEM_CONFIG_INVALID,
-                                    "%s has refused a reload, and still uses its old configuration",
-                                    s->node),
-                        "run \"failoverctl reload\" there to see why");
+                add_refused_reload(s);
         json_array_foreach(json_object_get(files, "differences"), i, difference)
                 problem_advise(problem_add(s, PROBLEM_MEMBERS_DIFFER, "%s (on %s)",
                                            text_at(difference, "text"), s->node),
@@ -285,8 +298,7 @@ void problems_of_cluster(json_t *list, const json_t *status)
         else if (has_text(disk, "state") && !is_at(disk, "state", "well"))
                 problem_add(&s, PROBLEM_LOG_DISK,
                             "failoverd's disk on %s is full or accepts no writes", s.node);
-        if (integer_at(disk, "free") < OWN_FREE_ENOUGH_BYTES)
-                problems_of_disk_space(&s, disk, "failoverd's");
+        judge_own_space(&s, disk);
         if (!bool_at(raft, "current"))
                 problem_add(&s, PROBLEM_NOT_CURRENT,
                             "%s has not caught up with the cluster since its start, so its view of "

@@ -198,7 +198,7 @@ static void judge_standby(const struct subject *s, const json_t *service, const 
                         s->node,
                         (double)MIN(integer_at(node, "lag_ms"), integer_at(node, "still_ms")) /
                                 1000);
-        if (integer_at(node, "lag_ms") > LAG_MAX_MSEC)
+        if (integer_at(node, "lag_ms") > LAG_MAX_MSEC && !bool_at(node, "awaits_delay"))
                 add_lag(s, service, node);
 }
 
@@ -272,6 +272,11 @@ static void judge_database(const struct subject *s, const json_t *service, const
                  !bool_at(service, "standby_cluster"))
                 problem_add(s, PROBLEM_NOT_WRITABLE, "the database on %s is not writable%s%s",
                             s->node, colon, reason);
+        else if (!s->is_master && bool_at(node, "awaits_delay") && !reason[0])
+                problem_add(
+                        s, PROBLEM_DATABASE_NOTE,
+                        "the database on %s: a delayed standby connects only when it has replayed the WAL that it has",
+                        s->node);
         else if (!s->is_master && !bool_at(node, "streaming"))
                 problem_add(s, PROBLEM_NOT_STREAMING, "%s does not stream from the master%s%s",
                             s->node, colon, reason);
@@ -287,10 +292,33 @@ static void judge_database(const struct subject *s, const json_t *service, const
                         "run \"failoverctl restart %s\" on %s", s->service, s->node);
 }
 
+static bool is_of_other_group(const json_t *service, const json_t *node)
+{
+        const json_t *master = problems_node_named(service, text_at(service, "holder"));
+
+        return has_value(node, "group_id") && has_value(master, "group_id") &&
+               !problems_node_is_silent(service, master) &&
+               integer_at(node, "group_id") != integer_at(master, "group_id");
+}
+
+static void add_other_group(const struct subject *s, const json_t *service)
+{
+        json_t *problem = problem_add(s, PROBLEM_DIVERGED,
+                                      "the databases on %s and %s belong to two separate clusters",
+                                      s->node, text_at(service, "holder"));
+
+        problem_escalate(problem);
+        problem_advise(
+                problem,
+                "stop the servers of one, save the changes that only they have, and let them join the other");
+}
+
 /* Addresses alone, or with a database that elects its own primary. */
 static void judge_unmanaged(const struct subject *s, const json_t *service, const json_t *node,
                             const char *reason)
 {
+        if (is_of_other_group(service, node))
+                add_other_group(s, service);
         if (reason[0] && !is_at(node, "state", "promoting"))
                 problem_add(s, PROBLEM_DATABASE_UNHEALTHY, "the database on %s: %s", s->node,
                             reason);

@@ -50,6 +50,14 @@ static void judge_disk_here(const struct subject *here, const json_t *disk)
         problems_of_disk_space(here, disk, "the database's");
 }
 
+static void judge_disk_elsewhere(const struct subject *s, const json_t *node)
+{
+        json_auto_t *disk = json_pack("{s:i, s:I}", "size", 1000, "free",
+                                      1000 - (json_int_t)integer_at(node, "disk_used_permille"));
+
+        problems_of_disk_space(s, disk, "the database's");
+}
+
 static bool has_any_database(const json_t *service)
 {
         const json_t *node;
@@ -235,6 +243,8 @@ static void judge_nodes(const struct subject *s, const json_t *status, const jso
                         own = node;
                 has_faulty_standby |= !n.is_master && has_fault_from(s->list, n_before);
                 judge_settings(&n, service, node);
+                if (node != own && !problems_node_is_silent(service, node))
+                        judge_disk_elsewhere(&n, node);
         }
         judge_addresses_here(here, service, own);
         judge_failover(s, status, service, has_faulty_standby);

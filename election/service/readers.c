@@ -38,6 +38,16 @@ static bool is_too_early(const struct service_node *n, const struct node_service
                !instant_reached(instant_after(n->started, s->config.reads.max_lag), n->now);
 }
 
+/* A standby that is too late on purpose is no candidate, and that is no fault. */
+static usec_t excluding_delay(const struct service_node *n, const struct node_service *s)
+{
+        usec_t delay = n->services[s->config.reads.service].status.facts.delay;
+
+        return delay >= s->config.reads.max_lag && failover_stands_by(failover_state(s->failover))
+                       ? delay
+                       : 0;
+}
+
 void service_readers_look(struct service_node *n, struct node_service *s)
 {
         struct failover_checks found = { .color = FAILOVER_GREEN };
@@ -54,6 +64,9 @@ void service_readers_look(struct service_node *n, struct node_service *s)
         priority = s->config.reads.priority +
                    (fitness == READERS_FALLBACK || found.color == FAILOVER_RED ? 0
                                                                                : STANDBY_PRIORITY);
+        s->status.facts.delay = fitness == READERS_UNFIT ? excluding_delay(n, s) : 0;
+        if (s->status.facts.delay > 0)
+                found = (struct failover_checks){ .color = FAILOVER_UNCHECKED };
         if (found.color == s->readers.checks.color &&
             strcmp(found.problem, s->readers.checks.problem) == 0 &&
             priority == s->config.failover.options.priority)

@@ -269,14 +269,16 @@ groups:
 
       - alert: FailoverdDiskFills
         expr: >-
-          max without (code, severity, node) (failoverd_problem{code="disk_low"})
-          or (failoverd_disk_free_bytes / failoverd_disk_size_bytes < 0.1 and failoverd_disk_free_bytes < 2 ^ 30
-          or failoverd_database_disk_free_bytes / failoverd_database_disk_size_bytes < 0.1)
+          max without (code, severity) (failoverd_problem{code="disk_low"})
+          or label_replace(failoverd_disk_free_bytes / failoverd_disk_size_bytes < 0.1
+          and failoverd_disk_free_bytes < 2 ^ 30
+          or failoverd_database_disk_free_bytes / failoverd_database_disk_size_bytes < 0.1,
+          "node", "$1", "instance", "(.+)")
           unless on (instance, cluster) failoverd_problems
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "A disk of {{ $labels.instance }} is running out of space"
+          summary: "A disk of {{ $labels.node }} is running out of space"
 
       - alert: FailoverdClocksDiffer
         expr: >-

@@ -20,10 +20,15 @@ enum group_fact {
         GROUP_WSREP_COMPONENT,
         GROUP_WSREP_READY,
         GROUP_WSREP_STATE,
+        GROUP_WSREP_NODE,
         GROUP_NAME,
         GROUP_MEMBER_STATE,
         GROUP_MEMBER_ROLE,
         GROUP_HAS_MAJORITY,
+        GROUP_WSREP_HISTORY, /* from here on, they are the same on all servers of one cluster */
+        GROUP_WSREP_VIEW,
+        GROUP_WSREP_SIZE,
+        GROUP_MEMBERS,
         GROUP_FACTS,
 };
 
@@ -48,6 +53,9 @@ void group_note(struct group_facts *facts, const char *name, const char *value);
 
 /* @ret_reason is what is wrong, or empty. */
 enum group_standing group_judge(const struct group_facts *facts, char ret_reason[static TEXT_SIZE]);
+
+/* A hash of the cluster's present membership, on which all of its servers agree. */
+uint32_t group_id(const struct group_facts *facts);
 
 /*
  * --- log-event.c: What the events of a binary log say of transactions. MariaDB's are described

@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "election/base/charset.h"
+#include "election/base/crc32c.h"
 
 #define MEMBERS " FROM performance_schema.replication_group_members"
 
@@ -21,6 +22,11 @@ static const char *const names[GROUP_FACTS] = {
         [GROUP_MEMBER_STATE] = "state",
         [GROUP_MEMBER_ROLE] = "role",
         [GROUP_HAS_MAJORITY] = "majority",
+        [GROUP_WSREP_NODE] = "wsrep_gcomm_uuid",
+        [GROUP_WSREP_HISTORY] = "wsrep_cluster_state_uuid",
+        [GROUP_WSREP_VIEW] = "wsrep_cluster_conf_id",
+        [GROUP_WSREP_SIZE] = "wsrep_cluster_size",
+        [GROUP_MEMBERS] = "members",
 };
 
 /* SHOW is answered outside of Galera's primary component, too, and passes over names that a server does not have. */
@@ -29,10 +35,12 @@ static const char ask_variables[] =
         " 'wsrep_reject_queries', 'group_replication_group_name')";
 static const char ask_galera[] =
         "SHOW GLOBAL STATUS WHERE Variable_name IN"
-        " ('wsrep_cluster_status', 'wsrep_ready', 'wsrep_local_state_comment')";
+        " ('wsrep_cluster_status', 'wsrep_ready', 'wsrep_local_state_comment', 'wsrep_gcomm_uuid',"
+        " 'wsrep_cluster_state_uuid', 'wsrep_cluster_conf_id', 'wsrep_cluster_size')";
 static const char ask_members[] =
         "SELECT 'state', member_state" MEMBERS " WHERE member_id = @@server_uuid"
         " UNION ALL SELECT 'role', member_role" MEMBERS " WHERE member_id = @@server_uuid"
+        " UNION ALL SELECT 'members', MIN(member_id)" MEMBERS
         " UNION ALL SELECT 'majority', IF(2 * SUM(member_state <> 'UNREACHABLE') > COUNT(*), 'YES', 'NO')" MEMBERS;
 
 static bool is(const struct group_facts *facts, enum group_fact fact, const char *value)
@@ -112,4 +120,19 @@ enum group_standing group_judge(const struct group_facts *facts, char ret_reason
         if (!is(facts, GROUP_NAME, ""))
                 return judge_member(facts, ret_reason);
         return outside(ret_reason, "it runs neither Galera nor Group Replication", "");
+}
+
+static uint32_t add_fact(uint32_t hash, const struct group_facts *facts, unsigned fact)
+{
+        return crc32c(hash, facts->values[fact], strlen(facts->values[fact]) + 1);
+}
+
+/* A cluster's name or UUID would not do: a server keeps it when it is bootstrapped a second time. */
+uint32_t group_id(const struct group_facts *facts)
+{
+        uint32_t hash = is(facts, GROUP_WSREP_SIZE, "1") ? add_fact(0, facts, GROUP_WSREP_NODE) : 0;
+
+        for (unsigned fact = GROUP_WSREP_HISTORY; fact < GROUP_FACTS; fact++)
+                hash = add_fact(hash, facts, fact);
+        return hash;
 }

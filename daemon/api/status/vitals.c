@@ -291,6 +291,12 @@ static void add_faults(const struct api *a, json_t *member, node_id id)
 
         if (faults->is_config_invalid)
                 set(member, "config_invalid", json_true());
+        if (faults->has_refused_reload)
+                set(member, "reload_refused", json_true());
+        if (faults->disk_size > 0)
+                set(member, "disk_space",
+                    json_pack("{s:o, s:o}", "size", api_json_u64(faults->disk_size), "free",
+                              api_json_u64(faults->disk_free)));
         if (faults->do_members_differ)
                 set(member, "members_differ", json_true());
         for (size_t i = 0; i < a->conf->n_services; i++)

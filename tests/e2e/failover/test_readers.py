@@ -188,3 +188,19 @@ def test_only_an_operator_promotes_a_standby_that_may_not_be_promoted(lab, datab
         standby.ctl("failover", SERVICE, "--to", standby.name, "--yes")
         wait_for("the promotion", standby.is_primary, LIMIT, 0.1)
         equal(lab.missing([(3, 0)]), [], "acknowledged commits that are missing")
+
+
+@databases(long=["postgres"])
+def test_delayed_standby_fails_no_check_and_gets_no_readers(lab, database):
+    master, standby = lab.wait_whole()
+    wait_until_read_on(lab, standby)
+    standby.sql("ALTER SYSTEM SET recovery_min_apply_delay = '1h'")
+    standby.sql("SELECT pg_reload_conf()")
+    wait_until_told(master, "replays with a delay", "status")
+    commit(master, database, -1)
+    wait_until_read_on(lab, master)
+    wait_until_told(master, "it is a delayed standby", "why-not", "readers")
+    assert "check_failing" not in master.ctl("status", check=False)
+    standby.sql("ALTER SYSTEM RESET recovery_min_apply_delay")
+    standby.sql("SELECT pg_reload_conf()")
+    wait_until_read_on(lab, standby)

@@ -117,4 +117,5 @@ def test_a_delayed_standby_is_not_promoted_though_it_has_more(lab):
     wait_for("the standby with less", other.is_primary, poll=0.1)
     firewall(other)
     wait_until_told(other, "a delayed standby connects only when it has replayed", "status")
+    assert "not_streaming" not in other.ctl("status", check=False)
     assert late.sql("SELECT pg_is_in_recovery(), count(*) FROM ledger") == "t|0"

@@ -123,6 +123,8 @@ def shrunk(disk, free_share):
 def log_disk_is_nearly_full(lab, master, standby):
     with shrunk(lab.small_disk, 0.08):
         yield lab.witness
+        wait_for("the master to name it", lambda: "[disk_low]" in master.ctl("status", check=False), poll=0.2)
+    wait_quiet(master)
 
 
 def log_disk_is_full(lab, master, standby):

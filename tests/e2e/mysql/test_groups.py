@@ -261,6 +261,27 @@ def test_new_observer_or_connection_moves_nothing(lab):
     equal(lab.epoch(), epoch, "the epoch")
 
 
+@databases(long=["mariadb", "mysql"])
+def test_all_servers_name_the_same_group(lab):
+    def ids():
+        found = {node.get("group_id") for node in lab.db1.ctl_json("status")["services"][0]["nodes"]}
+        return None not in found and found
+
+    equal(len(wait_for("their ids", ids, LIMIT, POLL)), 1)
+
+
+@databases(long=["mariadb"])
+@pytest.mark.spoils_lab
+def test_server_that_is_bootstrapped_a_second_time_is_named(lab):
+    stray = lab.others(lab.wait_whole())[-1]
+    stray.process.terminate()
+    stray.process.wait(LIMIT)
+    run("sed", "-i", "s/safe_to_bootstrap: 0/safe_to_bootstrap: 1/", stray.data_dir + "/grastate.dat")
+    with dropping(stray, "tcp dport %d" % lab.port):
+        stray.launch("--wsrep-new-cluster")
+        lab.wait_for_words("belong to two separate clusters")
+
+
 @contextlib.contextmanager
 def dropping(node, *matches):
     rules = "".join("; add rule ip cut %s %s drop" % (hook, match) for hook in ("input", "output") for match in matches)
