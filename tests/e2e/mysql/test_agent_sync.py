@@ -284,6 +284,24 @@ def test_accounts_are_not_changed_while_commits_would_wait(w):
 
 
 @on_both
+def test_new_address_gets_its_account_while_commits_wait(w):
+    one, a1, two, a2 = w.pair()
+    a2.run("freeze", 1)
+    wait_for("no standby", lambda: one.sql("SHOW STATUS LIKE 'Rpl_semi_sync_%_clients'").split()[1:] in ([], ["0"]))
+    order(a1, STRICT)
+    client = one.client("INSERT INTO test.t VALUES (100)")
+    wait_for("a commit that waits", lambda: "semi-sync ACK" in one.sql("SHOW PROCESSLIST"))
+    account = "replicator@'%s'" % two.member()["address"]
+    one.sql("SET sql_log_bin = 0; DROP USER " + account)
+    a1.run("slots", 1, sync=STRICT)
+    assert "REPLICATION" in one.sql("SHOW GRANTS FOR " + account) and client.poll() is None
+    a2.run("follow", 1, primary=one.member(), sync=STRICT)
+    assert client.wait(LIMIT) == 0
+    a1.run("slots", 1, sync=STRICT)
+    assert not list(Path(one.state).glob("unlogged-*"))
+
+
+@on_both
 def test_copy_is_made_while_commits_take_all_connections(w):
     w.nodes[0].configure("max_connections = 12")
     one, a1, two, a2 = w.pair()

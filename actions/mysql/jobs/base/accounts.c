@@ -8,6 +8,7 @@
 
 #include "actions/mysql/base/base.h"
 #include "election/base/cleanup.h"
+#include "system/files.h"
 
 static int grant_each(struct work *w, MYSQL *m, const char *account, const struct right *right)
 {
@@ -120,35 +121,82 @@ static bool rejects_password(struct work *w, const struct member *self)
         return rejects;
 }
 
-/* On MySQL, a change that waits for a standby blocks all logins, including that standby's. */
-static int refuse_to_wait(struct work *w, MYSQL *m)
+/* Returns 1 if a commit would now wait for a standby, 0 if not, or fails the job. */
+static int would_wait(struct work *w, MYSQL *m)
 {
         unsigned long is_on, n_standbys;
 
-        if (w->sync->number == 0)
-                return 0;
         TRY(semi_sync_get_status(w, m, SEMI_SYNC_SOURCE, "status", &is_on));
         TRY(semi_sync_get_status(w, m, SEMI_SYNC_SOURCE, "clients", &n_standbys));
-        if (!is_on || (n_standbys >= w->sync->number && !semi_sync_is_stuck(w, m)))
-                return 0;
+        return is_on &&
+               (n_standbys == 0 || n_standbys < w->sync->number || semi_sync_is_stuck(w, m));
+}
+
+static int put_off(struct work *w)
+{
         return work_fail(w, "cannot update the accounts until a synchronous standby is back");
 }
 
-/* A new one that was cut off on its way is locked. An old one keeps what the administrator has added. */
-static int let_in(struct work *w, MYSQL *m, const char *account, const char *password,
-                  bool is_stale)
+int accounts_refuse_to_wait(struct work *w, MYSQL *m)
 {
-        const struct dialect *d = sql_dialect(m);
-        int r = d->family == FAMILY_MYSQL ? mysql_has(w, m, account, is_stale)
-                                          : mariadb_has(w, m, account, password);
+        int r = would_wait(w, m);
 
-        if (r != 0)
-                return r;
-        TRY(refuse_to_wait(w, m));
+        return r > 0 ? put_off(w) : r;
+}
+
+/* A new one that was cut off on its way is locked. An old one keeps what the administrator has added. */
+static int make_one(struct work *w, MYSQL *m, const char *account, const char *password)
+{
         TRY(accounts_identify(w, m, account, password));
         TRY(grant(w, m, account));
         return sql_run(w, m, "ALTER USER %s %s ACCOUNT UNLOCK", account,
-                       d->rights->password_options);
+                       sql_dialect(m)->rights->password_options);
+}
+
+/* Returns 1 if the account exists, 0 if not, or fails the job. */
+static int exists(struct work *w, MYSQL *m, const char *account)
+{
+        char count[8];
+
+        TRY(sql_get(w, m, work_text("SELECT count(*) FROM mysql.user WHERE " IS_ACCOUNT, account),
+                    count, sizeof(count)));
+        return strcmp(count, "0") != 0;
+}
+
+/*
+ * The standby that commits wait for may be the one at the new address. Outside of the binary log, its account waits
+ * for nobody. The file at @note has it made once more later, so that the standbys get it too.
+ */
+static int make_unlogged(struct work *w, MYSQL *m, const char *account, const char *password,
+                         const char *note)
+{
+        int r = file_exists(note) ? 0 : exists(w, m, account);
+
+        if (r != 0)
+                return r < 0 ? r : put_off(w);
+        TRY(work_touch(w, note));
+        TRY(sql_run(w, m, "SET SESSION sql_log_bin = OFF"));
+        r = make_one(w, m, account, password);
+        TRY(sql_run(w, m, "SET SESSION sql_log_bin = ON"));
+        return r;
+}
+
+static int let_in(struct work *w, MYSQL *m, const char *account, const char *password,
+                  bool is_stale)
+{
+        const char *note = work_state_file(w, work_text("unlogged-%s", account));
+        int is_right = sql_dialect(m)->family == FAMILY_MYSQL
+                               ? mysql_has(w, m, account, is_stale)
+                               : mariadb_has(w, m, account, password);
+        int waits;
+
+        if (is_right < 0 || (is_right && !file_exists(note)))
+                return is_right;
+        waits = w->sync->number > 0 ? would_wait(w, m) : 0;
+        if (waits != 0)
+                return waits < 0 || is_right ? waits : make_unlogged(w, m, account, password, note);
+        TRY(make_one(w, m, account, password));
+        return work_remove(w, note);
 }
 
 /* An administrator who keeps that to himself has made them by what "failoverctl grants" prints. */
@@ -168,12 +216,10 @@ static int may_make(struct work *w, MYSQL *m, bool *ret)
 
 static int check(struct work *w, MYSQL *m, const char *account)
 {
-        char sql[512], is_there[8];
+        int r = exists(w, m, account);
 
-        snprintf(sql, sizeof(sql), "SELECT count(*) FROM mysql.user WHERE " IS_ACCOUNT, account);
-        TRY(sql_get(w, m, sql, is_there, sizeof(is_there)));
-        if (strcmp(is_there, "0") != 0)
-                return 0;
+        if (r != 0)
+                return r;
         return work_fail(
                 w, "there is no account %s, and %s may not create it; see: failoverctl grants %s",
                 account, w->settings->user, w->settings->service);
@@ -256,7 +302,7 @@ int accounts_drop_reader(struct work *w, MYSQL *m)
                 return work_fail(w, "the server on %s is read-only", w->settings->node);
         if (accounts[0] == '\0')
                 return 0;
-        TRY(refuse_to_wait(w, m));
+        TRY(accounts_refuse_to_wait(w, m));
         return sql_run(w, m, "DROP USER IF EXISTS %s", accounts);
 }
 

@@ -17,6 +17,11 @@
 
 /* Makes those that are missing, or have another password. Returns 0, or fails the job. */
 int accounts_make(struct work *w, MYSQL *m);
+/*
+ * Fails the job if a commit would now wait for a standby. On MySQL, a change of an account that waits
+ * blocks all logins, including that standby's.
+ */
+int accounts_refuse_to_wait(struct work *w, MYSQL *m);
 
 /* The same, but fails if that is left to the administrator. */
 int accounts_change_password(struct work *w, MYSQL *m);

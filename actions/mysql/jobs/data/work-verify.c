@@ -44,6 +44,7 @@ static int make_reader(struct verify *v)
         int r = 0;
 
         TRY(password_invent(w, v->reader.password));
+        TRY(accounts_refuse_to_wait(w, v->here));
         TRY(accounts_drop_reader(w, v->here));
         for (size_t i = 0; r == 0 && i < s->n_members; i++) {
                 const char *account = work_text(ACCOUNTS_READER "@'%s'", s->members[i].address);
