@@ -49,13 +49,29 @@ void node_depose(struct node *n, node_id by)
         service_depose_all(n->services);
 }
 
+static bool serves_anything(const struct node *n)
+{
+        struct node_service_view v;
+
+        for (size_t i = 0; i < n->config.n_services; i++) {
+                node_service_view(n, i, n->now, &v);
+                if (!failover_stands_by(v.state))
+                        return true;
+        }
+        return false;
+}
+
 void node_dismissed(struct node *n, node_id by, struct node_standing standing)
 {
+        struct node_note *note;
+
         if (n->deposed_by != NODE_NOBODY || !node_is_superseded(n, by, standing))
                 return;
         node_depose(n, by);
         n->memo.has_news = true;
-        node_note(n, NODE_NOTE_DEPOSED)->member = by;
+        note = node_note(n, NODE_NOTE_DEPOSED);
+        note->member = by;
+        note->ok = !serves_anything(n);
 }
 
 node_id node_deposed_by(const struct node *n)

@@ -62,6 +62,8 @@ void agent_log(struct agent *a, const char *level, const char *format, ...)
 
 void agent_warn(struct agent *a, char warning[static TEXT_SIZE], const char *now)
 {
+        if (now[0] != '\0' && a->closing.active)
+                return; /* our own shutdown has cut the task's connection */
         if (now[0] != '\0' && warning[0] == '\0')
                 agent_log(a, "warning", "%s", now);
         snprintf(warning, TEXT_SIZE, "%s", now);

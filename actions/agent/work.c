@@ -160,6 +160,18 @@ int agent_work(struct agent *a, work_job *job, const struct work_order *order, u
 
 /* --- The child's side */
 
+/* The messages of libpq have several lines, and end with a newline. */
+static void join_lines(char *text)
+{
+        for (char *end = text; (end = strchr(end, '\n'));) {
+                const char *next = end + strspn(end, "\n\t ");
+
+                if (*next)
+                        *end++ = ' ';
+                memmove(end, next, strlen(next) + 1);
+        }
+}
+
 int work_fail(struct work *w, const char *format, ...)
 {
         va_list args;
@@ -167,6 +179,7 @@ int work_fail(struct work *w, const char *format, ...)
         va_start(args, format);
         words_vprint(w->error, sizeof(w->error), format, args);
         va_end(args);
+        join_lines(w->error);
         charset_make_plain(w->error);
         return -EIO;
 }

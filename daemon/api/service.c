@@ -220,6 +220,11 @@ static bool take_target(struct api *a, struct http_request *r, const struct api_
                 return false;
         }
         order->target = conf_member_id(a->conf, to);
+        if (order->target != NODE_NOBODY && conf_member_by_id(a->conf, order->target)->role == CONF_WITNESS) {
+                api_reply_error(r, HTTP_BADREQUEST, "\"%s\" is a witness, so it is not a member of service %s", to,
+                                t->conf->name);
+                return false;
+        }
         if (order->target == NODE_NOBODY || !conf_service_has_member(t->conf, order->target)) {
                 api_reply_error(r, HTTP_BADREQUEST, "\"%s\" is not a member of service %s", to,
                                 t->conf->name);

@@ -97,8 +97,9 @@ static int priority_of(const struct node_note *note)
 {
         switch (note->type) {
         case NODE_NOTE_EXPIRY_EARLY:
-        case NODE_NOTE_DEPOSED:
                 return LOG_ALERT;
+        case NODE_NOTE_DEPOSED: /* as after "member remove", unless it was still serving */
+                return note->ok ? LOG_WARNING : LOG_ALERT;
         case NODE_NOTE_INTRUDER:
         case NODE_NOTE_TWIN:
                 return note->ok || note->is_unrelated ? LOG_NOTICE : LOG_ALERT;

@@ -82,6 +82,8 @@ const char *engine_tls_refusal(const struct engine *e, node_id id);
 
 /* Whether this member can send to @id, and why not; always true for ourselves. */
 bool engine_is_connected(const struct engine *e, node_id id, char *ret_reason, size_t size);
+/* How many percent of our packets to that member are being lost. */
+unsigned engine_packet_loss(const struct engine *e, node_id id);
 /* Whether it is connected, and not known to stand still. */
 bool engine_is_up(const struct engine *e, node_id id);
 /* Whether the cluster has removed this member. It informs people; no decision uses it. */

@@ -123,3 +123,10 @@ bool engine_is_connected(const struct engine *e, node_id id, char *ret_reason, s
         (void)snprintf(ret_reason, size, "%s", status.is_up ? "" : status.reason);
         return status.is_up;
 }
+
+unsigned engine_packet_loss(const struct engine *e, node_id id)
+{
+        struct peers_status status;
+
+        return e->peers && peers_status(e->peers, id, &status) && status.is_up ? status.loss_percent : 0;
+}

@@ -58,7 +58,7 @@ static const struct ctl_command moving[] = {
           "Works until the master begins to shut down, so also during its checkpoints and the wait for the target. "
           "On the node concerned, it also cancels a drain, a failback or a restart that has not come so far." },
         { "pause", "SERVICE", "suspend automatic failover and repairs of the service",
-          1, 1, CTL_OPTION_KEEP_MASTER | CTL_OPTION_FORCE, false, true, ctl_pause_service, "pause orders",
+          1, 1, CTL_OPTION_KEEP_MASTER | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_pause_service, "pause orders",
           "With --keep-master, waits until the master has confirmed it. No other node can then take over until the "
           "master has also confirmed the end of the pause. The master serves even while failoverd is stopped. Its "
           "commits wait for no standby; with replication = strict, that needs --force." },

@@ -1,6 +1,7 @@
 /* What the files of members' connections share. */
 #pragma once
 
+#include "daemon/peers/packet-loss.h"
 #include "daemon/peers/peers.h"
 #include "daemon/tls/tls.h"
 #include "election/base/buffer.h"
@@ -83,6 +84,7 @@ struct peer {
         struct instant tried_at;
         usec_t round_trip; /* when we were last connected; 0: never */
         usec_t slow_trip; /* see peers_follow_trips() */
+        struct packet_loss packet_loss;
         struct loop_timer retry;
         usec_t backoff;
         uint64_t incarnation; /* as it named it first; 0: never heard */

@@ -383,6 +383,8 @@ void peers_follow_trips(struct peers *p, const usec_t slow_trips[static MEMBERS_
 
                 if (!peer)
                         continue;
+                if (peer->status.is_up)
+                        packet_loss_sample(&peer->packet_loss, bufferevent_getfd(peer->out->bev));
                 peer->slow_trip = slow_trips[id];
                 p->slow_trip_max = usec_longer(p->slow_trip_max, peer->slow_trip);
                 peer_follow_round_trip(peer);
@@ -862,6 +864,7 @@ bool peers_status(const struct peers *p, node_id node, struct peers_status *ret)
                 return false;
         *ret = peer->status;
         ret->incarnation = peer->incarnation;
+        ret->loss_percent = packet_loss_percent(&peer->packet_loss);
         if (peer->out)
                 ret->bytes_queued = conn_bytes_queued(peer->out);
         return true;

@@ -168,6 +168,7 @@ struct peers_status {
         uint64_t n_received;
         uint64_t n_dropped;
         size_t bytes_queued;
+        unsigned loss_percent; /* of our packets, lately */
         char reason[PEERS_REASON_SIZE]; /* why it is not up, or empty */
 };
 

@@ -160,9 +160,12 @@ static void judge_master(struct headline *h)
 static void admit_blindness(struct headline *h, const json_t *blinding)
 {
         const char *here = text_at(h->status, "node");
+        bool is_kept_here = bool_at(h->service, "master_independent") &&
+                            is_at(h->service, "holder", here);
         bool lacks_quorum = problem_is(blinding, PROBLEM_NO_QUORUM);
 
-        if (h->serving == SERVED && lacks_quorum && !problem_on(h, PROBLEM_NOT_CURRENT, here))
+        if (h->serving == SERVED && lacks_quorum &&
+            (is_kept_here || !problem_on(h, PROBLEM_NOT_CURRENT, here)))
                 return;
         h->serving = UNKNOWN;
         h->title[0] = '\0';
@@ -282,6 +285,18 @@ static void tell_losses(struct headline *h)
                 say(h->loss, " See \"failoverctl lost %s\".", name);
 }
 
+/* While a silent master's lease runs, nothing seems to happen. */
+static void tell_takeover(struct headline *h)
+{
+        const json_t *master = problems_node_named(h->service, text_at(h->service, "holder"));
+        json_int_t left = integer_at(h->service, "lease_left_ms");
+
+        if (master && !is_heard(h->service, master) && left > 0 &&
+            bool_at(h->service, "can_failover.possible"))
+                say(h->text, "Unless it renews its lease, %s takes over in %lld s.",
+                    text_at(h->service, "can_failover.successor"), (left + 999) / 1000);
+}
+
 static void judge_service(struct headline *h)
 {
         const json_t *blinding = problems_blinding(h->problems, h->service);
@@ -289,6 +304,8 @@ static void judge_service(struct headline *h)
         judge_master(h);
         if (blinding)
                 admit_blindness(h, blinding);
+        else
+                tell_takeover(h);
         tell_losses(h);
         h->lacks_history = bool_at(h->service, "database") && !has_value(h->service, "recent");
         if (h->serving != SERVED)

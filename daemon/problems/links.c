@@ -1,6 +1,8 @@
 /* Broken links between members that are both running. */
 #include "daemon/problems/internal.h"
 
+enum { LOSS_PERCENT_MIN = 2 };
+
 static const char *end_of(const json_t *link, size_t i)
 {
         const char *name = json_string_value(json_array_get(json_object_get(link, "between"), i));
@@ -41,5 +43,9 @@ void problems_of_links(json_t *list, const json_t *status)
                          is_heard(status, other))
                         problem_add(&s, PROBLEM_LINK, "%s and %s cannot reach each other", one,
                                     other);
+                else if (integer_at(link, "loss_percent") >= LOSS_PERCENT_MIN)
+                        problem_add(&s, PROBLEM_PACKET_LOSS,
+                                    "about %d%% of the packets between %s and %s are lost",
+                                    (int)integer_at(link, "loss_percent"), one, other);
         }
 }

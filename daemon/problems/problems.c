@@ -32,6 +32,8 @@ const struct problem_kind problem_kinds[PROBLEM_CODES] = {
                                           "The node is in maintenance, and takes over no service even if the master fails." },
         [PROBLEM_LINK]                = { "link",                WARNING,  "check the routes and firewalls between those two machines",
                                           "Two running members cannot reach each other, or their path drops packets of 1280 bytes." },
+        [PROBLEM_PACKET_LOSS]         = { "packet_loss",         WARNING,  "check that network; until it is repaired, consider a longer ttl",
+                                          "At least 2% of this member's recent packets to another member were lost." },
         [PROBLEM_MEMBERS_DIFFER]      = { "members_differ",      WARNING,  "correct the configuration files",
                                           "The named member's files differ from the cluster's member list, which failoverd follows." },
         [PROBLEM_HOST_NAME]           = { "host_name",           WARNING,  "check the name server and /etc/hosts",

@@ -263,7 +263,7 @@ enum node_note_type {
         NODE_NOTE_TWIN, /* two machines run as @member; @ok: no more */
         NODE_NOTE_BAD_MESSAGE, /* from @member */
         NODE_NOTE_MEMBERS, /* the member list is now that of entry @index */
-        NODE_NOTE_DEPOSED, /* @member has gone on without this one */
+        NODE_NOTE_DEPOSED, /* @member has gone on without this one; @ok: it was no master */
         NODE_NOTE_SNAPSHOT_TAKEN, /* of all up to @index */
         NODE_NOTE_SNAPSHOT_SENT, /* to @member, begun */
         NODE_NOTE_SNAPSHOT_INSTALLED, /* of all up to @index */

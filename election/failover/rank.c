@@ -302,7 +302,8 @@ static void describe_place(const struct failover_config *c, const struct failove
         if (ret == best) {
                 bool is_last_resort = failover_elastic_fails(&r->elastic) || rank_is_unhealthy(c, v, ret->node);
 
-                (void)reject(ret, is_last_resort ? "fit" : "the best candidate");
+                (void)reject(ret, "%s%s%s", is_last_resort ? "fit" : "the best candidate", rank_flaw(r) ? ", but " : "",
+                             rank_flaw(r) ? rank_flaw(r) : "");
                 return;
         }
         (void)is_better(c, v, best->node, ret->node, &by);

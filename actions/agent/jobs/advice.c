@@ -51,6 +51,11 @@ void advice_find_failure(struct work *w, enum verdict verdict, const char *comma
         w->error[0] = '\0';
 }
 
+void advice_need_restart(void)
+{
+        print(json_pack("{s:s}", "adoption", "restart"));
+}
+
 void advice_state(const char *statement)
 {
         print(json_pack("{s:s}", "statement", statement));

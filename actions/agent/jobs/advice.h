@@ -30,6 +30,9 @@ void advice_find(enum verdict verdict, const char *command, const char *format, 
 /* The same with the words in which something has just failed the job, which goes on. */
 void advice_find_failure(struct work *w, enum verdict verdict, const char *command);
 
+/* For "bootstrap --dry-run": the running server cannot be adopted without a restart. */
+void advice_need_restart(void);
+
 /* A line for the database's own client. */
 void advice_state(const char *statement);
 

@@ -27,12 +27,29 @@ static void print_urls(const char *label, const json_t *urls)
                 printf("%s%s", i > 0 ? "," : "", json_string_value(url));
 }
 
-/* One line for each member, as etcdctl has it. */
-static void print_members(const json_t *body, const char *leader)
+/* @listed is from /v1/members. A client that may not read that gets etcd's fields only. */
+static void print_standing(const json_t *listed, const json_t *status)
 {
-        const json_t *m;
+        const json_t *seen = find_by(value_at(status, "members"), "name", text_at(listed, "name"));
+        const char *state = bool_at(seen, "connected") && !is_false_at(seen, "up") ? "up" : "unreachable";
+
+        if (!seen)
+                return;
+        if (!bool_at(listed, "joined") || bool_at(seen, "learning"))
+                state = "joining";
+        printf(" role=%s votes=%s state=%s", text_at(listed, "role"), bool_at(listed, "votes") ? "true" : "false", state);
+}
+
+/* One line for each member. It begins as that of etcdctl, for the scripts that read it. */
+static void print_members(struct ctl *c, const json_t *body, const char *leader)
+{
+        _cleanup_(ctl_answer_done) struct ctl_answer own = { 0 };
+        const json_t *m, *status = NULL;
         size_t i;
 
+        ask_members(c, "/v1/members", &own);
+        if (ctl_is_good(&own))
+                status = ctl_fetch_status(c);
         json_array_foreach(json_object_get(body, "members"), i, m) {
                 const char *id = text_at(m, "id");
                 bool started = text_at(m, "name")[0];
@@ -45,6 +62,7 @@ static void print_members(const json_t *body, const char *leader)
                         print_urls(" clientURLs=", json_object_get(m, "clientURLs"));
                         printf(" isLeader=%s", strcmp(id, leader) == 0 ? "true" : "false");
                 }
+                print_standing(find_by(value_at(own.body, "members"), "id", id), status);
                 putchar('\n');
         }
 }
@@ -70,7 +88,7 @@ static enum ctl_exit list(struct ctl *c)
                                                   : json_null());
                 ctl_print_json(all.body);
         } else {
-                print_members(all.body, leader.status == 200 ? text_at(leader.body, "id") : "");
+                print_members(c, all.body, leader.status == 200 ? text_at(leader.body, "id") : "");
         }
         ctl_answer_done(&leader);
         ctl_answer_done(&all);
@@ -304,6 +322,7 @@ static enum ctl_exit update(struct ctl *c)
 {
         const struct ctl_options *o = &c->options;
         char path[CTL_URL_SIZE] = "/v2/members/", id[NAME_SIZE];
+        _cleanup_(ctl_answer_done) struct ctl_answer members = { 0 };
         char peer[CTL_URL_SIZE], api[CTL_URL_SIZE];
         struct place p = { 0 };
         enum ctl_exit exit_status;
@@ -319,6 +338,8 @@ static enum ctl_exit update(struct ctl *c)
                 p.api = url_of(c, o->arguments[3], API_PORT_DEFAULT, api);
         if (!p.peer || (o->n_arguments > 3 && !p.api))
                 return CTL_NO;
+        ask_members(c, "/v1/members", &members);
+        ctl_warn_of_address(c, find_by(value_at(members.body, "members"), "id", id), p.peer);
         return send_place(c, CTL_PUT, path, &p, "updated member");
 }
 
@@ -337,6 +358,7 @@ static enum ctl_exit remove_member(struct ctl *c)
 {
         _cleanup_(ctl_answer_done) struct ctl_answer members = { 0 };
         _cleanup_(ctl_answer_done) struct ctl_answer tls = { 0 };
+        const json_t *held;
         char path[CTL_URL_SIZE] = "/v2/members/", id[NAME_SIZE];
         enum ctl_exit exit_status;
 
@@ -347,6 +369,11 @@ static enum ctl_exit remove_member(struct ctl *c)
                 return exit_status;
         ctl_url_append(path, id, false);
         ask_members(c, "/v1/members", &members);
+        held = c->options.dry_run ? find_by(value_at(ctl_fetch_status(c), "services"), "holder", name_of(members.body, id))
+                                  : NULL;
+        if (held)
+                return ctl_fail(c, CTL_REFUSED, "refused: \"%s\" is master of %s; switch over first", text_at(held, "holder"),
+                                text_at(held, "name"));
         ask_members(c, "/v1/tls", &tls);
         exit_status = change(c, &(struct ctl_question){ .method = CTL_DELETE, .path = path, .timeout = c->options.timeout },
                              "removed member", c->options.arguments[1]);

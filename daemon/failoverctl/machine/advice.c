@@ -477,6 +477,21 @@ enum ctl_exit ctl_preflight(struct ctl *c)
         return exit_status;
 }
 
+bool ctl_adoption_needs_restart(struct ctl *c)
+{
+        json_auto_t *lines = json_array();
+        const struct question q = {
+                .c = c,
+                .word = "preflight",
+                .service = c->conf ? conf_service_by_name(c->conf, c->options.arguments[0]) : NULL,
+                .lines = lines
+        };
+
+        return geteuid() == 0 && q.service && q.service->database &&
+               conf_database_is_ours(q.service->database) && is_here(&q) && ask(&q) == CTL_YES &&
+               find_by(lines, "adoption", "restart");
+}
+
 /* --- verify */
 
 static void advise_on_differences(const struct question *q)

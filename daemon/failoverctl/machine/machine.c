@@ -222,6 +222,7 @@ void machine_look(struct machine *m)
         const struct conf *conf = m->conf;
 
         machine_look_at_addresses(m);
+        machine_look_at_names(m);
         machine_look_at_ports(m);
         look_at_user(m);
         machine_look_at_tls(m);

@@ -36,6 +36,7 @@ void machine_look(struct machine *m);
 
 /* The parts. machine-net.c, machine-ports.c, machine-postgres.c, machine-tls.c */
 void machine_look_at_addresses(struct machine *m);
+void machine_look_at_names(struct machine *m);
 void machine_look_at_ports(struct machine *m);
 void machine_look_at_tls(struct machine *m);
 void machine_look_at_database(struct machine *m, const struct conf_service *s);

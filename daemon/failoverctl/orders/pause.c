@@ -41,16 +41,33 @@ static const char *caveat_of(const json_t *service)
         return NULL;
 }
 
+static enum ctl_exit try_pause(struct ctl *c)
+{
+        char url[CTL_URL_SIZE];
+        struct plan plan = { .c = c, .order = url };
+
+        order_url(url, c->options.arguments[0], "pause");
+        plan_step(&plan, "turn automatic failover and repairs off");
+        if (c->options.keep_master) {
+                ctl_url_add(url, "master", c->options.force ? "alone" : "keep");
+                plan_step(
+                        &plan,
+                        "let the master serve without a quorum, and while its failoverd is stopped");
+        }
+        return plan_judge(&plan);
+}
+
 enum ctl_exit ctl_pause_service(struct ctl *c)
 {
         struct waiting w = waiting_begin(c, KEEP_TIMEOUT);
         enum ctl_exit exit_status;
         const json_t *service;
 
+        if (c->options.force && !c->options.keep_master)
+                return ctl_fail(c, CTL_USAGE, "pause takes --force only with --keep-master");
+        if (c->options.dry_run)
+                return try_pause(c);
         if (!c->options.keep_master) {
-                if (c->options.force)
-                        return ctl_fail(c, CTL_USAGE,
-                                        "pause takes --force only with --keep-master");
                 exit_status = order_send(c, "pause", "is paused");
                 if (exit_status == CTL_YES && !c->options.json)
                         fputs("failoverctl: warning: the master shuts down until the resume if its failoverd stops or loses the quorum; --keep-master avoids that\n",

@@ -262,6 +262,11 @@ static enum ctl_exit set_up(struct ctl *c, const struct set_up_kind *kind, const
                 return exit_status;
         waiting_for_cluster(&w);
         exit_status = plan_make(&plan, kind->describe);
+        if (exit_status == CTL_YES && c->options.dry_run && method &&
+            strcmp(method, "adopt") == 0 && ctl_adoption_needs_restart(c))
+                return ctl_fail(
+                        c, CTL_NO,
+                        "the server must be restarted once for its settings: repeat with --restart");
         if (exit_status != CTL_YES || !plan_approve(&plan, &exit_status))
                 return exit_status;
         w.before = step_number(waiting_fetch(&w));

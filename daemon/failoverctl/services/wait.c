@@ -37,18 +37,21 @@ static const struct goal {
         { "well", hinders_well, true, "no fault is known" },
 };
 
-static bool is_served(const json_t *service)
+/* A lease outlasts its holder, so only a report counts that has come since we began to wait. */
+static bool is_served(const struct waiting *w, const json_t *service, usec_t asked_after)
 {
         const json_t *master = ctl_node_in(service, text_at(service, "holder"));
 
         return is_at(service, "lease", "held") && is_at(master, "state", "master") &&
                !problems_node_is_silent(service, master) &&
+               (is_at(service, "holder", text_at(w->c->status.body, "node")) ||
+                (usec_t)integer_at(master, "age_ms") * USEC_PER_MSEC < asked_after) &&
                (!has_value(master, "database") || is_at(master, "database", "running"));
 }
 
 /* NULL if the goal is reached. */
 static const char *find_obstacle(const struct waiting *w, const struct goal *goal,
-                                 const json_t *problems)
+                                 const json_t *problems, usec_t asked_after)
 {
         const struct ctl_answer *a = &w->c->status;
         const json_t *item;
@@ -64,7 +67,7 @@ static const char *find_obstacle(const struct waiting *w, const struct goal *goa
                 return "this member has not caught up with a quorum";
         json_array_foreach(value_at(a->body, "services"), i, item)
                 if (goal->needs_master && (!w->service || is_at(item, "name", w->service)) &&
-                    !is_served(item))
+                    !is_served(w, item, asked_after))
                         return "a service has no master that is serving";
         return NULL;
 }
@@ -76,9 +79,10 @@ static enum ctl_exit await(struct ctl *c, const struct goal *goal)
 
         w.service = c->options.arguments[1];
         for (;; ctl_pause(WAIT_INTERVAL)) {
+                usec_t asked_after = waiting_elapsed(&w);
                 const json_t *status = ctl_fetch_status_here(c);
                 json_auto_t *problems = ctl_is_good(&c->status) ? ctl_problems(status) : NULL;
-                const char *obstacle = find_obstacle(&w, goal, problems);
+                const char *obstacle = find_obstacle(&w, goal, problems, asked_after);
 
                 if (c->status.status / 100 == 4)
                         return ctl_complain(c, &c->status);
@@ -87,7 +91,8 @@ static enum ctl_exit await(struct ctl *c, const struct goal *goal)
                 if (!obstacle)
                         return waiting_end(&w, CTL_YES, goal->reached);
                 words_print(text, sizeof(text), "timed out: %s", obstacle);
-                if (waiting_is_late(&w))
+                /* However short the timeout, a master gets the time for its next report. */
+                if (waiting_is_late(&w) && find_obstacle(&w, goal, problems, USEC_INFINITY))
                         return waiting_end(&w, CTL_TIMED_OUT, text);
         }
 }

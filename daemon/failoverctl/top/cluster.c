@@ -85,6 +85,8 @@ void top_draw_verdict(const struct top *t, struct sheet *s)
                 sheet_put(s, CTL_DIM, " (moved from %s)", f->left);
 }
 
+enum { PROBLEM_LINES = 4 }; /* after which no other problem begins */
+
 static void draw_problem(const json_t *problem, struct sheet *s)
 {
         char advice[CTL_CELL_SIZE];
@@ -100,6 +102,7 @@ static void draw_problem(const json_t *problem, struct sheet *s)
 void top_draw_problems(const struct top *t, struct sheet *s, const char *service)
 {
         int first_line = s->line;
+        size_t n_hidden = 0;
 
         for (size_t severity = PROBLEM_SEVERITIES; severity-- > 0;) {
                 const json_t *problem;
@@ -110,9 +113,15 @@ void top_draw_problems(const struct top *t, struct sheet *s, const char *service
                             (service && has_value(problem, "service") &&
                              !is_at(problem, "service", service)))
                                 continue;
-                        draw_problem(problem, s);
+                        /* The page of a service must keep room for its nodes and its history. */
+                        if (service && s->line - first_line >= PROBLEM_LINES)
+                                n_hidden++;
+                        else
+                                draw_problem(problem, s);
                 }
         }
+        if (n_hidden > 0)
+                sheet_put(s, CTL_DIM, "and %zu more; m shows all", n_hidden);
         if (s->line > first_line)
                 sheet_end_line(s);
 }

@@ -64,7 +64,7 @@ static void draw_prospect(const json_t *service, struct sheet *s)
                 sheet_end_line(s);
         } else {
                 sheet_put(s, CTL_YELLOW, "%s",
-                          has_value(prospect, "possible") ? "no: " : "unknown: ");
+                          has_value(prospect, "possible") ? "would not work: " : "unknown: ");
                 sheet_wrap(s, CTL_PLAIN, text_at(prospect, "reason"));
         }
         if (!has_value(service, "possible_loss") || !(file = fmemopen(loss, sizeof(loss) - 1, "w")))

@@ -49,6 +49,25 @@ def test_the_agent_closes_the_database_in_good_order(host):
     agent.hear("release", epoch=5)
 
 
+@pytest.mark.quick
+def test_a_demotion_that_the_release_overtakes_has_not_failed(host):
+    """The engine would raise the alarm that writes may not have stopped."""
+    host.configure(database=True, vip=False)
+    engine = host.start().accept("engine")
+    agent = ready_agent(host)
+    status(agent)
+    engine.hear("status")
+    hold(engine)
+    engine.hear("ack")
+    run(engine, "demote", mode="fast")
+    agent.hear("run", id=1)
+    let_run_out(engine)
+    second = agent.hear("run", step="demote")
+    agent.say(type="done", id=1, epoch=5, ok=False, error="cancelled", took_usec=1)
+    agent.say(type="done", id=second["id"], epoch=5, ok=True, error="", took_usec=1)
+    check(engine.hear("done", id=1)["ok"], "the database is down, as the engine has asked")
+
+
 def test_a_standby_is_left_alone_when_a_hold_ends(host):
     host.configure(database=True, vip=False)
     engine = host.start().accept("engine")
@@ -119,6 +138,7 @@ def test_a_new_agent_that_has_not_seen_the_server_yet_proves_nothing(host):
     check(closed["ok"] and host.cluster() == [], "released while the database was there")
 
 
+@pytest.mark.alerts("unverified")
 def test_what_cannot_be_closed_is_told_loudly_until_it_is(host):
     engine = host.start().accept("engine")
     # What was there before is somebody else's, and not taken away by us.

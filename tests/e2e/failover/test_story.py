@@ -50,7 +50,7 @@ def start_as_a_package_does(node):
     else:
         run(*as_user, "mariadb-install-db", "--defaults-file=%s/my.cnf" % node.dir, "--datadir=" + node.data_dir,
             "--skip-test-db", cwd="/", timeout=180)
-        node.start_server()
+        node.start_server("--read-only=OFF")
     wait_for("the empty database", node.is_primary, poll=0.1)
 
 
@@ -108,12 +108,12 @@ def test_standby_that_its_agent_cannot_reach_is_no_successor(lab):
 
 @everywhere
 def test_master_that_is_cut_off_in_its_shutdown_raises_no_alarm(lab):
-    """A stopped server never completes a shutdown, so the executor's kill overtakes the engine's demotion."""
+    """A stopped server never completes a shutdown, so it has to be killed when the lease ends."""
     old, new = fit_pair(lab)
-    journal = Journal(old)
+    journal, server = Journal(old), old.postmaster()
     command = in_background(old, "switchover", SERVICE)
     journal.wait("role=switching")
-    kill_pids([old.postmaster()], signal.SIGSTOP)
+    kill_pids([server], signal.SIGSTOP)
     old.isolate()
     journal.wait("role=releasing")
     wait_for("a failover", new.is_primary, poll=0.1)

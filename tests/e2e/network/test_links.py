@@ -84,6 +84,17 @@ def test_witness_behind_a_tunnel_catches_up_and_votes(lab):
 
 
 @pytest.mark.long_lease
+def test_packet_loss_is_named_while_it_lasts(lab):
+    def is_named():
+        return "[packet_loss]" in lab.witness.ctl("status", check=False)
+
+    lab.cable("witness").set(loss_percent=15)
+    wait_for("the loss to be named", is_named, 120, 0.5)
+    lab.cable("witness").set()
+    wait_for("its end", lambda: not is_named(), poll=0.5)
+
+
+@pytest.mark.long_lease
 def test_path_that_drops_large_packets_is_named(lab):
     primary, standby = fit_pair(lab)
     wait_can_fail_over(primary)

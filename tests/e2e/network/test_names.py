@@ -66,6 +66,8 @@ def test_a_bad_name_server_changes_nothing(build, fault):
         said = " ".join(lab.db1.ctl("status", check=False).split())
         assert "cannot resolve " + lab.witness.host in said
         assert ("member update db2 " + STRANGER in said) == (fault == "wrong")
+        said = lab.db1.ctl("config", "check")
+        assert "cannot resolve " + lab.witness.host in said and ("leads to " + STRANGER in said) == (fault == "wrong")
         lab.witness.stop()
         assert lab.witness.ctl_json("who-is-master", SERVICE)["master"] == standby.name
         if fault == "wrong":

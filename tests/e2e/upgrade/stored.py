@@ -178,12 +178,20 @@ def without_backups(answer):
     return answer
 
 
+def without_explanations(answer):
+    """What is derived from the entries of a history was never stored."""
+    answer.pop("changes", None)
+    for entry in answer.get("history", []) + answer.get("events", []) + answer.get("lost", []):
+        for key in "outage_ms", "loss", "summary", "unprotected_ms", "folded", "change":
+            entry.pop(key, None)
+    return answer
+
+
 def without_codes(answer):
     """The programs before 1.0 reported no causes or outcomes. Today's must derive them."""
     if result := answer.get("result"):
         equal(result.pop("outcome", result["text"]), result["text"], "the outcome of the last command")
-    for change in answer.get("history", []):
-        change.pop("outage_ms", None)
+    for change in without_explanations(answer).get("history", []):
         if change.pop("cause", None) == "other":
             raise Failure("the cause of %s is not recognized" % change)
     return answer
@@ -234,7 +242,7 @@ def answers(lab):
         for question, answer in answers_of(node).items():
             equal(answer, found[question], "%s, as %s and the witness answer it" % (question, node.name))
     if not lab.fixture.is_basic:  # only the member that lost the transactions has their list
-        found["lost"] = json.loads(lab.db2.ctl("-o", "json", "lost", SERVICE))
+        found["lost"] = without_explanations(json.loads(lab.db2.ctl("-o", "json", "lost", SERVICE)))
     return found
 
 

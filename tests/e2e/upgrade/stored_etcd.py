@@ -8,7 +8,7 @@ import etcdlab
 from earlier import ROOT
 from expect import run, wait_for
 from lab import SERVICE
-from upgrade.stored import DOOR, Fixture, ask, synchronous_members, takes_part
+from upgrade.stored import DOOR, Fixture, ask, synchronous_members, takes_part, without_explanations
 
 PREFIX = "/failoverd/lab/"
 QUESTIONS = ["/v2/members", "/v1/services/orders/history", "/v1/services/orders/result", "/v1/services/web/history"]
@@ -67,10 +67,7 @@ def services(node):
 def answers_of(node):
     """With etcd, clients cannot list the keys. These answers are made from them."""
     wait_for("%s to have caught up" % node.name, lambda: takes_part(node), poll=0.1)
-    found = {path: ask(node, path) for path in QUESTIONS}
-    for answer in found.values():
-        for change in answer.get("history", []):
-            change.pop("outage_ms", None)  # derived from the steps, which are compared
+    found = {path: without_explanations(ask(node, path)) for path in QUESTIONS}
     found.update({words: node.ctl_json(*words.split()) for words in COMMANDS})
     found["settings"] = node.ctl_json("settings", SERVICE)["current"]
     found["leases"] = {name: {"epoch": s["epoch"], "paused": s["paused"]} for name, s in services(node).items()}

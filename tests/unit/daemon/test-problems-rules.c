@@ -104,6 +104,7 @@ static const struct example {
                                                "          {'between': ['b', 'w'], 'state': 'down'}]" },
         { "",                        .status = "'links': [{'between': ['a', 'b'], 'state': 'up'}, {'between': ['a', 'w'], 'state': 'down'},"
                                                "          {'between': ['b', 'w'], 'state': 'down'}]" },
+        { "packet_loss@w",           .status = "'links': [{'between': ['a', 'w'], 'state': 'up', 'loss_percent': 2}]" },
         { "member_silent@a",         .status = "'gossip_lost': true" },
         { "member_duplicated@w!",    .witness = "'duplicated': true" },
         { "config_invalid@a",        .status = "'files': {'error': 'x'}" },
@@ -706,6 +707,9 @@ static const struct example headlines[] = {
         { "served|s is served by a.|Transactions may have been LOST", .service = LOST("'exact': false") },
         { "served|s is served by a.|b accepts writes for s that will be LOST.", .service = "'writable_without_lease': ['b']" },
         { "served|s is served by a.", .status = NO_QUORUM },
+        { "served|s is served by a.", .status = "'raft': {'leader': null, 'current': false}", .service = "'master_independent': true" },
+        { "unknown|s may be down: its master a does not answer.||Unless it renews its lease, b takes over in 2 s.", .status = "'node': 'b', " MEMBER("a", "'up': false"),
+          .service = "'lease_left_ms': 1500, 'can_failover': {'successor': 'b'}" },
         { "served|s is served by a.", .master = SWITCHING },
         { "served|s is served read-only by a.", .service = "'standby_cluster': true", .master = "'writable': false" },
         { "not_served|s is NOT served: it has no master.", .service = "'holder': null" },

@@ -257,6 +257,8 @@ static void look_at_running(struct work *w, MYSQL *m, bool runs_events)
         if (bootstrap_check_running(w, m) < 0)
                 advice_find_failure(w, w->found->needs_restart ? VERDICT_WARNING : VERDICT_MISSING,
                                     NULL);
+        if (w->found->needs_restart)
+                advice_need_restart();
         look_at_log_age(w, m);
         look_at_log_encryption(w, m);
         look_at_channel(w, m);

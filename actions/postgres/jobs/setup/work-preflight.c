@@ -74,6 +74,8 @@ static void look_at_settings(struct work *w, PGconn *conn)
                             "the settings allow streaming replication and pg_rewind");
                 return;
         }
+        if (conn)
+                advice_need_restart();
         /* Patroni would take our restart for a crash. Its file stays after it has gone. */
         if (!work_has_file(w, WORK_REPLICATION_CONF) && work_has_file(w, "patroni.dynamic.json")) {
                 advice_find(VERDICT_WARNING, NULL,

@@ -11,8 +11,11 @@ import { disclosure, fields, table } from "./widgets.js";
 
 export const addressesOf = service => [...service.vips, ...service.elastic_ips ?? []];
 
-export function prospectOf({ can_failover: prospect }) {
+export function prospectOf({ can_failover: prospect, holder, nodes }) {
   if (!isCurrent()) return { title: "Unknown" };
+  if (prospect.possible && nodes.some(node => node.node === holder && !isHeard(node))) {
+    return { title: `Due, to ${prospect.successor}`, text: "when the lease has expired" };
+  }
   if (prospect.possible) return { title: `Ready, to ${prospect.successor}`, text: "if the master died now" };
   return { title: prospect.possible === false ? "Not possible" : "Unknown", text: prospect.reason };
 }

@@ -27,7 +27,8 @@ function databaseOf(service, node) {
 // Where the node's data come from: { from, kind, label, lag }, or null if it replicates nothing.
 function linkOf(service, node) {
   if (!service.database || node.node === service.holder || node.state === "suspended") return null;
-  if (!isHeard(node)) return { from: service.holder, kind: "broken", label: "unknown" };
+  const isSourceSilent = node.streaming && service.nodes.some(other => other.node === node.upstream && !isHeard(other));
+  if (!isHeard(node) || isSourceSilent) return { from: service.holder, kind: "broken", label: "unknown" };
   const lag = node.lag != null && node.database === "running" &&
     `lag ${amount(node.lag, unitOf(node))}${node.lag_ms ? `, ${duration(node.lag_ms)}` : ""}${replayNote(node)}`;
   if (!node.streaming) return { from: service.holder, kind: "broken", label: "not streaming", lag };
