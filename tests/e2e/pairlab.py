@@ -97,6 +97,15 @@ def fit_pair(lab):
     return primary, standby
 
 
+def announce_restart(node):
+    """Runs the unit's stop command as for a restart, until the node answers in time. Returns its output."""
+    def told():
+        said = run(*node.inside(node.lab.build + "/e2e/restarting-ctl", "-c", node.conf, "drain", "--for-stop"))
+        return "must be back" in said and said
+
+    return wait_for("the time for the restart", told, poll=0.2)
+
+
 def in_background(node, *words):
     """failoverctl, while the test goes on."""
     return subprocess.Popen(node.inside(os.path.join(node.lab.build, "failoverctl"), "-c", node.conf,

@@ -9,7 +9,11 @@ TOOL_NEEDS_executor-host := $(NEEDS_daemon)
 TOOL_NEEDS_gtid-sums     := base
 TOOL_LINK_executor-host  := $(LINK_failoverd)
 
-$(TOOLS): $(BUILD)/e2e/%: $(BUILD)/tests/e2e/tools/%.o $$(call archives,$$(TOOL_NEEDS_$$*))
+TOOL_MAIN_restarting-ctl  := $(BUILD)/daemon/failoverctl/main.o
+TOOL_NEEDS_restarting-ctl := $(NEEDS_failoverctl)
+TOOL_LINK_restarting-ctl  := $(LINK_failoverctl)
+
+$(TOOLS): $(BUILD)/e2e/%: $(BUILD)/tests/e2e/tools/%.o $$(TOOL_MAIN_$$*) $$(call archives,$$(TOOL_NEEDS_$$*))
 	@mkdir -p $(@D)
 	@echo "  LD   $@"
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(call pkg_libs,$(or $(TOOL_LINK_$*),libpq libmariadb))

@@ -7,7 +7,7 @@ from harness.labs import shared_lab
 from harness.selection import databases
 from lab import VIP
 from observer import unused_numbers
-from pairlab import fit_pair, hold_fault
+from pairlab import announce_restart, fit_pair, hold_fault
 from synclab import service, wait_for_writes, wait_protected, wait_until_told
 
 TTL = 4
@@ -20,14 +20,12 @@ def lab(build, lab_class):
 
 
 def stop_for_a_restart(lab):
-    """As the unit does. Returns the master, its standby, and a client that writes."""
+    """Returns the master, its standby, and a client that writes."""
     primary, standby = fit_pair(lab)
     wait_protected(primary)
     writer = lab.write_by_address(unused_numbers(), patience_msec=3000)
     wait_for_writes(writer)
-    run(*primary.inside("curl", "-sf", "--noproxy", "*", "-X", "POST",
-                        "http://127.0.0.1:4001/v1/maintenance/restart?respite=true"))
-    wait_for("the longer hold", lambda: service(primary).get("restart_secured"), poll=0.05)
+    assert "the lease is extended" in announce_restart(primary)
     primary.stop()
     return primary, standby, writer
 
@@ -54,3 +52,13 @@ def test_master_whose_failoverd_stays_away_is_closed_and_then_replaced(lab):
     wait_for_writes(writer)
     assert not lab.missing(writer.acks())
     primary.start()
+
+
+@databases(long=["postgres"])
+def test_master_that_gets_no_respite_says_how_little_time_it_has(lab):
+    primary, standby, _ = stop_for_a_restart(lab)
+    lab.witness.stop()  # so the new failoverd cannot know that all members would spare the lease
+    primary.start()
+    wait_for("the usual TTL", lambda: not service(standby).get("respite"), poll=0.2)
+    assert "could not be extended, so failoverd must be back within 2." in announce_restart(primary)
+    lab.witness.start()
