@@ -66,7 +66,7 @@ def test_alert_that_a_test_does_not_expect_fails_it(pytestconfig, tmp_path):
     test.write_text(ALERTS)
     _, output = start(pytestconfig, sys.executable, "-m", "pytest", "-p", "harness.alerts", str(test),
                       PYTHONPATH="tests:tests/e2e", PYTEST_DISABLE_PLUGIN_AUTOLOAD="1")
-    assert ".FF." in output and "unexpected alert" in output
+    assert "2 failed, 2 passed" in output and "::test_unexpected" in output and "::test_of_another_kind" in output
 
 
 def test_interrupted_run_says_that_its_count_is_partial(pytestconfig, tmp_path):

@@ -48,8 +48,8 @@ def start_as_a_package_does(node):
         run(*node.inside(*as_user, node.lab.bin + "/pg_ctl", "-D", node.data_dir, "-l", "/dev/null", "-o",
                          "-k " + node.socket_dir, "start"), cwd="/")
     else:
-        run(*as_user, "mariadb-install-db", "--defaults-file=%s/my.cnf" % node.dir, "--datadir=" + node.data_dir,
-            "--skip-test-db", cwd="/", timeout=180)
+        run("mariadb-install-db", "--defaults-file=%s/my.cnf" % node.dir, "--datadir=" + node.data_dir,
+            "--user=mysql", "--skip-test-db", cwd="/", timeout=180)
         node.start_server("--read-only=OFF")
     wait_for("the empty database", node.is_primary, poll=0.1)
 
@@ -142,7 +142,8 @@ def test_synchronous_failover_loses_nothing_that_was_acknowledged(lab):
                                            for e in events(new, "lost", "compared")), 180, 0.5)
     fit_pair(lab)
     told_everywhere(new, "No acknowledged commit was lost: the commits of %s had waited" % old.name)
-    wait_until_told(new, "All is well", "status")
+    new.ctl("wait", "well")
+    equal(service(new)["headline"]["level"], "ok")
     equal(lab.missing(writer.acks()), [])
     if is_postgres(old):  # the others may roll it back in their crash recovery
         assert "unacknowledged transaction" in new.ctl("lost")
@@ -155,7 +156,7 @@ def test_history_names_each_cause_and_who_ordered_it(lab):
     def move(*command):
         old, new = fit_pair(lab)
         wait_protected(old)
-        wait_until_told(old, "All is well", "status")
+        old.ctl("wait", "well")
         old.ctl(*command)
         return old, change_to(new)
 

@@ -179,10 +179,10 @@ def without_backups(answer):
 
 
 def without_explanations(answer):
-    """What is derived from the entries of a history was never stored."""
+    """The keys that version 1.1 derives from the entries of a history."""
     answer.pop("changes", None)
     for entry in answer.get("history", []) + answer.get("events", []) + answer.get("lost", []):
-        for key in "outage_ms", "loss", "summary", "unprotected_ms", "folded", "change":
+        for key in "loss", "summary", "unprotected_ms", "folded", "change":
             entry.pop(key, None)
     return answer
 
@@ -191,7 +191,8 @@ def without_codes(answer):
     """The programs before 1.0 reported no causes or outcomes. Today's must derive them."""
     if result := answer.get("result"):
         equal(result.pop("outcome", result["text"]), result["text"], "the outcome of the last command")
-    for change in without_explanations(answer).get("history", []):
+    for change in answer.get("history", []):
+        change.pop("outage_ms", None)
         if change.pop("cause", None) == "other":
             raise Failure("the cause of %s is not recognized" % change)
     return answer
@@ -223,7 +224,7 @@ def gossip_keys(node):
 
 
 def answers_of(node):
-    found = {path: without_seconds(without_backups(ask(node, path))) for path in QUESTIONS}
+    found = {path: without_explanations(without_seconds(without_backups(ask(node, path)))) for path in QUESTIONS}
     if not node.lab.fixture.is_release:
         found = {path: without_codes(answer) for path, answer in found.items()}
     found["events"] = without_seconds(events(node))

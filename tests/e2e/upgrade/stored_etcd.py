@@ -68,6 +68,9 @@ def answers_of(node):
     """With etcd, clients cannot list the keys. These answers are made from them."""
     wait_for("%s to have caught up" % node.name, lambda: takes_part(node), poll=0.1)
     found = {path: without_explanations(ask(node, path)) for path in QUESTIONS}
+    for answer in found.values():
+        for change in answer.get("history", []):
+            change.pop("outage_ms", None)  # derived from the steps, which are compared
     found.update({words: node.ctl_json(*words.split()) for words in COMMANDS})
     found["settings"] = node.ctl_json("settings", SERVICE)["current"]
     found["leases"] = {name: {"epoch": s["epoch"], "paused": s["paused"]} for name, s in services(node).items()}
