@@ -107,6 +107,14 @@ static void look_at_elastic(struct failover *f, const struct failover_view *v)
                 f->wake = instant_earlier(f->wake, limit);
 }
 
+/* The old master has failed during the switchover, so the promise of no loss is void. */
+static bool was_failover(const struct failover *f, const struct failover_view *v)
+{
+        return v->order.type == FAILOVER_ORDER_SWITCHOVER && f->config.has_database &&
+               (f->change.cause_code == FAILOVER_CAUSE_EXPIRED ||
+                f->change.cause_code == FAILOVER_CAUSE_RELEASED);
+}
+
 void arrival_look(struct failover *f, const struct failover_view *v)
 {
         char outage[FAILOVER_REASON_SIZE];
@@ -119,5 +127,8 @@ void arrival_look(struct failover *f, const struct failover_view *v)
                 return;
         f->orders.has_arrived = false;
         if (v->order.type != FAILOVER_ORDER_NONE && v->order.epoch < v->epoch)
-                end_order(f, &v->order, OUTCOME_DONE, "%s", outage_describe(f, outage));
+                end_order(f, &v->order, OUTCOME_DONE, "%s%s",
+                          was_failover(f, v) ? "but by a failover, so see \"failoverctl lost\"; "
+                                             : "",
+                          outage_describe(f, outage));
 }
