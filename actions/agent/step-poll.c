@@ -141,29 +141,21 @@ static void succeed(struct agent *a, const struct step *s)
 /*
  * A step begins with a fresh look at the server, because the last health check may predate a change that
  * decides which stages are needed. The wait is short: a server that does not answer may be what the step is
- * to repair. Returns whether the look is over.
+ * to repair.
  */
-static bool look_first(struct agent *a, struct step *s)
+static bool is_look_over(const struct agent *a, const struct step *s)
 {
         usec_t limit = usec_shorter(LOOK_LIMIT, instant_until(s->deadline, s->begun) / LOOK_PART);
 
-        if (!s->has_refreshed) {
-                s->has_refreshed = true;
-                watch_look(a);
-                if (a->database->refresh)
-                        a->database->refresh(a);
-        }
         return !a->database->refresh || !a->database->is_stale(a, s->begun) || a->watch.stopped ||
                a->health.hung || instant_reached(instant_after(s->begun, limit), clock_now());
 }
 
 static bool may_begin(struct agent *a, struct step *s)
 {
-        /* A demotion waits for nothing. closing_begin() takes the fresh look at the processes. */
         if (s->type == FAILOVER_STEP_DEMOTE)
                 return true;
-        /* The agent begins its own steps because of what it has just seen. */
-        s->has_looked = s->has_looked || s->type == TYPE_OWN || look_first(a, s);
+        s->has_looked = s->has_looked || is_look_over(a, s);
         /*
          * The epoch is on disk first, so that a later agent never obeys an older one. A shutdown must be
          * over, because it ends by writing files (standby.signal) that a step may write too.

@@ -237,6 +237,22 @@ static void read_step(const struct agent *a, const json_t *message, struct step 
                 s->deadline = instant_after(s->begun, s->kind ? default_limit(s->kind) : 0);
 }
 
+/*
+ * See is_look_over(). A demotion must not wait for an answer; closing_begin() looks at the processes for it.
+ * And the agent begins its own steps because of what it has just seen.
+ */
+static void begin_look(struct agent *a, struct step *s)
+{
+        s->has_looked = s->type == FAILOVER_STEP_DEMOTE || s->type == TYPE_OWN;
+        if (s->has_looked)
+                return;
+        s->polling = true; /* both calls can lead to step_poll() */
+        watch_look(a);
+        if (a->database->refresh)
+                a->database->refresh(a);
+        s->polling = false;
+}
+
 /* Takes @s, which nothing is in the way of any more. It may be over on return. */
 static void begin(struct agent *a, struct step *s)
 {
@@ -252,6 +268,7 @@ static void begin(struct agent *a, struct step *s)
                 commits_expect(a);
         sync_yield(a);
         tasks_enforce(a);
+        begin_look(a, s);
         step_poll(a);
 }
 

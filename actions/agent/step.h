@@ -91,8 +91,7 @@ struct step {
         unsigned depth;
         enum progress outcome; /* of the last call of a stage */
         bool fresh; /* the stage is called for the first time */
-        bool has_refreshed; /* the server was asked for its state, for this step */
-        bool has_looked; /* it has answered, or is not waited for any longer */
+        bool has_looked; /* the server has answered since the step began, or is not waited for */
         bool polling; /* a stage is running; it may call what calls us */
         struct loop_timer timer;
         struct work_order order;
