@@ -48,6 +48,7 @@ struct server {
         char package_warning[TEXT_SIZE]; /* see struct findings */
         char settle_warning[TEXT_SIZE];
         unsigned hazards; /* of a master, see struct findings */
+        struct hazard_texts hazard_texts;
         char hazard[TEXT_SIZE];
         char applier_warning[TEXT_SIZE]; /* why a standby does not apply what comes */
         /* why it could not be promoted; until its applier runs again */

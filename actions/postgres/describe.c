@@ -110,32 +110,30 @@ static const char *copy_trouble(const struct agent *a)
         return is_unchecked(a) ? "its clone may lack databases" : "";
 }
 
-/* The first that there is. A database that is well may have one, too. */
-static void describe_reason(const struct agent *a, struct status *s)
+/* The most pressing first. A healthy database may have findings too. */
+static void list_findings(const struct agent *a, struct status *s)
 {
-        const char *const reasons[] = {
-                recovery_trouble(a),
-                restore_trouble(&a->server->view),
-                copy_trouble(a),
-                a->health.reason,
-                a->disk.reason,
-                access_trouble(a),
-                upstream_trouble(a),
-                a->sync.found.delay,
-                a->server->fitness.text,
-                a->server->slots_warning,
-                a->server->archive_warning,
-                a->server->archive.warning,
-                a->server->logical.warning,
-                a->server->user_slots.warning,
-                a->server->programs_warning,
-        };
+        const struct server *server = a->server;
+        char port[TEXT_SIZE] = "";
 
-        if (s->reason[0] == '\0' && !a->server->view.known && watch_sees_other_port(a))
-                snprintf(s->reason, sizeof(s->reason), PIDFILE_OTHER_PORT, a->watch.port,
-                         a->settings.port);
-        for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]) && s->reason[0] == '\0'; i++)
-                snprintf(s->reason, sizeof(s->reason), "%s", reasons[i]);
+        if (!server->view.known && watch_sees_other_port(a))
+                snprintf(port, sizeof(port), PIDFILE_OTHER_PORT, a->watch.port, a->settings.port);
+        status_find(s, "port", port);
+        status_find(s, "recovery", recovery_trouble(a));
+        status_find(s, "restore", restore_trouble(&server->view));
+        status_find(s, "clone", copy_trouble(a));
+        status_find(s, "health", a->health.reason);
+        status_find(s, "disk", a->disk.reason);
+        status_find(s, "login", access_trouble(a));
+        status_find(s, "upstream", upstream_trouble(a));
+        status_find(s, "sync_delay", a->sync.found.delay);
+        status_find(s, "fitness", server->fitness.text);
+        status_find(s, "unused_slots", server->slots_warning);
+        status_find(s, "archive", server->archive_warning);
+        status_find(s, "unarchived_wal", server->archive.warning);
+        status_find(s, "failover_slots", server->logical.warning);
+        status_find(s, "user_slots", server->user_slots.warning);
+        status_find(s, "programs", server->programs_warning);
 }
 
 static void describe_alive(const struct agent *a, struct status *s)
@@ -146,7 +144,7 @@ static void describe_alive(const struct agent *a, struct status *s)
                 s->state = "foreign";
         s->healthy = s->healthy && !a->server->fitness.is_short && !v->has_target &&
                      !is_unchecked(a);
-        describe_reason(a, s);
+        list_findings(a, s);
         if (!v->known && a->server->crash.end != 0) {
                 s->role = "primary";
                 snprintf(s->system_id, sizeof(s->system_id), "%s", a->server->crash.system_id);

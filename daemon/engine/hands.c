@@ -349,6 +349,16 @@ static void read_facts(const json_t *message, struct database_facts *ret)
         }
 }
 
+static void read_findings(const json_t *list, struct database_findings *ret)
+{
+        const json_t *f;
+        size_t i;
+
+        json_array_foreach(list, i, f)
+                findings_add(ret, message_get_string(f, "code"), message_is_true(f, "note"),
+                             message_get_string(f, "text"));
+}
+
 static void read_status(const struct conf *conf, const json_t *message,
                         struct node_database_status *ret)
 {
@@ -368,6 +378,7 @@ static void read_status(const struct conf *conf, const json_t *message,
         };
         read_facts(message, &ret->facts);
         ret->facts.disk_used_permille = read_disk_use(message);
+        read_findings(json_object_get(message, "findings"), &ret->facts.findings);
         (void)message_get_u64(message, "replayed", &ret->replayed);
         read_position(message, &ret->position, gtid_error);
         read_sync(json_object_get(message, "sync"), ret);

@@ -1,4 +1,5 @@
 /* Problems of one node of a service, by its last report. */
+#include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -403,6 +404,44 @@ static void judge_slots(const struct subject *s, const json_t *service, const js
                         s->node, text_at(node, "local_slots"));
 }
 
+enum { QUOTE_SIZE = 64 }; /* a reason may have only the beginning of a finding */
+
+/* Whether a problem of this node quotes @text already, as its reason or as the result of a probe. */
+static bool is_quoted(const struct subject *s, const char *text)
+{
+        char quote[QUOTE_SIZE];
+        const json_t *problem;
+        size_t i;
+
+        (void)snprintf(quote, sizeof(quote), "%s", text);
+        json_array_foreach(s->list, i, problem)
+                if (is_at(problem, "node", s->node) && is_at(problem, "service", s->service) &&
+                    strstr(text_at(problem, "text"), quote))
+                        return true;
+        return false;
+}
+
+/*
+ * Adds the findings that the reason had no room for. While a server starts, stops or is promoted, they would
+ * only repeat that it cannot be reached or has lost its master.
+ */
+static void judge_findings(const struct subject *s, const json_t *node)
+{
+        const json_t *f;
+        size_t i;
+
+        if (is_at(node, "database", "starting") || is_at(node, "database", "stopping") ||
+            is_at(node, "state", "promoting"))
+                return;
+        json_array_foreach(json_object_get(node, "findings"), i, f)
+                if (!is_quoted(s, text_at(f, "text")))
+                        problem_add(s,
+                                    bool_at(f, "note") ? PROBLEM_DATABASE_NOTE
+                                                       : PROBLEM_DATABASE_WARNING,
+                                    "the database on %s: %s (%s)", s->node, text_at(f, "text"),
+                                    text_at(f, "code"));
+}
+
 void problems_of_node(const struct subject *s, const json_t *status, const json_t *service,
                       const json_t *node)
 {
@@ -442,6 +481,7 @@ void problems_of_node(const struct subject *s, const json_t *status, const json_
                 judge_unmanaged(s, service, node, reason);
         else if (!needs_no_database_yet(service, node))
                 judge_database(s, service, node, reason);
+        judge_findings(s, node);
         if (problems_node_has(node, CONDITION_REJOIN_FAILS))
                 problem_add(s, PROBLEM_REJOIN_FAILS,
                             "the repair of the database on %s keeps failing or does not last, so "

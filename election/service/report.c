@@ -29,6 +29,7 @@ enum extension {
         EXTENSION_CAN_LEAVE = 48,
         EXTENSION_OUTAGE = 84,
         EXTENSION_FOLLOWED = 85,
+        EXTENSION_FINDING = 87, /* once for each */
         EXTENSION_TRIGGER = 96,
         EXTENSION_TRIGGER_DETAIL = 97,
 };
@@ -114,6 +115,30 @@ static void get_proof(struct reader *r, struct proof ret[static PROOF_KINDS])
         p.state = state;
         p.wait = wait < COMMIT_WAITS ? wait : COMMIT_WAIT_UNKNOWN;
         ret[kind] = p;
+}
+
+static void put_finding(struct buffer *b, const struct database_finding *f)
+{
+        struct buffer blob = { 0 };
+
+        buffer_put_string(&blob, f->code);
+        buffer_put_string(&blob, f->text);
+        buffer_put_u8(&blob, f->is_note);
+        buffer_put_u8(b, EXTENSION_FINDING);
+        buffer_put_blob(b, blob.bytes, blob.n);
+        buffer_done(&blob);
+}
+
+static void get_finding(struct reader *r, struct database_findings *ret)
+{
+        struct database_finding f = { 0 };
+        struct reader blob = { 0 };
+
+        blob.bytes = reader_get_blob(r, &blob.n);
+        reader_get_string(&blob, f.code, sizeof(f.code));
+        reader_get_string(&blob, f.text, sizeof(f.text));
+        findings_add(ret, f.code, reader_get_u8(&blob), f.text);
+        r->failed |= blob.failed;
 }
 
 static void put_any_number(struct buffer *b, uint8_t tag, uint64_t number)
@@ -223,6 +248,8 @@ static void put_extensions(struct buffer *b, const struct failover_report *r)
         put_number(b, EXTENSION_SYNC_ID, r->sync_id);
         put_number(b, EXTENSION_OUTAGE, r->outage);
         put_number(b, EXTENSION_FOLLOWED, r->followed);
+        for (unsigned i = 0; i < r->facts.findings.n; i++)
+                put_finding(b, &r->facts.findings.list[i]);
 }
 
 static void get_extension(struct reader *r, struct failover_report *ret)
@@ -235,6 +262,9 @@ static void get_extension(struct reader *r, struct failover_report *ret)
                 break;
         case EXTENSION_PROOF:
                 get_proof(r, ret->proofs);
+                break;
+        case EXTENSION_FINDING:
+                get_finding(r, &ret->facts.findings);
                 break;
         case EXTENSION_SITE:
                 reader_get_string(r, ret->site, sizeof(ret->site));

@@ -45,6 +45,14 @@ void status_send(struct agent *a, bool always);
 /* At each tick: sends the status, unless a master's acks say as much. */
 void status_repeat(struct agent *a);
 
+/* --- reason.c: The findings in a status, and which of them is its reason. An empty @text is no finding. */
+
+/* Lists a finding. The first one becomes the reason. */
+void status_find(struct status *s, const char *code, const char *text);
+/* Lists a finding. If @is_reason, it goes first and replaces the reason; otherwise the reason is untouched. */
+void status_find_as(struct status *s, const char *code, bool is_reason, const char *text);
+json_t *status_findings_json(const struct status *s);
+
 /* --- health.c */
 
 /*

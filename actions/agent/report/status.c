@@ -4,7 +4,6 @@
 
 #include "actions/agent/agent.h"
 #include "actions/agent/report/report.h"
-#include "election/base/status/conditions.h"
 #include "election/base/words.h"
 #include "system/listeners.h"
 
@@ -90,7 +89,7 @@ static void fill_alive(const struct agent *a, struct status *s)
         s->facts.outdated = a->upgrade.is_due;
         s->facts.unsure = !a->health.healthy && !a->health.ill;
         if (a->closing.active)
-                snprintf(s->reason, sizeof(s->reason), "%s", a->closing.reason);
+                status_find(s, "shutdown", a->closing.reason);
 }
 
 /* How far it came is still known; all else has ended. */
@@ -100,8 +99,9 @@ static void fill_stuck(const struct agent *a, struct status *s)
         s->postmaster_start = 0;
         s->role = "none";
         s->writable = s->healthy = s->streaming = false;
-        snprintf(s->reason, sizeof(s->reason), "%s",
-                 a->disk.state != DISK_WELL ? a->disk.reason : "killed, but its processes have not exited yet");
+        status_find_as(s, "stuck", true, "killed, but its processes have not exited yet");
+        if (a->disk.state != DISK_WELL)
+                status_find_as(s, "disk", true, a->disk.reason);
 }
 
 /* A server opens its ports while it starts, so they are looked up only when it has come further. */
@@ -134,13 +134,16 @@ static struct status status_now(struct agent *a)
         if (a->watch.state != WATCH_NONE)
                 fill_alive(a, &s);
         /* The disk is behind most of what else is seen. */
-        if (s.reason[0] == '\0' && a->disk.state != DISK_WELL)
-                snprintf(s.reason, sizeof(s.reason), "%s", a->disk.reason);
+        if (a->disk.state != DISK_WELL)
+                status_find(&s, "disk", a->disk.reason);
         fill_commits(a, &s.facts);
         words_print(s.facts.progress, sizeof(s.facts.progress), "%s", a->progress.text);
         a->database->describe(a, &s);
-        if (s.healthy && (s.reason[0] == '\0' || (a->password_warning[0] != '\0' && strstr(s.reason, REASON_NOTE_PREFIX) == s.reason)))
-                memcpy(s.reason, a->password_warning, strlen(a->password_warning) + 1);
+        if (a->watch.state == WATCH_ALIVE)
+                status_find_as(&s, "password",
+                               s.healthy &&
+                                       (s.reason[0] == '\0' || s.facts.findings.list[0].is_note),
+                               a->password_warning);
         if (a->watch.stuck)
                 fill_stuck(a, &s);
         fill_listeners(a, &s);
@@ -237,6 +240,7 @@ static json_t *status_json(struct agent *a, const struct status *s)
                 "at", (json_int_t)clock_now().usec);
 
         put_facts(status, &s->facts);
+        (void)json_object_set_new(status, "findings", status_findings_json(s));
         (void)json_object_set_new(status, "listeners", listeners_json(s));
         (void)json_object_set_new(status, "sync", sync_json(a)); /* takes no NULL */
         (void)json_object_set_new(status, "proofs", proofs_json(a));

@@ -33,6 +33,11 @@ struct details {
 /* The gravest comes first. */
 enum { HAZARD_DIFFERENCE = 1 << 0, HAZARD_TABLES = 1 << 1, HAZARD_ACCOUNTS = 1 << 2 };
 
+/* Each is empty if there is no such hazard. */
+struct hazard_texts {
+        char difference[TEXT_SIZE], tables[TEXT_SIZE], accounts[TEXT_SIZE];
+};
+
 /* Of a delayed standby; see tasks/delayed.c. */
 struct delayed {
         usec_t delay;
@@ -64,6 +69,7 @@ struct findings {
         bool knows_difference, differs; /* this standby from its master; see differences.c */
         bool knows_hazards; /* the next two are valid, even if the job has failed */
         unsigned hazards; /* HAZARD_ flags */
+        struct hazard_texts hazard_texts;
         char hazard[TEXT_SIZE]; /* the gravest of them in words; or empty */
         char log_index[PATH_SIZE];
 };

@@ -1,4 +1,5 @@
 /* The server, in the words of the agent protocol. */
+#include <errmsg.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -80,7 +81,7 @@ const char *server_applier_trouble(const struct agent *a)
         return "its SQL thread makes no progress: a client may be holding a lock";
 }
 
-/* The first finding is told in full, and the hazards after it briefly. A long one loses its last words. */
+/* For those who read only the reason: names the hazards briefly at its end, and shortens it if necessary. */
 static void add_hazards(const struct server *server, struct status *s)
 {
         unsigned rest = server->hazards;
@@ -110,32 +111,52 @@ static void add_hazards(const struct server *server, struct status *s)
         snprintf(s->reason + n, sizeof(s->reason) - n, "%s", also);
 }
 
-static void describe_reason(const struct agent *a, struct status *s)
+static void list_findings(const struct agent *a, struct status *s)
 {
         const struct view *v = &a->server->view;
         /* The old master is gone by then, as it should be. */
         bool takes_over = a->step && (a->step->type == FAILOVER_STEP_FREEZE ||
                                       a->step->type == FAILOVER_STEP_PROMOTE);
         /* A stopped receiver keeps its last error, as between a freeze and the promotion. */
-        bool is_stale = !v->is_receiver_on && strstr(v->receiver_error, "Can't connect to");
-        const char *const reasons[] = {
-                a->health.reason,
-                a->disk.reason,
-                v->applier_error,
-                a->server->errant.text,
-                a->server->apply_error,
-                server_applier_trouble(a),
-                takes_over || is_stale ? "" : v->receiver_error,
-                a->server->pulse.excuse,
-                server_role(a) == ROLE_PRIMARY ? a->server->settle_warning : "",
-                a->server->log_filter.warning,
-                a->server->package_warning,
-        };
+        bool is_stale = !v->is_receiver_on && (v->receiver_errno == CR_CONN_HOST_ERROR ||
+                                               v->receiver_errno == CR_CONNECTION_ERROR);
 
-        for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]) && s->reason[0] == '\0'; i++)
-                snprintf(s->reason, sizeof(s->reason), "%s", reasons[i]);
-        if (server_role(a) == ROLE_PRIMARY)
-                add_hazards(a->server, s);
+        status_find(s, "health", a->health.reason);
+        status_find(s, "disk", a->disk.reason);
+        status_find(s, "applier_error", v->applier_error);
+        status_find(s, "errant", a->server->errant.text);
+        status_find(s, "promotion", a->server->apply_error);
+        status_find(s, "applier", server_applier_trouble(a));
+        status_find(s, "receiver", takes_over || is_stale ? "" : v->receiver_error);
+        status_find(s, "degraded", a->server->pulse.excuse);
+        status_find(s, "upkeep", server_role(a) == ROLE_PRIMARY ? a->server->settle_warning : "");
+        status_find(s, "log_filter", a->server->log_filter.warning);
+        status_find(s, "package", a->server->package_warning);
+        if (server_role(a) != ROLE_PRIMARY)
+                return;
+        add_hazards(a->server, s);
+        findings_add(&s->facts.findings, "data_differs", false, a->server->hazard_texts.difference);
+        findings_add(&s->facts.findings, "table_engines", false, a->server->hazard_texts.tables);
+        findings_add(&s->facts.findings, "privileged_accounts", true,
+                     a->server->hazard_texts.accounts);
+}
+
+/* A standby's GTID set includes the transactions that its filter has dropped, so it must not take over. */
+static void describe_filter(const struct agent *a, struct status *s)
+{
+        const char *filter = a->server->view.filter;
+        char text[TEXT_SIZE] =
+                "it has replicated through a filter and may lack data: run failoverctl clone";
+
+        if (!filter && !a->server->filtered.has_gaps)
+                return;
+        if (filter)
+                snprintf(
+                        text, sizeof(text),
+                        "%s filters out some of the master's data: remove it, then run failoverctl clone",
+                        filter);
+        status_find_as(s, "replication_filter", s->healthy, text);
+        s->healthy = false;
 }
 
 void server_describe(const struct agent *a, struct status *ret)
@@ -147,7 +168,7 @@ void server_describe(const struct agent *a, struct status *ret)
                 describe_stopped(a, ret);
                 return;
         }
-        describe_reason(a, ret);
+        list_findings(a, ret);
         if (!v->known)
                 return;
         /* Whoever cannot apply what has come cannot take over. */
@@ -178,19 +199,8 @@ void server_describe(const struct agent *a, struct status *ret)
         gtid_print(&v->gtids, ret->gtid, sizeof(ret->gtid));
         if (v->is_read_only)
                 snprintf(ret->upstream, sizeof(ret->upstream), "%s", upstream_name(a));
-        /* It counts what it leaves out among what it has, so it must not take over. */
-        if (v->is_read_only && v->filter && ret->healthy) {
-                ret->healthy = false;
-                snprintf(
-                        ret->reason, sizeof(ret->reason),
-                        "%s filters out some of the master's data: remove it, then run failoverctl clone",
-                        v->filter);
-        } else if (v->is_read_only && a->server->filtered.has_gaps && ret->healthy) {
-                ret->healthy = false;
-                snprintf(
-                        ret->reason, sizeof(ret->reason),
-                        "it has replicated through a filter and may lack data: run failoverctl clone");
-        }
+        if (v->is_read_only)
+                describe_filter(a, ret);
 }
 
 enum role server_role(const struct agent *a)

@@ -126,19 +126,21 @@ bool login_has_failed(struct agent *a, char ret_why[static TEXT_SIZE])
 void login_describe(const struct agent *a, struct status *status)
 {
         const char *refusal = a->server->login.refusal;
+        char text[TEXT_SIZE];
 
-        if (server_role(a) != ROLE_STANDBY || !(status->healthy || status->facts.unsure))
+        if (server_role(a) != ROLE_STANDBY)
                 return;
         /* The open connections outlive both, but a promotion needs a new one. */
         if (refusal[0] != '\0')
-                snprintf(status->reason, sizeof(status->reason),
-                         "%.120s; see: failoverctl grants %s", refusal, a->settings.service);
+                snprintf(text, sizeof(text), "%.120s; see: failoverctl grants %s", refusal,
+                         a->settings.service);
         else if (!file_exists(a->settings.own->socket))
-                snprintf(status->reason, sizeof(status->reason),
+                snprintf(text, sizeof(text),
                          "its socket %.108s was removed; run there: failoverctl restart %s",
                          a->settings.own->socket, a->settings.service);
         else
                 return;
+        status_find_as(status, "login", status->healthy || status->facts.unsure, text);
         status->healthy = status->facts.unsure = false;
 }
 

@@ -46,6 +46,7 @@ static void on_done(struct agent *a, struct task *t, const struct work_result *r
         if (!result->found->knows_hazards)
                 return;
         a->server->hazards = result->found->hazards;
+        a->server->hazard_texts = result->found->hazard_texts;
         agent_warn(a, a->server->hazard, result->found->hazard);
 }
 

@@ -255,6 +255,7 @@ struct view {
         char upstream[ADDRESS_SIZE];
         uint16_t upstream_port;
         char receiver_error[TEXT_SIZE];
+        unsigned long receiver_errno;
         char applier_error[TEXT_SIZE];
         struct heartbeat_sample heartbeat;
         char heartbeat_refusal[TEXT_SIZE]; /* why the server does not tell its count; or empty */

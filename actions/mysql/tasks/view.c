@@ -256,6 +256,7 @@ static void take_source(struct view *v, const struct dialect *d, MYSQL_RES *resu
         v->has_until = strcmp(rows_text(result, row, "Until_Condition"), "None") != 0;
         snprintf(v->receiver_error, sizeof(v->receiver_error), "%s",
                  rows_receiver_cause(rows_text(result, row, d->receiver_error)));
+        v->receiver_errno = strtoul(rows_text(result, row, "Last_IO_Errno"), NULL, 10);
         v->has_more = d->keep_received && !v->is_receiver_on &&
                       !strstr(rows_text(result, row, d->applier_state), d->all_applied);
         v->heartbeat.place = strtoull(rows_text(result, row, d->source_place), NULL, 10);

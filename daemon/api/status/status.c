@@ -78,6 +78,18 @@ static void put_facts(json_t *node, const struct database_facts *facts)
         }
 }
 
+static json_t *findings_json(const struct database_findings *findings)
+{
+        json_t *list = json_array();
+
+        for (const struct database_finding *f = findings->list; f < findings->list + findings->n;
+             f++)
+                (void)json_array_append_new(
+                        list, json_pack("{s:o, s:o, s:b}", "code", api_json_string(f->code), "text",
+                                        api_json_string(f->text), "note", f->is_note));
+        return list;
+}
+
 static json_t *node_json(const struct api *a, const struct api_target *t,
                          const struct node_service_view *v, node_id id, struct instant now)
 {
@@ -113,6 +125,8 @@ static json_t *node_json(const struct api *a, const struct api_target *t,
         if (t->conf->database)
                 (void)json_object_set_new(o, "system_id", json_sprintf("%" PRIu64, r->position.system_id));
         put_facts(o, &r->facts);
+        if (r->facts.findings.n > 0)
+                (void)json_object_set_new(o, "findings", findings_json(&r->facts.findings));
         if (t->conf->database)
                 (void)json_object_set_new(o, "synchronous", json_boolean(sync_relies_on(&v->sync, id)));
         if (r->gate != GATE_UNKNOWN)

@@ -8,6 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "election/base/status/findings.h"
 #include "election/base/time.h"
 
 enum { FACT_TEXT_SIZE = 160 }; /* a format: members reject a longer text */
@@ -41,6 +42,7 @@ struct database_facts {
         bool awaits_delay; /* a delayed standby does not connect before it has replayed its WAL */
         uint64_t disk_used_permille; /* the engine works it out from disk_size and disk_free */
         uint64_t group_id; /* a hash that all servers of an observed cluster share */
+        struct database_findings findings; /* a list, so it has no row; all members know it */
 };
 
 enum fact_type {

@@ -154,6 +154,9 @@ static const struct example {
         { "database_unhealthy@a!",   .master = "'healthy': false" },
         { "evidence_unproved@a? database_unhealthy@b", .service = "'database': false, 'observed': true", .master = NO_PROOFS, .standby = "'reason': 'x'" },
         { "database_warning@a",      .master = "'reason': 'x'" },
+        { "database_warning@a",      .master = "'reason': 'xx', 'findings': [{'code': 'c', 'text': 'xx'}]" },
+        { "database_warning@a database_warning@a database_note@a?", .master = "'reason': 'xx', 'findings': ["
+          "{'code': 'c', 'text': 'xx'}, {'code': 'd', 'text': 'yy'}, {'code': 'e', 'text': 'zz', 'note': true}]" },
         { "database_note@a?",        .master = "'reason': 'note: x'" },
         { "database_note@a? evidence_missing@a", .master = PROOF("commit", "denied", 0) ", 'reason': 'note: x'" },
         { "database_outdated@a",     .master = "'outdated': true" },

@@ -196,6 +196,28 @@ static void each_fact_with_a_tag_survives_the_wire_and_no_other_changes(void **s
         }
 }
 
+static void findings_survive_the_wire_and_a_full_list_says_so(void **state)
+{
+        struct failover_report sent = { 0 }, back;
+        struct buffer b = { 0 };
+        struct reader r;
+
+        (void)state;
+        findings_add(&sent.facts.findings, NULL, false, "without a code");
+        for (int i = 0; i < 4 * FINDINGS_MAX; i++) /* each text twice */
+                findings_add(&sent.facts.findings, "disk", i == 0,
+                             (char[]){ (char)('a' + i / 2), 0 });
+        service_report_put(&b, &sent);
+        r = reader_of(b.bytes, b.n);
+        service_report_get(&r, &back);
+        assert_false(r.failed);
+        assert_memory_equal(&back.facts.findings, &sent.facts.findings,
+                            sizeof(sent.facts.findings));
+        assert_string_equal(back.facts.findings.list[1].text, "b");
+        assert_string_equal(back.facts.findings.list[FINDINGS_MAX - 1].code, "more");
+        buffer_done(&b);
+}
+
 static void facts_have_the_tags_that_earlier_members_know(void **state)
 {
         static const uint8_t tail[] = {
@@ -366,6 +388,7 @@ int main(void)
                 cmocka_unit_test(report_survives_the_wire),
                 cmocka_unit_test(state_of_the_gate_is_sent_and_a_later_one_is_unknown),
                 cmocka_unit_test(each_fact_with_a_tag_survives_the_wire_and_no_other_changes),
+                cmocka_unit_test(findings_survive_the_wire_and_a_full_list_says_so),
                 cmocka_unit_test(facts_have_the_tags_that_earlier_members_know),
                 cmocka_unit_test(proofs_survive_the_wire),
                 cmocka_unit_test(conditions_do_not_depend_on_the_wording),

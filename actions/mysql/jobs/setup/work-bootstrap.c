@@ -49,15 +49,15 @@ static void add_hazard(struct findings *found, unsigned flag, const char *text)
 
 static int look_for_hazards(struct work *w, MYSQL *m)
 {
-        char text[TEXT_SIZE];
+        struct hazard_texts *t = &w->found->hazard_texts;
         int r;
 
-        TRY(differences_describe(w, m, text));
-        add_hazard(w->found, HAZARD_DIFFERENCE, text);
-        hazards_describe_tables(w, sql_dialect(m), text);
-        add_hazard(w->found, HAZARD_TABLES, text);
-        r = hazards_describe_accounts(w, m, text);
-        add_hazard(w->found, HAZARD_ACCOUNTS, text);
+        TRY(differences_describe(w, m, t->difference));
+        add_hazard(w->found, HAZARD_DIFFERENCE, t->difference);
+        hazards_describe_tables(w, sql_dialect(m), t->tables);
+        add_hazard(w->found, HAZARD_TABLES, t->tables);
+        r = hazards_describe_accounts(w, m, t->accounts);
+        add_hazard(w->found, HAZARD_ACCOUNTS, t->accounts);
         w->found->knows_hazards = true;
         return r;
 }
