@@ -2,6 +2,7 @@
  * Asking the server how it is, in layers: its process (watch.c), a new connection (probe.c), and a query on a kept
  * connection.
  */
+#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,110 +22,76 @@ enum {
 #define RECOVERY_PATIENCE (30 * USEC_PER_SEC) /* without progress; then its silence is a hang */
 #define REFUSED_WITHIN (300 * USEC_PER_MSEC)
 
-/* The columns of the query, in order. */
-enum column {
-        COLUMN_IN_RECOVERY,
-        COLUMN_FLUSHED,
-        COLUMN_RECEIVED,
-        COLUMN_REPLAYED,
-        COLUMN_WRITE_TIMELINE,
-        COLUMN_CHECKPOINT_TIMELINE,
-        COLUMN_RECOVERY_TIMELINE,
-        COLUMN_FILES_TIMELINE,
-        COLUMN_SYSTEM_ID,
-        COLUMN_RECEIVER,
-        COLUMN_RECEIVER_STATUS,
-        COLUMN_RECEIVED_TIMELINE,
-        COLUMN_SENDER_HOST,
-        COLUMN_SENDER_PORT,
-        COLUMN_SENDER_SPOKE,
-        COLUMN_FROZEN,
-        COLUMN_HAS_ARCHIVE,
-        COLUMN_IS_SET_BY_OTHERS,
-        COLUMN_HAS_TARGET,
-        COLUMN_PAUSED,
-        COLUMN_HAS_MORE,
-        COLUMN_DELAY_MSEC,
-        COLUMN_AWAITS_DELAY,
-        COLUMN_SENDER_IS_SILENT,
-        COLUMN_VERSION,
-        COLUMN_LEADS,
-        COLUMN_SENDERS,
-        COLUMN_PRELOADS,
-        COLUMN_NEWS,
-        COLUMN_DEPOSED,
-        COLUMN_REPLAYED_TIME,
-        COLUMN_PHYSICAL_SLOTS,
-        COLUMN_LOCAL_SLOTS,
-        COLUMN_COUNT,
-};
-
 /*
  * One look at everything. What cannot be called in recovery stands behind CASE; the function behind
  * pg_stat_wal_receiver is asked by itself, since the view hides a receiver that only connects.
  */
 const char view_sql[] =
-        "SELECT pg_is_in_recovery(),"
-        " CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn() END,"
-        " pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn(),"
+        "SELECT pg_is_in_recovery() AS in_recovery,"
+        " CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn() END AS flushed,"
+        " pg_last_wal_receive_lsn() AS received, pg_last_wal_replay_lsn() AS replayed,"
         " CASE WHEN NOT pg_is_in_recovery() THEN"
         "  ('x' || substr(pg_walfile_name(pg_current_wal_insert_lsn()), 1, 8))::bit(32)::int8"
-        " END,"
-        " (SELECT timeline_id FROM pg_control_checkpoint()),"
-        " (SELECT min_recovery_end_timeline FROM pg_control_recovery()),"
+        " END AS write_timeline,"
+        " (SELECT timeline_id FROM pg_control_checkpoint()) AS checkpoint_timeline,"
+        " (SELECT min_recovery_end_timeline FROM pg_control_recovery()) AS recovery_timeline,"
         " CASE WHEN pg_is_in_recovery() AND w.received_tli IS NULL THEN"
         "  (SELECT max(('x' || substr(name, 1, 8))::bit(32)::int8) FROM pg_ls_waldir()"
         "   WHERE name ~ '^[0-9A-F]{24}$')"
-        " END,"
-        " (SELECT system_identifier FROM pg_control_system()),"
-        " w.pid, w.status, w.received_tli,"
+        " END AS files_timeline,"
+        " (SELECT system_identifier FROM pg_control_system()) AS system_id,"
+        " w.pid AS receiver, w.status AS receiver_status, w.received_tli AS received_timeline,"
         /* The host may be a name. After a change of timeline, conninfo is as we wrote it, with quotes. */
-        " coalesce(substring(w.conninfo, ' hostaddr=''?([0-9a-f.:]+)['' ]'), w.sender_host),"
-        /* After a removal it has our slot, but not our file. Without a port it follows no member, so it is rejoined. */
-        " CASE WHEN w.pid IS NULL OR NOT starts_with(current_setting('primary_slot_name'), 'failoverd_')"
-        "  OR (pg_stat_file('" WORK_REPLICATION_CONF "', true)).size IS NOT NULL THEN w.sender_port END,"
-        " w.last_msg_send_time <> w.last_msg_receipt_time,"
-        " current_setting('primary_conninfo') = '', current_setting('restore_command') <> '',"
-        " current_setting('primary_conninfo') <> '' AND NOT starts_with(current_setting('primary_slot_name'), 'failoverd_'),"
+        " coalesce(substring(w.conninfo, ' hostaddr=''?([0-9a-f.:]+)['' ]'), w.sender_host) AS sender_host,"
+        " w.sender_port AS sender_port,"
+        " CASE WHEN w.pid IS NOT NULL AND starts_with(current_setting('primary_slot_name'), 'failoverd_')"
+        " THEN (pg_stat_file('" WORK_REPLICATION_CONF "', true)).size IS NULL END AS was_removed,"
+        " w.last_msg_send_time <> w.last_msg_receipt_time AS sender_spoke,"
+        " current_setting('primary_conninfo') = '' AS frozen, current_setting('restore_command') <> '' AS has_archive,"
+        " current_setting('primary_conninfo') <> '' AND NOT starts_with(current_setting('primary_slot_name'), 'failoverd_') AS is_set_by_others,"
         " CASE WHEN pg_is_in_recovery() AND concat(current_setting('recovery_target'),"
         "  current_setting('recovery_target_lsn'), current_setting('recovery_target_name'),"
         "  current_setting('recovery_target_time'), current_setting('recovery_target_xid')) <> '' THEN"
         "  (pg_stat_file('recovery.signal', true)).size IS NOT NULL"
-        " END,"
-        " CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END,"
+        " END AS has_target,"
+        " CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END AS paused,"
         " CASE WHEN pg_is_in_recovery() AND pg_last_wal_receive_lsn() IS NULL THEN NOT EXISTS"
         "  (SELECT FROM pg_stat_get_activity(NULL)"
         "   WHERE wait_event IN ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream'))"
-        " END,"
-        " (extract(epoch FROM current_setting('recovery_min_apply_delay')::interval) * 1000)::int8,"
+        " END AS has_more,"
+        " (extract(epoch FROM current_setting('recovery_min_apply_delay')::interval) * 1000)::int8 AS delay_msec,"
         " CASE WHEN pg_is_in_recovery() AND current_setting('recovery_min_apply_delay') <> '0' THEN EXISTS"
         "  (SELECT FROM pg_stat_get_activity(NULL) WHERE wait_event = 'RecoveryApplyDelay')"
-        " END,"
+        " END AS awaits_delay,"
         /* After half of this timeout, a receiver asks its sender for a sign of life. */
         " now() - w.last_msg_receipt_time > interval '2 s' +"
-        "  nullif(current_setting('wal_receiver_timeout'), '0')::interval / 2,"
-        " current_setting('server_version_num'), current_setting('" WORK_LEADER_SETTING "', true) = 'on',"
+        "  nullif(current_setting('wal_receiver_timeout'), '0')::interval / 2 AS sender_is_silent,"
+        " current_setting('server_version_num') AS version, current_setting('" WORK_LEADER_SETTING
+        "', true) = 'on' AS leads,"
         " CASE WHEN NOT pg_is_in_recovery() AND current_setting('synchronous_standby_names') <> '' THEN"
         "  (" SENDERS_SQL ")"
-        " END,"
-        " current_setting('session_preload_libraries'),"
-        " concat(pg_conf_load_time(), (SELECT sum(pid) FROM pg_stat_get_wal_senders() WHERE state = 'streaming')),"
-        " EXISTS (SELECT FROM pg_get_replication_slots() WHERE slot_name = '" WORK_DEPOSED_SLOT "' AND temporary),"
-        " (extract(epoch FROM pg_last_xact_replay_timestamp()) * 1000000)::int8, "
-        USER_SLOTS_SQL
+        " END AS senders,"
+        " current_setting('session_preload_libraries') AS preloads,"
+        " concat(pg_conf_load_time(), (SELECT sum(pid) FROM pg_stat_get_wal_senders() WHERE state = 'streaming')) AS news,"
+        " EXISTS (SELECT FROM pg_get_replication_slots() WHERE slot_name = '" WORK_DEPOSED_SLOT
+        "' AND temporary) AS deposed,"
+        " (extract(epoch FROM pg_last_xact_replay_timestamp()) * 1000000)::int8 AS replayed_time, " USER_SLOTS_SQL
         " FROM pg_stat_get_wal_receiver() w";
 
-static const char *text_of(const PGresult *result, enum column column)
+static const char *text_of(const PGresult *result, const char *column)
 {
-        return PQgetisnull(result, 0, (int)column) ? "" : PQgetvalue(result, 0, (int)column);
+        int i = PQfnumber(result, column);
+
+        assert(i >= 0);
+        return PQgetvalue(result, 0, i); /* empty for NULL */
 }
 
-static bool is_true(const PGresult *result, enum column column)
+static bool is_true(const PGresult *result, const char *column)
 {
         return strcmp(text_of(result, column), "t") == 0;
 }
 
-static uint64_t lsn_of(const PGresult *result, enum column column)
+static uint64_t lsn_of(const PGresult *result, const char *column)
 {
         uint64_t lsn = 0;
 
@@ -132,7 +99,7 @@ static uint64_t lsn_of(const PGresult *result, enum column column)
         return lsn;
 }
 
-static uint32_t number_of(const PGresult *result, enum column column)
+static uint32_t number_of(const PGresult *result, const char *column)
 {
         return (uint32_t)strtoul(text_of(result, column), NULL, 10);
 }
@@ -148,49 +115,55 @@ static uint32_t later(uint32_t a, uint32_t b)
  */
 static bool does_stream(struct view *v, const PGresult *result)
 {
-        uint32_t receiver = number_of(result, COLUMN_RECEIVER);
+        uint32_t receiver = number_of(result, "receiver");
         struct instant now = clock_now();
 
-        if (strcmp(text_of(result, COLUMN_RECEIVER_STATUS), "streaming") != 0)
+        if (strcmp(text_of(result, "receiver_status"), "streaming") != 0)
                 receiver = 0;
         if (v->streamer != receiver)
                 v->streams_since = now;
         v->streamer = receiver;
         return receiver != 0 &&
-               (is_true(result, COLUMN_SENDER_SPOKE) ||
+               (is_true(result, "sender_spoke") ||
                 instant_reached(instant_after(v->streams_since, REFUSED_WITHIN), now));
 }
 
 static void take_standby(struct agent *a, const PGresult *result)
 {
         struct view *v = &a->server->view;
-        uint64_t received = lsn_of(result, COLUMN_RECEIVED);
-        uint32_t timeline = later(number_of(result, COLUMN_CHECKPOINT_TIMELINE),
-                                  number_of(result, COLUMN_RECOVERY_TIMELINE));
+        uint64_t received = lsn_of(result, "received");
+        uint32_t timeline = later(number_of(result, "checkpoint_timeline"),
+                                  number_of(result, "recovery_timeline"));
 
         /* The control file lags; segments of a timeline are there once it has been received. */
-        timeline = later(timeline, number_of(result, COLUMN_FILES_TIMELINE));
-        v->timeline = later(timeline, number_of(result, COLUMN_RECEIVED_TIMELINE));
+        timeline = later(timeline, number_of(result, "files_timeline"));
+        v->timeline = later(timeline, number_of(result, "received_timeline"));
         v->in_recovery = true;
-        v->replayed = lsn_of(result, COLUMN_REPLAYED);
-        v->replayed_time = strtoull(text_of(result, COLUMN_REPLAYED_TIME), NULL, 10);
+        v->replayed = lsn_of(result, "replayed");
+        v->replayed_time = strtoull(text_of(result, "replayed_time"), NULL, 10);
         /* Received is null or old until streaming begins; an archive may be ahead of it. */
         v->lsn = received > v->replayed ? received : v->replayed;
-        v->receiver = *text_of(result, COLUMN_RECEIVER) != '\0';
+        v->receiver = *text_of(result, "receiver") != '\0';
         v->streaming = does_stream(v, result);
-        v->has_archive = is_true(result, COLUMN_HAS_ARCHIVE);
-        v->leads = is_true(result, COLUMN_LEADS);
-        v->is_set_by_others = !v->leads && is_true(result, COLUMN_IS_SET_BY_OTHERS);
-        v->has_target = is_true(result, COLUMN_HAS_TARGET);
-        v->paused = is_true(result, COLUMN_PAUSED);
-        v->delay = number_of(result, COLUMN_DELAY_MSEC) * USEC_PER_MSEC;
-        v->awaits_delay = is_true(result, COLUMN_AWAITS_DELAY);
-        v->pings_sender = *text_of(result, COLUMN_SENDER_IS_SILENT) != '\0';
-        v->sender_is_silent = is_true(result, COLUMN_SENDER_IS_SILENT);
-        v->has_more = is_true(result, COLUMN_HAS_MORE);
-        v->frozen = is_true(result, COLUMN_FROZEN) && !v->receiver;
-        snprintf(v->upstream, sizeof(v->upstream), "%s", text_of(result, COLUMN_SENDER_HOST));
-        v->upstream_port = (uint16_t)number_of(result, COLUMN_SENDER_PORT);
+        v->has_archive = is_true(result, "has_archive");
+        v->leads = is_true(result, "leads");
+        v->is_set_by_others = !v->leads && is_true(result, "is_set_by_others");
+        v->has_target = is_true(result, "has_target");
+        v->paused = is_true(result, "paused");
+        v->delay = number_of(result, "delay_msec") * USEC_PER_MSEC;
+        v->awaits_delay = is_true(result, "awaits_delay");
+        v->pings_sender = *text_of(result, "sender_is_silent") != '\0';
+        v->sender_is_silent = is_true(result, "sender_is_silent");
+        v->has_more = is_true(result, "has_more");
+        v->frozen = is_true(result, "frozen") && !v->receiver;
+        snprintf(v->upstream, sizeof(v->upstream), "%s", text_of(result, "sender_host"));
+        /*
+         * After "failoverctl remove", a standby has our slot but not our file, and needs a rejoin. Without a
+         * port its source matches no member, so the engine orders one.
+         */
+        v->upstream_port = is_true(result, "was_removed")
+                                   ? 0
+                                   : (uint16_t)number_of(result, "sender_port");
 }
 
 static void take_primary(struct agent *a, const PGresult *result)
@@ -198,8 +171,8 @@ static void take_primary(struct agent *a, const PGresult *result)
         struct view *v = &a->server->view;
 
         v->in_recovery = false;
-        v->timeline = number_of(result, COLUMN_WRITE_TIMELINE);
-        v->lsn = lsn_of(result, COLUMN_FLUSHED);
+        v->timeline = number_of(result, "write_timeline");
+        v->lsn = lsn_of(result, "flushed");
         v->replayed = v->lsn;
         v->receiver = v->streaming = v->frozen = v->paused = v->has_more = v->awaits_delay = v->has_target = false;
         v->leads = false;
@@ -222,23 +195,23 @@ bool view_take(struct agent *a, const PGresult *result, struct instant asked)
 {
         struct view *v = &a->server->view;
 
-        if (!result || PQntuples(result) != 1 || PQnfields(result) != COLUMN_COUNT)
+        if (!result || PQntuples(result) != 1)
                 return false;
-        if (is_outdated(v, is_true(result, COLUMN_IN_RECOVERY), asked))
+        if (is_outdated(v, is_true(result, "in_recovery"), asked))
                 return true;
-        snprintf(v->system_id, sizeof(v->system_id), "%s", text_of(result, COLUMN_SYSTEM_ID));
-        v->version = number_of(result, COLUMN_VERSION);
-        if (is_true(result, COLUMN_IN_RECOVERY))
+        snprintf(v->system_id, sizeof(v->system_id), "%s", text_of(result, "system_id"));
+        v->version = number_of(result, "version");
+        if (is_true(result, "in_recovery"))
                 take_standby(a, result);
         else
                 take_primary(a, result);
-        senders_look(a, text_of(result, COLUMN_SENDERS));
-        user_slots_take(a, text_of(result, COLUMN_PHYSICAL_SLOTS), text_of(result, COLUMN_LOCAL_SLOTS));
+        senders_look(a, text_of(result, "senders"));
+        user_slots_take(a, text_of(result, "physical_slots"), text_of(result, "local_slots"));
         if (v->in_recovery)
                 crash_forget(a);
         else
                 crash_note_primary(a);
-        v->deposed = !v->in_recovery && is_true(result, COLUMN_DEPOSED);
+        v->deposed = !v->in_recovery && is_true(result, "deposed");
         v->known = true;
         a->server->pulse.is_recovering = false;
         if (a->server->is_unchecked && !v->in_recovery)
@@ -267,9 +240,9 @@ static bool is_shut(const struct server *s, const PGresult *result)
 
         if (session_refusal(s->probing) == REFUSAL_NONE)
                 return false;
-        return s->pulse.probe_shut ||
-               (session_refusal(s->probing) == REFUSAL_OTHER && answer &&
-                sscanf(answer, "%*[^\"]\"%127[^\"]", library) == 1 && strstr(text_of(result, COLUMN_PRELOADS), library));
+        return s->pulse.probe_shut || (session_refusal(s->probing) == REFUSAL_OTHER && answer &&
+                                       sscanf(answer, "%*[^\"]\"%127[^\"]", library) == 1 &&
+                                       strstr(text_of(result, "preloads"), library));
 }
 
 static bool is_overloaded(const struct agent *a)
@@ -325,7 +298,7 @@ static void on_answer(const PGresult *result, int error, const char *why, void *
                 judge(a, true, "");
         if (ok) {
                 standby_look(a);
-                look_for_news(a, text_of(result, COLUMN_NEWS));
+                look_for_news(a, text_of(result, "news"));
         }
         status_send(a, false);
         step_poll(a);

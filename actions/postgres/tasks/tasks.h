@@ -243,10 +243,10 @@ void unit_leave(struct agent *a);
 /* Two columns of each health check. Slots have the field "failover" from PostgreSQL 17 on. */
 #define USER_SLOTS_SQL                                                                              \
         "(SELECT hashtext(string_agg(slot_name, ' ')) FROM pg_get_replication_slots()"              \
-        " WHERE " WORK_IS_USER_SLOT_SQL "),"                                                        \
+        " WHERE " WORK_IS_USER_SLOT_SQL ") AS physical_slots,"                                      \
         " (SELECT string_agg(slot_name, ', ' ORDER BY slot_name) FROM pg_get_replication_slots() s" \
         " WHERE slot_type = 'logical' AND NOT temporary AND NOT (active AND pg_is_in_recovery())"   \
-        " AND NOT to_jsonb(s) @> '{\"failover\": true}')"
+        " AND NOT to_jsonb(s) @> '{\"failover\": true}') AS local_slots"
 
 struct user_slots {
         char digest[16]; /* of the names of the physical ones; empty: there are none */

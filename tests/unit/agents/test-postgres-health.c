@@ -6,32 +6,33 @@
 #include <string.h>
 
 #include <cmocka.h>
+#include <stdio.h>
 
 #include "actions/postgres/server.h"
 
-enum {
-        COLUMNS = 33, /* of view_sql */
-        IN_RECOVERY = 0,
-        FLUSHED = 1,
-        RECEIVED = 2,
-};
+enum { COLUMNS_MAX = 64 };
 
-static void set(PGresult *result, int column, const char *value)
+static void set(PGresult *result, const char *column, const char *value)
 {
-        assert_true(PQsetvalue(result, 0, column, (char *)(uintptr_t)value, (int)strlen(value)));
+        assert_true(PQsetvalue(result, 0, PQfnumber(result, column), (char *)(uintptr_t)value,
+                               (int)strlen(value)));
 }
 
 /* Takes the answer of a server that is in recovery or not, at @lsn, to a question of @asked. */
 static void answer(struct agent *a, const char *in_recovery, const char *lsn, uint64_t asked)
 {
         PGresult *result = PQmakeEmptyPGresult(NULL, PGRES_TUPLES_OK);
-        PGresAttDesc columns[COLUMNS] = { 0 };
+        PGresAttDesc columns[COLUMNS_MAX] = { 0 };
+        char names[COLUMNS_MAX][32];
+        int n = 0;
 
-        for (size_t i = 0; i < COLUMNS; i++)
-                columns[i].name = "column";
-        assert_true(PQsetResultAttrs(result, COLUMNS, columns));
-        set(result, IN_RECOVERY, in_recovery);
-        set(result, *in_recovery == 't' ? RECEIVED : FLUSHED, lsn);
+        for (const char *at = view_sql; (at = strstr(at + 1, " AS ")); n++) {
+                assert_int_equal(sscanf(at, " AS %31[a-z_]", names[n]), 1);
+                columns[n].name = names[n];
+        }
+        assert_true(PQsetResultAttrs(result, n, columns));
+        set(result, "in_recovery", in_recovery);
+        set(result, *in_recovery == 't' ? "received" : "flushed", lsn);
         assert_true(view_take(a, result, (struct instant){ asked }));
         PQclear(result);
 }
