@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "election/base/cleanup.h"
+#include "election/base/words.h"
 
 static bool is_named(const char *path, const char *name)
 {
@@ -38,7 +39,8 @@ bool suspension_passes_for_off(const char *path)
 /* The agents' common library prints "Success: Already OFF" if it has sent no command. */
 bool suspension_was_switched_off(const struct agent_run *run)
 {
-        return strstr((const char *)run->output.bytes, "Success: Powered OFF") != NULL;
+        return strstr((const char *)run->output.bytes,
+                      WORDS_OF(fence_agent, "Success: Powered OFF")) != NULL;
 }
 
 /* NULL unless the options name exactly one machine. */

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "election/base/words.h"
 #include "system/proc.h"
 
 enum {
@@ -15,7 +16,7 @@ bool title_is(pid_t pid, const char *name)
         char title[TITLE_SIZE];
 
         proc_title(pid, title, sizeof(title));
-        return strncmp(title, "postgres: ", 10) == 0 && strstr(title, name);
+        return strncmp(title, WORDS_OF(postgres, "postgres: "), 10) == 0 && strstr(title, name);
 }
 
 bool title_is_of_child(pid_t pid)
@@ -31,7 +32,7 @@ static bool is_logger(pid_t pid)
 
         proc_title(pid, title, sizeof(title));
         last = strrchr(title, ' ');
-        return strncmp(title, "postgres: ", 10) == 0 && last &&
+        return strncmp(title, WORDS_OF(postgres, "postgres: "), 10) == 0 && last &&
                (strcmp(last, " logger") == 0 || strcmp(last, " syslogger") == 0);
 }
 
@@ -41,7 +42,7 @@ void title_recovery(pid_t pid, char *ret, size_t size)
         const char *words;
 
         proc_title(pid, title, sizeof(title));
-        words = strstr(title, "startup ");
+        words = strstr(title, WORDS_OF(postgres, "startup "));
         snprintf(ret, size, "%s", words ? words + strlen("startup ") : "");
 }
 

@@ -13,3 +13,10 @@ void words_vprint(char *ret, size_t size, const char *format, va_list args)
 
 /* Whether @text ends as one that words_print() has cut. */
 bool words_are_cut(const char *text);
+
+/*
+ * Marks a text that @program prints or reads, where it offers no code to decide by. Lint allows no other
+ * comparison with a sentence, because ours get reworded. Check these when a new version of @program comes
+ * out.
+ */
+#define WORDS_OF(program, text) text

@@ -114,8 +114,10 @@ PROCESSOR_FILES = ["election/base/crc32c.c"]
 # in election/base/status/conditions.h. This finds a comparison with, or a constant for, a string with a word and a blank.
 SENTENCE = re.compile(r'(\b(strn?(case)?cmp|str(case)?str|memcmp|text_after)\((?:[^();"]|\([^();]*\))*'
                       r'|\b(prefix|label)\[\] = )"[^"]*[A-Za-z]{2}:? [^"]*"')
+# Single comparisons with the words of another program are marked with WORDS_OF() instead.
 # These read what other programs say, or a file with keywords, or they only choose the wording of a message.
-READS_SENTENCES = ("actions/", "conf/reader.c", "conf/values.c", "daemon/access/secret.c", "daemon/etcd/connection.c",
+READS_SENTENCES = ("actions/cloud/credentials.c", "actions/postgres/formats/controldata.c",
+                   "conf/reader.c", "conf/values.c", "daemon/access/secret.c", "daemon/etcd/connection.c",
                    "daemon/problems/problems.c", "election/node-memo.c")
 JOURNAL = re.compile(r"\b(sd_journal_\w+|syslog)\s*\(")
 

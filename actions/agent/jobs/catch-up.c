@@ -1,6 +1,7 @@
 /* Each round waits for what was written during the last one, and so shows what clients would wait. */
 #include "actions/agent/jobs/catch-up.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -74,16 +75,20 @@ static int await_mark(struct work *w, struct chase *c)
                         c->gained = now;
                 }
                 tell(c, &b, now);
-                if (instant_until(now, received) >= RECEIVE_PATIENCE)
-                        return work_fail(w,
-                                         ERROR_REFUSAL_PREFIX
-                                         "%s does not receive the master's changes in time",
-                                         c->how->target);
-                if (instant_until(now, c->gained) >= PATIENCE || !work_wait(w))
-                        return work_fail(w,
-                                         ERROR_REFUSAL_PREFIX
-                                         "%s does not catch up, and has %s left to replay",
-                                         c->how->target, print_amount(c->how, b.whole, amount));
+                if (instant_until(now, received) >= RECEIVE_PATIENCE) {
+                        (void)work_fail(w,
+                                        ERROR_REFUSAL_PREFIX
+                                        "%s does not receive the master's changes in time",
+                                        c->how->target);
+                        return -ECANCELED;
+                }
+                if (instant_until(now, c->gained) >= PATIENCE || !work_wait(w)) {
+                        (void)work_fail(w,
+                                        ERROR_REFUSAL_PREFIX
+                                        "%s does not catch up, and has %s left to replay",
+                                        c->how->target, print_amount(c->how, b.whole, amount));
+                        return -ECANCELED;
+                }
         }
 }
 

@@ -27,6 +27,6 @@ struct catch_up {
 
 /*
  * Returns 0 once the target is close; @ret_took says how long that has taken. If it does not get closer, the job fails
- * with an error that calls the switchover off.
+ * with -ECANCELED and an error that calls the switchover off.
  */
 int catch_up_await(struct work *w, const struct catch_up *how, usec_t *ret_took);

@@ -15,6 +15,7 @@
 #include "actions/agent/work.h"
 #include "election/base/buffer.h"
 #include "election/base/memory.h"
+#include "election/base/words.h"
 #include "system/files.h"
 #include "system/fork.h"
 #include "system/program.h"
@@ -124,7 +125,8 @@ static const char *find_complaint(char *output)
                         continue;
                 if (strstr(line, "[ERROR] ") && strstr(line, "Aborting") && own)
                         return own;
-                if (strstr(line, "mysqld: ") || strstr(line, "mariadbd: "))
+                if (strstr(line, WORDS_OF(mysqld, "mysqld: ")) ||
+                    strstr(line, WORDS_OF(mysqld, "mariadbd: ")))
                         own = line;
                 if (strstr(line, "[ERROR] "))
                         return strstr(line, "[ERROR] ") + strlen("[ERROR] ");

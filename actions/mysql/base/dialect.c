@@ -6,6 +6,7 @@
 
 #include "actions/agent/jobs/swap.h"
 #include "actions/mysql/base/base.h"
+#include "election/base/words.h"
 #include "system/distribution.h"
 
 #define OWNED "if(@@global.read_only, '', concat(@@global.server_uuid, ' ', @@global.gtid_owned))"
@@ -211,7 +212,7 @@ const struct dialect *dialect_of(const char *version)
 
 const struct dialect *dialect_of_program(const char *output)
 {
-        const char *version = strstr(output, "  Ver ");
+        const char *version = strstr(output, WORDS_OF(mysqld, "  Ver "));
         char word[64];
 
         return version && sscanf(version, " Ver %63s", word) == 1 ? dialect_of(word) : NULL;

@@ -7,6 +7,7 @@
 
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
+#include "election/base/words.h"
 
 #define DIGITS "0123456789"
 #define IGNORED_IDS "Replicate_Ignore_Server_Ids"
@@ -69,10 +70,11 @@ const char *rows_find_filter(MYSQL_RES *result, MYSQL_ROW row)
 
 const char *rows_receiver_cause(const char *error)
 {
-        static const char label[] = " message: ";
+        static const char label[] = WORDS_OF(mysqld, " message: ");
         const char *cause = strcasestr(error, label);
 
-        return cause && strstr(error, "connecting to ") ? cause + strlen(label) : error;
+        return cause && strstr(error, WORDS_OF(mysqld, "connecting to ")) ? cause + strlen(label)
+                                                                          : error;
 }
 
 static void add_set(struct gtid_set *set, const struct gtid_set *more)

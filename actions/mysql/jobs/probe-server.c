@@ -12,6 +12,7 @@
 #include "election/base/cleanup.h"
 #include "election/base/crc32c.h"
 #include "election/base/endpoint.h"
+#include "election/base/words.h"
 #include "system/clock.h"
 
 #define RECHECK (3600 * USEC_PER_SEC) /* of files that seem unchanged */
@@ -21,7 +22,7 @@
 /* Whether the noted error is about an option of a plugin that the running server has loaded. */
 static bool is_option_of_plugin(struct work *w, MYSQL *m)
 {
-        const char *at = strstr(w->error, "unknown variable '");
+        const char *at = strstr(w->error, WORDS_OF(mysqld, "unknown variable '"));
         char name[NAME_SIZE], sql[TEXT_SIZE], found[8];
 
         if (!at || sscanf(at, "unknown variable '%63[a-zA-Z0-9_.-]", name) != 1)

@@ -154,7 +154,7 @@ int work_catch_up(struct work *w)
                 if (r == 0)
                         r = await_large_writes(w, here, &has_waited);
         }
-        if (r < 0 && text_after(w->error, REFUSED))
+        if (r == -ECANCELED)
                 return r;
         /* Also after a wait that has failed otherwise, which does not stop the switchover. */
         if (differences_find(w, here, target->name) > 0)

@@ -21,6 +21,7 @@
 #include "actions/mysql/jobs/jobs.h"
 #include "actions/mysql/jobs/rejoin/rejoin.h"
 #include "election/base/cleanup.h"
+#include "election/base/words.h"
 #include "system/clock.h"
 #include "system/files.h"
 #include "system/io.h"
@@ -113,7 +114,8 @@ static void read_reason(struct work *w, const char *path, off_t from, char ret[s
         while ((line = strsep(&rest, "\n"))) {
                 const char *words = strstr(line, "[ERROR] ");
 
-                if (strstr(line, " as process ")) { /* what a server begins with */
+                if (strstr(line,
+                           WORDS_OF(mysqld, " as process "))) { /* what a server begins with */
                         snprintf(ret, TEXT_SIZE, "see %.200s", path);
                         w->found->is_not_the_data = false;
                 }
@@ -147,8 +149,8 @@ static void mend_half_shutdown(struct work *w, const char *reason)
 {
         struct options o;
 
-        if (!strstr(reason, " prepared transactions!") || options_read(w, &o) < 0 ||
-            binlog_reopen(w->settings->data_dir, o.log_index) < 0)
+        if (!strstr(reason, WORDS_OF(mysqld, " prepared transactions!")) ||
+            options_read(w, &o) < 0 || binlog_reopen(w->settings->data_dir, o.log_index) < 0)
                 return;
         work_log("warning",
                  "the server died during its last shutdown: it will recover as after a crash");

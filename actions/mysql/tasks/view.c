@@ -12,6 +12,7 @@
 #include "actions/mysql/server.h"
 #include "election/base/crc32c.h"
 #include "election/base/memory.h"
+#include "election/base/words.h"
 
 #define CONNECT_RETRY (10 * USEC_PER_MSEC)
 #define SEMI_SYNC(name) "'Rpl_semi_sync_master_" name "', 'Rpl_semi_sync_source_" name "', "
@@ -250,7 +251,8 @@ static void take_source(struct view *v, const struct dialect *d, MYSQL_RES *resu
         v->upstream_port = (uint16_t)strtoul(rows_text(result, row, d->port), NULL, 10);
         v->receives = strcmp(receiver, "Yes") == 0;
         v->is_receiver_on = strcmp(receiver, "No") != 0;
-        v->is_greeting = strstr(state, "Checking ") || strstr(state, "Registering ");
+        v->is_greeting = strstr(state, WORDS_OF(mysqld, "Checking ")) ||
+                         strstr(state, WORDS_OF(mysqld, "Registering "));
         v->applies = strcmp(rows_text(result, row, d->applier), "Yes") == 0;
         v->delay = strtoul(rows_text(result, row, "SQL_Delay"), NULL, 10) * USEC_PER_SEC;
         v->has_until = strcmp(rows_text(result, row, "Until_Condition"), "None") != 0;

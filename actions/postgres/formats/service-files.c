@@ -6,6 +6,7 @@
 #include "actions/postgres/formats/formats.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
+#include "election/base/words.h"
 
 #define OURS "is managed by failoverd"
 #define LOCAL "belongs in each node's own files"
@@ -171,7 +172,7 @@ char *service_files_complaint(const char *log, const char *hba)
                         put_line(&b, hint);
                 }
         } else {
-                const char *plain = strstr(log, "postgres: ");
+                const char *plain = strstr(log, WORDS_OF(postgres, "postgres: "));
 
                 put_line(&b, fatal ? fatal : plain ? plain : log);
         }

@@ -114,8 +114,7 @@ static bool rejects_password(struct work *w, const struct member *self)
 {
         _cleanup_(sql_closep) MYSQL *login = NULL;
         int r = sql_connect_member(w, self, &login);
-        bool rejects = r < 0 && r != -EPROTO && !w->is_server_full &&
-                       !sql_is_out_of_reach(w->error);
+        bool rejects = r < 0 && r != -EPROTO && !w->is_server_full && r != -EHOSTUNREACH;
 
         w->error[0] = '\0';
         return rejects;

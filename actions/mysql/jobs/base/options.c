@@ -10,6 +10,7 @@
 #include "actions/mysql/base/base.h"
 #include "actions/mysql/base/dialect.h"
 #include "election/base/cleanup.h"
+#include "election/base/words.h"
 #include "system/files.h"
 
 #define LOG_IN_ENGINE "hides lost transactions, and rules out semi-synchronous replication"
@@ -32,7 +33,7 @@ static void find_value(const char *output, const char *name, char ret[static VAL
                 return;
         at += strlen(line);
         at += strspn(at, " ");
-        if (strncmp(at, "(No default value)", strlen("(No default value)")) != 0)
+        if (strncmp(at, WORDS_OF(mysqld, "(No default value)"), strlen("(No default value)")) != 0)
                 snprintf(ret, VALUE_SIZE, "%.*s", (int)strcspn(at, "\n"), at);
 }
 
@@ -207,7 +208,7 @@ static const struct refused_option *find_refused(const struct options *o, const 
 /* "mariadbd  Ver 10.11.19-MariaDB for debian-linux-gnu" is in the first line. */
 static unsigned find_version(const char *output)
 {
-        const char *at = strstr(output, " Ver ");
+        const char *at = strstr(output, WORDS_OF(mysqld, " Ver "));
 
         return at ? dialect_version_number(at + strlen(" Ver ")) : 0;
 }
@@ -310,10 +311,10 @@ static int run_with_files(struct work *w, const char *first, const char *second,
 /* Other errors come from the missing data directory. */
 static void take_flaw(const char *output, struct options *o)
 {
-        const char *at = strstr(output, "Can't open shared library");
+        const char *at = strstr(output, WORDS_OF(mysqld, "Can't open shared library"));
 
         if (!at)
-                at = strstr(output, "Error while setting value");
+                at = strstr(output, WORDS_OF(mysqld, "Error while setting value"));
         if (at)
                 snprintf(o->flaw, sizeof(o->flaw), "%.*s", (int)strcspn(at, "\n"), at);
 }

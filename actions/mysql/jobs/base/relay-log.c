@@ -7,6 +7,7 @@
 
 #include "actions/mysql/base/base.h"
 #include "election/base/cleanup.h"
+#include "election/base/words.h"
 
 enum {
         FIRST_OFFSET = 4,
@@ -25,7 +26,7 @@ struct search {
 /* @info is like "BEGIN GTID 0-1-5 cid=7". */
 static bool is_applied(const struct search *s, const char *info)
 {
-        const char *word = strstr(info, "GTID ");
+        const char *word = strstr(info, WORDS_OF(mysqld, "GTID "));
         struct gtid_set one = { 0 };
         struct gtid_cursor c;
         char text[64];

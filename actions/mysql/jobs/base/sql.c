@@ -12,6 +12,7 @@
 #include "actions/mysql/jobs/base/base.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
+#include "election/base/words.h"
 
 enum {
         CONNECT_SECONDS = 5,
@@ -50,6 +51,13 @@ static bool is_connection_limit(MYSQL *m)
                error == ER_USER_LIMIT_REACHED || strstr(mysql_error(m), ": 1040 - ");
 }
 
+/* The error number does not tell: newer libraries use the same one for a refusal before the TLS handshake. */
+static bool is_out_of_reach(const char *error)
+{
+        return strstr(error, WORDS_OF(libmariadb, "Can't connect to")) ||
+               strstr(error, WORDS_OF(libmariadb, "Lost connection"));
+}
+
 static bool is_denial(unsigned error)
 {
         return error == ER_ACCESS_DENIED_ERROR || error == ER_ACCESS_DENIED_NO_PASSWORD_ERROR;
@@ -60,7 +68,7 @@ static const char *explain(const char *error)
 {
         const char *number = strrchr(error, '(');
 
-        if (!number || !strstr(error, "Can't connect to server on"))
+        if (!number || !strstr(error, WORDS_OF(libmariadb, "Can't connect to server on")))
                 return "";
         switch (strtol(number + 1, NULL, 10)) {
         case ETIMEDOUT:
@@ -101,6 +109,8 @@ static int connect_with(struct work *w, const struct target *t, enum tls_mode tl
                 w->is_server_full = is_connection_limit(m);
                 if (tls_is_error(mysql_errno(m)))
                         return -EPROTO;
+                if (is_out_of_reach(mysql_error(m)))
+                        return -EHOSTUNREACH;
                 return is_denial(mysql_errno(m)) ? -EKEYREJECTED : r;
         }
         /* The library insists on TLS only if it is to verify. */
@@ -194,11 +204,6 @@ int sql_connect_as(struct work *w, const struct member *m, const struct sql_logi
 int sql_probe_member(struct work *w, const struct member *m, MYSQL **ret)
 {
         return connect_member(w, m, PROBE_CONNECT_SECONDS, NULL, ret);
-}
-
-bool sql_is_out_of_reach(const char *error)
-{
-        return strstr(error, "Can't connect to") || strstr(error, "Lost connection");
 }
 
 int sql_query(struct work *w, MYSQL *m, const char *sql, MYSQL_RES **ret)

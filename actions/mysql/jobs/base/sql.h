@@ -47,11 +47,8 @@ int sql_connect_member_with(struct work *w, const struct member *m, sql_wait *wa
 int sql_connect_as(struct work *w, const struct member *m, const struct sql_login *login,
                    MYSQL **ret);
 
-/* The same for a probe, which gives up sooner. */
+/* The same for a probe, which gives up sooner. All of these return -EHOSTUNREACH if no server answers. */
 int sql_probe_member(struct work *w, const struct member *m, MYSQL **ret);
-
-/* Whether @error says that no server answered, as opposed to a refused login. */
-bool sql_is_out_of_reach(const char *error);
 
 /* Runs one statement and forgets its rows. Returns 0, or fails the job with the server's words. */
 int sql_run(struct work *w, MYSQL *m, const char *format, ...)

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "election/base/cleanup.h"
+#include "election/base/words.h"
 #include "system/files.h"
 #include "system/io.h"
 
@@ -52,7 +53,7 @@ static const char *skip_stamp(const char *line)
 
         if (strncmp(line, "[0", 2) == 0)
                 line += strcspn(line, " ") + 1;
-        if (strncmp(line, "FATAL ERROR: ", strlen("FATAL ERROR: ")) == 0)
+        if (strncmp(line, WORDS_OF(mariabackup, "FATAL ERROR: "), strlen("FATAL ERROR: ")) == 0)
                 line += strlen("FATAL ERROR: ");
         while (n_words < 2 && *line >= '0' && *line <= '9' &&
                strchr(line, ' ')) { /* day and time */
@@ -71,7 +72,7 @@ static void find_complaint(const char *path, char ret[static TEXT_SIZE])
         snprintf(ret, TEXT_SIZE, "see %.200s", path);
         if (file_read(path, &text) < 0)
                 return;
-        if (strstr(text, "increasing the innodb_log_file_size")) {
+        if (strstr(text, WORDS_OF(mariabackup, "increasing the innodb_log_file_size"))) {
                 snprintf(
                         ret, TEXT_SIZE,
                         "the redo log was overwritten before it was copied; raise innodb_log_file_size or clone_max_rate");
@@ -82,7 +83,7 @@ static void find_complaint(const char *path, char ret[static TEXT_SIZE])
                 if (*line != '\0')
                         snprintf(ret, TEXT_SIZE, "%.200s", skip_stamp(line));
                 if (strstr(line, "ERROR") || strstr(line, "Error") ||
-                    strstr(line, "Was only able to copy"))
+                    strstr(line, WORDS_OF(mariabackup, "Was only able to copy")))
                         return;
         }
 }

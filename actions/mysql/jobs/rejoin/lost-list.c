@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "election/base/cleanup.h"
+#include "election/base/words.h"
 
 struct transaction {
         char gtid[TEXT_SIZE]; /* empty before the first one */
@@ -102,7 +103,8 @@ static void take_line(struct listing *l, const char *line)
         } else {
                 take_event(l, line);
         }
-        l->is_behind_begin = strcmp(line, "BEGIN") == 0 || strcmp(line, "START TRANSACTION") == 0;
+        l->is_behind_begin = strcmp(line, "BEGIN") == 0 ||
+                             strcmp(line, WORDS_OF(mysqlbinlog, "START TRANSACTION")) == 0;
 }
 
 uint64_t lost_list_read(FILE *evidence, struct loss *loss)

@@ -15,6 +15,7 @@
 #include "actions/mysql/jobs/jobs.h"
 #include "actions/mysql/jobs/rejoin/rejoin.h"
 #include "election/base/cleanup.h"
+#include "election/base/words.h"
 #include "system/files.h"
 #include "system/io.h"
 
@@ -35,7 +36,8 @@ struct evidence {
 /* In the words of MariaDB's program, or of MySQL's. */
 static bool tells_of_damage(const char *complaint)
 {
-        return strstr(complaint, "read_log_event") || strstr(complaint, "Could not read entry") ||
+        return strstr(complaint, "read_log_event") ||
+               strstr(complaint, WORDS_OF(mysqlbinlog, "Could not read entry")) ||
                strstr(complaint, "truncated");
 }
 

@@ -51,7 +51,7 @@ static void tell_failure(struct work *w, const struct dialect *d, const struct m
         enum verdict verdict = is_primary ? VERDICT_MISSING : VERDICT_WARNING;
         char command[TEXT_SIZE];
 
-        if (sql_is_out_of_reach(w->error))
+        if (error == -EHOSTUNREACH)
                 advice_find(verdict, NULL, "%s; %s", w->error,
                             is_primary
                                     ? "check its bind_address, and firewalls between the machines"

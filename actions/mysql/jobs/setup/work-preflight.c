@@ -1,5 +1,6 @@
 /* What a member needs to be master or standby, looked at one after the other. Nothing here changes anything. */
 #include <endian.h>
+#include <errno.h>
 #include <linux/capability.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -273,6 +274,7 @@ static bool look_at_server(struct work *w, const struct dialect *d, bool runs_ev
         pid_t pids[CLUSTER_PROCESSES_MAX];
         struct place p;
         char command[COMMAND_SIZE];
+        int r;
 
         if (place_find(w, &p) < 0 || cluster_processes(&mysql_signs, p.data, pids) <= 0) {
                 w->error[0] = '\0'; /* what is wrong with the directory was told */
@@ -280,9 +282,10 @@ static bool look_at_server(struct work *w, const struct dialect *d, bool runs_ev
                             "no server is running here, so its accounts were not checked");
                 return false;
         }
-        if (sql_connect_here(w, &m) < 0)
+        r = sql_connect_here(w, &m);
+        if (r < 0)
                 advice_find_failure(w, VERDICT_MISSING,
-                                    sql_is_out_of_reach(w->error)
+                                    r == -EHOSTUNREACH
                                             ? NULL
                                             : preflight_grants(w, d, command, sizeof(command)));
         else

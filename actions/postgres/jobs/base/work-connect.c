@@ -8,6 +8,7 @@
 #include "actions/postgres/formats/formats.h"
 #include "actions/postgres/jobs/base/base.h"
 #include "election/base/cleanup.h"
+#include "election/base/words.h"
 #include "system/clock.h"
 
 #define CONNECT_LIMIT (30 * USEC_PER_SEC) /* where the connection string has none */
@@ -74,7 +75,7 @@ static PGconn *connect_verbosely(const char *conninfo)
 /* libpq begins with the server's address, which is of no interest once that has answered. */
 static const char *reason_of(const PGconn *conn, enum refusal refusal, const char *message)
 {
-        const char *answer = strstr(message, " failed: ");
+        const char *answer = strstr(message, WORDS_OF(libpq, " failed: "));
 
         if (conn && PQstatus(conn) != CONNECTION_BAD)
                 return "no answer in time";

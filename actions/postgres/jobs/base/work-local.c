@@ -8,6 +8,7 @@
 #include "actions/postgres/jobs/base/base.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
+#include "election/base/words.h"
 #include "system/files.h"
 
 struct login {
@@ -145,7 +146,7 @@ int work_check_conf(struct work *w)
 {
         _cleanup_(freep) char *output = NULL;
         int r = work_get_setting(w, NULL, "data_directory", &output);
-        const char *why = r < 0 && output ? strstr(output, "LOG:  ") : NULL;
+        const char *why = r < 0 && output ? strstr(output, WORDS_OF(postgres, "LOG:  ")) : NULL;
 
         if (!why)
                 return r;

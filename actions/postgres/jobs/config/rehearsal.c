@@ -12,6 +12,7 @@
 
 #include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/jobs/config/config.h"
+#include "election/base/words.h"
 #include "system/files.h"
 
 #define BUFFERS_SMALL (UINT64_C(16) << 20)
@@ -149,7 +150,7 @@ static int add_memory(struct rehearsal *r)
 /* Whether the start lacked only the huge pages of the running server. Memory is its last hurdle. */
 static bool would_have_huge_pages(const struct rehearsal *r, const char *log)
 {
-        const char *size = strstr(log, "(currently ");
+        const char *size = strstr(log, WORDS_OF(postgres, "(currently "));
         uint64_t wanted = size ? strtoull(size + strlen("(currently "), NULL, 10) : 0;
         void *more;
 
@@ -187,13 +188,15 @@ static int run(struct rehearsal *r)
 
         (void)work_run(r->work, "postgres", r->args, NULL, &log); /* it always fails */
         r->work->error[0] = '\0';
-        if (!log || strstr(log, "control file") || strstr(log, "lock file"))
+        if (!log || strstr(log, WORDS_OF(postgres, "control file")) ||
+            strstr(log, WORDS_OF(postgres, "lock file")))
                 return 0; /* a torn copy, or a full disk of ours */
-        if (strstr(log, "required WAL directory") || would_have_huge_pages(r, log))
+        if (strstr(log, WORDS_OF(postgres, "required WAL directory")) ||
+            would_have_huge_pages(r, log))
                 return 1;
         complaint = service_files_complaint(log, "");
         return work_fail(r->work, "%s%s", complaint,
-                         is_on(r, "huge_pages") && strstr(log, "could not map")
+                         is_on(r, "huge_pages") && strstr(log, WORDS_OF(postgres, "could not map"))
                                  ? "; huge_pages is on, so raise vm.nr_hugepages"
                                  : "");
 }

@@ -6,6 +6,7 @@
 
 #include "actions/postgres/jobs/config/config.h"
 #include "election/base/cleanup.h"
+#include "election/base/words.h"
 
 /* As pg_ctlcluster finds it. The distribution's logrotate rotates it. */
 static bool find_debians(const char *config_file, char ret[static PATH_SIZE])
@@ -35,7 +36,7 @@ static const char *reason_in(const char *line)
 
         if (!words)
                 words = strstr(line, "PANIC:");
-        return words && strstr(words, "the database system is ") ? NULL : words;
+        return words && strstr(words, WORDS_OF(postgres, "the database system is ")) ? NULL : words;
 }
 
 void server_log_reason(const char *path, off_t from, char ret[static TEXT_SIZE])

@@ -19,6 +19,7 @@
 #include "actions/postgres/jobs/config/config.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
+#include "election/base/words.h"
 #include "system/files.h"
 
 #define DIRECTORY "trial" /* in the state directory */
@@ -185,10 +186,11 @@ static int check_replication(struct trial *t, bool has_tls)
         const char *mode = t->own.tls.mode;
         char missing[TEXT_SIZE] = "";
 
-        if (!has_tls && (strstr(members, "hostssl ") || work_needs_tls(&t->settings)))
+        if (!has_tls &&
+            (strstr(members, WORDS_OF(postgres, "hostssl ")) || work_needs_tls(&t->settings)))
                 return work_fail(t->work,
                                  "ssl would be off, but the members must replicate with TLS");
-        if (strstr(members, "hostssl ") && strcmp(mode, "disable") == 0)
+        if (strstr(members, WORDS_OF(postgres, "hostssl ")) && strcmp(mode, "disable") == 0)
                 return work_fail(
                         t->work,
                         "pg_hba.conf would demand TLS of the members, but sslmode is disable");
@@ -290,7 +292,7 @@ static int log_in(struct trial *t)
         int r = work_connect_locally(t->work, NULL, NULL, &conn);
 
         if (r < 0) {
-                const char *words = strstr(t->work->error, "FATAL:  ");
+                const char *words = strstr(t->work->error, WORDS_OF(postgres, "FATAL:  "));
 
                 snprintf(text, sizeof(text), "%s",
                          words ? words + strlen("FATAL:  ") : t->work->error);

@@ -10,6 +10,7 @@
 #include "actions/postgres/jobs/base/base.h"
 #include "election/base/charset.h"
 #include "election/base/cleanup.h"
+#include "election/base/words.h"
 #include "system/clock.h"
 #include "system/files.h"
 
@@ -95,7 +96,10 @@ static bool tells_of_cancel(const struct work *w, const char *path)
                 return false;
         if (fseeko(log, advance_offset(w, &st), SEEK_SET) == 0)
                 while (!found && ftello(log) < st.st_size && fgets(line, sizeof(line), log))
-                        found = strstr(line, "canceling wait for synchronous replication due to") !=
+                        found = strstr(line,
+                                       WORDS_OF(
+                                               postgres,
+                                               "canceling wait for synchronous replication due to")) !=
                                 NULL;
         (void)fclose(log); /* read only */
         return found;

@@ -13,6 +13,7 @@
 #include "actions/postgres/jobs/rejoin/rejoin.h"
 #include "election/base/cleanup.h"
 #include "election/base/units.h"
+#include "election/base/words.h"
 #include "system/distribution.h"
 #include "system/files.h"
 
@@ -61,7 +62,7 @@ static bool has_nothing_made(struct work *w, const char *database)
                 args[7] = database;
         }
         return work_run(w, "postgres", args, count_made, &output) == 0 &&
-               strstr(output, "made = \"0\"");
+               strstr(output, WORDS_OF(postgres, "made = \"0\""));
 }
 
 /* Whether all that a copy would replace is what initdb makes. */

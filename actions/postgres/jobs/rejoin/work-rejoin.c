@@ -18,6 +18,7 @@
 #include "actions/postgres/jobs/wal/wal.h"
 #include "election/base/cleanup.h"
 #include "election/base/units.h"
+#include "election/base/words.h"
 #include "system/clock.h"
 #include "system/files.h"
 
@@ -88,8 +89,9 @@ static int run_rewind(struct work *w, const char *conninfo, bool *ret)
         }
         r = work_run(w, "pg_rewind", args, NULL, &output);
         if (r == 0)
-                *ret = !strstr(output, "no rewind required");
-        else if (output && strstr(output, "rewinding from last common checkpoint"))
+                *ret = !strstr(output, WORDS_OF(pg_rewind, "no rewind required"));
+        else if (output &&
+                 strstr(output, WORDS_OF(pg_rewind, "rewinding from last common checkpoint")))
                 r = -EBADMSG;
         else if (output && is_hopeless(output))
                 r = -ENODATA;

@@ -7,6 +7,7 @@
 #include "actions/postgres/formats/formats.h"
 #include "actions/postgres/jobs/rejoin/rejoin.h"
 #include "election/base/cleanup.h"
+#include "election/base/words.h"
 
 enum {
         WAL_PAGE = 8192,
@@ -18,7 +19,8 @@ static uint64_t last_position(const char *text)
 {
         uint64_t lsn = 0;
 
-        for (const char *at = strstr(text, " at "); at; at = strstr(at + 1, " at ")) {
+        for (const char *at = strstr(text, WORDS_OF(pg_waldump, " at ")); at;
+             at = strstr(at + 1, WORDS_OF(pg_waldump, " at "))) {
                 char word[LSN_SIZE];
                 size_t n = strspn(at + 4, "0123456789ABCDEF/");
 
@@ -51,7 +53,7 @@ int work_find_end(struct work *w)
                 end = lsn_of_segment(args[8], control->segment_size) + control->segment_size;
         else if (!output)
                 return -EIO;
-        else if (strstr(output, "could not find a valid record"))
+        else if (strstr(output, WORDS_OF(pg_waldump, "could not find a valid record")))
                 end = w->order.details->lsn;
         else
                 end = last_position(output);

@@ -15,6 +15,7 @@
 #include "actions/postgres/formats/formats.h"
 #include "actions/postgres/jobs/rejoin/rejoin.h"
 #include "election/base/cleanup.h"
+#include "election/base/words.h"
 #include "system/clock.h"
 #include "system/files.h"
 
@@ -256,7 +257,7 @@ static FILE *start_waldump(const struct work *w, const struct wal_span *span, co
 static bool is_end_of_wal(const struct work *w, const struct wal_span *span, const char *complaint)
 {
         const struct controldata *c = &w->found->control;
-        const char *file = strstr(complaint, "could not find file \"");
+        const char *file = strstr(complaint, WORDS_OF(pg_waldump, "could not find file \""));
         char name[SEGMENT_NAME + 1];
         uint64_t last;
 

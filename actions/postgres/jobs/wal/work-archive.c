@@ -15,6 +15,7 @@
 #include "actions/postgres/jobs/wal/wal.h"
 #include "election/base/buffer.h"
 #include "election/base/cleanup.h"
+#include "election/base/words.h"
 #include "system/clock.h"
 #include "system/files.h"
 
@@ -439,7 +440,7 @@ static const char *last_words(char *output)
         const char *last = "no output", *error = NULL;
 
         while (rest && (line = strsep(&rest, "\n"))) {
-                const char *label = strstr(line, "ERROR: ");
+                const char *label = strstr(line, WORDS_OF(archive_command, "ERROR: "));
 
                 line += strspn(line, " \t");
                 if (*line != '\0')
