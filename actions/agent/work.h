@@ -172,7 +172,9 @@ pid_t lasting_find(const struct settings *s);
 /* --- systemd; jobs/work-unit.c */
 
 bool work_can_show_units(void);
-/* The values of @properties, which are separated by commas. Returns 0, or fails the job. */
-int work_show_unit(struct work *w, const char *unit, const char *properties, char **ret);
+/* See units_get_setting(). @unit may lack ".service". Returns 0, or fails the job. */
+int work_ask_unit(struct work *w, const char *unit, const char *property, json_t **ret);
+/* The same as one string, with spaces between the values; free() it. */
+int work_show_unit(struct work *w, const char *unit, const char *property, char **ret);
 /* The unit in whose place failoverd starts the server, or NULL. */
 const char *work_unit_of_server(const struct work *w);

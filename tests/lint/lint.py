@@ -69,7 +69,7 @@ LIBRARIES = {
     "libmnl/": ["netlink"],
     "linux/rtnetlink": ["netlink"],
     "confuse.h": ["conf"],
-    "systemd/": ["checks", "executor", "failoverctl"],
+    "systemd/": ["system", "checks", "executor", "failoverctl"],
     "pthread.h": ["system", "checks", "disk", "etcd", "ground"],
     "openssl/": ["access", "agent", "cloud", "etcd", "ground", "mysql", "tls", "pool"],
     "utlist.h": ["store", "gossip", "http", "pool", "api"],

@@ -11,7 +11,7 @@ static const char *show(struct work *w, const char *unit, const char *property)
         _cleanup_(freep) char *value = NULL;
 
         if (work_show_unit(w, unit, property, &value) == 0)
-                return work_text("%.*s", (int)strcspn(value, "\n"), value);
+                return work_text("%s", value);
         w->error[0] = '\0';
         return "";
 }

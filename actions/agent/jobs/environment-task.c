@@ -23,10 +23,17 @@ static void put_line(struct buffer *b, const char *assignment)
 
 int environment_ask_unit(struct environment *e, struct work *w, const char *unit)
 {
-        _cleanup_(freep) char *shown = NULL;
+        json_auto_t *assignments = NULL;
+        json_auto_t *files = NULL;
+        const json_t *value;
+        size_t i;
 
-        TRY(work_show_unit(w, unit, "Environment,EnvironmentFiles", &shown));
-        environment_add_unit(e, shown);
+        TRY(work_ask_unit(w, unit, "Environment", &assignments));
+        TRY(work_ask_unit(w, unit, "EnvironmentFiles", &files));
+        json_array_foreach(assignments, i, value)
+                environment_add(e, json_string_value(value));
+        json_array_foreach(files, i, value)
+                environment_add_file(e, json_string_value(value));
         return 0;
 }
 

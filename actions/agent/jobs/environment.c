@@ -68,13 +68,13 @@ void environment_done(struct environment *e)
 
 /* --- Texts */
 
-/* Appends the quoted text at @s, or what comes before one of @ends or a comment. Returns the rest. */
-static const char *read_value(const char *s, struct buffer *b, const char *ends)
+/* Appends the quoted text at @s, or what comes before the end of the line or a comment. Returns the rest. */
+static const char *read_value(const char *s, struct buffer *b)
 {
         char quote = *s;
 
         if (quote != '\'' && quote != '"') {
-                for (; !strchr(ends, *s); s++) {
+                for (; *s && *s != '\n'; s++) {
                         size_t blanks = strspn(s, " \t\r");
 
                         if (blanks > 0 && strchr("#\n", s[blanks]))
@@ -108,24 +108,9 @@ void environment_add_file(struct environment *e, const char *path)
                 buffer_put_u8(&b, '=');
                 s += n + strspn(s + n, " \t");
                 s += *s == '=';
-                s = read_value(s + strspn(s, " \t"), &b, "\n");
+                s = read_value(s + strspn(s, " \t"), &b);
                 buffer_put_u8(&b, '\0');
                 environment_add(e, (const char *)b.bytes);
-        }
-}
-
-/* Each word is an assignment, the path of a file, or a remark on that file. */
-void environment_add_unit(struct environment *e, const char *shown)
-{
-        for (const char *s = shown; *s; s += strspn(s, " \t\r\n")) {
-                _cleanup_(buffer_done) struct buffer word = { 0 };
-
-                s = read_value(s, &word, " \n");
-                buffer_put_u8(&word, '\0');
-                if (word.bytes[0] == '/')
-                        environment_add_file(e, (const char *)word.bytes);
-                else
-                        environment_add(e, (const char *)word.bytes);
         }
 }
 

@@ -31,9 +31,6 @@ size_t environment_find(const struct environment *e, const char *text);
 /* Adds the NAME = VALUE lines of a file of systemd's or Debian's. An unreadable one is empty. */
 void environment_add_file(struct environment *e, const char *path);
 
-/* Adds what "systemctl show" has printed for Environment and EnvironmentFiles. */
-void environment_add_unit(struct environment *e, const char *shown);
-
 /* The same, from systemd. Returns 0, or fails the job. */
 int environment_ask_unit(struct environment *e, struct work *w, const char *unit);
 

@@ -16,7 +16,6 @@
 #include "election/base/try.h"
 #include "election/base/words.h"
 #include "system/files.h"
-#include "system/program.h"
 
 enum { INCLUDE_DEPTH_MAX = 10 }; /* as in the servers */
 
@@ -123,37 +122,14 @@ static int edit_all(struct edit *e, const struct conf_mysql *m)
 
 /* --- Units */
 
-static void complain_of_start(const struct program *p, int r)
-{
-        (void)dprintf(STDERR_FILENO, "failoverctl: cannot run %s: %s\n", p->path, strerror(-r));
-}
-
-static bool systemctl_says(const char *const *argv, const char *text)
-{
-        const struct program p = { .path = "/bin/systemctl",
-                                   .argv = argv,
-                                   .complain = complain_of_start };
-        _cleanup_(buffer_done) struct buffer output = { 0 };
-
-        return program_run(&p, &(struct program_io){ .output = &output, .merges_errors = true }) ==
-                       0 &&
-               (!text || strstr((const char *)output.bytes, text));
-}
-
-static bool systemctl(const char *verb, const char *unit)
-{
-        return systemctl_says((const char *[]){ "systemctl", verb, unit, NULL }, NULL);
-}
-
 /* A terminal or a login that ends must not leave the database stopped. */
 static enum ctl_exit restart_under(struct ctl *c, const char *unit, bool is_primary)
 {
-        const char *const show[] = { "systemctl", "show", "--property=LoadState", unit, NULL };
         json_auto_t *lines = json_array();
         enum ctl_exit exit_status;
         sighandler_t on_interrupt;
 
-        if (!systemctl_says(show, "LoadState=loaded"))
+        if (!manager_is_loaded(unit))
                 return ctl_fail(
                         c, CTL_NO,
                         "%s is masked, missing or invalid, so the database is left as it is; repair the unit, and repeat this command",
@@ -162,7 +138,7 @@ static enum ctl_exit restart_under(struct ctl *c, const char *unit, bool is_prim
         (void)signal(SIGPIPE, SIG_IGN);
         on_interrupt = signal(SIGINT, SIG_IGN);
         exit_status = ctl_run_agent_job(c, "stop", is_primary, lines);
-        if (exit_status == CTL_YES && !systemctl("start", unit))
+        if (exit_status == CTL_YES && !manager_start(unit))
                 exit_status = ctl_fail(
                         c, CTL_NO,
                         "the database is down, because its unit does not start; see \"journalctl -u %s\"",
@@ -189,9 +165,9 @@ static enum ctl_exit disown_mysql(struct ctl *c, const struct conf_mysql *m, boo
         if (m->config_file[0] || m->bin_dir[0] || m->database.port != 3306 ||
             strcmp(m->database.data_dir, "/var/lib/mysql") != 0 || sd_booted() <= 0)
                 return CTL_YES;
-        if (!systemctl("cat", unit))
-                unit = systemctl("cat", "mysqld.service") ? "mysqld.service" : "mysql.service";
-        if (systemctl("unmask", unit) && systemctl("enable", unit))
+        if (!manager_has_unit(unit))
+                unit = manager_has_unit("mysqld.service") ? "mysqld.service" : "mysql.service";
+        if (manager_unmask(unit) && manager_enable(unit))
                 words_print(ret_unit, CTL_URL_SIZE, "%s", unit);
         return CTL_YES;
 }
@@ -214,7 +190,7 @@ static enum ctl_exit disown_postgres(struct ctl *c, bool is_primary, char *ret_u
 
         json_array_foreach(lines, i, line)
                 if (names_postgres_units(line) && sd_booted() > 0 &&
-                    systemctl("enable", text_at(line, "starter")))
+                    manager_enable(text_at(line, "starter")))
                         words_print(ret_unit, CTL_URL_SIZE, "%s", text_at(line, "unit"));
         return exit_status;
 }
@@ -233,14 +209,13 @@ void disown_relieve_unit(struct ctl *c, bool disables)
         (void)ctl_run_agent_job(c, "unit", false, lines); /* it complains, and names none */
         json_array_foreach(lines, i, line) {
                 const char *unit = text_at(line, "unit");
-                const char *const is_enabled[] = { "systemctl", "is-enabled", unit, NULL };
 
                 if (!names_postgres_units(line))
                         continue;
                 manager_forget_failure(unit);
                 /* Debian's is only "enabled-runtime", by its start.conf. */
-                if (disables && systemctl_says(is_enabled, "enabled\n") &&
-                    systemctl("disable", unit) && !c->options.json)
+                if (disables && manager_is_enabled(unit) && manager_disable(unit) &&
+                    !c->options.json)
                         printf("%s is now disabled: failoverd starts the database at boot\n", unit);
         }
 }
@@ -257,7 +232,7 @@ enum ctl_exit disown_database(struct ctl *c, const struct conf_service *s, bool 
                               ? disown_postgres(c, is_primary, ret_unit)
                               : disown_mysql(c, (const struct conf_mysql *)s->database, is_primary,
                                              ret_unit);
-        if (exit_status != CTL_YES || !ret_unit[0] || systemctl("is-active", ret_unit))
+        if (exit_status != CTL_YES || !ret_unit[0] || manager_is_active(ret_unit))
                 return exit_status;
         return restart_under(c, ret_unit, is_primary);
 }

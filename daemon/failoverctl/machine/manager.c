@@ -2,6 +2,7 @@
 #include "daemon/failoverctl/machine/manager.h"
 
 #include <errno.h>
+#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <systemd/sd-bus.h>
@@ -10,45 +11,18 @@
 #include <unistd.h>
 
 #include "daemon/failoverctl/ctl.h"
-
-/* The manager's own socket: it answers root there also when there is no D-Bus daemon, any more. */
-#define SOCKET "unix:path=/run/systemd/private"
-#define SERVICE "org.freedesktop.systemd1"
-#define PATH "/org/freedesktop/systemd1"
+#include "election/base/try.h"
+#include "system/units.h"
 
 /* While it is executed anew (daemon-reexec), it is deaf for a fraction of a second, and forgets questions. */
 #define ANSWER_TIMEOUT (500 * USEC_PER_MSEC)
 #define TIMEOUT (4 * USEC_PER_SEC)
 #define TRY_AGAIN (50 * USEC_PER_MSEC)
 
-static int open_private(sd_bus **ret)
-{
-        _cleanup_(sd_bus_unrefp) sd_bus *bus = NULL;
-        int r = sd_bus_new(&bus);
-
-        if (r >= 0)
-                r = sd_bus_set_address(bus, SOCKET);
-        if (r >= 0)
-                r = sd_bus_start(bus);
-        if (r < 0)
-                return r;
-        *ret = TAKE_PTR(bus);
-        return 0;
-}
-
-static int open_bus(sd_bus **ret)
-{
-        int r = geteuid() == 0 ? open_private(ret) : -EACCES;
-
-        if (r < 0)
-                r = sd_bus_open_system(ret);
-        return r < 0 ? r : sd_bus_set_method_call_timeout(*ret, ANSWER_TIMEOUT);
-}
-
 static int get_text(sd_bus *bus, const char *path, const char *interface, const char *name,
                     char **ret)
 {
-        return sd_bus_get_property_string(bus, SERVICE, path, interface, name, NULL, ret);
+        return sd_bus_get_property_string(bus, UNITS_SERVICE, path, interface, name, NULL, ret);
 }
 
 /* The type of the job that the unit waits for; NULL if there is none. */
@@ -59,12 +33,13 @@ static int get_job_type(sd_bus *bus, const char *unit, char **ret)
         uint32_t id;
         int r;
 
-        r = sd_bus_get_property(bus, SERVICE, unit, SERVICE ".Unit", "Job", NULL, &answer, "(uo)");
+        r = sd_bus_get_property(bus, UNITS_SERVICE, unit, UNITS_SERVICE ".Unit", "Job", NULL,
+                                &answer, "(uo)");
         if (r >= 0)
                 r = sd_bus_message_read(answer, "(uo)", &id, &job);
         if (r < 0 || id == 0)
                 return r < 0 ? r : 0;
-        return get_text(bus, job, SERVICE ".Job", "JobType", ret);
+        return get_text(bus, job, UNITS_SERVICE ".Job", "JobType", ret);
 }
 
 /*
@@ -77,7 +52,7 @@ static int ask_restart(sd_bus *bus, const char *unit, bool *ret)
         int r = get_job_type(bus, unit, &job);
 
         if (r >= 0)
-                r = get_text(bus, unit, SERVICE ".Unit", "ActiveState", &state);
+                r = get_text(bus, unit, UNITS_SERVICE ".Unit", "ActiveState", &state);
         if (r < 0)
                 return r;
         *ret = job ? strstr(job, "restart") != NULL : strcmp(state, "deactivating") == 0;
@@ -90,20 +65,20 @@ static int ask(const char *unit, struct manager_intent *ret)
         _cleanup_(freep) char *path = NULL, *state = NULL;
         struct manager_intent intent = { 0 };
         uint64_t timeout;
-        int r = open_bus(&bus);
+        int r = units_open(ANSWER_TIMEOUT, &bus);
 
         if (r >= 0)
-                r = sd_bus_path_encode(PATH "/unit", unit, &path);
+                r = sd_bus_path_encode(UNITS_PATH "/unit", unit, &path);
         if (r >= 0)
                 r = ask_restart(bus, path, &intent.is_restart);
         if (r >= 0)
-                r = get_text(bus, PATH, SERVICE ".Manager", "SystemState", &state);
+                r = get_text(bus, UNITS_PATH, UNITS_SERVICE ".Manager", "SystemState", &state);
         if (r < 0)
                 return r;
         intent.is_shutdown = strcmp(state, "stopping") == 0;
         /* A person's shell is in no service, and nobody waits for it. */
-        if (sd_bus_get_property_trivial(bus, SERVICE, path, SERVICE ".Service", "TimeoutStopUSec",
-                                        NULL, 't', &timeout) >= 0)
+        if (sd_bus_get_property_trivial(bus, UNITS_SERVICE, path, UNITS_SERVICE ".Service",
+                                        "TimeoutStopUSec", NULL, 't', &timeout) >= 0)
                 intent.timeout = timeout;
         *ret = intent;
         return 0;
@@ -127,9 +102,107 @@ void manager_forget_failure(const char *unit)
 {
         _cleanup_(sd_bus_unrefp) sd_bus *bus = NULL;
 
-        if (geteuid() != 0 || sd_booted() <= 0 || open_bus(&bus) < 0)
+        if (geteuid() != 0 || sd_booted() <= 0 || units_open(ANSWER_TIMEOUT, &bus) < 0)
                 return;
         /* Of a unit that is not loaded there is nothing to forget. */
-        (void)sd_bus_call_method(bus, SERVICE, PATH, SERVICE ".Manager", "ResetFailedUnit", NULL,
-                                 NULL, "s", unit);
+        (void)sd_bus_call_method(bus, UNITS_SERVICE, UNITS_PATH, UNITS_SERVICE ".Manager",
+                                 "ResetFailedUnit", NULL, NULL, "s", unit);
+}
+
+/* --- Units of databases */
+
+/* Calls a method of the manager, on a connection of its own. @ret may be NULL. */
+static int call(const char *method, sd_bus_message **ret, const char *types, ...)
+{
+        _cleanup_(sd_bus_close_unrefp) sd_bus *bus = NULL;
+        va_list args;
+        int r;
+
+        TRY(units_open(UNITS_TIMEOUT, &bus));
+        va_start(args, types);
+        r = sd_bus_call_methodv(bus, UNITS_SERVICE, UNITS_PATH, UNITS_SERVICE ".Manager", method,
+                                NULL, ret, types, args);
+        va_end(args);
+        return r;
+}
+
+static int get_state(const char *unit, const char *property, char **ret)
+{
+        _cleanup_(sd_bus_close_unrefp) sd_bus *bus = NULL;
+
+        TRY(units_open(UNITS_TIMEOUT, &bus));
+        return units_get_state(bus, unit, property, ret);
+}
+
+bool manager_has_unit(const char *unit)
+{
+        _cleanup_(freep) char *state = NULL;
+
+        return get_state(unit, "LoadState", &state) == 0 && strcmp(state, "not-found") != 0;
+}
+
+bool manager_is_loaded(const char *unit)
+{
+        _cleanup_(freep) char *state = NULL;
+
+        return get_state(unit, "LoadState", &state) == 0 && strcmp(state, "loaded") == 0;
+}
+
+bool manager_is_active(const char *unit)
+{
+        _cleanup_(freep) char *state = NULL;
+
+        return get_state(unit, "ActiveState", &state) == 0 && units_state_is_active(state);
+}
+
+bool manager_is_enabled(const char *unit)
+{
+        _cleanup_(sd_bus_message_unrefp) sd_bus_message *answer = NULL;
+        const char *state;
+
+        return call("GetUnitFileState", &answer, "s", unit) >= 0 &&
+               sd_bus_message_read(answer, "s", &state) > 0 && strcmp(state, "enabled") == 0;
+}
+
+static bool reload(void)
+{
+        return call("Reload", NULL, "") >= 0;
+}
+
+bool manager_unmask(const char *unit)
+{
+        return call("UnmaskUnitFiles", NULL, "asb", 1, unit, false) >= 0 && reload();
+}
+
+bool manager_enable(const char *unit)
+{
+        return call("EnableUnitFiles", NULL, "asbb", 1, unit, false, false) >= 0 && reload();
+}
+
+bool manager_disable(const char *unit)
+{
+        return call("DisableUnitFiles", NULL, "asb", 1, unit, false) >= 0 && reload();
+}
+
+/* A job's object vanishes when the job ends. */
+static bool job_exists(const char *job)
+{
+        _cleanup_(sd_bus_close_unrefp) sd_bus *bus = NULL;
+        _cleanup_(freep) char *type = NULL;
+
+        return units_open(UNITS_TIMEOUT, &bus) == 0 &&
+               get_text(bus, job, UNITS_SERVICE ".Job", "JobType", &type) >= 0;
+}
+
+bool manager_start(const char *unit)
+{
+        _cleanup_(sd_bus_message_unrefp) sd_bus_message *answer = NULL;
+        const char *job;
+
+        if (call("StartUnit", &answer, "ss", unit, "replace") < 0 ||
+            sd_bus_message_read(answer, "o", &job) <= 0)
+                return false;
+        while (job_exists(job))
+                ctl_pause(TRY_AGAIN);
+        return manager_is_active(unit);
 }

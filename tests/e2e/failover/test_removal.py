@@ -15,6 +15,7 @@ from harness.selection import databases
 from lab import SERVICE, VIP
 from pairlab import exit_of, fit_pair
 from synclab import service, wait_for_writes, wait_protected, wait_until_told
+from systemd_mock import start_systemd_mock
 
 TTL = 4
 
@@ -199,16 +200,14 @@ WITH_UNIT = """
 mount -t tmpfs none /run/systemd; mkdir /run/systemd/system
 mount -t tmpfs none /etc/postgresql; cluster=/etc/postgresql/$(cat "$1/PG_VERSION")/main; mkdir -p $cluster
 echo "data_directory = '$1'" >$cluster/postgresql.conf; chown -R postgres /etc/postgresql
-mount --bind "$2" /bin/systemctl; shift 2; exec "$@"
+export DBUS_SYSTEM_BUS_ADDRESS="$2"; shift 2; exec "$@"
 """
 
 
-def remove_with_unit(node, on_show):
+def remove_with_unit(lab, node, bus, load_state):
     """The unit never starts."""
-    systemctl = pathlib.Path(node.dir, "systemctl")
-    systemctl.write_text("#!/bin/sh\ncase $1 in enable) ;; show) %s;; *) exit 3;; esac\n" % on_show)
-    systemctl.chmod(0o755)
-    return subprocess.Popen(node.inside("unshare", "-m", "sh", "-ec", WITH_UNIT, "sh", node.data_dir, str(systemctl),
+    pathlib.Path(lab.dir, "load-state").write_text(load_state)
+    return subprocess.Popen(node.inside("unshare", "-m", "sh", "-ec", WITH_UNIT, "sh", node.data_dir, bus,
                                         node.build + "/failoverctl", "-c", node.conf, "remove", SERVICE, "--yes"),
                             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, start_new_session=True)
 
@@ -220,14 +219,16 @@ def is_pending(pid, number):
 
 @pytest.mark.long
 @databases("postgres")
+@pytest.mark.needs("dbus-daemon", "python3-jeepney")
 def test_removal_spares_a_server_with_a_masked_unit_outlasts_its_login_and_reports_an_outage(lab):
     primary, standby, writer = begin(lab)
     server = primary.postmaster()
-    assert "is masked" in remove_with_unit(primary, "echo LoadState=masked").communicate()[0]
+    bus = start_systemd_mock(lab)
+    assert "is masked" in remove_with_unit(lab, primary, bus, "echo masked").communicate()[0]
     wait_for_writes(writer)
     assert primary.postmaster() == server
 
-    removal = remove_with_unit(primary, "kill -STOP %d; echo LoadState=loaded" % server)
+    removal = remove_with_unit(lab, primary, bus, "kill -STOP %d; echo loaded" % server)
     wait_for("the order to shut down", lambda: is_pending(server, signal.SIGINT), poll=0.1)
     for number in signal.SIGHUP, signal.SIGINT, signal.SIGPIPE:
         os.killpg(removal.pid, number)

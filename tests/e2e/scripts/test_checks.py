@@ -12,10 +12,10 @@ from expect import check, equal, kill_pids, run, wait_for
 from harness.labs import shared_lab
 from lab import SERVICE
 from scripts.scriptlab import AddressLab, AddressRecord, service_at, verdict, write
+from systemd_mock import start_systemd_mock
 
 pytestmark = pytest.mark.own_lab
 
-UNITS = os.path.join(os.path.dirname(__file__), "../tools/units.py")
 PLUGINS = "/usr/lib/nagios/plugins/"
 INTERVAL, FALL = 0.2, 3
 
@@ -28,8 +28,6 @@ frontend front
   bind [::1]:80
   monitor-uri /health
 """
-BUS = """<busconfig><listen>%s</listen><policy context="default">
-<allow user="*"/><allow own="*"/><allow send_destination="*"/><allow receive_sender="*"/></policy></busconfig>"""
 
 
 @shared_lab
@@ -212,13 +210,9 @@ def test_scripts_processes_and_links_are_judged(lab):
 
 @pytest.mark.needs("dbus-daemon", "python3-jeepney")
 def test_units_are_judged(lab):
-    bus = os.environ["DBUS_SYSTEM_BUS_ADDRESS"]
     lab.use(blocks(web='unit = "web@1.service"'))
     expect(lab.db1, "result", web="UNKNOWN")
-    write(lab.dir + "/bus.conf", BUS % bus)
-    daemon = lab.follow_program(lab.client, "dbus-daemon", "--print-address", "--config-file", lab.dir + "/bus.conf")
-    wait_for("the bus", lambda: any(line.startswith(bus) for line in daemon.lines), poll=0.1)
-    lab.follow_program(lab.client, "/usr/bin/python3", UNITS, bus, lab.dir)
+    start_systemd_mock(lab)
     expect(lab.db1, "text", web="there is no unit web@1.service")
     for state, result in (("active", "OK"), ("failed", "CRITICAL"), ("reloading", "OK"), ("activating", "CRITICAL")):
         write(lab.dir + "/web@1.service", state)

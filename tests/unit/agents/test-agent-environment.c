@@ -17,16 +17,15 @@ static void a_unit_and_its_files_are_read(void **state)
                 "TZ=UTC", "A=one \"two\"", "B=it's \\ #1", "C=x y#z", "D=two\nlines", "E=", "F=open"
         };
         _cleanup_(environment_done) struct environment e = { 0 };
-        char path[TEMPDIR_PATH_SIZE], shown[TEMPDIR_PATH_SIZE + 128];
+        char path[TEMPDIR_PATH_SIZE];
 
         tempdir_write_text(*state, "file",
                            "# X = 1\n\n B = 'it''s \\\\ #1' # remark\nC=x y#z  # remark\n"
                            "D=\"two\nlines\"\nE=\nTZ UTC\r\nNOTIFY_SOCKET=/x\n=\nF='open");
-        snprintf(
-                shown, sizeof(shown),
-                "TZ=CET \"A=one \\\"two\\\"\"\n/nonexistent (ignore_errors=yes)\n%s (ignore_errors=no)\n",
-                tempdir_path(*state, "file", path));
-        environment_add_unit(&e, shown);
+        environment_add(&e, "TZ=CET");
+        environment_add(&e, "A=one \"two\"");
+        environment_add_file(&e, "/nonexistent");
+        environment_add_file(&e, tempdir_path(*state, "file", path));
         assert_int_equal(e.n, sizeof(expected) / sizeof(expected[0]));
         for (size_t i = 0; i < e.n; i++)
                 assert_string_equal(e.list[i], expected[i]);

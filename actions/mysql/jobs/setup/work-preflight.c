@@ -76,7 +76,6 @@ static void look_at_units(void)
 /* Red Hat's mysqld has this file capability. The kernel does not execute it in a unit that lacks it. */
 static void look_at_capability(struct work *w)
 {
-        const char *const args[] = { "show", "-pCapabilityBoundingSet", "failoverd", NULL };
         const char *server = w->settings->own->server;
         _cleanup_(freep) char *allowed = NULL;
         struct vfs_ns_cap_data file = { 0 };
@@ -84,9 +83,10 @@ static void look_at_capability(struct work *w)
         if (getxattr(server, "security.capability", &file, sizeof(file)) < 0 ||
             !(le32toh(file.data[0].permitted) & 1U << CAP_SYS_NICE))
                 return;
-        if (work_run_path(w, "/bin/systemctl", args, NULL, &allowed) < 0)
+        if (work_show_unit(w, "failoverd", "CapabilityBoundingSet", &allowed) < 0)
                 advice_find_failure(w, VERDICT_WARNING, NULL);
-        else if (!strstr(allowed, "cap_sys_nice"))
+        else if (strcmp(allowed, "infinity") != 0 &&
+                 !(strtoull(allowed, NULL, 10) & 1U << CAP_SYS_NICE))
                 advice_find(
                         VERDICT_MISSING,
                         "printf '[Service]\\nCapabilityBoundingSet=CAP_SYS_NICE\\n' | install -Dm644 "
