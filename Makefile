@@ -23,7 +23,7 @@ PKG_CONFIG_LIBS  := $(sort $(LIBS_daemon) $(LIBS_netlink) $(LIBS_conf) $(LIBS_go
                            $(LIBS_cloud) $(LIBS_fence) $(foreach database,$(DATABASES),$(LIBS_$(database))))
 
 WARNINGS := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wstrict-prototypes -Wmissing-prototypes \
-            -Wvla
+            -Wvla -Wunreachable-code
 SANITIZERS := -fsanitize=address,undefined -fno-sanitize-recover=undefined -fno-omit-frame-pointer
 SANITIZE := $(if $(SAN),$(SANITIZERS))
 # As Debian builds the package, so that the tests run what is shipped.
@@ -36,62 +36,9 @@ MAKEFLAGS += --no-builtin-rules
 .DEFAULT_GOAL := all
 include packaging/make/paths.mk packaging/make/cross.mk packaging/make/libraries.mk packaging/make/jobs.mk
 
-# A room is a folder, with those of its subfolders that are not rooms themselves; it becomes an archive.
-# Programs are made of archives, innermost last.
-ROOM_base        := election/base
-ROOM_raft        := election/raft
-ROOM_store       := election/store
-ROOM_gossip      := election/gossip
-ROOM_failover    := election/failover
-ROOM_service     := election/service
-ROOM_node        := election
-ROOM_system      := system
-ROOM_netlink     := netlink
-ROOM_conf        := conf
-ROOM_agent       := actions/agent
-ROOM_cloud       := actions/cloud
-ROOM_fence       := actions/fence
-ROOM_ground      := daemon/base
-ROOM_tls         := daemon/tls
-ROOM_etcd        := daemon/etcd
-ROOM_disk        := daemon/disk
-ROOM_http        := daemon/http
-ROOM_pool        := daemon/gossip
-ROOM_peers       := daemon/peers
-ROOM_executor    := daemon/executor
-ROOM_checks      := daemon/checks
-ROOM_engine      := daemon/engine
-ROOM_access      := daemon/access
-ROOM_problems    := daemon/problems
-ROOM_api         := daemon/api
-ROOM_daemon      := daemon
-ROOM_failoverctl := daemon/failoverctl
-ROOM_manual      := packaging/manual
-ROOM_sim         := tests/sim
-ROOM_testlib     := tests/lib
-ROOMS := base raft store gossip failover service node system netlink conf agent $(DATABASES) cloud fence ground tls etcd disk http peers pool \
-         executor checks engine access problems api daemon failoverctl manual sim testlib
+include packaging/make/rooms.mk
 
-NEEDS_base        := base
-NEEDS_raft        := raft base
-NEEDS_store       := store base
-NEEDS_gossip      := gossip base
-NEEDS_failover    := failover base
-NEEDS_node        := node raft store service failover base
-NEEDS_system      := system base
-NEEDS_netlink     := netlink base
-NEEDS_conf        := conf system base
-NEEDS_cloud       := cloud system base
-NEEDS_fence       := fence system base
-NEEDS_agent       := agent system base
-NEEDS_etcd        := etcd conf system base
-NEEDS_problems    := problems system base
-NEEDS_daemon      := daemon api problems access engine checks executor peers pool http disk etcd tls ground conf netlink system gossip \
-                     $(NEEDS_node)
-NEEDS_failoverctl := failoverctl problems executor etcd tls ground conf netlink system base
-NEEDS_manual      := manual failoverctl $(NEEDS_daemon)
-NEEDS_sim         := sim $(NEEDS_node)
-NEEDS_hello       := $(DATABASES) agent executor ground netlink $(NEEDS_conf) # a test of both ends of the agent protocol
+NEEDS_hello := $(DATABASES) agent executor ground netlink $(NEEDS_conf) # a test of both ends of the agent protocol
 
 archive = $(BUILD)/lib$(1).a
 archives = $(foreach room,$(1),$(call archive,$(room)))
@@ -108,8 +55,6 @@ MAIN_failoverd-fence := fence
 LINK_failoverd-fence := $(LIBS_fence)
 
 define database_variables
-ROOM_$(1) := actions/$(1)
-NEEDS_$(1) := $(1) $(NEEDS_agent)
 MAIN_failoverd-$(1) := $(1)
 LINK_failoverd-$(1) := $(LIBS_$(1)) $(LIBS_agent)
 endef
@@ -129,7 +74,7 @@ sources_in = $(filter-out %/main.c $(addsuffix /%,$(call rooms_below,$(1))),$(ca
 define room_rules
 SOURCES_$(1) := $(call sources_in,$(ROOM_$(1)))
 $(BUILD)/lib$(1).a: $$(patsubst %.c,$(BUILD)/%.o,$$(SOURCES_$(1)))
-	$$(Q)rm -f $$@ && ar rcs $$@ $$^
+	$$(Q)mkdir -p $$(@D) && rm -f $$@ && ar rcs $$@ $$^
 endef
 $(foreach room,$(ROOMS),$(eval $(call room_rules,$(room))))
 

@@ -11,49 +11,43 @@ import re
 import subprocess
 import sys
 
-# A room: its folder, its public headers (None: all), what it may include besides itself.
-# A subfolder that is not listed here belongs to the room of its parent.
-ROOMS = {
-    "base": ("election/base", None, []),
-    "raft": ("election/raft", ["raft.h"], ["base"]),
-    "store": ("election/store", ["store.h"], ["base"]),
-    "gossip": ("election/gossip", ["gossip.h", "wire/msgpack.h"], ["base"]),
-    "failover": ("election/failover", ["failover.h", "readers.h"], ["base"]),
-    "events": ("election/events", None, ["base", "raft", "gossip", "failover"]),
-    "service": ("election/service", ["service.h", "backend.h", "history-keys.h", "keys.h"], ["base", "failover", "events"]),
-    "node": ("election", ["node.h", "describe.h", "members.h", "snapshot.h"], ["base", "raft", "store", "gossip", "failover", "events", "service"]),
-    "system": ("system", None, ["base"]),
-    "netlink": ("netlink", ["netlink.h", "gate.h", "isolation.h"], ["base"]),
-    "conf": ("conf", ["conf.h"], ["base", "system"]),
-    "cloud": ("actions/cloud", [], ["system", "base"]),
-    "fence": ("actions/fence", [], ["system", "base"]),
-    "agent": ("actions/agent", ["jobs/advice.h", "jobs/catch-up.h", "agent.h", "attempts.h", "cluster.h", "jobs/evidence.h",
-                                "jobs/place.h", "own-log.h", "report/loss.h", "report/replay.h", "settings.h",
-                                "jobs/environment.h", "jobs/swap.h", "jobs/tree.h", "passwords.h", "work.h"],
-              ["system", "base"]),
-    "postgres": ("actions/postgres", [], ["agent", "system", "base"]),
-    "mysql": ("actions/mysql", [], ["agent", "system", "base"]),
-    "ground": ("daemon/base", None, ["base", "system"]),
-    "tls": ("daemon/tls", ["tls.h", "authority.h", "invitation.h"], ["base", "system", "conf", "ground"]),
-    "etcd": ("daemon/etcd", ["etcd.h"], ["base", "system", "conf"]),
-    "disk": ("daemon/disk", ["disk.h", "snapshots.h", "snapshots-file.h", "wal.h"], ["base", "system"]),
-    "http": ("daemon/http", ["http.h"], ["base", "system", "ground", "tls"]),
-    "pool": ("daemon/gossip", ["gossip.h", "rpc.h"], ["base", "system", "gossip", "conf", "ground"]),
-    "peers": ("daemon/peers", ["peers.h"], ["base", "system", "ground", "tls"]),
-    "executor": ("daemon/executor", ["executor.h", "reading/fallback.h",
-                                     "gate/gates.h", "agent/agent-hello.h", "agent/agent-program.h", "scripts/child-guard.h",
-                                     "fence/fence-call.h", "member-list.h", "ownership.h", "privileges.h"],
-                 ["base", "system", "netlink", "conf", "ground"]),
-    "checks": ("daemon/checks", ["checks.h"], ["base", "system", "failover", "conf", "ground"]),
-    "engine": ("daemon/engine", ["engine.h", "joining.h", "settings.h"],
-               ["base", "system", "gossip", "node", "conf", "ground", "tls", "etcd", "checks", "disk", "peers", "pool"]),
-    "access": ("daemon/access", ["edit.h", "logins.h", "peer.h", "policy.h"], ["base", "system", "ground"]),
-    "problems": ("daemon/problems", ["problems.h"], ["base", "system"]),
-    "api": ("daemon/api", ["api.h"],
-            ["base", "system", "store", "service", "node", "conf", "ground", "tls", "http", "pool", "access", "problems", "engine"]),
-    "daemon": ("daemon", [], ["base", "system", "node", "conf", "ground", "tls", "disk", "executor", "engine", "api"]),
-    "failoverctl": ("daemon/failoverctl", [], ["base", "system", "netlink", "conf", "tls", "etcd", "problems", "executor"]),
+GRAPH = "packaging/make/rooms.mk"
+# The headers that other rooms may include (None: all). A room that is not listed has none.
+PUBLIC = {
+    "base": None,
+    "raft": ["raft.h"],
+    "store": ["store.h"],
+    "gossip": ["gossip.h", "wire/msgpack.h"],
+    "failover": ["failover.h", "readers.h"],
+    "events": None,
+    "service": ["service.h", "backend.h", "history-keys.h", "keys.h"],
+    "node": ["node.h", "describe.h", "members.h", "snapshot.h"],
+    "system": None,
+    "netlink": ["netlink.h", "gate.h", "isolation.h"],
+    "conf": ["conf.h"],
+    "agent": ["jobs/advice.h", "jobs/catch-up.h", "agent.h", "attempts.h", "cluster.h", "jobs/evidence.h",
+              "jobs/place.h", "own-log.h", "report/loss.h", "report/replay.h", "settings.h", "jobs/environment.h",
+              "jobs/swap.h", "jobs/tree.h", "passwords.h", "work.h"],
+    "ground": None,
+    "tls": ["tls.h", "authority.h", "invitation.h"],
+    "etcd": ["etcd.h"],
+    "disk": ["disk.h", "snapshots.h", "snapshots-file.h", "wal.h"],
+    "http": ["http.h"],
+    "pool": ["gossip.h", "rpc.h"],
+    "peers": ["peers.h"],
+    "executor": ["executor.h", "reading/fallback.h", "gate/gates.h", "agent/agent-hello.h", "agent/agent-program.h",
+                 "scripts/child-guard.h", "fence/fence-call.h", "member-list.h", "ownership.h", "privileges.h"],
+    "checks": ["checks.h"],
+    "engine": ["engine.h", "joining.h", "settings.h"],
+    "access": ["edit.h", "logins.h", "peer.h", "policy.h"],
+    "problems": ["problems.h"],
+    "api": ["api.h"],
 }
+# A room: its folder, its public headers, what it may include besides itself.
+with open(GRAPH, encoding="utf-8") as graph:
+    ROOMS = {name: (folder, PUBLIC.get(name, []), uses.split())
+             for name, folder, uses in re.findall(r"^\$\(call room,(\w+), *(\S+),(.*)\)$", graph.read(), re.M)
+             if not folder.startswith(("tests/", "packaging/"))}
 
 # Libraries by the beginning of the header's name, and the rooms that may use them.
 LIBRARIES = {
@@ -197,7 +191,8 @@ def check_tables():
         libraries = [prefix for prefix, users in LIBRARIES.items() if room in users]
         for target in rooms + libraries:
             if (room, target) not in used:
-                complain("tests/lint/lint.py", 0, "room %s need not be allowed %s" % (room, target))
+                complain(GRAPH if target in rooms else "tests/lint/lint.py", 0,
+                         "room %s need not be allowed %s" % (room, target))
 
 
 def symbols_of(binary):
