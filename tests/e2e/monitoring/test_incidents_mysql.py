@@ -228,3 +228,21 @@ def test_standby_without_heartbeats_is_unproved(lab):
     standby.ctl("restart", SERVICE)
     wait_quiet(master)
     equal(evidence(master, "receiver"), "passed")
+
+
+@databases(long=["mariadb"])
+def test_another_node_shows_every_finding(lab):
+    master, standby = lab.wait_whole()
+    master.sql("CREATE USER boss; GRANT ALL ON *.* TO boss; CREATE DATABASE old;"
+               " CREATE TABLE old.t (n int) ENGINE = MyISAM")
+
+    def findings():
+        nodes = standby.ctl_json("status")["services"][0]["nodes"]
+        return [(node["node"], one["code"], one["note"]) for node in nodes for one in node.get("findings", [])]
+
+    wanted = [(master.name, "table_engines", False), (master.name, "privileged_accounts", True)]
+    wait_for("both findings", lambda: findings() == wanted, poll=POLL)
+    said = standby.ctl("status", check=False)
+    check(said.count("old.t") == 1 and "boss" in said and "(privileged_accounts)" in said, said)
+    master.sql("DROP USER boss; DROP DATABASE old")
+    wait_for("no finding", lambda: not findings(), poll=POLL)

@@ -76,6 +76,8 @@ def test_no_warning_hides_a_difference(w):
     wait_reason(a1, "; verify found a difference; non-InnoDB tables; privileged accounts (see preflight)", healthy=True)
     reason = a1.status()["reason"]
     assert "password" in reason and len(reason) <= 159, reason
+    codes = {finding["code"] for finding in a1.status()["findings"]}
+    assert {"upkeep", "data_differs", "table_engines", "privileged_accounts"} <= codes
 
 
 @databases(long=["mariadb"])

@@ -282,3 +282,16 @@ def test_programs_are_found_where_the_rpm_packages_put_them(w):
     _, agent, _ = w.primary(bin_dir=None, version=None)
     assert os.readlink("/proc/%d/exe" % node.postmaster()) == "/usr%s/bin/postgres" % rpm
     agent.run("demote", 1, mode="fast")
+
+
+@pytest.mark.long
+def test_rejoin_repeats_a_start_that_has_failed(w):
+    one, _, _ = w.primary()
+    two = w.nodes[1]
+    fails_second = 'echo >>$0/starts; [ $(wc -l <$0/starts) != 2 ] && exec "$@"'
+    a2 = two.start_agent(start_command=["/bin/sh", "-c", fails_second, two.state,
+                                        BIN + "/pg_ctl", "-D", two.data, "-W", "-l", two.state + "/log", "start"])
+    a2.run("clone", 1, primary=one.member())
+    a2.run("demote", 1, mode="fast")
+    a2.run("rejoin", 1, primary=one.member(), method="rewind")  # which forbids a clone
+    a2.wait_status(state="running", role="standby", streaming=True)

@@ -48,6 +48,7 @@ struct notes {
 struct server {
         unsigned n_appeared, n_gone, n_inspected, n_looks;
         bool fails; /* each look but every fourth */
+        bool wants_tasks;
 };
 
 static int read_own(const json_t *config, struct settings *s, char *why)
@@ -210,6 +211,26 @@ static enum progress promote_stages(struct agent *a, struct step *s)
 static const struct step_kind promote = { .run = promote_stages, .limit = 10 * USEC_PER_SEC };
 static const struct step_kind demote = { .run = shut, .limit = 10 * USEC_PER_SEC };
 
+static int linger(struct work *w)
+{
+        (void)w;
+        return pause();
+}
+
+static bool wants_tasks(const struct agent *a)
+{
+        return a->server->wants_tasks;
+}
+
+#define LINGERS { .job = linger, .limit = USEC_INFINITY, .is_due = wants_tasks }
+static const struct task_kind writer = LINGERS, rival = LINGERS, reader = LINGERS;
+static const struct task_rule rules[] = {
+        { &writer, ON_MASTER, FINISH, FINISH, CANCEL, FINISH, FINISH, true },
+        { &rival, ON_MASTER, FINISH, FINISH, FINISH, FINISH, FINISH, true },
+        { &reader, ON_RUNNING, FINISH, FINISH, FINISH, FINISH, FINISH, false },
+        { 0 },
+};
+
 static const struct database idle = {
         .name = "idle",
         .settings = &idle_settings,
@@ -221,6 +242,8 @@ static const struct database idle = {
         .appeared = appeared,
         .gone = gone,
         .look = look,
+        .tasks = rules,
+        .details_size = sizeof(struct details),
         .role = role,
         .position = position,
         .trouble = trouble,
@@ -520,6 +543,39 @@ static void demotion_closes_the_server(void **state)
         r->pid = 0;
 }
 
+static bool is_reading(const struct rig *r)
+{
+        return task_of(r->agent, &reader)->worker != NULL;
+}
+
+static bool is_writing(const struct rig *r)
+{
+        return task_of(r->agent, &writer)->worker != NULL;
+}
+
+static void tasks_start_and_end_as_their_table_says(void **state)
+{
+        struct rig *r = *state;
+
+        need_pidfd();
+        start_server(r, false);
+        begin_agent(r);
+        wait_for(r, is_running);
+        r->agent->server->wants_tasks = true;
+        wait_for(r, is_reading);
+        task_start(r->agent, &writer);
+        assert_false(is_writing(r));
+
+        (void)hold(r, 200 * USEC_PER_SEC, 300 * USEC_PER_SEC);
+        wait_for(r, is_writing);
+        run(r, "promote");
+        assert_true(is_writing(r));
+        run(r, "demote");
+        assert_false(is_writing(r));
+        assert_true(is_reading(r));
+        assert_int_equal(task_of(r->agent, &rival)->n_runs, 0);
+}
+
 /* A good look now and then is no reason to wait for more of them: the service would never be handed over. */
 static void server_that_fails_most_of_the_time_is_ill(void **state)
 {
@@ -546,6 +602,8 @@ int main(void)
                                                 teardown),
                 cmocka_unit_test_setup_teardown(promotion_needs_a_hold, setup, teardown),
                 cmocka_unit_test_setup_teardown(step_that_the_database_lacks_is_not_known, setup,
+                                                teardown),
+                cmocka_unit_test_setup_teardown(tasks_start_and_end_as_their_table_says, setup,
                                                 teardown),
                 cmocka_unit_test_setup_teardown(demotion_closes_the_server, setup, teardown),
                 cmocka_unit_test_setup_teardown(server_that_fails_most_of_the_time_is_ill, setup,
