@@ -33,7 +33,7 @@ enum {
 struct progress_line {
         char text[TEXT_SIZE]; /* or empty */
         char phase[TEXT_SIZE]; /* the step's last line for the journal */
-        struct instant phase_began, figure_at; /* when it last said how far it is */
+        struct instant phase_began, figure_at; /* figure_at: the step's last progress line */
 };
 
 struct agent {
@@ -43,7 +43,7 @@ struct agent {
         struct settings settings;
         struct server *server; /* what only the database's module knows */
         bool greeted; /* the executor's hello has come */
-        bool locked; /* ours is the agent that acts */
+        bool locked; /* this agent has the lock, so no other one acts on the server */
         bool input_ended;
         /*
          * The database may accept writes. True until proved otherwise: by the server's own word that
@@ -56,7 +56,7 @@ struct agent {
         char password_warning[TEXT_SIZE]; /* why a new password is not in force; or empty */
         struct instant moved; /* long work was last seen to advance */
         struct headway headway;
-        pid_t inherited_job; /* of the agent before us, in lasting_run(); or 0 */
+        pid_t inherited_job; /* a job that the previous agent left in lasting_run(); or 0 */
         struct lock lock;
         struct epoch epoch;
         struct hold hold;
@@ -86,7 +86,7 @@ int agent_new(const struct database *d, struct event_base *base, int fd_in, int 
 void agent_free(struct agent *a);
 DEFINE_CLEANUP(struct agent *, agent_free)
 
-/* Calls agent_exit() as soon as nothing of ours is in the way of whoever comes next. */
+/* Lets the database tidy up for the next agent, and then calls agent_exit(). */
 void agent_leave(struct agent *a);
 
 /* --- state.c */
@@ -99,7 +99,7 @@ bool suspension_excuses(const struct agent *a);
 
 /* Ends the loop; the database stays as it is. */
 void agent_exit(struct agent *a);
-/* With the input at its end, exits when nothing is left to guard. */
+/* Exits if the executor has gone, and no hold or shutdown is left to enforce. */
 void agent_maybe_exit(struct agent *a);
 
 /* --- log.c */
@@ -109,7 +109,7 @@ void agent_log(struct agent *a, const char *level, const char *format, ...)
 /* At each tick: a clone or rejoin that has no figures to show says for how long it has been in its phase. */
 void agent_tell_phase(struct agent *a);
 /*
- * Keeps what is wrong @now, or nothing, as @warning. The journal hears of its beginning only: figures change, which is no
- * news.
+ * Stores @now, which may be empty, in @warning. Logs only when a warning begins, because its text may change
+ * with each figure in it.
  */
 void agent_warn(struct agent *a, char warning[static TEXT_SIZE], const char *now);

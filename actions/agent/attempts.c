@@ -1,11 +1,11 @@
-/* Pauses between copies that nobody has asked for. */
+/* Computes the back-off between automatic clones. */
 #include "actions/agent/attempts.h"
 
 #include "election/base/backoff.h"
 
-#define COPY_PAUSE (30 * USEC_PER_SEC) /* behind the first one */
+#define COPY_PAUSE (30 * USEC_PER_SEC) /* after the first clone */
 #define COPY_PAUSE_MAX (3840 * USEC_PER_SEC)
-#define CALM (300 * USEC_PER_SEC) /* behind the pause */
+#define CALM (300 * USEC_PER_SEC) /* after the pause; then the back-off starts over */
 
 void attempts_begin(struct attempts *t, uint64_t epoch, struct instant now)
 {

@@ -1,6 +1,6 @@
 /*
- * Copies of everything that did not help: they have failed, or the next one was needed at once. The
- * next one, unless it is asked for, waits longer each time. Pure.
+ * Back-off for automatic clones. A clone that fails, or is needed again at once, would otherwise repeat for
+ * ever and load the master. So each waits longer than the last, unless an operator asks for it. Pure.
  */
 #pragma once
 
@@ -11,8 +11,8 @@
 struct attempts {
         uint64_t epoch; /* of the master that was copied; another one may do better */
         unsigned n_copies; /* in a row */
-        struct instant copy_at; /* no copy by ourselves before */
-        struct instant calm_at; /* a copy that begins later is the first again */
+        struct instant copy_at; /* no automatic clone begins before */
+        struct instant calm_at; /* a clone that begins later resets the back-off */
 };
 
 /* A step under @epoch begins, which may need a copy. */
@@ -21,5 +21,5 @@ void attempts_begin(struct attempts *t, uint64_t epoch, struct instant now);
 /* A copy has ended, whatever has become of it. */
 void attempts_note_copy(struct attempts *t, struct instant now);
 
-/* The server streams. That ends the pause behind a first copy, and behind an operator's. */
+/* The server streams. That ends the pause after a first clone, and after one that an operator has asked for. */
 void attempts_note_streaming(struct attempts *t, bool is_repair);

@@ -14,14 +14,14 @@ enum {
 /* How the processes of a server are told from all others. */
 struct cluster_signs {
         const char *const *programs; /* the names of its program, NULL at the end */
-        /* it serves another one, and is none by itself; NULL: there are no such */
+        /* whether @pid is a child of a server, such as a backend; NULL if the server has none */
         bool (*is_child)(pid_t pid);
         /*
          * Whether it has the files in @data_dir open; for a server whose working directory nobody may see, because a
          * service manager gave it capabilities. NULL: there are no such.
          */
         bool (*has_open)(const char *data_dir, pid_t pid);
-        /* it writes nothing but logs, and ends by itself; NULL: likewise */
+        /* whether @pid only writes logs and ends by itself, so that nobody waits for it; or NULL */
         bool (*is_harmless)(pid_t pid);
 };
 
@@ -51,7 +51,7 @@ bool cluster_process_is_other(const struct cluster_signs *signs, const char *dat
  */
 int cluster_processes(const struct cluster_signs *signs, const char *data_dir, pid_t *ret);
 
-/* Whether there are any, and all of them serve a process that is gone. */
+/* Whether children of a server are left, but no main process. */
 bool cluster_is_orphaned(const struct cluster_signs *signs, const char *data_dir);
 
 /* A process that @parent has started, for example its restore_command; 0 if there is none. */

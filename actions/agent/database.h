@@ -26,7 +26,7 @@ enum role {
         ROLE_STANDBY,
 };
 
-/* How far the data are that are safely on this disk. */
+/* How much of the database's log is safely on this node's disk. */
 struct position {
         uint32_t timeline;
         uint64_t lsn;
@@ -49,7 +49,7 @@ struct database {
         int (*init)(struct agent *a);
         void (*done)(struct agent *a); /* releases a->server, if it is there, and what is in it */
         void (*begin)(struct agent *a); /* this is the agent that acts from now on */
-        void (*follow)(struct agent *a); /* settings or members are others now; or NULL */
+        void (*follow)(struct agent *a); /* the settings or the members have changed; or NULL */
         /* takes a "settings" message, with what all databases of the service share; or NULL */
         void (*take_settings)(struct agent *a, const json_t *message);
         /* the agent is to end: calls agent_exit(), now or soon; or NULL */
@@ -60,14 +60,14 @@ struct database {
         const struct cluster_signs *signs;
         /* Looks for signs of a server. Returns 0, or a negative errno if there are none. */
         int (*find)(const struct agent *a, struct sighting *ret);
-        /* a server was found: it is a new one, whatever was known before */
+        /* a server was found: forget all about the previous one */
         void (*appeared)(struct agent *a);
         void (*seen)(struct agent *a); /* it was looked at, and is still there; or NULL */
         void (*gone)(struct agent *a);
 
         /* --- How it is. None of these blocks: jobs and asynchronous connections do */
 
-        /* at each tick; health_note() is told, now or later */
+        /* starts a health check at each tick; its result goes to health_note(), now or later */
         void (*look)(struct agent *a);
         /* Asks the server for its state now, without waiting for the next tick; or NULL. */
         void (*refresh)(struct agent *a);
@@ -94,9 +94,9 @@ struct database {
 
         /* by which a server is asked for a fast shutdown, and for an immediate one */
         int signals[CLOSE_KILL];
-        /* In each round of a fast one: whether what it still waits for is not worth it; or NULL. */
+        /* Polled during a fast shutdown: whether to switch to an immediate one now; or NULL. */
         bool (*is_rest_needless)(struct agent *a);
-        /* Whether a fast one could break a promise to clients, and is skipped; or NULL. */
+        /* Whether to skip the fast shutdown, because it could acknowledge commits that no standby has; or NULL. */
         bool (*is_shutdown_unsafe)(const struct agent *a);
 
         /* --- Suspending (hold/hold.h) */
@@ -120,7 +120,10 @@ struct database {
         work_job *after_close;
         /* puts w->sync in force in the running server, see sync.h; or NULL */
         work_job *synchronize;
-        /* Keeps what one of these has found, or nothing if that is NULL. Returns whether it was closed in good order. */
+        /*
+         * Stores the result of inspect or after_close; @found may be NULL. Returns whether the last shutdown
+         * was clean.
+         */
         bool (*inspected)(struct agent *a, const struct findings *found);
 
         /* --- What people ask for (advice.h) */
@@ -163,6 +166,6 @@ struct database {
         size_t notes_size;
         /* Takes the arguments that only the database knows. Returns what is wrong with them, or NULL; or is NULL. */
         const char *(*take_args)(const struct agent *a, struct step *s, const json_t *args);
-        /* Nobody waits any more for what its stages have begun; or NULL. */
+        /* The step has ended: cancels the queries and programs that its stages have left running; or NULL. */
         void (*end_step)(struct agent *a, struct step *s);
 };

@@ -10,11 +10,14 @@
 
 #define WINDOW (5 * USEC_PER_SEC)
 #define RECENT (7 * USEC_PER_SEC) /* a window, and the ticks around it */
-#define SHORT_STEP USEC_PER_SEC /* clients wait for those, so nothing is measured */
+#define SHORT_STEP USEC_PER_SEC /* a younger step is not measured: clients may be waiting for it */
 
 enum { WORK_MIN = 25 }; /* in a window: a process that only polls does less */
 
-/* A fork of the job's program, as the one that streams WAL beside a backup, goes on when that hangs. */
+/*
+ * Whether @pid is a fork of the job's program, such as pg_basebackup's WAL streamer. It stays busy while the
+ * backup itself hangs, so its work must not count.
+ */
 static bool is_companion(pid_t pid, pid_t job)
 {
         char own[PATH_MAX], parents[PATH_MAX];

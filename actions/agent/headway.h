@@ -1,6 +1,7 @@
 /*
- * Whether long work advances: a recovery, rewind, clone or checkpoint. Its limits count from
- * agent.moved, so they end only work that hangs. No deadline of a hold depends on this.
+ * Detects progress ("headway") in long work: a recovery, rewind, clone or checkpoint. A fixed timeout would
+ * either kill such work on a large database or wait hours for a hung one. So the timeouts count from
+ * agent.moved, the last time that the processes used CPU or did I/O. No deadline of a hold depends on this.
  */
 #pragma once
 
@@ -15,7 +16,7 @@ struct agent;
 struct headway {
         struct instant at;
         uint64_t work; /* by proc_work() */
-        uint64_t naps; /* of those that wait for a disk */
+        uint64_t naps; /* wake-ups of the processes that wait for a disk */
 };
 
 /* Measures every few seconds, however often it is called, and sets agent.moved. */

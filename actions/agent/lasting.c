@@ -1,4 +1,8 @@
-/* A job that must not be cut off holds a lock, by which this agent and the next one find it. */
+/*
+ * Lets a rewind or flashback outlive its agent, since an interruption would leave no usable database. The job
+ * holds a file lock meanwhile. The next agent finds the job by that lock, and begins no step until it has
+ * ended.
+ */
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>

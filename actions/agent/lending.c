@@ -1,4 +1,11 @@
-/* Who has the kept connection, and when it is replaced. */
+/*
+ * Shares one database connection among the periodic jobs, to spare the server a login for each. A forked job
+ * inherits the socket, so only one may borrow it at a time, and it is closed if that job fails in
+ * mid-protocol. A job that waits too long logs in by itself.
+ *
+ * An open connection hides that a server refuses new clients. So it is replaced regularly, and this file also
+ * judges what a failed login means for the server's health.
+ */
 #include "actions/agent/lending.h"
 
 #include <errno.h>

@@ -10,7 +10,7 @@
 
 struct lending {
         const void *borrower; /* or NULL */
-        struct instant renewed; /* INSTANT_NEVER: something has changed since */
+        struct instant renewed; /* the last new login; INSTANT_NEVER: one is due now */
         struct instant shut_since; /* the server accepts no new client; or INSTANT_NEVER */
         uint64_t lsn; /* of the primary, at the last look; or 0 */
         struct instant excused_until;

@@ -10,7 +10,7 @@
 #include "election/base/memory.h"
 #include "election/base/words.h"
 
-#define SILENCE (3 * USEC_PER_SEC) /* of a step, until the agent speaks for it */
+#define SILENCE (3 * USEC_PER_SEC) /* after this, the agent repeats a silent step's phase */
 
 static void send_line(struct agent *a, const char *level, const char *text)
 {

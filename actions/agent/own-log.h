@@ -8,7 +8,7 @@
 
 enum { OWN_LOG_SIZE_MAX = 16 * 1024 * 1024 };
 
-/* What stands behind @from, but at most the last OWN_LOG_SIZE_MAX bytes; NULL if it cannot be read. */
+/* The log from offset @from on, but at most its last OWN_LOG_SIZE_MAX bytes; NULL if it cannot be read. */
 char *own_log_read_end(const char *path, off_t from);
 
 /* Whether the log of a running server is too large. */

@@ -68,11 +68,11 @@ static int copy(struct work *w, const char *from, const char *name)
         _cleanup_(freep) char *text = NULL;
 
         if (file_read_plain(from, &text) < 0)
-                return 0; /* every login reports that */
+                return 0; /* each login will report the unreadable file */
         return work_write(w, work_state_file(w, name), text);
 }
 
-/* Each side takes the password that it has for the @other one. */
+/* Derives the lock's number. Master and standby each hash the password that they would use for the @other. */
 static int find_lock(struct work *w, const char *standby, const struct member *other, uint32_t *ret)
 {
         const char *salt = work_text("failoverd %s %s", w->settings->service, standby);

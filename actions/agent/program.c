@@ -66,7 +66,7 @@ int agent_main(const struct database *d, int argc, char **argv)
                                 argv[0]);
                 _exit(r); /* as any job does, whose strings are never freed */
         }
-        oom_spare(); /* we keep a deadline; what we start does not, see system/process.c */
+        oom_spare(); /* we enforce the hold, so the OOM killer must spare us */
         base = event_base_new();
         if (!base) {
                 fprintf(stderr, "%s: cannot create the event loop\n", argv[0]);

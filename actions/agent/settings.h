@@ -12,7 +12,7 @@
 
 enum {
         PATH_SIZE = 1024, /* bytes of a path, with the final NUL */
-        PATH_MAX_GIVEN = 896, /* bytes of a path that the executor gives; ours are in it */
+        PATH_MAX_GIVEN = 896, /* longest configured path; the rest is for our file names */
         SETTING_SIZE = 1025, /* bytes of a text from the configuration, with the final NUL */
         TEXT_SIZE = 256, /* bytes of an error or reason, with the final NUL */
         COMMAND_ARGS_MAX = 32, /* arguments of a configured command */
@@ -83,7 +83,7 @@ struct settings_kind {
 int settings_parse(const json_t *hello, const struct settings_kind *kind, struct settings *ret,
                    char *why);
 
-/* Takes over from @next, of a later hello, what can change while the server runs. @next has the rest still. */
+/* Moves the reloadable settings from @next, a later hello, into @s. The caller still releases @next. */
 void settings_follow(struct settings *s, struct settings *next);
 
 void settings_done(struct settings *s);
@@ -96,8 +96,8 @@ int settings_parse_member(const json_t *object, const struct settings_kind *kind
                           struct member *ret);
 
 /*
- * For read_own(): member @name of @object, of which nothing is taken if it is absent or null. Return 0, or -EINVAL with
- * what is wrong in @why. A path is absolute, and has room behind it in @ret of PATH_SIZE bytes.
+ * For read_own(): these read the member @name of @object, and leave @ret as it is if that is absent or null.
+ * They return 0, or -EINVAL with the reason in @why. A path must be absolute; its @ret has PATH_SIZE bytes.
  */
 int settings_text(const json_t *object, const char *name, char *ret, size_t size, char *why);
 int settings_path(const json_t *object, const char *name, char *ret, char *why);

@@ -7,7 +7,7 @@ bool hold_covers(const struct agent *a, uint64_t epoch, usec_t budget)
         bool closes = a->closing.active && !a->closing.renews && a->watch.state != WATCH_NONE;
         const struct hold *h = &a->hold;
 
-        /* A close has begun at demote_at at the latest, so nothing may begin behind it. */
+        /* The shutdown begins at demote_at, so that is the limit, and not close_by. */
         return h->armed && h->epoch == epoch && !closes &&
                !instant_reached(instant_before(h->demote_at, budget), clock_now());
 }
@@ -36,7 +36,7 @@ void agent_maybe_exit(struct agent *a)
 {
         if (a->input_ended && !a->hold.armed && !a->closing.active)
                 agent_exit(a);
-        /* Closed before its time: the deadline has nothing left to guard. */
+        /* The server is down already, so the hold has nothing left to guard. */
         if (a->input_ended && !a->closing.active && a->watch.state == WATCH_NONE)
                 agent_exit(a);
 }

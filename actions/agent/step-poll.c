@@ -53,7 +53,7 @@ void step_send_done(struct agent *a, const struct step *s, const char *error)
         struct position here = { 0 };
         char gtids[GTID_TEXT_SIZE];
 
-        /* What a killed server has written last, it has told nobody. */
+        /* A killed server may have written more than it last reported, so its position is unknown. */
         if (!a->watch.stuck)
                 a->database->position(a, &here);
         gtid_print(&here.gtids, gtids, sizeof(gtids));

@@ -72,7 +72,7 @@ enum { STEP_DEPTH_MAX = 8 }; /* of stages within stages */
 
 /* How a database does a step. */
 struct step_kind {
-        const char *name; /* of one of TYPE_OWN */
+        const char *name; /* only for a step of TYPE_OWN */
         step_stage *run;
         usec_t limit; /* for a step without a deadline */
         /* the limit is for the time without progress instead (headway.h) */
@@ -92,7 +92,7 @@ struct step {
         enum progress outcome; /* of the last call of a stage */
         bool fresh; /* the stage is called for the first time */
         bool has_looked; /* the server has answered since the step began, or is not waited for */
-        bool polling; /* a stage is running; it may call what calls us */
+        bool polling; /* keeps a stage from re-entering step_poll() */
         struct loop_timer timer;
         struct work_order order;
         enum close_mode mode;
@@ -104,7 +104,7 @@ struct step {
         struct work_result result;
         struct findings *found;
         struct notes *notes; /* what the database's stages remember; all zero at first */
-        bool is_taken_over; /* another step ends what this one has begun */
+        bool is_taken_over; /* cancelled in favor of a step that starts the server too */
         char error[TEXT_SIZE];
 };
 

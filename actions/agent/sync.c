@@ -1,4 +1,9 @@
-/* Keeping the server to the order of synchronous replication. */
+/*
+ * Applies the engine's order of synchronous replication, and reports what is really in force. The engine
+ * promises zero loss on the strength of that answer, so it must never claim too much: the job repeats, in
+ * case somebody changes the settings, and the answer counts no standby while a non-member can acknowledge
+ * commits.
+ */
 #include "actions/agent/sync.h"
 
 #include <stdio.h>
@@ -69,8 +74,8 @@ void sync_see_stranger(struct agent *a, const char *text)
 }
 
 /*
- * The position stays that of the first answer: standbys are to reach it. What a stranger has
- * acknowledged lies beyond, so a new one is needed when that is gone.
+ * Keeps the position of the first answer to an order, because the standbys need a fixed goal to reach.
+ * Commits that a stranger has acknowledged lie beyond it, so it is read anew once the stranger is gone.
  */
 static void take_answer(struct agent *a, const struct sync_found *found)
 {
@@ -143,7 +148,7 @@ void sync_look(struct agent *a)
         s->again = INSTANT_NEVER;
         s->is_hurried = false;
         s->stranger.is_outlived = s->stranger.is_gone;
-        if (s->wanted.number == 0) /* also if the job is cut off */
+        if (s->wanted.number == 0) /* claim no standby, even if the job is cancelled halfway */
                 s->found.number = 0;
         /* on failure, the next call tries again */
         if (agent_work(a, a->database->synchronize, &order, JOB_LIMIT, on_done, &s->worker) < 0)

@@ -43,7 +43,7 @@ struct sync_found {
         char escape[TEXT_SIZE]; /* how commits can be acknowledged all the same, or empty */
         char delay[TEXT_SIZE]; /* why commits wait though standbys have them, or empty */
         bool is_unfinished; /* commits wait although they should not, so the job goes on at once */
-        bool knows_strangers; /* the job has looked, so the next is for sync_see_stranger() */
+        bool knows_strangers; /* the job has searched, so @stranger is valid */
         char stranger[TEXT_SIZE];
         struct sync_memo memo;
 };
@@ -52,7 +52,7 @@ struct sync_found {
 struct sync_stranger {
         char text[TEXT_SIZE]; /* who it is; empty if there is none */
         struct instant seen;
-        bool is_gone; /* for long enough */
+        bool is_gone; /* it has stayed away for the whole quarantine */
         bool is_outlived; /* the last job began after that, so its position covers the stranger */
 };
 

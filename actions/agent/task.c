@@ -8,7 +8,8 @@
 #include "actions/agent/agent.h"
 #include "election/base/memory.h"
 
-enum { ROUTINE_RUNS = 20 }; /* then one is thorough, in case a change went unnoticed */
+/* every so many runs, one checks everything, in case a change went unnoticed */
+enum { ROUTINE_RUNS = 20 };
 
 void tasks_init(struct agent *a)
 {

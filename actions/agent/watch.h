@@ -18,7 +18,7 @@
 enum watch_state {
         WATCH_NONE, /* no process of the cluster is left */
         WATCH_ALIVE, /* a server is known */
-        WATCH_REAPING, /* it is gone, and what has served it is being killed */
+        WATCH_REAPING, /* the main process is gone, and its children are being killed */
 };
 
 /* The ways to end a server, from the gentlest on. */
@@ -53,16 +53,16 @@ struct watch {
         bool foreign;
         bool stopped; /* by a signal */
         bool crashed; /* the last server ended without removing its pid file */
-        /* What is left of it was killed and sits in the kernel, which lets none of it go on. */
+        /* All its processes were killed, but hang in disk I/O. They can never run their program again. */
         bool stuck;
-        struct instant doomed; /* since when that may be so; NEVER: it is not */
+        struct instant doomed; /* since when they look stuck; NEVER: they do not */
         struct {
                 pid_t pid;
                 uint64_t start;
         } lingering; /* see watch_leave_behind() */
         /* a job has looked at the data directory, and the database knows what it has found */
         bool inspected;
-        char trouble[TEXT_SIZE]; /* why that is nothing, or empty */
+        char trouble[TEXT_SIZE]; /* why the inspection has failed, or empty */
         struct process *inspector;
 };
 

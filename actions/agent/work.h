@@ -41,7 +41,7 @@ struct work_order {
         const struct details *details; /* or NULL */
         struct loan loan;
         bool is_routine; /* the task's last run found nothing wrong, and nothing has changed since */
-        struct task *task; /* that it is a run of, or NULL */
+        struct task *task; /* the task that this job is a run of, or NULL */
 };
 
 /* What has become of it. */

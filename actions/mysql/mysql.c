@@ -44,7 +44,7 @@ static void begin(struct agent *a)
 
 /* --- The server comes and goes */
 
-/* What a process that becomes a server just now will be, is not told yet. */
+/* Returns -EAGAIN while the process is in exec(), and has no command line yet. */
 static int describe_process(pid_t pid, struct sighting *ret)
 {
         /* the first for mariadb-install-db */
@@ -96,7 +96,7 @@ static void forget(struct agent *a)
         health_forget(a);
 }
 
-/* A server waits for idle clients before it ends, MySQL's for two seconds; we are one. */
+/* Closes our connection, since a shutdown waits for idle clients. A server whose logs are flushed is killed. */
 static bool leave_server(struct agent *a)
 {
         session_reset(a->server->watching);

@@ -8,7 +8,7 @@
 #include "actions/mysql/tasks/tasks.h"
 #include "system/loop.h"
 
-/* What a closed server was, from when it ran. */
+/* What the server last reported, kept for when it is down. */
 struct last_seen {
         char system_id[24];
         uint32_t timeline;
@@ -36,13 +36,13 @@ struct server {
         uint32_t good_files; /* see struct findings */
         bool is_quiet; /* it has ended all writing in good order */
         struct last_seen last;
-        struct delayed noted; /* on the disk */
+        struct delayed noted; /* as saved in the state directory */
         char log_index[PATH_SIZE]; /* the files of its binary log, as last heard of */
         struct findings directory; /* of a server that is closed */
-        /* for its end, which is as good as a shutdown; until there is another server */
+        /* writes have stopped and the logs are on disk, so a kill is as good as a clean shutdown */
         bool is_flushed;
         struct gtid_set flushed; /* all that it has then */
-        bool is_settled; /* as the master that it is now */
+        bool is_settled; /* work_settle() has succeeded since it became the master */
         bool differs; /* see struct findings */
         bool knows_difference; /* since the server was found; before that, @differs says nothing */
         char package_warning[TEXT_SIZE]; /* see struct findings */
@@ -53,7 +53,7 @@ struct server {
         char applier_warning[TEXT_SIZE]; /* why a standby does not apply what comes */
         /* why it could not be promoted; until its applier runs again */
         char apply_error[TEXT_SIZE];
-        uint64_t applied; /* how far that was at: */
+        uint64_t applied; /* transactions applied, as of applied_at */
         struct instant applied_at; /* when it last went on, or had nothing to do */
 };
 

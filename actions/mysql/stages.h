@@ -14,19 +14,19 @@ enum remedy {
 struct notes {
         struct details details; /* for the jobs of this step */
         bool before_restart; /* the server is to be closed and started next */
-        unsigned crossed; /* others started a server at the same time */
+        unsigned crossed; /* how often our start has collided with somebody else's */
         bool explaining; /* the server has ended, and its log is being read */
         struct instant looked; /* an answer to a question that was asked earlier is an old one */
         uint64_t lsn; /* how far the data were when the server was last seen */
         bool is_second_start, is_second_try; /* of a server that ended, or could not apply */
-        struct instant followed; /* it was told whom to follow */
-        struct instant connected; /* its receiver was first seen so; FOREVER: not yet */
-        char why[TEXT_SIZE]; /* a copy is needed */
+        struct instant followed; /* when it was pointed to the primary */
+        struct instant connected; /* when its receiver was first seen connected; FOREVER: not yet */
+        char why[TEXT_SIZE]; /* why a clone is needed */
         enum remedy remedy;
         bool retries; /* the round has failed, and has chosen the remedy for another one */
         bool has_diverged;
         bool has_tried_flashback;
-        bool has_asked_others; /* whether they have more */
+        bool has_asked_others; /* the other standbys, for transactions that this one lacks */
 };
 
 /* As step_work(), with what this step was told. */

@@ -1,4 +1,7 @@
-/* Making the server writable, under the hold. */
+/*
+ * Makes the server writable, under the hold. Opening it discards the relay log, so a promotion first applies
+ * all that was received, here or by another standby. Otherwise acknowledged commits would be lost.
+ */
 #include <string.h>
 
 #include "actions/mysql/stages.h"
@@ -13,13 +16,16 @@ static enum progress promote_apply(struct agent *a, struct step *s)
                 return STEP_NEXT;
         stage_watch_applier(a);
         progress = stage_work(a, s, work_apply);
-        /* Others are to take over, or somebody is to mend it, instead of the same again. */
+        /*
+         * This makes the standby unhealthy, so that another node takes over and this one does not fail the
+         * same way again.
+         */
         if (progress == STEP_FAILED)
                 memcpy(a->server->apply_error, s->error, sizeof(s->error));
         return progress;
 }
 
-/* An applier that takes long tempts people to restart it. */
+/* Fails if the relay log was discarded meanwhile, as when an operator restarts a slow applier. */
 static enum progress promote_compare(struct agent *a, struct step *s)
 {
         if (a->sync.wanted.id == 0 || !a->server->view.is_read_only)
@@ -40,7 +46,7 @@ static enum progress promote_fetch(struct agent *a, struct step *s)
         return stage_try(a, s, work_fetch);
 }
 
-/* Where the disk was told to sync less, a machine that failed has lost what others may still have. */
+/* With relaxed sync settings, a crash can lose commits that a standby still has. Then that one should take over. */
 static enum progress restart_compare(struct agent *a, struct step *s)
 {
         if (a->server->view.lsn < s->notes->lsn)
@@ -62,7 +68,7 @@ static enum progress promote_open(struct agent *a, struct step *s)
         progress = stage_work(a, s, work_open);
         if (progress != STEP_FAILED)
                 return progress;
-        /* What the server was told last it may still do. */
+        /* The server may yet execute our last statement and become writable, so it is shut down. */
         a->promoting = false;
         closing_begin(a, CLOSE_FAST, instant_after(now, USEC_PER_SEC),
                       instant_after(now, USEC_PER_SEC), s->error);

@@ -6,11 +6,11 @@
 #include "actions/mysql/stages.h"
 
 enum {
-        CROSSED_MAX = 20, /* starts that others were in the way of, in one step */
+        CROSSED_MAX = 20, /* collisions with somebody else's start, in one step */
 };
 
 #define REJOIN_LIMIT (600 * USEC_PER_SEC)
-/* of a source that is connected, and has not kept what is needed next */
+/* for a source to refuse a connected receiver, because it has purged the log that is needed */
 #define REFUSAL_LIMIT (500 * USEC_PER_MSEC)
 #define REFUSAL_LIMIT_FAR (5 * USEC_PER_SEC)
 #define PATIENCE (10 * USEC_PER_SEC) /* with a server that does not say what it is */
@@ -25,7 +25,7 @@ static enum progress refuse_primary(struct agent *a, struct step *s)
 
 /* --- A copy */
 
-/* The server that is here goes on meanwhile. */
+/* The local server keeps running while the clone is made. */
 static enum progress copy_make(struct agent *a, struct step *s)
 {
         enum progress progress = stage_work(a, s, work_copy);
@@ -104,7 +104,10 @@ static enum progress retry(struct step *s, enum remedy remedy)
         return STEP_FAILED;
 }
 
-/* At a boot the distribution may start the server at the same moment: one of the two ends, and the other one will do. */
+/*
+ * At boot, the distribution's unit may start the server just as we do. One of the two exits, and we use the
+ * other.
+ */
 static enum progress take_that_of_others(struct step *s)
 {
         if (s->notes->crossed++ >= CROSSED_MAX)
@@ -113,7 +116,7 @@ static enum progress take_that_of_others(struct step *s)
         return retry(s, REMEDY_START);
 }
 
-/* Somebody may have killed the server: a copy is for one that ends again. */
+/* The server may just have been killed, so it is cloned only if it exits a second time. */
 static enum progress start_again(struct agent *a, struct step *s)
 {
         if (a->watch.state == WATCH_ALIVE || s->found->is_not_the_data)
@@ -221,7 +224,8 @@ static enum progress rejoin_judge(struct agent *a, struct step *s)
         const char *why = s->notes->why[0] ? s->notes->why : "a clone was requested";
         struct instant now = clock_now(), copy_at = a->attempts.copy_at;
 
-        s->result.diverged = s->notes->has_diverged; /* also if it goes no further */
+        /* report the divergence even if the step fails here */
+        s->result.diverged = s->notes->has_diverged;
         /* What to do comes first: status shows only the beginning. */
         if (!s->notes->details.may_clone)
                 return step_fail(s, "it is waiting for \"failoverctl clone %s\": %.150s",

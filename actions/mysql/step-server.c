@@ -3,7 +3,7 @@
 #include "actions/mysql/tasks/tasks.h"
 
 #define START_LIMIT (60 * USEC_PER_SEC)
-/* for the shutdown before a copy is taken: commits may wait for that */
+/* for the shutdown before a clone replaces the data; the master's commits may be waiting for this standby */
 #define REPLACED_LIMIT (5 * USEC_PER_SEC)
 
 bool stage_start_is_mended(struct step *s, enum progress progress)
@@ -79,7 +79,7 @@ static enum progress start_verify(struct agent *a, struct step *s)
         return STEP_DONE;
 }
 
-/* Where it is counts what it had received when it ended; nobody else may have that. */
+/* Applies the relay log, so that the reported position includes it. No other node may have those transactions. */
 static enum progress start_apply(struct agent *a, struct step *s)
 {
         stage_watch_applier(a);
@@ -108,7 +108,7 @@ const struct step_kind step_start = { .run = start_stages,
 
 /* --- demote */
 
-/* What cannot be done in good order is done by the shutdown, or by its end. */
+/* Stops writes and lets the standbys catch up. If that fails or is skipped, the shutdown stops the writes. */
 static enum progress demote_quiet(struct agent *a, struct step *s)
 {
         enum progress progress;
@@ -135,7 +135,10 @@ static enum progress demote_close(struct agent *a, struct step *s)
 {
         enum progress progress = a->watch.stuck ? STEP_DONE : step_close(a, s, s->mode);
 
-        /* The next master need not wait for a look at files that tell nothing new. */
+        /*
+         * After a kill, the inspection of the data directory adds nothing, so the next master need not wait
+         * for it.
+         */
         if (a->watch.state == WATCH_NONE && (a->watch.crashed || a->server->is_flushed))
                 return STEP_DONE;
         return progress;
@@ -156,7 +159,7 @@ const struct step_kind step_demote = { .run = demote_stages,
 
 /* --- checkpoint */
 
-/* Without it, only the next start is slower. */
+/* Writes dirty pages. A failure only makes the next start slower. */
 static enum progress checkpoint_flush(struct agent *a, struct step *s)
 {
         if (s->fresh && (server_role(a) != ROLE_PRIMARY || a->health.ill))
@@ -201,7 +204,7 @@ static enum progress bootstrap_create(struct agent *a, struct step *s)
         return stage_work(a, s, work_create);
 }
 
-/* Waiting does not help where we have no account; what was tried before this step may be different now. */
+/* Fails at once if the server denies our login. It connects anew, since the account may just have been created. */
 static enum progress bootstrap_known(struct agent *a, struct step *s)
 {
         struct session *session = a->server->watching;

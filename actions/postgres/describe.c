@@ -198,7 +198,7 @@ void server_position(const struct agent *a, struct position *ret)
         else if (a->watch.inspected && controldata_is_clean(disk))
                 *ret = (struct position){ .timeline = disk->timeline, .lsn = disk->checkpoint };
         else
-                /* without a clean end, there is WAL behind the last checkpoint */
+                /* after a crash, the WAL goes on beyond the last checkpoint */
                 *ret = (struct position){ 0 };
 }
 

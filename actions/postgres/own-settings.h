@@ -30,7 +30,7 @@ struct own_settings {
         unsigned major;
         const struct version_facts *facts;
         char config_file[PATH_SIZE]; /* empty: in the data directory */
-        bool config_is_found; /* there, and not given: see outside_find() */
+        bool config_is_found; /* config_file was detected, not configured: see outside_find() */
         char socket_dir[PATH_SIZE];
         char listen[SETTING_SIZE]; /* empty: as configured in the server */
         char dbname[DBNAME_SIZE]; /* that our own connections use: see WORK_DATABASE_SQL */

@@ -34,7 +34,7 @@ static void on_background_ready(void *userdata)
         struct agent *a = userdata;
 
         step_background_look(a);
-        /* It was to show only whether the server lets us in. */
+        /* Without work, this connection was only a test of the login. */
         if (!a->step && session_is_free(a->server->background))
                 session_reset(a->server->background);
 }
@@ -55,7 +55,7 @@ static void on_lost(void *userdata)
         step_poll(a);
 }
 
-/* The server lives, and what it complains about may be mended. */
+/* The server has refused a login, which access_task may be able to repair. */
 static void on_refused(void *userdata)
 {
         struct agent *a = userdata;
@@ -120,7 +120,7 @@ static void begin(struct agent *a)
                           PASSFILE_MISSING
                           " as in databases/replication.md, or trust_members = true",
                           a->settings.replication_user);
-        a->server->access.is_wanted = true; /* the agent before us may have wanted less */
+        a->server->access.is_wanted = true; /* an earlier version may have granted less */
 }
 
 static void follow(struct agent *a)

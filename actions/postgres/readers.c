@@ -1,6 +1,7 @@
 /*
- * Readers for whom a promotion waits, because rows that they can still see are to be replayed away. They are ended, those
- * with the oldest snapshots first, and no more than it takes: recovery has to look again before anybody else is to blame.
+ * Terminates the queries on a standby that block its promotion. Replay waits for readers that can still see
+ * rows which it has to remove, and the promotion waits for replay. The oldest snapshots go first, and replay
+ * gets another try after each batch, so that no more sessions end than necessary.
  */
 #include <signal.h>
 #include <stdio.h>
@@ -19,9 +20,9 @@
 #define END_LIMIT USEC_PER_SEC /* of a session that was told to end */
 
 /*
- * %u of them, because only the oldest can still see what is to go; and whoever has a lock that is waited for. %s is how
- * long to wait for the end of each, where the server can. The columns: whether recovery waits for any, how many were
- * ended, the process that recovers, and those that were ended.
+ * Terminates the %u sessions with the oldest snapshots, and those that hold a lock which recovery wants. %s
+ * is how long to wait for each, where the server can. The columns: whether recovery is blocked, how many were
+ * terminated, the pid of the startup process, and their pids.
  */
 static const char readers_sql[] =
         "WITH s AS MATERIALIZED (SELECT pid, wait_event AS event,"
@@ -47,7 +48,7 @@ static void wake_recovery(struct agent *a)
         watch_signal(a, SIGHUP);
 }
 
-/* Whether it waits now for somebody who was there when it was woken. */
+/* Whether recovery has run since we woke it, so that its wait event is up to date. */
 static bool has_looked_again(const struct agent *a)
 {
         const struct readers *r = &a->server->readers;
@@ -64,7 +65,10 @@ static void note_ending(struct readers *r, const char *pids)
                 r->ending[r->n_ending++] = (pid_t)strtol(pids, &next, 10);
 }
 
-/* Recovery that looks while they are still there goes to sleep again, and would seem to wait for the next ones. */
+/*
+ * Wakes recovery only when the terminated sessions are gone. Otherwise it would sleep again, and we would
+ * terminate more.
+ */
 static void await_ending(struct agent *a, struct instant now)
 {
         struct readers *r = &a->server->readers;

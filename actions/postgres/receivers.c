@@ -1,6 +1,7 @@
 /*
- * Who receives WAL from this primary. A shutdown waits until each of them has confirmed the last of it, also one
- * that never will: so it is asked before who they are, and those that nobody waits for are sent away in time.
+ * Keeps a slow WAL receiver from holding up a switchover. A fast shutdown waits until every receiver has
+ * confirmed all WAL, even one that never will. The server answers no query by then, so we list the receivers
+ * beforehand, and later terminate the senders of those that need not take over.
  */
 #include <signal.h>
 #include <stdio.h>
@@ -127,7 +128,7 @@ void receivers_hurry(struct agent *a, const pid_t *pids, int n, bool has_checkpo
         }
         if (r->alone_since.usec == INSTANT_NEVER.usec)
                 r->alone_since = now;
-        /* In every round from then on: one whose buffers are full wants to say good-bye first. */
+        /* Repeat the signal in each round: a sender with full buffers blocks again on its last message. */
         if (instant_reached(instant_after(r->alone_since, patience), now))
                 send_away(a, pids, n);
 }

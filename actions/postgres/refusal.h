@@ -6,9 +6,9 @@
 #include "actions/postgres/own-settings.h"
 
 enum refusal {
-        REFUSAL_NONE, /* nobody listens, or it is not the time: it starts, recovers or closes */
+        REFUSAL_NONE, /* no refusal: it is down, starting, recovering or shutting down */
         REFUSAL_DATABASE, /* there is no such database, or it takes no connections */
-        REFUSAL_ACCESS, /* pg_hba.conf has no line for us, or one that wants what we have not */
+        REFUSAL_ACCESS, /* pg_hba.conf has no line for us, or our credentials fail */
         REFUSAL_FULL, /* a limit on connections is reached */
         REFUSAL_OTHER,
 };

@@ -1,4 +1,8 @@
-/* Telling the members' standbys from whatever else has their names. */
+/*
+ * Detects a "stranger": a client that acknowledges commits under a member's name. PostgreSQL goes only by
+ * application_name, so pg_receivewal or a restored backup can satisfy a synchronous commit that no member
+ * has. A failover would then lose that commit.
+ */
 #include <string.h>
 
 #include "actions/postgres/formats/formats.h"
@@ -31,9 +35,9 @@ static bool read_sender(char **rest, struct sender *ret)
 }
 
 /*
- * A standby that was restored elsewhere from a member's backup asks for the member's slot, and gets
- * it while the member reconnects. It is enough to tell of the change: the promise returns only when
- * the member itself streams, and it needs the slot for that.
+ * Whether the slot is still used from the same address. A standby that was restored elsewhere from a member's
+ * backup can take the slot while the member reconnects. Reporting the change once is enough: the guarantee
+ * returns only when the member streams, for which it needs the slot.
  */
 static bool holder_is_the_same(struct senders_of_member *known, const struct sender *s)
 {

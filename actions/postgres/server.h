@@ -67,18 +67,19 @@ struct view {
         bool streaming;
         uint32_t streamer; /* process of the receiver that says that it streams, or 0 */
         struct instant streams_since;
-        bool pings_sender; /* the receiver does, when nothing arrives */
+        bool pings_sender; /* the receiver asks for a keepalive when nothing arrives */
         bool sender_is_silent; /* for longer than such a ping takes */
-        bool is_set_by_others; /* whom it follows; it has yet to be rejoined, whether or not it streams */
+        bool is_set_by_others; /* somebody else has chosen its source, so it needs a rejoin */
         bool deposed; /* see work-depose.c */
         bool leads; /* it is set to follow the upstream of a standby cluster */
         bool has_archive; /* WAL may come from there, too */
         bool has_target; /* it is a restored backup that recovers to a point in time, and no standby */
         bool frozen;
-        bool paused; /* replay is, by hand or because a setting is too low */
+        bool paused; /* replay is paused, by hand or because a limit is too low */
         usec_t delay; /* of replay, on purpose */
-        bool awaits_delay; /* replay does; a receiver starts only when replay runs out of WAL */
-        /* WAL on its disk, perhaps: replay has not come to the end of that since the start */
+        /* replay waits for @delay; no receiver starts until it runs out of WAL */
+        bool awaits_delay;
+        /* there may be more WAL on disk than @lsn: replay has not reached its end since the start */
         bool has_more;
         char system_id[24];
         char upstream[ADDRESS_SIZE];
@@ -125,14 +126,14 @@ enum { READERS_AWAITED_MAX = 16 };
 struct readers {
         bool in_the_way;
         bool is_asking;
-        unsigned max; /* that are ended next */
+        unsigned max; /* how many sessions the next batch terminates */
         usec_t pause;
         struct instant at; /* they are looked at again */
         pid_t ending[READERS_AWAITED_MAX]; /* were told to end, and may still be there */
         unsigned n_ending;
         struct instant ending_by; /* they are not waited for any longer */
         pid_t recovery; /* the process that waits for them */
-        uint64_t naps; /* that it had taken when it was woken; 0: not known */
+        uint64_t naps; /* how often it had slept when we woke it; 0: not known */
 };
 
 void readers_begin_promotion(struct agent *a);
@@ -155,12 +156,13 @@ struct receivers {
         bool is_asked;
         unsigned n;
         struct receiver list[RECEIVERS_MAX]; /* those that are not waited for */
-        struct instant alone_since; /* nobody else has been waited for; or INSTANT_NEVER */
+        /* since when the shutdown waits only for these; or INSTANT_NEVER */
+        struct instant alone_since;
 };
 
 /*
- * Asks who is there but @target, which takes over, or but the members if that is empty. Nothing comes of it, long
- * before the @deadline of the shutdown, where that cannot be said.
+ * Lists the receivers other than @target, or other than the members if that is empty. Gives up long before
+ * the shutdown's @deadline.
  */
 void receivers_ask(struct agent *a, const char *target, struct instant deadline);
 void receivers_forget(struct agent *a);
@@ -207,7 +209,7 @@ void senders_look(struct agent *a, const char *text);
 struct shutdown {
         struct instant begun; /* the close that this is about */
         struct instant archiver_alone_since; /* only the archiver has been left; or INSTANT_NEVER */
-        bool has_sent_away; /* clients that may write and did not go */
+        bool has_sent_away; /* we have checked for clients that ignore the shutdown */
 };
 
 bool shutdown_is_rest_needless(struct agent *a);

@@ -26,7 +26,7 @@ typedef void session_answer(const PGresult *result, int error, const char *why, 
 struct session_events {
         void (*on_ready)(void *userdata); /* connected */
         void (*on_lost)(void *userdata); /* was connected, and is no more */
-        void (*on_refused)(void *userdata); /* the server lets it not in */
+        void (*on_refused)(void *userdata); /* the server has refused the login */
 };
 
 /*
@@ -49,8 +49,8 @@ void session_free(struct session *s);
 void session_ensure(struct session *s);
 
 /*
- * The same for a session that is wanted later. There is none in template1, of which nobody could make a database
- * meanwhile: there, a session ends with the answer to its query.
+ * The same for a session that is only needed later. None is kept open in template1, where it would block
+ * CREATE DATABASE.
  */
 void session_keep(struct session *s);
 

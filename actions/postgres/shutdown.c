@@ -1,4 +1,8 @@
-/* What a fast shutdown of PostgreSQL still waits for, and whether it is worth that. */
+/*
+ * Decides when a fast shutdown should become an immediate one. Once the last checkpoint is written and sent,
+ * a hung archive_command would only prolong the outage. And a primary without a hold must not wait for
+ * clients that can still write.
+ */
 #include <fcntl.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -31,7 +35,7 @@ static bool is_checkpoint_written(const struct agent *a)
         return state == SHUT_DOWN || state == SHUT_DOWN_IN_RECOVERY;
 }
 
-/* Of those who are left then, only senders to standbys and the archiver are waited for. */
+/* Whether only the archiver holds up the shutdown. After the checkpoint, only it and the WAL senders can. */
 static bool is_archiver_waited_for(const pid_t *pids, int n)
 {
         bool archiver = false;
@@ -44,7 +48,7 @@ static bool is_archiver_waited_for(const pid_t *pids, int n)
         return archiver;
 }
 
-/* The server is about to end by itself: what could keep it from that is no reason to stay. */
+/* Ends the WAL senders that hold up the shutdown. Returns whether the archiver has held it up for too long. */
 static bool look_at_the_rest(struct agent *a)
 {
         struct shutdown *s = &a->server->shutdown;
@@ -67,7 +71,7 @@ static bool look_at_the_rest(struct agent *a)
                                clock_now());
 }
 
-/* A shutdown that has ended all who could write has these left. */
+/* Whether any process is left that could write. Those in the list cannot. */
 static bool has_clients(const struct agent *a)
 {
         static const char *const others[] = { "checkpointer", "walsender",       "archiver",

@@ -14,7 +14,7 @@ enum progress stage_work(struct agent *a, struct step *s, work_job *job)
         if (s->fresh) {
                 d->running = a->watch.state == WATCH_ALIVE;
                 d->timeline = a->server->view.timeline;
-                /* What is received and not replayed may be half a record, which is no history. */
+                /* Use the replayed position: the received one may end in the middle of a record. */
                 d->lsn = a->server->view.replayed;
                 s->order.details = d;
         }

@@ -40,7 +40,7 @@ struct notes {
         unsigned attempts; /* of rejoining */
         uint64_t replayed; /* where the rejoining server was when it last moved */
         struct instant moved;
-        struct instant awaited_until; /* the pg_ctl that has started the server */
+        struct instant awaited_until; /* end of the wait for somebody else's pg_ctl */
         struct instant checked; /* when the ancestry was compared */
         bool leaves_upstream; /* the server that is promoted has led a standby cluster */
         bool is_checking_wal; /* whether the primary has what the recovery waits for */

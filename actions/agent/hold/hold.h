@@ -34,7 +34,7 @@ void hold_check_suspension(struct agent *a);
 struct epoch {
         uint64_t highest;
         uint64_t durable;
-        uint64_t written; /* by the writer, when that is done */
+        uint64_t written; /* the epoch that the running writer is saving */
         struct process *writer;
 };
 
@@ -77,8 +77,8 @@ struct suspension {
         bool hides_socket;
         struct instant freeze_at;
         struct instant frozen_by; /* otherwise the server is killed */
-        struct instant told_for; /* the demote_at for which the executor has the proof */
-        struct instant calm_at; /* until then, bad health may be of our own making */
+        struct instant told_for; /* the demote_at for which we have sent "suspended" */
+        struct instant calm_at; /* until then, a failed health check may be due to the freeze */
         struct timer *timer;
 };
 
@@ -99,13 +99,13 @@ void suspension_tidy_up(const struct work *w);
 struct closing {
         bool active;
         bool was_alive; /* there was something to close */
-        bool is_unheld; /* it accepts writes, and may not */
-        /* a standby restarts with other settings: what is to follow may wait for that */
+        bool is_unheld; /* the server is a primary without a hold */
+        /* the agent restarts a standby by itself, so a new step waits instead of being refused */
         bool renews;
         enum close_mode mode; /* what was sent last */
         struct instant immediate_at;
         struct instant kill_at;
-        usec_t patience; /* it goes further before those, so as to end within this time without progress */
+        usec_t patience; /* escalates early, so as to end within this time without progress */
         struct instant begun;
         struct loop_timer timer;
         struct process *command;
@@ -114,7 +114,7 @@ struct closing {
 };
 
 void closing_init(struct agent *a);
-/* Begins, or makes a close under way more urgent. The instants are when to go further. */
+/* Begins a shutdown, or makes a running one more urgent. It escalates at the two instants. */
 void closing_begin(struct agent *a, enum close_mode mode, struct instant immediate_at,
                    struct instant kill_at, const char *reason);
 /* No process of the cluster is left (from watch). */
@@ -123,8 +123,8 @@ void closing_gone(struct agent *a);
 /* --- promotion.c */
 
 /*
- * The moments at which a server begins to accept writes: what cannot be taken back is begun only under the hold, by a
- * fresh look at the clock, and with time to spare.
+ * A promotion cannot be taken back, so it begins only if the clock, read at that moment, shows that the hold
+ * has time to spare.
  */
 
 /* A stage: fails if the hold of this epoch leaves no time for a promotion. */

@@ -1,10 +1,14 @@
-/* Beginning and end of a promotion, under the hold. */
+/*
+ * Keeps a promotion within its hold. The server counts as writable from just before the request, so the end
+ * of the hold shuts it down even if no answer has come. If the hold has ended by the time of the answer, it
+ * is shut down at once: another node may be the master by then.
+ */
 #include <assert.h>
 
 #include "actions/agent/agent.h"
 #include "actions/agent/hold/hold.h"
 
-/* Between asking for the promotion and knowing that it is over; half a second is never needed. */
+/* A promotion is not requested with less than this left of the hold. */
 #define PROMOTE_BUDGET (50 * USEC_PER_MSEC)
 
 enum progress promotion_check(struct agent *a, struct step *s)
@@ -41,6 +45,6 @@ enum progress promotion_end(struct agent *a, struct step *s)
 
 void promotion_heard(struct agent *a, bool is_standby)
 {
-        /* An answer from before the promotion was asked for may arrive behind it. */
+        /* The answer "standby" may predate a request for promotion that we have sent since. */
         a->may_write = !is_standby || a->promoting;
 }

@@ -1,4 +1,9 @@
-/* Freezing the server and letting it go on. docs/design/leases.md has the rules, S1 to S6. */
+/*
+ * Suspends a master whose hold has ended, by SIGSTOP. A frozen server acknowledges nothing, so it is as safe
+ * as a stopped one, but it can continue with its sessions if the lease is renewed after all. Without a new
+ * hold it must never run again, not even to shut down, and is killed. docs/design/leases.md has the rules, S1
+ * to S6.
+ */
 #include <assert.h>
 #include <errno.h>
 #include <signal.h>
@@ -12,7 +17,8 @@
 
 #define HIDDEN_SUFFIX ".suspended"
 #define ROUND (2 * USEC_PER_MSEC) /* until the main process has stopped */
-#define FREEZE_MIN (100 * USEC_PER_MSEC) /* that this may take, even if we are late */
+/* the least time that freezing gets, even if we are late */
+#define FREEZE_MIN (100 * USEC_PER_MSEC)
 /* The gate closes first, so that the standbys can get the last commits that passed it. */
 #define DRAIN_MAX (20 * USEC_PER_MSEC)
 
@@ -131,7 +137,7 @@ static bool go_on_freezing(struct agent *a)
         } else if (freeze(a)) {
                 tell_frozen(a);
                 hide_socket(a, true);
-                s->frozen_by = INSTANT_NEVER; /* whoever lets it run again has it killed */
+                s->frozen_by = INSTANT_NEVER; /* if it is found running again, it is killed */
                 timer_arm(s->timer, a->hold.suspend_until);
         } else if (instant_reached(s->frozen_by, now)) {
                 return false;

@@ -77,7 +77,7 @@ void advice_look_at_data_dir(const struct work *w)
                     strerror(errno));
 }
 
-/* The executor creates the folder, but not its parents, and changes none that exists. */
+/* The executor creates the socket's folder, but not its parents, and leaves an existing one as it is. */
 void advice_look_at_socket_dir(const struct work *w, const char *dir)
 {
         const struct settings *s = w->settings;

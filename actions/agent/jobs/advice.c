@@ -22,7 +22,7 @@ static void print(json_t *object)
 
         if (text)
                 puts(text);
-        (void)fflush(stdout); /* who has asked may be gone */
+        (void)fflush(stdout); /* failoverctl may have exited */
         json_decref(object);
 }
 
@@ -66,7 +66,7 @@ void advice_name_unit(const char *name, const char *starter)
         print(json_pack("{s:s+, s:s+}", "unit", name, ".service", "starter", starter, ".service"));
 }
 
-/* Without a deadline: whoever gives up in the middle leaves no server behind. */
+/* Waits without a deadline: if we gave up during the shutdown, nobody would start the server again. */
 static int stop_server(struct work *w)
 {
         const struct cluster_signs *signs = w->database->signs;

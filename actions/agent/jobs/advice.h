@@ -13,9 +13,9 @@ struct database;
 
 enum verdict {
         VERDICT_OK,
-        VERDICT_WARNING, /* the service can begin, and will want it */
+        VERDICT_WARNING, /* the service can start, but this should be corrected */
         VERDICT_MISSING,
-        VERDICT_DIFFERENT, /* the data of a standby are */
+        VERDICT_DIFFERENT, /* a standby's data differ from the master's */
 };
 
 /* The whole program, called with @word. Returns its exit status: 2 if there is no such job. */
@@ -23,11 +23,11 @@ int advice_main(const struct database *d, const char *word);
 
 /* --- For its jobs */
 
-/* Something that was looked at. @command is what to type, or NULL; it has room for two paths. */
+/* Prints the result of one check. @command is the remedy to type, or NULL; it has room for two paths. */
 void advice_find(enum verdict verdict, const char *command, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
 
-/* The same with the words in which something has just failed the job, which goes on. */
+/* The same with the job's last error as the text. The job goes on. */
 void advice_find_failure(struct work *w, enum verdict verdict, const char *command);
 
 /* For "bootstrap --dry-run": the running server cannot be adopted without a restart. */

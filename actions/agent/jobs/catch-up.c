@@ -1,4 +1,7 @@
-/* Each round waits for what was written during the last one, and so shows what clients would wait. */
+/*
+ * Waits in rounds for the target of a switchover. Each round notes the master's position and waits until the
+ * target has replayed it. Its duration predicts how long clients would wait if writes stopped now.
+ */
 #include "actions/agent/jobs/catch-up.h"
 
 #include <errno.h>
@@ -9,8 +12,8 @@
 #include "election/base/units.h"
 #include "system/clock.h"
 
-#define LAG_SHORT (100 * USEC_PER_MSEC) /* clients may wait for that */
-#define LAG_BEARABLE (5 * USEC_PER_SEC) /* and for this, if it does not get shorter */
+#define LAG_SHORT (100 * USEC_PER_MSEC) /* a round this short ends the wait */
+#define LAG_BEARABLE (5 * USEC_PER_SEC) /* so does this, once rounds stop getting shorter */
 #define TELL_INTERVAL USEC_PER_SEC
 #define PATIENCE (60 * USEC_PER_SEC) /* one large transaction shows no progress until its end */
 #define RECEIVE_PATIENCE (10 * USEC_PER_SEC)
@@ -20,9 +23,9 @@ enum { AMOUNT_SIZE = 48 };
 struct chase {
         const struct catch_up *how;
         struct instant began, tell_at;
-        uint64_t least; /* of the whole backlog */
+        uint64_t least; /* the smallest backlog so far */
         struct instant gained; /* when that was reached */
-        bool is_told; /* the journal, of this round */
+        bool is_told; /* this round has been logged */
 };
 
 static const char *print_amount(const struct catch_up *how, uint64_t n,

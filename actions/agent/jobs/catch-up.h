@@ -13,7 +13,7 @@
 struct backlog {
         uint64_t unreceived, unapplied; /* of what the master had at the mark */
         uint64_t whole; /* that is not applied, of all that the master has now */
-        bool is_held; /* only its promotion makes it go on, and then it needs no time worth a wait */
+        bool is_held; /* replay is stopped until the promotion, so waiting is pointless */
 };
 
 struct catch_up {

@@ -15,13 +15,10 @@
 #include "system/io.h"
 
 enum {
-        WRITE_SIZE = 16 * 1024, /* two pages of the database: not small enough to need no block */
+        WRITE_SIZE = 16 * 1024, /* two database pages: large enough to need new disk blocks */
 };
 
-/*
- * A file without a name leaves nothing behind, whenever we are killed. Where there are none, it is one that
- * copies of the database leave out.
- */
+/* O_TMPFILE leaves nothing behind if we are killed. Where it is unsupported, we use a name that backups skip. */
 static int open_file(const char *dir, const char *name)
 {
         char path[PATH_SIZE + NAME_SIZE];

@@ -9,8 +9,8 @@
 
 /* What one line says. */
 struct disk_report {
-        bool on_log; /* of the log, which has a disk of its own; else of the data directory */
-        bool over; /* else it begins now, and the rest is not known */
+        bool on_log; /* about the log's separate disk, not the data directory's */
+        bool over; /* the write has ended; otherwise it begins, and the rest is unset */
         int error; /* a negative errno, or 0 */
         uint64_t size; /* bytes of the disk */
         uint64_t room; /* of them, what the database may still use */

@@ -12,7 +12,7 @@
 
 #define NAME_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_"
 
-/* What belongs to one run of a service or to one login, and what would translate the log. */
+/* Variables that belong to one run of a service or to one login, or that would translate the server's log. */
 /* clang-format off */
 static const char *const left_out[] = {
         "NOTIFY_SOCKET", "LISTEN_*", "WATCHDOG_*", "MAINPID", "FDSTORE", "JOURNAL_STREAM", "PIDFILE",

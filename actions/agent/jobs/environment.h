@@ -31,7 +31,7 @@ size_t environment_find(const struct environment *e, const char *text);
 /* Adds the NAME = VALUE lines of a file of systemd's or Debian's. An unreadable one is empty. */
 void environment_add_file(struct environment *e, const char *path);
 
-/* The same, from systemd. Returns 0, or fails the job. */
+/* Adds the variables of a systemd unit, and those of its files. Returns 0, or fails the job. */
 int environment_ask_unit(struct environment *e, struct work *w, const char *unit);
 
 /* Before a start. If no server was ever seen here, it notes what the distribution's unit would give one. */

@@ -1,4 +1,4 @@
-/* Names begin with the epoch in a fixed width, so the first ones by name are the oldest. */
+/* Removes old evidence. Names begin with the epoch in a fixed width, so they sort by age. */
 #include "actions/agent/jobs/evidence.h"
 
 #include <dirent.h>

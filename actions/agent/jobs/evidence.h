@@ -1,9 +1,9 @@
-/* What only this server had is kept in the state directory, for people, before it is thrown away. */
+/* Transactions that only this server had are saved in the state directory before a rejoin discards them. */
 #pragma once
 
 #include "actions/agent/work.h"
 
-/* in it, a file or a directory for each time; the names sort by age */
+/* has one file or directory for each loss; the names sort by age */
 #define EVIDENCE_DIR "evidence"
 
 /* Removes all but the newest three. */

@@ -20,7 +20,7 @@
 #include "system/files.h"
 #include "system/io.h"
 
-/* A mount point, or a directory in one that belongs to root. */
+/* Whether @data cannot be renamed: it is a mount point, or we may not write to its parent. */
 static bool must_stay(const char *data)
 {
         char parent[PATH_SIZE];
@@ -73,7 +73,10 @@ int place_clear(struct work *w, const struct place *p)
         return r;
 }
 
-/* Nothing moves, because @p->made is not empty. overlayfs refuses a lower directory before that. */
+/*
+ * Tests whether overlayfs forbids renaming @path. The rename always fails, because @p->made is not empty, but
+ * EXDEV takes precedence.
+ */
 static bool is_pinned(const struct place *p, const char *path)
 {
         return rename(path, p->made) < 0 && errno == EXDEV;
@@ -127,8 +130,9 @@ static int rename_synced(const char *from, const char *to)
 }
 
 /*
- * OpenZFS before 2.2 and FUSE cannot exchange two names. For a moment there is no data directory, which place_finish()
- * ends. A replaced one that is still there is older, and what leaves now a copy that never streamed.
+ * OpenZFS before 2.2 and FUSE cannot exchange two names, so for a moment there is no data directory.
+ * place_finish() repairs an interruption there. If replaced data still exist, they are the last good ones,
+ * and the directory that leaves now is a clone that never streamed.
  */
 static int take_in_steps(const struct place *p)
 {
@@ -142,7 +146,7 @@ static int take_in_steps(const struct place *p)
         return dir_remove(p->made);
 }
 
-/* Both names exist all the time, so that nobody finds no data directory. */
+/* Prefers an atomic exchange, so that the data directory exists at all times. */
 static int take(const struct place *p)
 {
         if (!p->stays && dir_is_free(p->data) == 1)

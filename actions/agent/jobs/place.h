@@ -22,7 +22,7 @@ struct place {
         bool stays; /* the directory cannot be renamed: its content is replaced */
 };
 
-/* What belongs to the data directory and lies elsewhere takes its place, too. Returns 0, or fails the job. */
+/* Also replaces what lies outside of the data directory, such as tablespaces. Returns 0, or fails the job. */
 typedef int place_rest(struct work *w, const struct place *p);
 
 int place_find(struct work *w, struct place *ret);
@@ -36,10 +36,10 @@ int place_check(struct work *w, const struct place *p);
 /* Lets the copy in @p->made take the place, and then @rest, unless that is NULL. */
 int place_take(struct work *w, const struct place *p, place_rest *rest);
 
-/* Ends what was cut off when a whole copy had begun to take its place. Nothing else may look at the data before. */
+/* Completes a place_take() that was interrupted. Call it before anything else reads the data directory. */
 int place_finish(struct work *w, place_rest *rest);
 
-/* Whether there is such a thing. */
+/* Whether a place_take() was interrupted. */
 bool place_is_unfinished(const struct work *w);
 
 enum place_kept {

@@ -11,8 +11,8 @@
 #include "system/files.h"
 #include "system/io.h"
 
-#define LEAVING SWAP_PREFIX "leaving" /* some of what was there is in it */
-#define LEFT SWAP_PREFIX "left" /* all of it */
+#define LEAVING SWAP_PREFIX "leaving" /* has some of the old entries */
+#define LEFT SWAP_PREFIX "left" /* has all of them */
 
 void swap_path(const char *dir, const char *name, char ret[static SWAP_PATH_SIZE])
 {

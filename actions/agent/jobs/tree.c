@@ -1,4 +1,4 @@
-/* A tree is made and removed under another name, so that its own changes in one step. */
+/* Builds and removes a tree under a temporary name, so that the real name never has half of it. */
 #include "actions/agent/jobs/tree.h"
 
 #include <errno.h>
@@ -68,7 +68,7 @@ static int copy(const char *from, const char *to)
         return S_ISREG(st.st_mode) ? copy_file(from, &st, to) : 0;
 }
 
-/* Also a link that leads nowhere. */
+/* Removes a file, a directory or a dangling link. */
 static int clear(const char *path)
 {
         return unlink(path) == 0 ? 0 : dir_remove(path);

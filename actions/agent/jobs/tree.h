@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#define TREE_PART "failoverd-part" /* beside such a name: what is not whole */
+#define TREE_PART "failoverd-part" /* the temporary name of an incomplete tree */
 
 /* Replaces @to by a copy. Its files are hard links where that is possible. */
 int tree_copy(const char *from, const char *to);

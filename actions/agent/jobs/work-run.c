@@ -111,9 +111,9 @@ static void on_output(void *userdata, const char *bytes, size_t n)
 }
 
 /*
- * The last line with a complaint, what is fatal first, or else the last line of all. Of those with
- * "[ERROR]" the first is the cause of the others, and a help text with any words may follow it.
- * If that one only says "Aborting", the server has named the cause earlier, behind its own name.
+ * Picks the line of @output that best explains a failure: a fatal one, else the last error, else the last
+ * line. Of mysqld's "[ERROR]" lines the first is the cause, and a help text may follow. If that line only
+ * says "Aborting", the cause is in an earlier one that has the program's name.
  */
 static const char *find_complaint(char *output)
 {
@@ -210,7 +210,7 @@ int work_launch(struct work *w, const char *const *argv, int fd_output, pid_t *r
         _cleanup_(environment_done) struct environment e = { 0 };
         pid_t pid;
 
-        /* This is its environment from now on, even if the next start is from somebody's shell. */
+        /* The empty file keeps a later start from somebody's shell from being saved as the server's environment. */
         if (!file_exists(work_state_file(w, ENVIRONMENT_NOTED)))
                 (void)file_touch(work_state_file(w, ENVIRONMENT_NOTED)); /* it starts anyway */
         environment_init(&e, w);

@@ -1,6 +1,6 @@
 /*
- * When a primary commits, which is what its clients care about. An outage lasts from the last commit
- * that is known of one primary to the first test commit on the next.
+ * Measures outages as clients see them: from the last known commit on one primary to the first test commit on
+ * the next.
  */
 #include <sys/param.h>
 
@@ -52,7 +52,7 @@ void commits_look(struct agent *a)
 
         c->answered = a->database->role(a) == ROLE_PRIMARY ? clock_now() : INSTANT_NEVER;
         a->database->position(a, &here);
-        /* The log also grows by commits that then wait. */
+        /* While commits hang, the log can grow all the same, so growth proves no commit. */
         if (here.lsn != c->lsn && a->proofs.list[PROOF_COMMIT].state != PROOF_FAILED)
                 c->last = clock_now();
         c->lsn = here.lsn;

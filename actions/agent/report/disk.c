@@ -12,11 +12,12 @@
 #include "actions/agent/jobs/disk-write.h"
 
 enum {
-        SEGMENTS_TO_START = 2, /* a server that opens with less room ends soon, and again */
+        /* with fewer free log files, a server would crash soon after its start */
+        SEGMENTS_TO_START = 2,
         SEGMENTS_LOW = 8,
-        WINDOWS_LOW = 10, /* that it will last for, */
-        PART_LOW = 4, /* when less than this part is left */
-        CALM_PER_TIMEOUT = 4, /* whoever has set a shorter disk_timeout is in a hurry */
+        WINDOWS_LOW = 10, /* warn if the space lasts fewer SPACE_WINDOWs than this, */
+        PART_LOW = 4, /* and less than a quarter of the disk is free */
+        CALM_PER_TIMEOUT = 4, /* a disk_timeout below this many calm intervals rules them out */
 };
 
 #define WRITE_INTERVAL USEC_PER_SEC
@@ -58,7 +59,7 @@ static bool is_refusal(int error)
         return error == -ENOSPC || error == -EDQUOT || error == -EROFS || error == -EIO;
 }
 
-/* An open server has the next files of its log; one that starts, or opens, may need new ones at once. */
+/* A running primary has preallocated log files. A server that starts or is promoted may need new ones at once. */
 static bool needs_room_to_start(const struct agent *a)
 {
         return a->disk.state == DISK_REFUSES || a->watch.state == WATCH_NONE ||
@@ -120,7 +121,7 @@ static void on_line(const char *line, void *userdata)
         enum disk_state state;
 
         if (disk_write_parse(line, &report) < 0)
-                return; /* a complaint of the C library, say: no answer is one, too */
+                return; /* stray output, such as a message of the C library */
         d->on_log = report.on_log;
         if (!report.over)
                 return;
@@ -139,8 +140,8 @@ static bool is_primary(const struct agent *a)
 }
 
 /*
- * Where two databases have one storage behind them, a standby says that it hangs before the primary would give way
- * to it, and that it is well again behind the primary: by its next write.
+ * Two nodes may share one storage system, and then a failover does not help. So a standby reports a hang
+ * earlier than a primary does (limit_of()), and its recovery later: only after one more write.
  */
 static void on_done(const struct process_result *result, void *userdata)
 {
@@ -200,10 +201,7 @@ static void begin(struct agent *a, struct instant now)
                 d->writer = NULL; /* without memory for a child, other things fail sooner */
 }
 
-/*
- * A write that does not end. A log that still reaches the disk, and with it the standbys, is the better
- * witness: commits go through.
- */
+/* The test write is overdue. If the database's log still advances, commits succeed, so the disk is only slow. */
 static void look_at_late(struct agent *a, struct instant now)
 {
         struct disk *d = &a->disk;

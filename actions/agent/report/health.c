@@ -62,7 +62,7 @@ void health_note(struct agent *a, enum look look, const char *reason)
                 return;
         h->has_result = true;
         h->good = good ? h->good + 1 : 0;
-        /* Steps look in between as well, and must not turn one bad moment into `fall` of them. */
+        /* Steps cause extra looks, so at most one bad look counts for each check interval. */
         h->bad = good ? 0 : h->bad + (h->bad == 0 || !h->has_counted);
         h->has_counted = !good;
         if (h->good >= a->settings.rise || h->bad >= a->settings.fall) {

@@ -80,7 +80,7 @@ void proof_commit_waits(struct agent *a, enum commit_wait wait, const char *text
         note_text(a, PROOF_COMMIT, (struct proof){ .state = PROOF_FAILED, .wait = wait }, text);
 }
 
-/* A job that was cut off has no results, so the old ones age. */
+/* A job that was killed has no results, so the old ones stay until they expire. */
 void proofs_take(struct agent *a, struct task *t, const struct work_result *result)
 {
         for (enum proof_kind kind = 0; kind < PROOF_KINDS; kind++) {
@@ -117,7 +117,7 @@ static int stamp(struct work *w)
         return w->database->stamp(w);
 }
 
-/* If changes cannot be seen, there may be some. */
+/* If the search for changes has failed, assume that there are some. */
 static void on_stamped(struct agent *a, struct task *t, const struct work_result *result)
 {
         (void)t;

@@ -1,6 +1,6 @@
 /*
- * What was received may end in the middle of a record, which cannot be replayed yet. So replay that
- * does not move is at fault only once still more has arrived.
+ * Judges a standby's replay, and estimates its speed. The received log may end in the middle of a record,
+ * which cannot be replayed yet. So replay that stands still is a fault only once more has arrived.
  */
 #include "actions/agent/report/replay.h"
 

@@ -24,7 +24,7 @@ struct replay {
         uint64_t replayed;
         struct replay_mark stop; /* since when @replayed has not moved */
         struct replay_mark goal; /* stays until replay has reached it */
-        bool was_late; /* at the goal before */
+        bool was_late; /* the previous goal took longer than REPLAY_LAG_MAX */
 };
 
 /* How fast replay is while it has work to do. All zero at first. */

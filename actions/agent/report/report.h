@@ -42,7 +42,7 @@ struct status {
 
 /* Sends the status if it differs from the last one, or if @always. */
 void status_send(struct agent *a, bool always);
-/* At each tick: sends the status, unless a master's acks say as much. */
+/* At each tick: sends the status. An idle master skips every other one, since its acks show that it lives. */
 void status_repeat(struct agent *a);
 
 /* --- reason.c: The findings in a status, and which of them is its reason. An empty @text is no finding. */
@@ -63,7 +63,7 @@ json_t *status_findings_json(const struct status *s);
 enum look {
         LOOK_GOOD,
         LOOK_BAD,
-        /* the server does not answer: as many of them as make it ill say that it hangs */
+        /* the server does not answer; after `fall` bad looks, this counts as a hang */
         LOOK_SILENT,
 };
 
@@ -72,12 +72,12 @@ struct health {
         uint64_t n_ticks;
         unsigned good;
         unsigned bad;
-        bool has_left_out; /* the status, at the last tick */
+        bool has_left_out; /* the last tick has sent no status */
         bool has_counted; /* a bad look since the last check began */
         bool has_result; /* any look since then */
         bool is_between_checks;
         bool healthy;
-        bool ill; /* neither: not enough looks yet */
+        bool ill; /* if neither is set, there are too few looks for a verdict */
         bool hung;
         uint64_t work; /* of all its processes, at the last silent look; or 0 */
         struct instant measured; /* when that was */
@@ -98,10 +98,10 @@ void health_forget(struct agent *a);
 /* --- commits.c: When a primary has last committed, and when a new one does so first. */
 
 struct test_commits {
-        bool is_awaited; /* the first one */
+        bool is_awaited; /* a new primary has not completed its first test commit */
         struct instant opened;
         struct loop_timer timer;
-        struct instant last; /* that is known */
+        struct instant last; /* the last known commit */
         struct instant answered; /* a look at the primary was last good; NEVER: it is a standby */
         uint64_t lsn; /* at the last look */
 };
@@ -134,12 +134,12 @@ struct disk {
         enum disk_state state;
         char reason[TEXT_SIZE]; /* also of a disk that will be full soon */
         struct process *writer;
-        struct instant begun; /* the one under way */
+        struct instant begun; /* when the last test write began */
         struct instant moved; /* the log reached the disk, or the write began */
         uint64_t lsn;
-        bool on_log; /* it is at the disk of the log */
+        bool on_log; /* the test write has reached the log's disk */
         bool was_late;
-        enum disk_state found; /* by it, so far */
+        enum disk_state found; /* the worst result of the running test */
         char found_reason[TEXT_SIZE];
         struct disk_space spaces[2]; /* of the data directory, of the log */
 };
@@ -150,8 +150,8 @@ void disk_look(struct agent *a);
 /* --- upgrade.c: Whether the programs of the server were replaced while it runs. */
 
 struct upgrade {
-        bool is_due; /* a restart, to run the new ones */
-        struct instant again; /* not tried before; NEVER: nothing was seen */
+        bool is_due; /* the server needs a restart to run the new programs */
+        struct instant again; /* the next test of the new program; NEVER: none is replaced */
         struct process *trial;
 };
 

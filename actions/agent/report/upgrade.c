@@ -1,7 +1,7 @@
 /*
- * An upgrade replaces the programs of a server that runs: it goes on with the old ones until it is started
- * anew. The kernel says so, whatever has installed them. A restart is due when that has come to rest and the
- * new program can be executed: an installation may be half done, or lack a library.
+ * Detects that an upgrade has replaced the running server's program: /proc then shows it as deleted, whatever
+ * has installed the new one. A restart is reported as due only after a pause, and once the new program runs
+ * with --version. Otherwise we could restart into a half-finished installation.
  */
 #include <stdio.h>
 #include <string.h>
@@ -9,7 +9,7 @@
 #include "actions/agent/agent.h"
 #include "system/proc.h"
 
-#define REST (10 * USEC_PER_SEC) /* behind the first sight of it, and behind a trial that failed */
+#define REST (10 * USEC_PER_SEC) /* before the first test of the new program, and between tests */
 #define TRIAL_LIMIT (10 * USEC_PER_SEC)
 
 static bool is_replaced(pid_t postmaster)

@@ -1,4 +1,4 @@
-/* A commit between two samples with the same connections was acknowledged over one of them. */
+/* Proves that standbys acknowledge: a commit between two samples with the same connections has used one of them. */
 #include "actions/mysql/base/base.h"
 
 void acks_note(struct acks *a, const struct acks_sample *sample)

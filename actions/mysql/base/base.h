@@ -33,11 +33,11 @@ void acks_note(struct acks *a, const struct acks_sample *sample);
 /* --- binlog.c: What the files of a binary log tell while no server runs. */
 
 /*
- * Whether the server that wrote last has not closed its log: a few bytes of two files, which the loop may read. @index
- * lists the files, those of @data_dir without a directory.
+ * Whether the last server has left its binary log open, as a crash does. It reads only a few bytes, so the
+ * event loop may call it. @index lists the log's files; relative names are in @data_dir.
  */
 bool binlog_is_open(const char *data_dir, const char *index);
-/* Makes it so, as a crash leaves it. Returns 0, -EALREADY or another negative errno. */
+/* Marks the log as open, as a crash leaves it. Returns 0, -EALREADY or another negative errno. */
 int binlog_reopen(const char *data_dir, const char *index);
 
 /* All transactions of a log that was closed. @base is its path without a number. Returns 0 or a negative errno. */
@@ -136,7 +136,7 @@ struct right {
 struct rights {
         const char *client; /* the program that takes the statements */
         const char *const *preparation; /* statements before the accounts; or NULL */
-        /* how an account is that a user of the operating system has, and nobody else */
+        /* the authentication clause that admits only the system user of the same name */
         const char *by_socket;
         const char *password_options; /* exempt an account from expiry and from rules on reuse */
         const struct right *agent; /* of the user who owns the server, through its socket */
@@ -145,13 +145,13 @@ struct rights {
         const struct right *members; /* of replication_user, from each member's address */
         /* what that one needs besides to see how a server is, also a full one */
         const struct right *monitor;
-        /* what the agent needs besides for that; NULL: there is none */
+        /* the agent's additional rights for a flashback; NULL if the family has none */
         const struct right *flashback;
 };
 
 extern const struct rights rights_mariadb, rights_mysql;
 
-/* The first one from @right on that servers of @version have; NULL behind the last. */
+/* The first entry from @right on that applies to servers of @version; NULL if there is none. */
 const struct right *right_for(const struct right *right, unsigned version);
 
 /* --- rows.c: Reading what the server answers. */

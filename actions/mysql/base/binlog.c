@@ -71,7 +71,7 @@ int binlog_reopen(const char *data_dir, const char *index)
         return pwrite(fd, &flags, 1, FLAGS_OFFSET) == 1 && fsync(fd) == 0 ? 0 : -EIO;
 }
 
-/* The server writes them into a file of its own, a line each. */
+/* At a clean shutdown, MariaDB writes its GTIDs into a .state file, one on each line. */
 int binlog_read_end(const char *base, struct gtid_set *ret)
 {
         _cleanup_(freep) char *text = NULL;

@@ -63,7 +63,7 @@ static const struct dialect dialects[] = {
                 .kill_softly = "KILL SOFT CONNECTION",
                 .our_channel = "",
                 .stop_channels = "STOP ALL SLAVES",
-                /* A copy that has written nothing yet knows only from its copy where it is. */
+                /* A fresh clone has an empty binary log, so its gtid_slave_pos must stay. */
                 .take_position = "SET GLOBAL gtid_slave_pos ="
                                  " if(@@global.gtid_binlog_pos = '', @@global.gtid_slave_pos, @@global.gtid_binlog_pos)",
                 /* Replicating by GTIDs, a server throws its relay log away when both of its threads were stopped. */
@@ -77,7 +77,7 @@ static const struct dialect dialects[] = {
                 .options_beside_others = "master_use_gtid = current_pos",
                 .network_timeout = "slave_net_timeout",
 
-                /* A receiver that stops first tries to take leave of its source, which may be dead. */
+                /* A semi-synchronous receiver that stops first connects to its source, which may be dead. */
                 .end_quickly = "SET GLOBAL rpl_semi_sync_slave_kill_conn_timeout = 1",
                 .keep_acknowledged = "SET GLOBAL sync_relay_log = 1, GLOBAL sync_relay_log_info = 1",
 
@@ -118,7 +118,7 @@ static const struct dialect dialects[] = {
                 .written_sql = "SELECT @@global.gtid_executed",
                 .goal_sql = "SELECT @@global.gtid_executed",
                 .origin_sql = "SELECT concat(@@global.server_uuid, ':1')",
-                .log_status_sql = "SHOW BINARY LOGS", /* the shorter question has another name since 8.2 */
+                .log_status_sql = "SHOW BINARY LOGS", /* SHOW MASTER STATUS was renamed in 8.2 */
                 .log_seconds_sql = "SELECT @@global.binlog_expire_logs_seconds",
                 .unfinished_sql = "SELECT id FROM information_schema.processlist WHERE user = 'system user'"
                                   " AND @@global.gtid_owned RLIKE concat('#', id, '([^0-9]|$)')",
@@ -172,7 +172,7 @@ static const struct dialect dialects[] = {
                 .counts_standbys = true,
                 .keep_acknowledged = "SET GLOBAL sync_relay_log = 1",
 
-                /* To recover a relay log is to throw it away, with what no other server may have. */
+                /* relay-log-recovery would discard the relay log, which may have the only copy of a commit. */
                 .start_args = { "--super-read-only=ON", "--skip-replica-start=ON", "--event-scheduler=OFF",
                                 "--relay-log-recovery=OFF",
                                 "--loose-rpl-semi-sync-source-enabled=OFF", "--loose-rpl-semi-sync-master-enabled=OFF" },

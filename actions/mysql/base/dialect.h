@@ -50,7 +50,7 @@ struct needed_option {
         const char *line; /* as a person writes it */
 };
 
-/* One without which things go on, until the day that it was made for. */
+/* An option that is not required, but whose absence does harm in some failure. */
 struct advised_option {
         const char *name, *value; /* as above; what begins with the value is the same */
         const char *line;
@@ -66,7 +66,8 @@ enum {
 };
 
 struct dialect {
-        enum { FAMILY_MARIADB, FAMILY_MYSQL } family; /* for what takes more than other words */
+        /* where the difference takes code, not just other SQL */
+        enum { FAMILY_MARIADB, FAMILY_MYSQL } family;
         const char *name;
         unsigned oldest, newest_tested; /* versions, as numbers */
         size_t password_max; /* bytes that a replica accepts */
@@ -104,7 +105,7 @@ struct dialect {
         const char *close;
         /* with the number of a connection: ends it where that damages no table */
         const char *kill_softly;
-        /* ends a statement of replication that is for the channel without a name alone */
+        /* a suffix that limits a replication statement to the default channel */
         const char *our_channel;
         const char *stop_channels; /* all of them */
         const char *open_for_us; /* lets the agent write, and no client; NULL: it always may */
@@ -114,8 +115,8 @@ struct dialect {
         /* replicates on from what is in the binary log; NULL: it always does */
         const char *take_position;
         /*
-         * With file and place of the applier: what was received and not applied yet outlives its next start. NULL: it
-         * always does.
+         * Takes the applier's file and position, and keeps the unapplied relay log across the applier's next
+         * start. NULL if the server always keeps it.
          */
         const char *keep_received;
         const char *end_delay; /* the same, and it is applied at once */
@@ -123,7 +124,7 @@ struct dialect {
         /* the statement, and what the names of its options begin with */
         const char *change_source, *source;
         const char *source_options; /* that only this one has */
-        /* in their place while other channels run, and forbid take_position */
+        /* replace source_options while named channels run, which forbid take_position */
         const char *options_beside_others;
         const char *network_timeout;
 

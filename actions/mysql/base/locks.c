@@ -1,4 +1,7 @@
-/* /proc/locks shows them to everybody: "1: POSIX  ADVISORY  WRITE 1234 fe:00:9969956 0 EOF". */
+/*
+ * Finds a server by its file locks, which /proc/locks shows to every user: "1: POSIX ADVISORY WRITE 1234
+ * fe:00:9969956 0 EOF".
+ */
 #include "actions/mysql/base/base.h"
 
 #include <limits.h>

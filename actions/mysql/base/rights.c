@@ -1,4 +1,4 @@
-/* Who needs what, and for which statement. */
+/* The privileges of our accounts, each with the statements that need it. */
 #include "actions/mysql/base/base.h"
 
 #include <stddef.h>

@@ -24,7 +24,7 @@ enum session_state {
 
 enum {
         ROUNDS_MAX = 100, /* a call whose socket is shut down ends after one or two */
-        ADMIN_TRIES = 5, /* that port has room for one, and the job that found it may still count */
+        ADMIN_TRIES = 5, /* that port has one slot, which the job that found it may still occupy */
 
         /* Errors of the server. */
         TOO_MANY_CONNECTIONS = 1040,
@@ -58,7 +58,10 @@ struct session {
 
 static void on_socket(evutil_socket_t fd, short what, void *userdata);
 
-/* Goes on with the call under way. What it has come to is in the other two. */
+/*
+ * Continues the library's pending call. Returns what it waits for next, or 0 with the outcome in the ret
+ * parameters.
+ */
 static int go_on(struct session *s, int ready, int *ret_error, MYSQL_RES **ret_result)
 {
         MYSQL *connected = NULL;
@@ -175,7 +178,7 @@ static void on_connected(struct session *s, int error)
                 s->events.on_ready(s->userdata);
 }
 
-/* A refusal leaves the connection as it is; an error of the library's own means that there is none any more. */
+/* After an error from the server the connection is still usable. After one from the client library it is lost. */
 static void on_refused(struct session *s)
 {
         note_trouble(s);

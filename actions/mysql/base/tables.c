@@ -1,4 +1,4 @@
-/* How they are made. */
+/* The statements that create failoverd's own tables. */
 #include "actions/mysql/base/base.h"
 
 #include <stddef.h>

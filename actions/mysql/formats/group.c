@@ -101,7 +101,7 @@ static enum group_standing judge_member(const struct group_facts *facts, char *r
         if (!is(facts, GROUP_MEMBER_STATE, "ONLINE"))
                 return outside(ret_reason, "its state in the group is ",
                                facts->values[GROUP_MEMBER_STATE]);
-        /* A primary that is cut off goes on calling itself so. */
+        /* A primary that is cut off from its group still reports the role PRIMARY. */
         if (!is(facts, GROUP_HAS_MAJORITY, "YES"))
                 return outside(ret_reason, "it cannot reach a majority of its group", "");
         /* One that was just elected is read-only until it has applied what the last one wrote. */

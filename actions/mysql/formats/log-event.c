@@ -1,4 +1,4 @@
-/* Reading them. Both families begin an event with the same head, and have types of their own. */
+/* Reads GTIDs from binary log events. MariaDB and MySQL share the event header, but not the event types. */
 #include "actions/mysql/formats/formats.h"
 
 #include <string.h>
@@ -38,7 +38,7 @@ enum gtid_kind log_event_family(const struct log_event *e)
 
 /* --- MySQL's numbers and tags */
 
-/* The lowest bits of the first byte, up to a zero, are as many as there are more bytes; the lowest bits come first. */
+/* A variable-length integer, little-endian. The trailing one bits of its first byte count the bytes that follow. */
 static uint64_t get_number(struct reader *r)
 {
         uint8_t byte = reader_get_u8(r);

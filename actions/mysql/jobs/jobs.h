@@ -12,7 +12,7 @@
 
 struct details {
         bool has_server_id; /* the server's option files give it one */
-        bool runs_events, waits_for_standbys; /* they say so, and it was started without */
+        bool runs_events, waits_for_standbys; /* by the option files; we start it with both off */
         bool adopt; /* bootstrap takes what is there */
         bool may_restart; /* and may restart the server for it */
         bool copy; /* a copy is asked for, needed or not */
@@ -45,10 +45,10 @@ struct delayed {
 };
 
 struct findings {
-        bool is_not_the_data; /* what keeps a server from starting: a copy would not, either */
-        bool is_mended; /* it is out of the way now */
+        bool is_not_the_data; /* the start has failed for a cause that a clone would not cure */
+        bool is_mended; /* the job has removed that cause */
         bool has_server_id; /* its option files give it one */
-        bool runs_events, waits_for_standbys; /* they say so */
+        bool runs_events, waits_for_standbys; /* its option files turn these on */
         bool absent; /* there is no data directory */
         bool is_clean; /* the last server has closed its binary log */
         bool needs_restart; /* the running server lacks settings that count from a start on */
@@ -78,7 +78,7 @@ work_job work_inspect; /* what is in the data directory */
 work_job work_start; /* starts the server closed, and following nobody */
 work_job work_explain; /* fails with the reason why the server ended */
 work_job work_apply; /* waits until all that was received is applied */
-work_job work_fetch; /* receives what another standby has more */
+work_job work_fetch; /* fetches transactions that only another standby has */
 work_job work_open; /* makes the running server the primary */
 work_job work_flush; /* writes the dirty pages of a running master */
 work_job work_catch_up; /* waits until the target has little left to apply */
@@ -91,13 +91,13 @@ work_job work_probe_server; /* PROOF_SETTINGS, and on a standby PROOF_PROMOTION 
 work_job work_stamp_server; /* see struct database */
 work_job work_try_login; /* at order.primary, as its standby */
 int work_find_streaming(struct work *w, bool *ret); /* see struct database */
-work_job work_settle; /* what a new master has time for: accounts of the members, events */
-work_job work_keep_settled; /* the same later: what an administrator has changed since counts */
+work_job work_settle; /* sets up accounts and events, after a new master has opened */
+work_job work_keep_settled; /* the same later, but respects the administrator's changes */
 work_job work_evidence; /* saves the transactions that order.primary does not have */
 work_job work_flashback; /* undoes them */
 work_job work_copy; /* makes a copy of order.primary, beside what is here */
 work_job work_take; /* lets it take the place of the data directory */
-work_job work_tidy; /* what that has replaced, once the new server replicates */
+work_job work_tidy; /* puts the replaced data away, once the clone replicates */
 work_job work_send; /* gives a copy to the member that has asked for one first */
 work_job work_create; /* makes a new, empty database */
 work_job work_grants; /* prints the statements that make our accounts */

@@ -1,8 +1,7 @@
 /*
- * Before a switchover, while clients are still served: the target applies what it is behind with,
- * since it cannot be opened before that. And writes end that could not be stopped quickly.
- * An error that begins with REFUSED cancels the switchover, unless the master is unhealthy, is
- * stopping or has a forced order. Any other error lets it go on.
+ * Prepares a switchover while clients are still served. It waits for the target to apply its backlog, and for
+ * large writes whose rollback would take long. An error that begins with REFUSED cancels the switchover,
+ * unless the master is unhealthy, is stopping or has a forced order. Any other error lets it go on.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -122,7 +121,10 @@ static int refuse_login(struct work *w, int error)
         return work_fail(w, REFUSED "%s", cause);
 }
 
-/* The daemon takes some seconds to find them, and after a switchover they would be the truth. */
+/*
+ * Checks the target for errant transactions, which a switchover would spread. The daemon notices them only
+ * after some seconds.
+ */
 static int refuse_errant(struct work *w, MYSQL *here, MYSQL *there)
 {
         char gtids[TEXT_SIZE / 2];

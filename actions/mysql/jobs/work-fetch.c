@@ -13,7 +13,7 @@
 
 #define PATIENCE (5 * USEC_PER_SEC) /* with a donor from which nothing comes */
 
-/* It passes on only what is in its binary log, or will be. */
+/* What @donor can send: its binary log, plus its relay log if its applier runs. */
 static const struct gtid_set *offer_of(const struct survey_answer *donor)
 {
         return donor->applies ? &donor->received : &donor->applied;
@@ -74,7 +74,7 @@ static int await_offer(struct work *w, MYSQL *m, const struct survey_answer *don
         return r;
 }
 
-/* A source refuses whoever has more than it has applied. */
+/* Waits until @donor has applied all that we have, because a source refuses a replica that is ahead of it. */
 static int await_donor(struct work *w, MYSQL *m, const struct survey_answer *donor)
 {
         struct instant late = INSTANT_FOREVER;

@@ -1,4 +1,7 @@
-/* The job that begins the time in which the server accepts writes. */
+/*
+ * Makes the server writable. read_only goes off last, after replication has stopped and the order of
+ * synchronous replication is in force, so that no client commits without that protection.
+ */
 #include <stdio.h>
 
 #include "actions/mysql/base/base.h"
@@ -7,7 +10,7 @@
 #include "actions/mysql/jobs/jobs.h"
 #include "election/base/cleanup.h"
 
-/* The row is the first transaction of the mastership: whoever has it has the data of this one. */
+/* Writes the epoch as the new master's first transaction. It replicates, and so serves as a timeline. */
 static int note_mastership(struct work *w, MYSQL *m)
 {
         char sql[NAME_SIZE + 128];
@@ -28,13 +31,13 @@ int work_open(struct work *w)
         TRY(hazards_accept_torn(w));
         TRY(identity_note(w, m, w->settings->data_dir));
         TRY(server_id_settle(w, m, &is_changed));
-        /* Transactions under two numbers would look as if two servers had written. */
+        /* Open sessions keep the old server_id, and their transactions would look like those of a second writer. */
         if (is_changed)
                 TRY(clients_end(w, m));
         TRY(replica_stop(w, m));
         TRY(replica_run(w, m, "RESET REPLICA ALL"));
         TRY(sql_open_for_us(w, m));
-        /* The first transaction would wait for a standby, and that one for a master. */
+        /* Our first transaction must not wait for a standby: none connects until this node is the master. */
         TRY(semi_sync_end(w, m));
         TRY(note_mastership(w, m));
         TRY(semi_sync_enforce(w, m));

@@ -20,8 +20,8 @@ enum {
 /* --- No more writes */
 
 /*
- * Running statements and locks hold read_only up, so each try is behind a harder rung. KILL QUERY
- * is none: a commit that it takes out of the wait for a standby would be acknowledged.
+ * Running statements and locks block read_only, so each try first disconnects more clients. KILL QUERY is
+ * never used: it would end a commit's wait for a standby, and the client would be told of success.
  */
 static int set_read_only(struct work *w, MYSQL *m)
 {
@@ -40,7 +40,7 @@ static int set_read_only(struct work *w, MYSQL *m)
         return r;
 }
 
-/* The server is about to end, and until then read_only would not stop them. */
+/* Stops the administrator's replication channels, which write in spite of read_only. */
 static int stop_channels(struct work *w, MYSQL *m)
 {
         struct replica here;
@@ -58,15 +58,15 @@ static int close_to_writes(struct work *w, MYSQL *m)
                 w, m,
                 "SELECT id FROM information_schema.innodb_trx JOIN information_schema.processlist"
                 " ON id = trx_mysql_thread_id WHERE trx_rows_modified > 0 AND user <> 'system user'"));
-        /* Who is closed because he is no master writes nothing of his own. */
+        /* Only in a switchover: a server that has lost the lease must write nothing more. */
         if (w->order.details->has_target && events_note(w, m) < 0)
                 work_log("warning", "cannot record which events are enabled: %s", w->error);
         return sql_run(w, m, "%s", sql_dialect(m)->close);
 }
 
 /*
- * A transaction that was under way may commit behind read_only and behind its KILL. So @ret is
- * final only when those connections are gone, and it is the same twice; else -ETIMEDOUT.
+ * A running transaction may still commit after read_only and after its KILL. So @ret is final only when those
+ * connections are gone and two readings agree; otherwise -ETIMEDOUT.
  */
 static int await_still(struct work *w, MYSQL *m, struct gtid_set *ret)
 {
@@ -92,7 +92,7 @@ static int await_still(struct work *w, MYSQL *m, struct gtid_set *ret)
 
 /* --- The standbys have everything */
 
-/* By the word of the server here. With a target, only that one counts. */
+/* Waits until this server reports that it has sent its whole log: to the target, if there is one. */
 static int await_sent(struct work *w, MYSQL *m)
 {
         char sql[512], behind[8];
@@ -110,7 +110,7 @@ static int await_sent(struct work *w, MYSQL *m)
         return r;
 }
 
-/* By the target's own word: what was sent may be lost with the connection. */
+/* Waits until the target itself reports the transactions: what was sent can be lost with the connection. */
 static void await_received(struct work *w, MYSQL *there, const struct gtid_set *written)
 {
         struct survey_answer target;
@@ -172,8 +172,9 @@ static bool flush(struct work *w, MYSQL *m)
 }
 
 /*
- * A shutdown waits for a rollback, which can take hours. MySQL's takes a second in any case, and
- * two more if a client connects just then; for that alone, no service manager is made to see a crash.
+ * Whether to kill the server instead of shutting it down. A shutdown waits for a rollback, which can take
+ * hours. MySQL's also takes up to three seconds in any case, but that alone does not justify showing a crash
+ * to a service manager.
  */
 static bool is_kill_better(struct work *w, MYSQL *m, bool is_still)
 {
@@ -188,7 +189,7 @@ static bool is_kill_better(struct work *w, MYSQL *m, bool is_still)
 
 static int shorten_end(struct work *w, MYSQL *m, bool is_still)
 {
-        /* The next start reads the redo log instead. It takes SUPER, and can be done without. */
+        /* Skips flushing pages; the next start replays the redo log instead. This needs SUPER, and may fail. */
         (void)mysql_query(m, "SET GLOBAL innodb_fast_shutdown = 2");
         w->found->is_flushed = is_kill_better(w, m, is_still) && flush(w, m);
         /* MariaDB closes its binary log first, and then needs it if it is killed; see mend_half_shutdown(). */

@@ -8,11 +8,11 @@
 #include "election/base/cleanup.h"
 #include "system/clock.h"
 
-#define PATIENCE USEC_PER_SEC /* with clients of a standby that is to be the primary */
+#define PATIENCE USEC_PER_SEC /* before clients that block the applier are disconnected */
 #define LOGIN_LIMIT (5 * USEC_PER_SEC) /* a receiver tries each second */
 #define ADOPTION_LIMIT (10 * USEC_PER_SEC) /* of one try */
 
-/* One that was started anew, or stopped by an administrator, still has what it had received. */
+/* A replica that was restarted, or stopped by an administrator, still has its relay log to apply. */
 static int start_applier(struct work *w, MYSQL *m, const struct replica *here)
 {
         TRY(replica_keep_received(w, m, here));
@@ -89,7 +89,8 @@ int work_apply(struct work *w)
                         TRY(start_applier(w, m, &here));
                         is_started = true;
                 } else {
-                        (void)replica_keep_received(w, m, &here); /* for when that is mended */
+                        /* keep the relay log for a repair by hand */
+                        (void)replica_keep_received(w, m, &here);
                         return work_fail(w, "it cannot apply what it has received: %s",
                                          here.error[0] ? here.error : "its SQL thread was stopped");
                 }
@@ -156,7 +157,10 @@ static int await_identity(struct work *w, MYSQL *m)
         return r;
 }
 
-/* A new source empties the relay log. What cannot be applied, the master still has. */
+/*
+ * Applies the relay log before a change of source discards it. If that fails, the master still has those
+ * commits.
+ */
 static void apply_acknowledged(struct work *w, MYSQL *m)
 {
         char is_safe[8];
@@ -217,7 +221,7 @@ int work_follow(struct work *w)
         apply_acknowledged(w, here);
         TRY(server_id_settle(w, here, NULL));
         TRY(replica_stop(w, here));
-        TRY(compare(w, here, there)); /* it has applied until now */
+        TRY(compare(w, here, there)); /* again: it may have applied more meanwhile */
         TRY(prepare(w, here));
         return replica_start_from(w, here, there);
 }

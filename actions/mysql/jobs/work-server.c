@@ -30,7 +30,7 @@
 
 enum { LOG_TAIL_SIZE = 1024 * 1024 }; /* that is read of a log that others rotate */
 
-#define EARLY_LIMIT (2 * USEC_PER_SEC) /* a server that has lived so long reads its data */
+#define EARLY_LIMIT (2 * USEC_PER_SEC) /* a server that lives this long has accepted its options */
 
 /* --- What is there */
 
@@ -39,7 +39,7 @@ static bool has_database(const struct work *w)
         return file_exists(work_file(w, "mysql"));
 }
 
-/* MariaDB leaves them in a file of their own. */
+/* Reads the GTIDs of a cleanly closed binary log. MariaDB leaves them in a separate file. */
 static bool read_end(const struct work *w, const struct options *o, struct gtid_set *ret)
 {
         const struct log_place log = { .data_dir = w->settings->data_dir, .index = o->log_index };
@@ -81,7 +81,7 @@ static bool lets_in(const struct work *w)
                connect(fd, (struct sockaddr *)&address, sizeof(address)) == 0;
 }
 
-/* The data have no part in it: it was started beside another one, or with files that are wrong. */
+/* Whether a start has failed because of a second server or a wrong configuration, and not because of the data. */
 static bool tells_of_others(const char *words)
 {
         static const char *const signs[] = { "lock aria control file",   "Unable to lock ./",
@@ -96,7 +96,7 @@ static bool tells_of_others(const char *words)
         return false;
 }
 
-/* The last complaint of the server that was started last, in what stands behind @from in the log. */
+/* Finds the last error of the most recent start, in the log from offset @from on. */
 static void read_reason(struct work *w, const char *path, off_t from, char ret[static TEXT_SIZE])
 {
         _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -115,11 +115,11 @@ static void read_reason(struct work *w, const char *path, off_t from, char ret[s
                 const char *words = strstr(line, "[ERROR] ");
 
                 if (strstr(line,
-                           WORDS_OF(mysqld, " as process "))) { /* what a server begins with */
+                           WORDS_OF(mysqld, " as process "))) { /* the first line of each start */
                         snprintf(ret, TEXT_SIZE, "see %.200s", path);
                         w->found->is_not_the_data = false;
                 }
-                /* The last one only says that there were others. */
+                /* "Aborting" only follows the real error. */
                 if (!words || strstr(words, "Aborting"))
                         continue;
                 w->found->is_not_the_data = w->found->is_not_the_data || tells_of_others(words);
@@ -142,8 +142,9 @@ static void find_reason(struct work *w, const char *log, off_t from, char ret[st
 }
 
 /*
- * MariaDB closes its binary log before InnoDB has all commits on disk. If it dies in between, it finds prepared
- * transactions, takes the closed log for no help, and refuses to start. A log that counts as open settles them.
+ * MariaDB closes its binary log before InnoDB has all commits on disk. If it dies in between, it finds
+ * prepared transactions and refuses to start, because it does not recover from a closed log. So we mark the
+ * log as open.
  */
 static void mend_half_shutdown(struct work *w, const char *reason)
 {
@@ -225,15 +226,15 @@ static int start_directly(struct work *w)
         fd = open_log(w, log);
         if (fd < 0 || fstat(fd, &st) < 0)
                 return work_fail_errno(w, -errno, "cannot open %s", log);
-        oom_spare(); /* the server, which begins as a child of ours */
+        oom_spare(); /* the server inherits this */
         r = launch(w, d, fd, &pid);
         oom_expose();
         return r < 0 ? r : wait_for_server(w, pid, log, st.st_size);
 }
 
 /*
- * MySQL does not start while any process has the number that a killed server has left beside its socket: that server
- * itself as a zombie, or another one behind a boot.
+ * MySQL refuses to start while any process has the pid in its socket's lock file. That can be the killed
+ * server as a zombie, or an unrelated process after a reboot.
  */
 static void free_socket(const struct work *w)
 {

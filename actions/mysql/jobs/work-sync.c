@@ -153,8 +153,8 @@ static int repeat_acknowledgement(struct work *w, MYSQL *m, const struct replica
 }
 
 /*
- * A standby that syncs each event may never catch up with a master that commits alone. If that has not
- * chosen it between two of these runs, it neither acknowledges nor syncs until commits are to wait for it.
+ * A standby that syncs each event may never catch up with a master that commits without waiting. So if the
+ * master has not needed it for two runs in a row, it stops acknowledging and syncing until it is needed.
  */
 static bool takes_time_off(struct work *w, const struct replica *here)
 {

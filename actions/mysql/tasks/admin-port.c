@@ -1,4 +1,7 @@
-/* A job finds the port and the password, which the loop must not read itself. */
+/*
+ * Moves the health check to the admin port when all connections are in use, so that a full server is not
+ * taken for a dead one. A job finds the port and the password, because the event loop must not read files.
+ */
 #include "actions/mysql/server.h"
 
 static void on_found(struct agent *a, struct task *t, const struct work_result *result)

@@ -1,4 +1,4 @@
-/* The job that sends a copy, as the agent's loop sees it. */
+/* Starts work_send() when a member has asked this primary for a clone. */
 #include "actions/mysql/tasks/tasks.h"
 
 #include "actions/mysql/server.h"

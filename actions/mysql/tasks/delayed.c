@@ -1,4 +1,7 @@
-/* The note is written by a job, because the agent's loop must not wait for a disk. */
+/*
+ * Saves a standby's delay, and whether an operator has stopped it, in the state directory. Otherwise a
+ * restart or a clone would let it apply the very mistake that it is meant to hold back.
+ */
 #include "actions/mysql/tasks/tasks.h"
 
 #include <inttypes.h>

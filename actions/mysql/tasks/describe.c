@@ -60,7 +60,7 @@ static void describe_stopped(const struct agent *a, struct status *s)
         gtid_print(disk->is_clean ? &disk->gtids : &last->gtids, s->gtid, sizeof(s->gtid));
 }
 
-/* Something that is received and waits is no fault of the server; but who looks should know it. */
+/* Why received transactions are not being applied, for the operator; or empty. */
 const char *server_applier_trouble(const struct agent *a)
 {
         const struct view *v = &a->server->view;
@@ -87,7 +87,7 @@ static void add_hazards(const struct server *server, struct status *s)
         unsigned rest = server->hazards;
         char also[REASON_SHOWN];
         size_t n = strlen(s->reason), room;
-        /* Only a difference is worth the end of another warning, or a place in an error. */
+        /* Only a difference in the data justifies shortening another warning, or adding to an error. */
         bool is_optional = n > 0 && !(rest & HAZARD_DIFFERENCE);
 
         if (n == 0) {
@@ -114,7 +114,7 @@ static void add_hazards(const struct server *server, struct status *s)
 static void list_findings(const struct agent *a, struct status *s)
 {
         const struct view *v = &a->server->view;
-        /* The old master is gone by then, as it should be. */
+        /* During a takeover, the receiver's failure to reach the old master is expected. */
         bool takes_over = a->step && (a->step->type == FAILOVER_STEP_FREEZE ||
                                       a->step->type == FAILOVER_STEP_PROMOTE);
         /* A stopped receiver keeps its last error, as between a freeze and the promotion. */
@@ -171,10 +171,10 @@ void server_describe(const struct agent *a, struct status *ret)
         list_findings(a, ret);
         if (!v->known)
                 return;
-        /* Whoever cannot apply what has come cannot take over. */
+        /* A standby that cannot apply its relay log cannot take over. */
         ret->healthy = ret->healthy && v->applier_error[0] == '\0' &&
                        a->server->apply_error[0] == '\0' && !v->has_discarded;
-        /* so it is rejoined */
+        /* A standby that reports no streaming gets a rejoin, which is the cure for these faults. */
         ret->streaming = v->is_read_only && v->receives && v->applier_error[0] == '\0' &&
                          a->server->errant.n == 0;
         ret->frozen = v->is_read_only && !v->is_receiver_on;
@@ -214,7 +214,7 @@ void server_position(const struct agent *a, struct position *ret)
 {
         const struct findings *disk = &a->server->directory;
 
-        /* what a killed server has written last, it has told nobody */
+        /* unknown after a kill: the server may have written more than it last reported */
         *ret = (struct position){ 0 };
         if (a->watch.state == WATCH_ALIVE || a->watch.stuck)
                 *ret = (struct position){ .timeline = a->server->view.timeline,

@@ -1,4 +1,7 @@
-/* The sets are compared as the servers print them, which has no limit of size. */
+/*
+ * Finds a standby's errant transactions when its GTID set is too large for a report, so that the daemon
+ * cannot. A job compares the full sets of the standby and the master.
+ */
 #include "actions/mysql/tasks/tasks.h"
 
 #include <inttypes.h>

@@ -1,4 +1,7 @@
-/* The mark is written by a job, because the agent's loop must not wait for a disk. */
+/*
+ * Remembers that a standby has replicated through a filter. Its GTID set then includes transactions whose
+ * rows it lacks, even after the filter is gone, so it must not be promoted until it has been cloned.
+ */
 #include "actions/mysql/tasks/tasks.h"
 
 #include "actions/mysql/server.h"

@@ -1,4 +1,11 @@
-/* Waiting commits keep their connections, even when their clients leave, and their locks. */
+/*
+ * Breaks a deadlock (a "jam") of synchronous replication. Commits that wait for a standby keep their
+ * connections and locks, even after their clients leave. The standby then cannot connect or be cloned, and
+ * they wait for ever.
+ *
+ * This task raises max_connections for the standby. If a clone is blocked, it disconnects all clients and
+ * only then releases their commits, so that no client is told of a commit that no standby has.
+ */
 #include "actions/mysql/tasks/tasks.h"
 
 #include <stdio.h>
@@ -15,8 +22,8 @@ enum {
         GROWTH_MAX = 4, /* times as many as the administrator allows */
         SQL_SIZE = 512,
         BLIND_ROUNDS =
-                30, /* once in so many, a clone counts as held up: readers may drown its silence */
-        TRICKLE = 256 * 1024, /* bytes in an interval: answers to clients, and no copy */
+                30, /* every so many rounds a clone counts as blocked: readers' traffic can hide that */
+        TRICKLE = 256 * 1024, /* bytes in an interval; with less traffic, no clone is advancing */
 };
 
 #define INTERVAL USEC_PER_SEC
@@ -34,7 +41,10 @@ static int get_number(struct work *w, MYSQL *m, const char *sql, unsigned long *
 
 /* --- Connections */
 
-/* Only for a member whose server runs: clients would take it all before one comes. */
+/*
+ * Raises max_connections, but only once another member's server runs. Until then, clients would take the new
+ * ones.
+ */
 static int make_room(struct work *w, MYSQL *m)
 {
         unsigned long *usual = &w->found->max_connections, max, used;
@@ -65,7 +75,7 @@ static int restore(struct work *w)
 
 /* --- Copies */
 
-/* MariaDB's begin with a commit, and end with a lock on commits. */
+/* Counts blocked clones of MariaDB. They begin with a commit and end with a lock on commits, and both can hang. */
 static int count_held_backups(struct work *w, MYSQL *m, unsigned long *ret)
 {
         char sql[SQL_SIZE];
@@ -78,7 +88,10 @@ static int count_held_backups(struct work *w, MYSQL *m, unsigned long *ret)
         return get_number(w, m, sql, ret);
 }
 
-/* MySQL's wait for the commits under way before their end, which shows only in their silence. */
+/*
+ * Counts blocked clones of MySQL. They wait for running commits at their end, which shows only as a lack of
+ * traffic.
+ */
 static int count_held_clones(struct work *w, MYSQL *m, unsigned long *ret)
 {
         static const char sent[] = "SELECT variable_value FROM performance_schema.global_status"
@@ -131,7 +144,10 @@ static void interrupt_wait(struct work *w, MYSQL *m)
                 (void)sql_run(w, m, "KILL QUERY %lu", id); /* it may have ended */
 }
 
-/* Until no killed one is left: it would lead its next group past the wait. */
+/*
+ * Releases waiting commits until no killed session is left. Such a session could lead the next commit group,
+ * which would then skip the wait.
+ */
 static int end_waits(struct work *w, MYSQL *m)
 {
         static const char left[] = "SELECT count(*) FROM " PROCESSES " WHERE " AWAITS_ACK
@@ -149,7 +165,7 @@ static int end_waits(struct work *w, MYSQL *m)
         return r;
 }
 
-/* The commits go through when no client is left to hear of it. The copy will have them. */
+/* Disconnects the clients, and then releases their commits. The clone will contain those. */
 static int make_way(struct work *w, MYSQL *m)
 {
         _cleanup_(sql_closep) MYSQL *gate = NULL;

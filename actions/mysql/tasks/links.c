@@ -1,4 +1,4 @@
-/* The job that takes a sample, and when it runs. */
+/* Samples the master's replication connections and its count of acknowledged commits, for base/acks.c. */
 #include "actions/mysql/tasks/tasks.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* Such a filter can change only with a restart, so each server is asked once. */
+/* Warns of a filter on the binary log. It can change only with a restart, so each server is asked once. */
 #include "actions/mysql/tasks/tasks.h"
 
 #include <stdio.h>
@@ -26,7 +26,7 @@ static int find(struct work *w)
         return r;
 }
 
-/* The question waits behind commits that wait, and each try would leave a connection there. */
+/* The query blocks while commits wait, and each try would leave one more connection hanging. */
 static bool is_due(const struct agent *a)
 {
         return !a->server->log_filter.is_known &&

@@ -1,4 +1,7 @@
-/* New logins: whether they work, and the connection that the last one has left. */
+/*
+ * Logs in anew from time to time. An open connection survives a dropped account or a removed socket, so the
+ * health check alone would miss that clients and a promotion cannot connect. Jobs borrow the new connection.
+ */
 #include "actions/mysql/tasks/tasks.h"
 
 #include <mysqld_error.h>
@@ -130,7 +133,7 @@ void login_describe(const struct agent *a, struct status *status)
 
         if (server_role(a) != ROLE_STANDBY)
                 return;
-        /* The open connections outlive both, but a promotion needs a new one. */
+        /* Open connections survive a lost account or socket, but a promotion needs a new one. */
         if (refusal[0] != '\0')
                 snprintf(text, sizeof(text), "%.120s; see: failoverctl grants %s", refusal,
                          a->settings.service);

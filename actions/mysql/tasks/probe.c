@@ -1,6 +1,7 @@
 /*
- * The write leaves no row and stays out of the binary log: else every master that is cut off would
- * have transactions of its own, and need a copy. A question that waits for that log stands in.
+ * Tests whether the master can commit. The write leaves no row and stays out of the binary log: otherwise
+ * every master that is cut off would have errant transactions, and need a clone. To test that log too, a
+ * query follows that blocks whenever a write to the log does.
  */
 #include "actions/mysql/tasks/tasks.h"
 
@@ -14,7 +15,7 @@
 #define INTERVAL USEC_PER_SEC
 #define PAUSE_MAX (PROOF_COMMIT_INTERVAL - INTERVAL) /* in addition, while all is well */
 #define LATE (2 * USEC_PER_SEC) /* longer than the wait for a lock */
-/* A late write keeps its connection: in the server it would wait on, and the next one beside it. */
+/* A slow write is not abandoned: it would go on waiting in the server, and the next ones would pile up. */
 #define GIVE_UP (3600 * USEC_PER_SEC)
 
 static const char *const statements[] = {
@@ -36,7 +37,7 @@ static bool is_denial(unsigned refusal)
                refusal == ER_NO_SUCH_TABLE;
 }
 
-/* Somebody wants it so, and a new master would be no better. */
+/* A lock or read_only is somebody's intention, so a failover would not help. */
 static bool is_no_fault(unsigned refusal)
 {
         switch (refusal) {
@@ -218,7 +219,7 @@ bool probe_has_failed(struct agent *a, char ret_why[static TEXT_SIZE])
 {
         const struct view *v = &a->server->view;
         struct probe *p = &a->server->probe;
-        /* A lock shows only when the second is over that the write waits for it. */
+        /* Our write reports a lock only after its one second of lock_wait_timeout. */
         usec_t limit = a->settings.disk_timeout + USEC_PER_SEC;
 
         if (v->lsn != p->lsn || v->waits_for_standby || (!is_under_way(p) && p->error[0] == '\0'))

@@ -1,4 +1,7 @@
-/* When work_settle() and work_keep_settled() run. */
+/*
+ * "Settles" a master: sets up the members' accounts and the scheduled events, and then keeps them in order.
+ * This runs after the promotion and not in it, so that clients need not wait.
+ */
 #include "actions/mysql/tasks/tasks.h"
 
 #include "actions/mysql/server.h"

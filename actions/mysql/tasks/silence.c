@@ -1,4 +1,8 @@
-/* The timeout counts from the receiver's next connection on. */
+/*
+ * Lengthens the receiver's timeout while its source is silent. MariaDB sends nothing while it searches a
+ * large binary log for the standby's position, and each reconnection would restart that search. A new timeout
+ * applies from the receiver's next connection on.
+ */
 #include "actions/mysql/tasks/tasks.h"
 
 #include "actions/mysql/jobs/base/sql.h"

@@ -39,7 +39,7 @@ extern const struct task_kind delayed_task;
  * itself.
  */
 
-/* It stays true when the master is gone. */
+/* The result is kept when the master is gone, since that is when it matters. */
 struct errant {
         uint64_t n;
         char text[TEXT_SIZE]; /* empty if there are none */
@@ -56,7 +56,7 @@ extern const struct task_kind errant_task;
 #define FILTERED_MARK "filtered"
 
 struct filtered {
-        bool has_gaps; /* or may have */
+        bool has_gaps; /* it may lack rows of transactions that it counts */
         bool is_marked;
 };
 
@@ -152,8 +152,7 @@ struct probe {
         unsigned long prepared_id; /* the connection that has our settings */
         bool is_calm; /* the last write has committed, and its result is not needed again soon */
         bool has_committed; /* since probe_prove() last looked */
-        struct instant
-                written; /* when the last one began that has committed, or that we may not make */
+        struct instant written; /* start of the last write that committed or lacked a privilege */
         unsigned refusal; /* of the last write, even for a good reason; or 0 */
         char refusal_text[TEXT_SIZE];
 };
@@ -170,8 +169,8 @@ bool probe_try(struct agent *a);
 void probe_prove(struct agent *a);
 
 /*
- * Behind each look at the server: whether neither our write nor that of any client has been
- * committed for disk_timeout; and then why.
+ * Call it after each look. Returns whether nothing has committed for disk_timeout, neither our write nor a
+ * client's.
  */
 bool probe_has_failed(struct agent *a, char ret_why[static TEXT_SIZE]);
 
@@ -242,7 +241,8 @@ struct view {
         usec_t delay; /* on purpose */
         bool has_until; /* its applier was started with UNTIL */
         bool is_held; /* see look_for_hold() */
-        bool has_more; /* in its relay log than it has told since its start, perhaps */
+        /* the relay log may have more than the server has reported since its start */
+        bool has_more;
         /* the source has not kept what this server needs next, or has never had it */
         bool is_purged;
         char system_id[24]; /* of the service, from our own table; or empty */
@@ -250,7 +250,7 @@ struct view {
         struct gtid_set gtids; /* all that it has, applied or only received */
         uint64_t lsn; /* how many these are */
         uint64_t applied;
-        /* some of them, which it may have acknowledged; they still count above */
+        /* the relay log was emptied with commits that may have been acknowledged; @gtids still includes them */
         bool has_discarded;
         char upstream[ADDRESS_SIZE];
         uint16_t upstream_port;
@@ -260,14 +260,14 @@ struct view {
         struct heartbeat_sample heartbeat;
         char heartbeat_refusal[TEXT_SIZE]; /* why the server does not tell its count; or empty */
         char log_index[PATH_SIZE];
-        /* a commit does, to be confirmed; false while others are committed */
+        /* a commit waits for an acknowledgement; false while other commits complete */
         bool waits_for_standby;
-        bool has_counted; /* the semi-synchronous standbys; only while nothing is committed */
+        bool has_counted; /* @n_standbys is valid; only while nothing is committed */
         unsigned long n_standbys; /* semi-synchronous ones */
-        bool is_semi_sync; /* commits need an acknowledgement; only then, too */
+        bool is_semi_sync; /* commits need an acknowledgement; valid if @has_counted */
         uint32_t semi_sync_sum; /* changes with the replicas, and if a commit does not wait */
-        bool wants_copy; /* another member, of this server */
-        const char *filter; /* by which it does not apply all that comes; or NULL */
+        bool wants_copy; /* another member has asked for a clone of this server */
+        const char *filter; /* the name of a replication filter that is set; or NULL */
         unsigned version;
         struct instant asked;
 };

@@ -1,4 +1,8 @@
-/* The standbys are asked by a job, and only while something seems wrong. */
+/*
+ * Keeps a working master from being failed over because only our own check fails. While checks fail, a job
+ * asks the standbys. If they have received new transactions, clients still commit, and that vetoes the
+ * verdict.
+ */
 #include "actions/mysql/tasks/tasks.h"
 
 #include "actions/mysql/jobs/base/base.h"
@@ -15,7 +19,7 @@ static void add_all(struct gtid_set *set, const struct gtid_set *more)
                 gtid_add(set, more->kind, &c.range);
 }
 
-/* What one has written itself is no sign of the master. */
+/* Collects what the standbys have received, without the transactions that they have written themselves. */
 static int ask_standbys(struct work *w)
 {
         struct survey_answer others[MEMBERS_MAX];
@@ -49,7 +53,7 @@ static bool learn(struct veto *v, const struct view *own, const struct findings 
         return gtid_count(&v->known) > n_before;
 }
 
-/* It lasts until the next answer is due. */
+/* A veto lasts until the next survey can have answered. */
 static void on_answer(struct agent *a, struct task *t, const struct work_result *result)
 {
         const struct settings *s = &a->settings;

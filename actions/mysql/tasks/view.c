@@ -77,8 +77,9 @@ static void look_at_applier(struct agent *a, const struct view *v)
 }
 
 /*
- * MariaDB empties its relay log when both threads start, as by STOP SLAVE; START SLAVE. The position stays what it was,
- * so that this server vouches for nobody who lacks that. A later master has every acknowledged commit.
+ * MariaDB empties its relay log when both threads start, as by STOP SLAVE; START SLAVE. We keep reporting the
+ * earlier position, or a node that lacks those commits would seem to have all that were acknowledged. That
+ * ends with a new master, which has every acknowledged commit.
  */
 static void look_for_discarded(const struct agent *a, struct view *v)
 {
@@ -111,7 +112,10 @@ static void look_for_hold(struct agent *a, struct view *v)
                               v->applier_error[0] == '\0');
         if (v->is_held && v->delay == 0)
                 v->delay = last->delay;
-        /* A shutdown stops the applier too, so a hold outlasts the server only if it was seen twice. */
+        /*
+         * A shutdown stops the applier too, so an operator's stop is remembered only after two looks have
+         * seen it.
+         */
         last->is_held = v->is_held && (last->is_held || (before->is_held && !a->closing.active));
         /* A clone, or a server that was reset for a moment, has no source and cannot tell. */
         if (!v->is_read_only || v->upstream[0] != '\0' || !a->step)
@@ -355,7 +359,10 @@ static void on_digest(MYSQL_RES *result, int error, const char *why, void *userd
         }
 }
 
-/* Then one statement can show that the last view still holds. A new source shows only in the stamp. */
+/*
+ * On an idle master, one cheap query can confirm the last view. It misses a new replication source, which the
+ * stamp shows.
+ */
 static bool is_idle_master(struct agent *a)
 {
         struct pulse *p = &a->server->pulse;
@@ -427,7 +434,7 @@ static void on_lost(void *userdata)
         step_poll(a);
 }
 
-/* One that has let nobody in yet is starting, which may take a long recovery. */
+/* A server that has never answered is still starting, and its recovery may take long. */
 static void judge_without_session(struct agent *a)
 {
         const char *trouble = session_trouble(a->server->watching);

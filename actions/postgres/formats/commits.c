@@ -1,4 +1,7 @@
-/* A commit names the subtransactions that count, so what was rolled back to a savepoint finds no owner. */
+/*
+ * Matches changes in the WAL to commits. A commit record lists its surviving subtransactions, so a change
+ * that was rolled back to a savepoint matches none.
+ */
 #include <stdlib.h>
 #include <string.h>
 

@@ -82,8 +82,7 @@ uint64_t lsn_of_segment(const char *name, uint32_t segment_size);
 enum wal_record_type {
         WAL_OTHER,
         WAL_COMMIT, /* of @xid and @subxids, at @wall */
-        /* by @xid, of @n_rows in @relation; of none if it is locked to be altered, emptied or
-         * dropped */
+        /* @xid changes @n_rows in @relation; 0 rows if it locks it for ALTER, TRUNCATE or DROP */
         WAL_CHANGE,
         WAL_TEST_COMMIT, /* @xid is the agent's own, and changes nothing */
         WAL_NEXT_XID, /* no transaction from @next on has written yet */
@@ -201,13 +200,10 @@ struct controldata {
 /* Parses the output made with LC_ALL=C. Returns 0, or -EINVAL if what we need is not there. */
 int controldata_parse(const char *text, struct controldata *ret);
 
-/*
- * Whether it is possible that nobody has ever made anything in it, no table, role or database. As of the last
- * checkpoint few numbers were given out, and statistics need some, too.
- */
+/* Whether the database may be as initdb has left it: few OIDs were assigned by the last checkpoint. */
 bool controldata_may_be_untouched(const struct controldata *c);
 
-/* Closed cleanly, as whatever. */
+/* Whether it was shut down cleanly, as a primary or as a standby. */
 bool controldata_is_clean(const struct controldata *c);
 
 /* The last server in this directory wrote, as a primary. */
@@ -270,8 +266,8 @@ const struct history_entry *history_find(const struct history *h, uint32_t timel
 bool history_same_start(const struct history *a, const struct history *b, uint32_t timeline);
 
 /*
- * Whether the file called @name in pg_wal, with segments of @segment_size bytes, has nothing but WAL of these
- * ancestors. Of the segment in which one was left only the next timeline's has the end that counts.
+ * Whether the WAL file @name belongs entirely to these ancestors. The segment in which a timeline ends does
+ * not: its valid version is that of the next timeline.
  */
 bool history_has_file(const struct history *h, const char *name, uint32_t segment_size);
 

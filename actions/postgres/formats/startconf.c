@@ -24,7 +24,7 @@ char *startconf_manual(const char *text)
         const char *word = first_word(text);
         size_t n = strspn(word, "abcdefghijklmnopqrstuvwxyz");
 
-        /* Nothing means "auto", too. */
+        /* A file without a word means "auto" too. */
         if (*word && (n != strlen(automatic) || strncmp(word, automatic, n) != 0))
                 return NULL;
         buffer_put(&b, text, (size_t)(word - text));

@@ -23,7 +23,7 @@ struct idle_mark {
 /* Why a job has failed, where that tells what can help. */
 enum work_cause {
         CAUSE_ANY,
-        CAUSE_HERE, /* something else than the data: a copy of them would not start, either */
+        CAUSE_HERE, /* not the data, so a clone would not start either */
         CAUSE_REWIND, /* pg_rewind, before it changed anything */
         CAUSE_COPY, /* a copy that had begun */
 };
@@ -32,14 +32,14 @@ struct details {
         uint32_t timeline; /* where this server is, if it runs */
         uint64_t lsn;
         bool stuck; /* it has not replayed anything for a while */
-        bool rewind; /* which ways of rejoining are allowed, if it does not do without */
+        bool rewind; /* with @clone: the repairs that a rejoin may use */
         bool clone;
         bool copy; /* a copy is asked for, needed or not */
         bool from_primary; /* and not by clone_command */
         bool clone_now; /* a rewind did not help */
-        struct instant copy_at; /* no copy begins before, but one that is asked for */
+        struct instant copy_at; /* no automatic clone begins before */
         unsigned n_rewinds; /* that have failed in a row */
-        bool force; /* as it is, the directory did not do: a rewind at least */
+        bool force; /* the data did not stream as they were, so at least rewind */
         bool adopt; /* bootstrap takes what is there */
         bool may_restart; /* and may restart the server for it */
         bool may_be_standby; /* and may take a standby */
@@ -51,8 +51,8 @@ struct details {
         bool without_archive; /* a standby is started that asks no archive for WAL */
         bool only_looks; /* no archive_command is run, and no server started */
         usec_t since_renewal; /* of the hold */
-        bool is_paused; /* the replay of a delayed standby is */
-        bool ends_pause; /* if it is not, then not because the server was restarted */
+        bool is_paused; /* the replay of a delayed standby is paused */
+        bool ends_pause; /* an end of the pause is deliberate, and not due to a restart */
         bool tells_of_change; /* see WORK_CHANGE_ROW */
         char segment[32]; /* of WAL, at which a recovery stands; or empty */
         char target[NAME_SIZE]; /* of a switchover; or empty */
@@ -78,7 +78,7 @@ struct findings {
         /* the standby cannot replay on, because settings are lower than its primary's */
         bool limits_low;
         bool wal_waits; /* for the archive, or for a later look; nothing is wrong */
-        /* our file keeps the server from what others have set and restarted it for */
+        /* our file overrides a limit that somebody has changed and restarted the server for */
         bool limits_hidden;
         char doubt[TEXT_SIZE]; /* what speaks against a takeover by this server, or its rejoin */
         char pending_restart
@@ -113,7 +113,7 @@ work_job work_inspect; /* what is in the data directory */
 work_job work_after_close; /* standby.signal, and what the server left */
 work_job work_guard; /* standby.signal beside a running primary, as soon as it can stand */
 work_job work_guard_plainly; /* the same by a file that is no link */
-work_job work_guard_notes; /* what is needed when others have started it then */
+work_job work_guard_notes; /* prepares for a start by others, which gives a standby */
 work_job work_start; /* starts the server as a standby */
 work_job work_check_conf; /* whether a server would start with the files as they are now */
 work_job work_check_restart; /* the same, and what only a running server can find in them */
@@ -163,8 +163,7 @@ work_job work_archive; /* archives it */
 work_job work_starters;
 work_job work_return_to_starters; /* undoes that, and names the unit */
 work_job work_disown;
-work_job
-        work_access; /* lets the members, and us, connect to the running server, if bootstrap has begun with that */
+work_job work_access; /* repairs pg_hba.conf and the members' privileges */
 work_job work_service_trial; /* whether a server would work with details->on_trial */
 work_job work_service_apply; /* puts own->service_files in force in the running server */
 work_job work_grants; /* prints the statements that make our roles */

@@ -1,6 +1,7 @@
 /*
- * That the server lets in who must get in: members that come and go, and our own sessions. What was there once can go
- * while all sessions live on: a line of pg_hba.conf, a right, the database itself.
+ * Keeps the server open to the members and to our own sessions. A line of pg_hba.conf, a privilege or our
+ * database can vanish while all open sessions go on, and the next failover would then fail. So a refused
+ * login or a periodic query starts work_access(), which repairs that.
  */
 #include <stdio.h>
 #include <string.h>
@@ -48,7 +49,7 @@ static void on_done(struct agent *a, struct task *t, const struct work_result *r
                          result->found->dbname);
         }
         if (!result->ok) {
-                /* Once is what a drop of the database does to a check that is under way. */
+                /* Retry at once after the first failure: a DROP DATABASE may just have ended the job's session. */
                 if (has_failed)
                         t->again = instant_after(clock_now(), ACCESS_PAUSE_FAILED);
                 return;
@@ -65,7 +66,10 @@ static void take_rights(struct agent *a, const PGresult *result)
                                        strcmp(PQgetvalue(result, 0, 2), "t") == 0;
 }
 
-/* Steps, too, wait for a session that is refused; else there is time. */
+/*
+ * A refused login is repaired even during a step, which may be waiting for it. Other updates wait until the
+ * step ends.
+ */
 static bool is_due(const struct agent *a)
 {
         const struct session *refused = find_refused(a);

@@ -1,7 +1,7 @@
 /*
- * WAL that the archive lacks. What a primary does not get rid of is named. What a former one had left is kept from the
- * standby's hands as soon as that streams, and handed over in the background, whatever the server does meanwhile;
- * work-archive.c does both.
+ * Prevents gaps in the WAL archive. A former primary may have WAL that it never archived, and as a standby it
+ * never will. One task saves those files once the standby streams, and another archives them, whether or not
+ * the server runs; work-archive.c has both jobs. A query also warns if a primary's archiving is stuck.
  */
 #include <stdio.h>
 #include <string.h>
@@ -14,8 +14,8 @@ enum {
         QUICK_TRIES = 3, /* of a command that fails, as by PostgreSQL; then once a minute */
 };
 
-#define ROUND (10 * USEC_PER_SEC) /* then a job that hands over begins anew */
-#define SILENCE_MAX (60 * USEC_PER_SEC) /* of a command, before it is named */
+#define ROUND (10 * USEC_PER_SEC) /* after this, the archiving job ends and starts anew */
+#define SILENCE_MAX (60 * USEC_PER_SEC) /* before a running archive_command is reported as hung */
 #define LOOK_AGAIN USEC_PER_SEC
 #define LOOK_INTERVAL (60 * USEC_PER_SEC)
 #define LOOK_FOR_FILES (3 * USEC_PER_SEC) /* between two tries: an operator may delete them */
@@ -63,7 +63,7 @@ static void on_archived(struct agent *a, struct task *t, const struct work_resul
         status_send(a, false);
 }
 
-/* Only a standby that follows knows which of its WAL became history; and what a primary has, it archives itself. */
+/* Only a standby that streams knows which of its WAL is part of the new primary's history. */
 static bool may_keep(const struct agent *a)
 {
         return a->server->view.streaming && !a->server->archive.is_kept;
@@ -135,7 +135,7 @@ static void take_archive(struct agent *a, const PGresult *result)
 }
 
 const struct question archive_late = {
-        /* Without a row nothing waits for long. */
+        /* Returns a row only if WAL has waited for a minute in which nothing was archived. */
         .before =
                 "SELECT extract(epoch FROM now() - min(modification))::int / 60, count(*)"
                 " FROM pg_ls_archive_statusdir() WHERE NOT pg_is_in_recovery() AND name LIKE '%.ready'"

@@ -1,6 +1,7 @@
 /*
- * Where the WAL of a primary ends that has crashed and recovers. Only then it is known whether a standby has all that
- * was acknowledged: the last answer of the server is up to a second older than its last commit.
+ * Finds the end of a crashed primary's WAL while it recovers. Its last reported position can be a second
+ * older than its last commit, so only the WAL tells whether a standby has everything and can take over
+ * without loss.
  */
 #include <stdio.h>
 #include <string.h>

@@ -1,6 +1,7 @@
 /*
- * Whether this standby could take over and serve as the primary does. Settings that hold up its replay are raised
- * by a restart, and so are those that others have raised in vain; what nobody can mend from here is told, before it is needed.
+ * Checks ahead of a failover whether this standby could take over. If a limit such as max_connections is too
+ * low for replay, or our file hides the administrator's higher value, the standby is restarted. Other
+ * obstacles become a warning.
  */
 #include <stdio.h>
 #include <string.h>
@@ -46,7 +47,10 @@ static void on_done(struct agent *a, struct task *t, const struct work_result *r
                 return;
         }
         f->is_short = result->found->limits_low;
-        /* It can wait until the server is known to follow somebody, whom it is to follow again. */
+        /*
+         * A restart for a hidden limit is not urgent, so it waits until we know which member to follow
+         * afterwards.
+         */
         renews = f->is_short || (result->found->limits_hidden && find_member(a, f->upstream));
         if (!renews)
                 f->restarts = 0;

@@ -1,7 +1,7 @@
 /*
- * The guard of a primary: a standby.signal that stands while it runs, so that whoever starts its data
- * directory behind a crash, a boot or a restart gets a server that accepts no writes. The server reads
- * it at its start only. A promotion removes it, and a restart in place does without; this puts it back.
+ * Keeps the "guard" in place: a standby.signal in the data directory of a running primary. The server reads
+ * it only at its start. So whoever starts it after a crash or a reboot gets a standby, and not a second
+ * primary. A promotion and a restart in place remove the file, and this puts it back.
  */
 #include <stdio.h>
 #include <string.h>
@@ -10,10 +10,10 @@
 #include "actions/postgres/server.h"
 #include "actions/postgres/tasks/tasks.h"
 
-/* for the server to get so far; then it is looked at anew */
+/* for the server to read or remove the old file; then the job starts anew */
 #define GUARD_LIMIT (60 * USEC_PER_SEC)
-#define GUARD_GRACE (30 * USEC_PER_SEC) /* for the disk behind that */
-#define GUARD_PAUSE USEC_PER_SEC /* behind one that could not be written */
+#define GUARD_GRACE (30 * USEC_PER_SEC) /* in addition, for writing the file */
+#define GUARD_PAUSE USEC_PER_SEC /* between two tries */
 #define LEAVE_LIMIT (100 * USEC_PER_MSEC) /* a successor waits for us, see lock.c */
 
 static bool is_primary(const struct agent *a)
@@ -27,11 +27,11 @@ static bool stands(const struct agent *a)
         char path[PATH_SIZE + 32];
         struct stat st;
 
-        /* Two names in the caches of the kernel, so that the loop may ask. */
+        /* The link and its target are in the kernel's cache, so stat() does not block the loop. */
         snprintf(path, sizeof(path), "%s/standby.signal", a->settings.data_dir);
         if (stat(path, &st) < 0)
                 return false;
-        /* The file of a standby, or what an agent has left that was before us here. */
+        /* A primary needs the link. A plain file there was left by the previous agent. */
         return !is_primary(a) || (lstat(path, &st) == 0 && S_ISLNK(st.st_mode));
 }
 
@@ -84,7 +84,7 @@ void guard_look(struct agent *a)
 
         if (g->is_leaving)
                 return;
-        /* A promotion that was asked for twice removes the file once: what stands there now is the guard. */
+        /* After a repeated request for promotion, the job would wait for a second removal that never comes. */
         if (g->worker && g->waits_for_removal && is_primary(a) && stands(a)) {
                 process_cancel(g->worker);
                 g->worker = NULL;

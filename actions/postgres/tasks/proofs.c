@@ -5,8 +5,8 @@
 #include "actions/postgres/tasks/tasks.h"
 
 /*
- * While WAL is written, a disk that does not answer counts only as slow. If pg_wal is on another
- * disk, test commits would keep it so for ever, though every client hangs.
+ * While WAL advances, a disk that does not answer counts only as slow (report/disk.c). If pg_wal is on
+ * another disk, our test commits would keep it advancing, and hide that every client hangs.
  */
 static bool would_hide_hung_disk(const struct agent *a)
 {

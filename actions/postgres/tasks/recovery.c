@@ -1,6 +1,6 @@
 /*
- * What the recovery of this server does, whether it goes on, and what it waits for. As long as it goes on, no step
- * fails because it takes long.
+ * Tracks a server's recovery by the title of its startup process, since it may answer no query yet. Progress
+ * extends the running step's time limit, so a long recovery is never cut off, but a stuck one is.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -60,7 +60,7 @@ static bool take_segment(struct recovery *r, const char *doing)
         return true;
 }
 
-/* A standby asks its archive for more from time to time, so only one that does not return is seen twice. */
+/* A standby runs restore_command again and again, so only the same pid at two looks means that it hangs. */
 static void look_at_command(struct recovery *r, pid_t process, struct instant now)
 {
         pid_t command = process > 0 ? cluster_process_command(process) : 0;

@@ -1,4 +1,4 @@
-/* Questions to the server that have time, one behind the other on one connection, every ten seconds. */
+/* The "round": maintenance queries that are not urgent. They run in turn on one connection, every ten seconds. */
 #include <string.h>
 
 #include "actions/postgres/server.h"

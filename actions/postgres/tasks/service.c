@@ -1,4 +1,7 @@
-/* No version reaches this node's files before it has passed a trial here, whatever other members have found. */
+/*
+ * Applies the settings that all nodes of the service share. A bad line could keep every server from starting,
+ * so each version must first pass a trial on this node, whatever other members have found.
+ */
 #include <stdlib.h>
 #include <string.h>
 
@@ -174,7 +177,7 @@ static void on_applied(struct agent *a, struct task *t, const struct work_result
         judge(a, &a->server->service.current, result);
 }
 
-/* A clone has other files than those that have failed the trial. */
+/* A new server may be a clone with other files, so a failed trial is repeated at once. */
 static void forget_failure(struct agent *a)
 {
         a->server->service.current.again = INSTANT_NEVER;

@@ -11,17 +11,17 @@
 struct question {
         const char *before;
         void (*put)(struct buffer *b,
-                    const struct settings *s); /* what stands behind that, or NULL */
-        const char *after; /* and behind that, or NULL */
+                    const struct settings *s); /* appends SQL after @before; or NULL */
+        const char *after; /* the end of the SQL, or NULL */
         const char *trouble; /* how a failure is told */
-        bool is_for_standby; /* only */
-        void (*take)(struct agent *a, const PGresult *result); /* NULL: the question does it all */
+        bool is_for_standby; /* a primary is not asked */
+        void (*take)(struct agent *a, const PGresult *result); /* NULL: the result is not needed */
 };
 
 struct round {
         struct instant again; /* not begun before */
         bool is_due; /* as soon as there is a connection for it */
-        unsigned next; /* question; or the one under way */
+        unsigned next; /* the index of the running or next question */
 };
 
 extern const struct task_kind round_task;
@@ -31,7 +31,7 @@ void round_ready(struct agent *a);
 /* --- access.c: Who gets into the server, and what for. */
 
 struct access {
-        /* members, rights or the database for our sessions may be others than they should */
+        /* pg_hba.conf, the privileges or our choice of database may be out of date */
         bool is_wanted;
         char error[TEXT_SIZE]; /* of the last time */
 };
@@ -46,16 +46,16 @@ const char *access_trouble(const struct agent *a);
 /* --- archive.c: WAL of a former primary that the archive lacks. */
 
 struct archive {
-        bool is_kept; /* nothing of that kind is left there */
-        bool lacks_space; /* or cannot be kept for another reason */
+        bool is_kept; /* pg_wal has no such WAL left */
+        bool lacks_space; /* the last try to save it has failed */
         unsigned n_looks; /* at this server */
         unsigned n_failed; /* in a row */
         struct instant retry_at; /* of a command that has failed */
-        bool only_looks; /* the job, because it began before that */
+        bool only_looks; /* the job began before @retry_at, so it runs no command */
         char warning[TEXT_SIZE]; /* what an operator should know of it, or empty */
 };
 
-/* Whether a primary gets rid of its WAL. */
+/* Whether a primary's archiving is stuck. */
 extern const struct question archive_late;
 /* Takes that WAL away from a standby. Reset it when the server becomes the primary. */
 extern const struct task_kind archive_keep_task;
@@ -82,14 +82,14 @@ void crash_note_primary(struct agent *a);
 void crash_look(struct agent *a);
 /* Notes how far that recovery has come. */
 void crash_measure(struct agent *a);
-/* The server, or what the next one finds, is a standby. */
+/* The server is a standby, or its data were replaced. */
 void crash_forget(struct agent *a);
 
 /* --- fitness.c: Whether this standby could take over. */
 
 struct fitness {
         bool was_paused;
-        bool is_short; /* of something that replay needs: it cannot become the primary */
+        bool is_short; /* a limit is too low for replay, so it cannot be promoted */
         unsigned restarts; /* with raised settings, without success */
         char upstream[NAME_SIZE]; /* with whom it was compared */
         char text[TEXT_SIZE]; /* what speaks against it, or empty */
@@ -101,9 +101,9 @@ extern const struct task_kind fitness_task;
 
 struct guard {
         struct process *worker; /* waits until the file can stand, and writes it */
-        bool waits_for_removal; /* that worker: by a promotion */
+        bool waits_for_removal; /* the worker waits for a promotion to remove the old file */
         bool is_leaving; /* the agent exits when that worker ends or is cancelled */
-        struct process *notes; /* writes what belongs to it, and nobody waits for */
+        struct process *notes; /* runs work_guard_notes(); no step waits for it */
         struct instant again; /* not before */
 };
 
@@ -111,11 +111,11 @@ struct guard {
 void guard_look(struct agent *a);
 /* The server is about to remove the file, in a promotion: it comes back as soon as that has happened. */
 void guard_begin(struct agent *a);
-/* Whether it stands, or could not be written, which has been said then. */
+/* Whether the guard is in place, or the failure to write it has been logged. */
 bool guard_is_settled(struct agent *a);
 /*
- * Ends the agent, with a file in the place of the link that stands beside a primary: agents of earlier
- * versions, one of which may be next, can write over that only.
+ * Replaces the guard's link by a plain file, and exits. The next agent may be of an earlier version, which
+ * cannot handle the link.
  */
 void guard_leave(struct agent *a);
 /* The server is gone. */
@@ -130,7 +130,7 @@ extern const struct task_kind log_task;
 /* Logical replication slots with failover = true, from PostgreSQL 17 on: kept ready on the standbys. */
 
 struct logical {
-        struct instant known_until; /* what follows counts */
+        struct instant known_until; /* @n_ready expires then */
         bool was_standby;
         uint32_t streamer; /* the receiver at the last look */
         unsigned n_ready; /* slots from which subscribers could go on if this standby took over */
@@ -170,7 +170,7 @@ void standby_look(struct agent *a);
 /* --- recovery.c: What recovery does, and waits for. */
 
 struct recovery {
-        struct instant since; /* it is looked at; NEVER: there is no need to */
+        struct instant since; /* when tracking began; NEVER: there is no recovery to track */
         struct instant looked;
         char segment[32]; /* of WAL where it is */
         pid_t process; /* that replays; 0: there is none yet */
@@ -178,7 +178,7 @@ struct recovery {
         struct instant command_since;
         char text[TEXT_SIZE];
         char told[TEXT_SIZE];
-        struct instant tell_at; /* the journal hears of it */
+        struct instant tell_at; /* the next line for the journal */
 };
 
 /* Looks at a server that starts or is promoted, a few times a second however often it is called. */
@@ -204,7 +204,7 @@ struct service_version {
         uint64_t revision; /* 0: there is none */
         struct service_files files;
         bool has_passed; /* its trial */
-        bool is_judged; /* there is something to tell */
+        bool is_judged; /* @error is a verdict that can be reported */
         char error[TEXT_SIZE]; /* of its trial, or of applying it */
         struct instant again; /* of the next trial */
 };
@@ -235,7 +235,7 @@ extern const struct task_kind starters_task; /* looks for others that would star
 
 /* The server was found, or is gone. */
 void unit_look(struct agent *a);
-/* Nobody is here to restart it. */
+/* The agent exits, so the unit may start the server again. */
 void unit_leave(struct agent *a);
 
 /* --- user-slots.c: The slots that users have created. */
@@ -266,7 +266,7 @@ void user_slots_take(struct agent *a, const char *digest, const char *local);
 
 struct upstream {
         char trouble[TEXT_SIZE]; /* what the last check has found, or empty */
-        char rival[TEXT_SIZE]; /* after the promotion: that it has been a primary too, or empty */
+        char rival[TEXT_SIZE]; /* a warning that the former upstream is a primary too, or empty */
         bool may_have_changed; /* in our settings, since the server was pointed there */
 };
 

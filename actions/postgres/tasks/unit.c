@@ -1,7 +1,7 @@
 /*
- * The distribution's unit for this database. It knows nothing of a server that we have started: a
- * restart by it fails, and Debian's takes the server's pid file with it. So a file says that this one runs, and what to use
- * instead; the units and drop-ins in packaging/ look for it.
+ * Keeps the distribution's unit away from a server that we have started. The unit does not know that server:
+ * a restart by it fails, and Debian's also removes the pid file. So a marker file says that the server runs,
+ * and the units and drop-ins in packaging/ look for it.
  */
 #include <fcntl.h>
 #include <stdio.h>
@@ -30,7 +30,7 @@ static void mark(const struct agent *a, bool runs)
         }
         fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0644);
         if (fd >= 0)
-                close(fd); /* without it all is as it would be without us */
+                close(fd); /* without the marker, the unit only loses this protection */
 }
 
 static void on_found(struct agent *a, struct task *t, const struct work_result *result)

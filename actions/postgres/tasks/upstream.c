@@ -82,7 +82,10 @@ const struct task_kind upstream_task = {
         .forget = forget,
 };
 
-/* One that was told to stop does not answer any more, and remains a matter for the operator. */
+/*
+ * A former upstream that has stopped no longer answers. The warning stays, since the operator must still deal
+ * with it.
+ */
 static void on_deposed(struct agent *a, struct task *t, const struct work_result *result)
 {
         const struct findings *found = result->found;

@@ -1,4 +1,7 @@
-/* Each change is a transaction that all standbys get, so only what differs is changed. */
+/*
+ * Maintains the members' replication accounts on the master. Each change is a transaction that all standbys
+ * get, so only what differs is changed.
+ */
 #include "actions/mysql/jobs/base/base.h"
 
 #include <errno.h>
@@ -143,7 +146,10 @@ int accounts_refuse_to_wait(struct work *w, MYSQL *m)
         return r > 0 ? put_off(w) : r;
 }
 
-/* A new one that was cut off on its way is locked. An old one keeps what the administrator has added. */
+/*
+ * Creates or repairs @account. One whose creation was interrupted is still locked. An existing one keeps the
+ * privileges that the administrator has added.
+ */
 static int make_one(struct work *w, MYSQL *m, const char *account, const char *password)
 {
         TRY(accounts_identify(w, m, account, password));
@@ -198,7 +204,7 @@ static int let_in(struct work *w, MYSQL *m, const char *account, const char *pas
         return work_remove(w, note);
 }
 
-/* An administrator who keeps that to himself has made them by what "failoverctl grants" prints. */
+/* Whether the agent may manage accounts. If not, the administrator creates them with "failoverctl grants". */
 static int may_make(struct work *w, MYSQL *m, bool *ret)
 {
         char may[8];
@@ -240,7 +246,10 @@ static int make_each(struct work *w, MYSQL *m, bool is_stale)
                 return 0; /* during a change, and it is unknown which password is in force */
         if (may && !is_stale && sql_dialect(m)->family == FAMILY_MYSQL)
                 is_stale = !self || rejects_password(w, self);
-        /* Also for this machine, because whoever is copied from it has the same accounts; last, because it is the one tried. */
+        /*
+         * This node needs an account too, since the accounts replicate. It comes last, because our test login
+         * uses it: if that works, all the others are done.
+         */
         for (size_t i = 0; i <= s->n_members; i++) {
                 member = i < s->n_members ? &s->members[i] : self;
                 if (!member || (member == self && i < s->n_members))

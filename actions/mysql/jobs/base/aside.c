@@ -1,4 +1,4 @@
-/* By their permissions, which count for the server as they do for us. */
+/* Hides clones and replaced data inside the data directory from the server, by taking their permissions away. */
 #include "actions/mysql/jobs/base/base.h"
 
 #include <sys/stat.h>

@@ -61,7 +61,7 @@ int clients_end_softly(struct work *w, MYSQL *m);
 /* Also those of the agent's account, which an administrator may use as well; all but @m. */
 int clients_end_all(struct work *w, MYSQL *m);
 
-/* The same, but for that of the health check. */
+/* The same, but spares the connection of the health check. */
 int clients_end_for_promotion(struct work *w, MYSQL *m);
 
 /* Runs @statement of a promotion. If a lock holds it up, as that of a backup does, the clients are ended. */
@@ -85,15 +85,15 @@ int create_mysql_in(struct work *w, const char *scratch, const char *data_dir);
 /* --- events.c: The server's own scheduled statements. */
 
 /*
- * Notes in a table of ours which ones run here: standbys have all of them disabled, also those that an administrator has
- * disabled himself.
+ * Records in our table which events are enabled. On a standby all events are disabled, so after its promotion
+ * it could not tell which to enable.
  */
 int events_note(struct work *w, MYSQL *m);
 
-/* Those that ran on the last master run here. @is_wanted: the option files here say that events run. */
+/* Enables the events that ran on the last master. @is_wanted: this node's option files turn the scheduler on. */
 int events_enable(struct work *w, MYSQL *m, bool is_wanted);
 
-/* None runs on a standby. */
+/* Disables all events, as a standby needs. */
 int events_disable(struct work *w, MYSQL *m);
 
 /*
@@ -134,7 +134,7 @@ struct log_place {
         const char *index;
 };
 
-/* Lost transactions that stand one behind the other in the file @path. */
+/* Consecutive lost transactions in the file @path. */
 struct lost_run {
         char path[PATH_SIZE];
         size_t begin, end; /* bytes */
@@ -207,7 +207,7 @@ struct options {
         bool waits_for_standbys; /* with each commit */
         const char *missing; /* a line that the option files need; or NULL */
         char flaw[TEXT_SIZE]; /* an error that the program prints and goes on; or empty */
-        /* that are not so; NULL at the end */
+        /* the advised options that the files lack; NULL at the end */
         const struct advised_option *advised[ADVISED_OPTIONS_MAX + 1];
         char listen[TEXT_SIZE]; /* addresses, separated by commas; empty: all */
         struct member admin; /* where a full server still lets somebody in; port 0: nowhere */
@@ -215,7 +215,7 @@ struct options {
         char log_index[PATH_SIZE], relay_index[PATH_SIZE]; /* list the files of a log; or empty */
         char parallel_mode[NAME_SIZE]; /* of MariaDB's applier */
         const struct refused_option *refused; /* the first one that is set; or NULL */
-        /* as arguments: what a data directory is made with, for good */
+        /* options that are fixed when a data directory is created, as arguments */
         char layout[LAYOUT_OPTIONS][PATH_SIZE];
         unsigned version; /* of the program: 101119 */
         char unclonable[TEXT_SIZE]; /* why a clone would lack data or keys; or empty */
@@ -225,8 +225,8 @@ struct options {
 int options_read(struct work *w, struct options *ret);
 
 /*
- * Fails the job if a server needs something for good that its option files do not have: whoever starts it next is to get
- * one that is closed, and that can be followed.
+ * Fails the job if the option files lack a required option. They must give a read-only server that can be
+ * replicated from, even if somebody else starts it.
  */
 int options_check(struct work *w);
 
@@ -316,8 +316,8 @@ int position_install(struct work *w, const char *log_base);
 int position_settle(struct work *w, MYSQL *m);
 
 /*
- * Before data are taken back to @goal, and when they are there. In between they are at no position,
- * and position_settle() refuses them, also behind a power failure. Return 0, or fail the job.
+ * Call these before and after a flashback to @goal. In between the data match no position, and
+ * position_settle() refuses them, even after a power failure. Return 0, or fail the job.
  */
 int position_leave(struct work *w, const struct gtid_set *goal);
 int position_arrive(struct work *w, MYSQL *m);
@@ -372,7 +372,7 @@ struct replica {
         char received[REPLICA_RECEIVED_SIZE];
         bool is_all_applied; /* while it applies: it has read all that is here */
         struct relay_place relay; /* of the applier */
-        char source_file[TEXT_SIZE]; /* the receiver has all of its source's log up to */
+        char source_file[TEXT_SIZE]; /* with the next field: how much of its source's log it has */
         unsigned long source_place;
         char error[TEXT_SIZE]; /* why nothing is applied */
 };
@@ -419,14 +419,14 @@ int replica_get_system_id(struct work *w, MYSQL *m, char ret[static NAME_SIZE]);
 enum semi_sync_side { SEMI_SYNC_SOURCE, SEMI_SYNC_REPLICA };
 
 /*
- * No commit here waits any more: neither those that a standby applies, which nobody replicates from, nor the first one of
- * a new master.
+ * Turns the wait for acknowledgements off. Otherwise a standby's applier, and the first commit of a new
+ * master, would wait for a replica that does not exist.
  */
 int semi_sync_end(struct work *w, MYSQL *m);
 
 /*
- * On a master: commits wait as long as a standby is there to wait for. Clients that wait for one to come would take all
- * connections, also the one with which it comes. @is_wanted: the option files say that commits wait.
+ * On a master: commits wait only while a standby is connected. Otherwise waiting clients would use up all
+ * connections, and the standby could not come back. @is_wanted: the option files say that commits wait.
  */
 int semi_sync_follow(struct work *w, MYSQL *m, bool is_wanted);
 
@@ -443,7 +443,10 @@ int semi_sync_get_status(struct work *w, MYSQL *m, enum semi_sync_side side, con
 /* Lets the commits through that wait now; later ones wait again. Only for MySQL's plugins. */
 int semi_sync_release(struct work *w, MYSQL *m);
 
-/* The commits that go through in the next seconds without an acknowledgement have no client any more. */
+/*
+ * Notes that we are releasing commits whose clients are disconnected, so that they are not reported as an
+ * escape.
+ */
 void semi_sync_excuse(const struct work *w);
 bool semi_sync_is_excused(const struct work *w);
 

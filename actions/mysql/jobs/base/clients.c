@@ -31,7 +31,10 @@ int clients_end_listed(struct work *w, MYSQL *m, const char *question)
         return end_all(w, m, "KILL CONNECTION", question);
 }
 
-/* One that waits for a standby comes last: it does so for a group, whose commits its end lets return. */
+/*
+ * A session that waits for a standby is killed last. It waits for a whole commit group, whose other clients
+ * would be told of success when it ends.
+ */
 static int end_clients(struct work *w, MYSQL *m, const char *kill, const char *spared_user,
                        unsigned long spared_id)
 {

@@ -1,4 +1,4 @@
-/* Each family has its own program for it. Nobody gets in afterwards but root and the owner, without a password. */
+/* Creates a new database with the family's own program. Only root and the owner can log in, without a password. */
 #include "actions/mysql/jobs/base/base.h"
 
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /*
- * Events run on the master alone. A standby gets them disabled, by replication or by us; whoever alters one becomes its
- * definer and gives it the settings of his session, so both are kept.
+ * Keeps scheduled events running on the master alone: on a standby they would write errant transactions.
+ * ALTER EVENT replaces an event's definer and session settings with the caller's, so we restate both.
  */
 #include <stdio.h>
 #include <string.h>
@@ -73,7 +73,7 @@ static int alter(struct work *w, MYSQL *m, const char *now, const char *which, c
                               " FROM information_schema.events WHERE status = 'ENABLED'"           \
                               " UNION SELECT '', '' FROM DUAL WHERE @@global.event_scheduler = 'ON') running"
 
-/* Rows that are right already are no transaction, so that this may be done often. */
+/* Writes nothing if the table is up to date, so it can be called often. */
 int events_note(struct work *w, MYSQL *m)
 {
         TRY(sql_run(w, m,
@@ -84,7 +84,7 @@ int events_note(struct work *w, MYSQL *m)
                        " WHERE (db, name) NOT IN (SELECT db, name FROM " TABLE_EVENTS ")");
 }
 
-/* What one machine's option files say must not decide whether they run. */
+/* The scheduler also starts if it ran on the last master, whatever this node's option files say. */
 static int start_scheduler(struct work *w, MYSQL *m, bool is_wanted)
 {
         char is_due[8];
@@ -106,9 +106,10 @@ int events_enable(struct work *w, MYSQL *m, bool is_wanted)
 
 int events_disable(struct work *w, MYSQL *m)
 {
-        if (sql_dialect(m)->open_for_us) /* where it lets not even us write, it runs no events */
+        if (sql_dialect(m)->open_for_us) /* super_read_only stops events by itself */
                 return 0;
-        TRY(sql_run(w, m, "SET SESSION sql_log_bin = OFF")); /* the primary has it otherwise */
+        /* a local change, which must get no GTID */
+        TRY(sql_run(w, m, "SET SESSION sql_log_bin = OFF"));
         TRY(alter(w, m, "ENABLED", "true", "DISABLE ON SLAVE"));
         return sql_run(w, m, "SET SESSION sql_log_bin = ON");
 }

@@ -1,4 +1,7 @@
-/* The number that bootstrap has put into the database, and a copy of it in a file beside the data. */
+/*
+ * Keeps a clone from overwriting another service's data. Bootstrap puts a random id into the database, and a
+ * file beside the data repeats it for when the server is down.
+ */
 #include "actions/mysql/jobs/base/base.h"
 
 #include <stdio.h>
@@ -22,7 +25,7 @@ int identity_note(struct work *w, MYSQL *m, const char *dir)
         return work_write(w, path, id);
 }
 
-/* A server that does not run, or lets nobody in, leaves it to the file. */
+/* Asks the server for the id, or reads the file if that fails. */
 static void find(struct work *w, char ret[static NAME_SIZE])
 {
         _cleanup_(sql_closep) MYSQL *here = NULL;
@@ -50,7 +53,7 @@ bool identity_is_system(const char *name)
         return false;
 }
 
-/* Each table has its description in a file of MariaDB's, and its rows in one of InnoDB's. */
+/* Whether @dir has a table: MariaDB keeps a .frm file for each, and InnoDB an .ibd file. */
 static bool has_table(const char *dir)
 {
         _cleanup_(closedirp) DIR *d = opendir(dir);

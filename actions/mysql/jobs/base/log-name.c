@@ -1,4 +1,7 @@
-/* The present log is in the data directory, or where a log_bin that is now overridden has put it. */
+/*
+ * Detects that the binary log is about to get a new name, with which MariaDB would forget its GTIDs. The
+ * present log is in the data directory, or where a log_bin that is now overridden has put it.
+ */
 #include "actions/mysql/jobs/base/base.h"
 
 #include <fnmatch.h>

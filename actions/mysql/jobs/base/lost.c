@@ -1,4 +1,7 @@
-/* The files are read event by event. Each begins with the transactions of all files before it. */
+/*
+ * Finds lost transactions in the binary log files, without a server. Each file begins with the GTIDs of all
+ * earlier files, which tells how far back to read.
+ */
 #include "actions/mysql/jobs/base/base.h"
 
 #include <errno.h>
@@ -55,7 +58,7 @@ static int file_open(const char *path, struct file *ret)
         return 0;
 }
 
-/* Returns false behind the last whole one. */
+/* Returns false after the last complete event. */
 static bool next_event(const struct file *f, size_t *at, struct log_event *ret)
 {
         struct reader head;
@@ -77,7 +80,7 @@ static bool next_event(const struct file *f, size_t *at, struct log_event *ret)
 
 /* --- Transactions */
 
-/* Whether @last and @r are one range, of which @last then has all. */
+/* Extends @last by @r if they are adjacent. Returns whether it has. */
 static bool extend(struct gtid_range *last, const struct gtid_range *r)
 {
         if (last->last == 0 || gtid_compare_sources(last, r) != 0 ||

@@ -1,4 +1,4 @@
-/* "mariadbd --verbose --help" prints each option with its value, and starts nothing. */
+/* Reads the server's options by "mariadbd --verbose --help", which prints each value and starts nothing. */
 #include "actions/mysql/jobs/base/base.h"
 
 #include <limits.h>
@@ -45,7 +45,7 @@ static bool is_on(const char *output, const char *name)
         return strcmp(value, "TRUE") == 0 || strcmp(value, "ON") == 0;
 }
 
-/* A switch is on, and anything else has some value. */
+/* The line for the first required option that is off or empty; or NULL. */
 static const char *find_missing(const struct dialect *d, const char *output)
 {
         char value[VALUE_SIZE];
@@ -104,7 +104,7 @@ static void take_admin(const struct work *w, const char *output, struct options 
         o->admin = *self;
         if (o->dialect->admin_address) {
                 find_value(output, o->dialect->admin_address, value);
-                /* By that name the library would take the socket. */
+                /* For "localhost", the client library would use the Unix socket. */
                 snprintf(o->admin.address, sizeof(o->admin.address), "%.*s", ADDRESS_SIZE - 1,
                          strcmp(value, "localhost") == 0 ? "127.0.0.1" : value);
         }
@@ -301,7 +301,10 @@ static int run_with_files(struct work *w, const char *first, const char *second,
 {
         const struct own_settings *own = w->settings->own;
         char file[PATH_SIZE + 20];
-        /* The file is read only in the first place. Whoever enters our data directory is taken for the server. */
+        /*
+         * --defaults-file must come first. --datadir=/ keeps the program out of our data directory, where the
+         * agent would take it for the server.
+         */
         const char *const args[] = { file, "--datadir=/", first, second, NULL };
 
         snprintf(file, sizeof(file), "--defaults-file=%s", own->config_file);

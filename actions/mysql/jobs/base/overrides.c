@@ -1,4 +1,4 @@
-/* The list of them for preflight, and the way back to the administrator's values. */
+/* The settings that failoverd overrides: lists them for preflight, and restores the administrator's values. */
 #include "actions/mysql/jobs/base/base.h"
 
 #include <fnmatch.h>
@@ -55,7 +55,7 @@ static const struct override {
 };
 /* clang-format on */
 
-/* Another value than ours was set by the administrator since. */
+/* Whether @variable still has our value. If not, the administrator has set it since, and it stays. */
 static bool is_ours(const struct dialect *d, MYSQL_ROW variable, enum override_need need)
 {
         for (const struct override *o = overrides; o->name; o++)

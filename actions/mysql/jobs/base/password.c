@@ -39,7 +39,7 @@ static char *value_of(char *line)
         return value + 1;
 }
 
-/* The first line that is no remark begins a group. */
+/* An option file begins with a [group], after any comments. */
 static bool is_option_file(const char *text)
 {
         text += strspn(text, " \t\r\n");

@@ -1,4 +1,7 @@
-/* A file in JSON, whose groups of settings have other names in each series. */
+/*
+ * Edits what SET PERSIST has saved, so that MySQL cannot start writable. The file is JSON, and its groups
+ * have different names in each series.
+ */
 #include "actions/mysql/jobs/base/base.h"
 
 #include <errno.h>

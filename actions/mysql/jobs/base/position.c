@@ -1,4 +1,7 @@
-/* Reading what the backup programs leave, and putting it into the server's binary log. */
+/*
+ * Gives a cloned or flashed-back MariaDB its GTID position. Its binary log begins anew, so the position waits
+ * in a file until the server has it. Otherwise the server would replicate from the wrong place.
+ */
 #include "actions/mysql/jobs/base/base.h"
 
 #include <errno.h>
@@ -13,7 +16,7 @@
 
 #define CLONED "failoverd.cloned" /* the position of a clone, until its server is seen to have it */
 #define NOTE "failoverd.position" /* one that a running server has to be given */
-#define GOAL "failoverd.flashback" /* what becomes that file */
+#define GOAL "failoverd.flashback" /* renamed to NOTE when the flashback is complete */
 
 /* Where the primary was at the end of a copy. */
 struct info {
@@ -82,7 +85,7 @@ int position_note(struct work *w, MYSQL *there, const char *dir, const char *bef
                 return work_fail_errno(w, r,
                                        "the clone does not record which transactions it contains");
         TRY(correct_info(w, there, &info));
-        /* Of each server the last one counts, and of each domain what comes last. */
+        /* The order matters: for each server and each domain, MariaDB takes the last GTID in the list. */
         snprintf(both, sizeof(both), "%s%s%s", before, before[0] && reached[0] ? "," : "", reached);
         snprintf(path, sizeof(path), "%s/" CLONED, dir);
         return work_write(w, path, both);

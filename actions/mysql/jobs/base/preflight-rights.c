@@ -1,4 +1,4 @@
-/* The server lists what the account has that asks: everywhere, and for our tables. */
+/* Compares the privileges that an account needs with those that the server lists for it. */
 #include "actions/mysql/jobs/base/base.h"
 
 #include <stdio.h>
@@ -37,7 +37,7 @@ int preflight_find_missing(struct work *w, MYSQL *m, const struct right *rights,
         for (; r == 0 && (rights = right_for(rights, version)); rights++) {
                 char names[128], *rest = names, *name;
 
-                /* One to columns is in none of these lists. Its lack shows where it is used. */
+                /* Column privileges are not in these lists. A missing one shows when it is used. */
                 if (strchr(rights->names, '('))
                         continue;
                 snprintf(names, sizeof(names), "%s", rights->names);

@@ -1,4 +1,7 @@
-/* The server lists the events, page by page: it knows where the files are, and can decrypt them. */
+/*
+ * Finds the first unapplied transaction in MariaDB's relay log, so that none is applied twice after a crash.
+ * The server lists the events for us, because it knows where the files are and can decrypt them.
+ */
 #include "actions/mysql/jobs/base/base.h"
 
 #include <stdio.h>
@@ -104,7 +107,10 @@ void relay_log_skip_applied(MYSQL *m, const struct gtid_set *applied, struct rel
 
         do {
                 stop = pass_file(m, &s);
-                /* Each start of the server begins a file, which is the place if all is applied. */
+                /*
+                 * Each start of the server begins a new relay log file. If all is applied, the applier
+                 * continues in that empty file.
+                 */
                 if (s.has_skipped &&
                     (stop == STOP_NOT_APPLIED || (stop == STOP_FILE_END && s.is_file_empty)))
                         *place = s.at;

@@ -80,8 +80,8 @@ int replica_run(struct work *w, MYSQL *m, const char *statement)
 }
 
 /*
- * A stop waits a minute for the rest of a transaction, which will not come. So the applier that has
- * it is ended. That one may not have begun it yet, and is looked for until the stop has returned.
+ * STOP REPLICA waits a minute for the rest of a half-received transaction, so we kill the applier thread that
+ * has it. That thread may not have begun it yet, so we keep looking until the stop returns.
  */
 static int stop_unfinished(struct work *w, MYSQL *m)
 {
@@ -118,11 +118,11 @@ int replica_stop(struct work *w, MYSQL *m)
         if (sql_dialect(m)->unfinished_sql && here.applies &&
             (here.is_all_applied || is_for_promotion) && !here.is_connected && !here.others_run)
                 TRY(stop_unfinished(w, m));
-        /* Again, if a lock was in the way of that. */
+        /* Repeat the stop, in case a lock has made the first one fail. */
         return replica_run(w, m, "STOP REPLICA");
 }
 
-/* MariaDB does not sync the file; without it, nothing tells of the relay log behind a power failure. */
+/* MariaDB does not sync master.info. Without that file, it would not find its relay log after a power failure. */
 static int sync_source_file(struct work *w)
 {
         const char *path = work_file(w, "master.info");
@@ -296,7 +296,7 @@ static int get_committing(struct work *w, MYSQL *m, struct gtid_set *ret)
         return r;
 }
 
-/* Ours first: what the primary writes meanwhile is no difference. */
+/* Reads our set first, so that what the primary writes and sends meanwhile does not look like a surplus here. */
 int replica_get_surplus(struct work *w, MYSQL *here, MYSQL *there, struct gtid_set *ret,
                         uint64_t *ret_n)
 {

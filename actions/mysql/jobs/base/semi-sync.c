@@ -98,7 +98,7 @@ int semi_sync_follow(struct work *w, MYSQL *m, bool is_wanted)
                                               : set_enabled(w, m, SEMI_SYNC_SOURCE, n_standbys > 0);
 }
 
-/* One statement, so that nothing can leave it off. */
+/* Turns it off and on in one statement, so that a job that is killed cannot leave it off. */
 int semi_sync_release(struct work *w, MYSQL *m)
 {
         const char *source = word_for(w, m, SEMI_SYNC_SOURCE);
@@ -128,7 +128,7 @@ static void write_note(const struct work *w, const char *name)
         char path[PATH_SIZE];
 
         work_state_path(w, name, path);
-        (void)file_write(path, "", 0600); /* costs a warning, or causes one */
+        (void)file_write(path, "", 0600); /* a failure affects only a warning */
 }
 
 static bool has_note(const struct work *w, const char *name, time_t seconds)
@@ -231,7 +231,7 @@ int semi_sync_acknowledge(struct work *w, MYSQL *m, bool is_wanted)
         if (!is_wanted)
                 return set_enabled(w, m, SEMI_SYNC_REPLICA, false);
         TRY(install(w, m, SEMI_SYNC_REPLICA));
-        /* A promotion is too late to find out that it cannot. */
+        /* Install the source's plugin now: during a promotion, a failure would come too late. */
         TRY(install(w, m, SEMI_SYNC_SOURCE));
         if (d->end_quickly)
                 TRY(sql_run(w, m, "%s", d->end_quickly));

@@ -250,7 +250,7 @@ int sql_run_secretly(struct work *w, MYSQL *m, const char *format, ...)
 
         if (!is_hidden)
                 TRY(sql_get(w, m, "SELECT @@global.general_log", logs, sizeof(logs)));
-        /* To refuse would leave the service without its standby. */
+        /* Only warn: to refuse would leave the service without its standby. */
         if (strcmp(logs, "0") != 0)
                 work_log(
                         "warning",

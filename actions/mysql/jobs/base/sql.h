@@ -21,7 +21,7 @@ static inline void sql_freep(MYSQL_RES **r)
         mysql_free_result(*r);
 }
 
-/* What the server of @m is; whoever is connected has one. */
+/* The dialect of the server at @m; never NULL once it is connected. */
 const struct dialect *sql_dialect(MYSQL *m);
 
 /* To the server here, as the user who owns it. Returns 0, or fails the job. */

@@ -14,7 +14,7 @@
 #include "election/base/words.h"
 #include "system/clock.h"
 
-/* for a connection that its member has given up to end, which takes a heartbeat or two */
+/* for a connection that its member has abandoned to disappear, which takes a heartbeat or two */
 #define PATIENCE (3 * USEC_PER_SEC)
 #define PAUSE_USEC 100000
 

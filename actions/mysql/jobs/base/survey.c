@@ -23,7 +23,7 @@ int survey_server(struct work *w, MYSQL *m, struct survey_answer *ret)
 
         *ret = (struct survey_answer){ 0 };
         if (replica_read(w, m, &replica) < 0)
-                w->error[0] = '\0'; /* the rest takes no right */
+                w->error[0] = '\0'; /* the other questions need no privilege */
         TRY(sql_get_whole(w, m, &written, "%s", sql_dialect(m)->written_sql));
         if (gtid_parse(written, &ret->applied, why) < 0)
                 return work_fail(w, "cannot read the GTIDs of a member: %s", why);
@@ -105,7 +105,10 @@ static int ask_for_link(struct work *w, MYSQL *m, struct survey_answer *ret)
         struct replica replica;
         int r = semi_sync_get_status(w, m, SEMI_SYNC_REPLICA, "status", &is_on);
 
-        /* The status stays on while a receiver tries to connect. Only this takes a right. */
+        /*
+         * The status stays ON while a receiver reconnects, so check the connection too, if we have the
+         * privilege.
+         */
         ret->receives = replica_read(w, m, &replica) < 0 || replica.is_connected;
         ret->acknowledges = is_on && ret->receives;
         return r;

@@ -1,4 +1,4 @@
-/* The table is made for the first difference, so most services never have it. */
+/* Stores the results of verify. The table is created for the first difference, so most services never have it. */
 #include "actions/mysql/jobs/data/data.h"
 
 #include <mysqld_error.h>

@@ -1,4 +1,7 @@
-/* Tables are found by their files, which takes neither privileges nor a running server. */
+/*
+ * Finds what can make a standby differ unnoticed. Tables are found by their files, which needs neither
+ * privileges nor a running server.
+ */
 #include "actions/mysql/jobs/data/data.h"
 
 #include <stdio.h>
@@ -155,7 +158,7 @@ int hazards_describe_memory(struct work *w, MYSQL *m, char ret[static TEXT_SIZE]
         return r;
 }
 
-/* An account from before it needed REFERENCES sees no tables. The data here are the next best witness. */
+/* An account from an earlier version lacks REFERENCES and sees no tables. Then we judge by this node's files. */
 int hazards_check_donor(struct work *w, MYSQL *there)
 {
         static const struct right sees_tables[] = { { .names = "REFERENCES" }, { .names = NULL } };

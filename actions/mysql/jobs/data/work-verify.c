@@ -103,7 +103,7 @@ static bool is_lost(MYSQL *m)
         return mysql_errno(m) >= CR_MIN_ERROR && mysql_errno(m) <= CR_MAX_ERROR;
 }
 
-/* A table that cannot be compared keeps no other one from it, unless the cause is the standby. */
+/* If one table cannot be compared, the others still are, unless the standby itself has failed. */
 static int verify_table(const struct pair *p, MYSQL_ROW row, struct tally *t)
 {
         static const char *const words[][2] = {
@@ -211,7 +211,10 @@ static int verify_members(struct verify *v)
                 if (strcmp(m->name, w->order.primary.name) == 0)
                         continue;
                 r = connect_standby(w, m, &there);
-                /* Not sooner: without a standby, the commit of an account may wait for ever. */
+                /*
+                 * Create the account only once a standby has answered: without one, that commit could wait
+                 * for ever.
+                 */
                 if (r == 0 && !v->reader.user && find_reader(v) < 0)
                         return -EIO;
                 if (r < 0 || verify_standby(v, m, there) < 0)

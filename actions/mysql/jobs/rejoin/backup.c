@@ -1,4 +1,4 @@
-/* Running them, and finding out from their logs why one has failed. */
+/* Runs MariaDB's backup programs, and finds the cause of a failure in their logs. */
 #include "actions/mysql/jobs/rejoin/rejoin.h"
 
 #include <errno.h>

@@ -1,4 +1,7 @@
-/* A server takes its GTIDs from whatever log it finds, so an old one would claim rows that a clone lacks. */
+/*
+ * Carries a node's own files over to its clone, and removes its old logs. A server takes its GTIDs from
+ * whatever binary log it finds, so an old one would claim rows that the clone lacks.
+ */
 #include "actions/mysql/jobs/rejoin/rejoin.h"
 
 #include <errno.h>
@@ -24,7 +27,7 @@
 #define PATH_OPTIONS                                                                               \
         "@(?(admin_)ssl_@(ca|cert|key|crl)|*_key_path|log_error|*_log_file|log_slow_query_file|server_audit_file_path|init_file)"
 
-/* The mode and the group of @like. One that we may not give would open it to our own group. */
+/* Copies the mode and group of @like. If we may not set that group, our own group gets no access in its place. */
 static int make_like(const char *path, const struct stat *like)
 {
         mode_t mask = chown(path, (uid_t)-1, like->st_gid) == 0 ? 07777 : 0707;

@@ -47,7 +47,7 @@ int clone_mysql_offer(struct work *w, MYSQL *m)
 
 /* --- The helper */
 
-/* It has the option files of the server that is to be, because some of them must fit to the primary. */
+/* The helper reads this node's option files, because some options must match the primary's. */
 static int launch(struct work *w, struct helper *h)
 {
         const struct settings *s = w->settings;
@@ -110,7 +110,7 @@ static void end(struct helper *h)
 {
         if (h->pid > 0 && kill(h->pid, SIGKILL) == 0)
                 (void)waitpid(h->pid, NULL, 0); /* it has nothing that is worth a shutdown */
-        (void)dir_remove(h->dir); /* the next one does */
+        (void)dir_remove(h->dir); /* or the next clone removes it */
 }
 
 /* --- Copying */
@@ -178,7 +178,7 @@ int clone_mysql(struct work *w, MYSQL *there, const char *dir)
 
         TRY(hazards_check_donor(w, there));
         r = begin(w, &h, &m);
-        if (r == 0 && rmdir(dir) < 0) /* it makes it itself */
+        if (r == 0 && rmdir(dir) < 0) /* CLONE creates the directory itself */
                 r = work_fail_errno(w, -errno, "cannot remove %s", dir);
         if (r == 0) {
                 work_log("info", "copying %s into %s", w->order.primary.name, dir);

@@ -1,4 +1,7 @@
-/* The source makes the list, because the replication account cannot see all databases. */
+/*
+ * Checks that a clone has all databases. The source lists them, because the replication account cannot see
+ * them all.
+ */
 #include "actions/mysql/jobs/rejoin/rejoin.h"
 
 #include <stdio.h>

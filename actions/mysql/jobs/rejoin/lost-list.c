@@ -1,4 +1,7 @@
-/* Only those programs can read all kinds of events, compressed ones too, so their output is read and not the log. */
+/*
+ * Counts lost transactions from the output of mariadb-binlog or mysqlbinlog. Only those programs can read all
+ * kinds of events, including compressed ones.
+ */
 #include "actions/mysql/jobs/rejoin/rejoin.h"
 
 #include <stdlib.h>
@@ -21,7 +24,7 @@ struct listing {
         struct transaction transaction;
         uint64_t wall; /* of the last event */
         uint64_t n_seen;
-        /* the last line; within the body of a procedure no delimiter follows */
+        /* the previous line was BEGIN, which inside a procedure's body is followed by no delimiter */
         bool is_behind_begin;
 };
 

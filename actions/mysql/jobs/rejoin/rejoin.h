@@ -93,7 +93,7 @@ enum transfer_type {
         TRANSFER_DATA = 'd',
         /* all of it was sent; with databases_list(), which earlier versions leave out */
         TRANSFER_END = 'e',
-        TRANSFER_FAILED = 'f', /* it will not be; and why */
+        TRANSFER_FAILED = 'f', /* the sender has failed; with the reason */
 };
 
 enum {

@@ -218,7 +218,7 @@ static bool accepts_transport(const struct work *w, struct transfer *t, char *se
 
 /* --- The secret */
 
-/* Takes as long for a wrong one as for the right one. */
+/* Compares in constant time, so that the timing does not reveal the secret. */
 static bool hears(const struct transfer *t, const char *half)
 {
         char said[HALF_SIZE];

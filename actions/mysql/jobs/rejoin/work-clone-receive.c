@@ -1,6 +1,7 @@
 /*
- * The primary is asked through a table of its own, whose rows its agent serves one after the other. That connects to the
- * address that the members know this one by, so that nobody else gets a copy, and nobody else can send one.
+ * Receives a clone of MariaDB. We insert a request with a secret into a table on the primary, whose agent
+ * serves one row at a time. It connects only to this member's known address and proves the secret, so nobody
+ * else can get a copy or send one.
  */
 #include "actions/mysql/jobs/rejoin/rejoin.h"
 
@@ -147,7 +148,7 @@ static void show_progress(struct copy *c)
                  c->done >= c->size ? 100 : c->done * 100 / c->size);
 }
 
-/* Until the end of the copy. When the program does not take more, it has ended, and says why. */
+/* Feeds the stream to the unpacker. If a write fails, the unpacker has exited, and its log says why. */
 static int pass_on(struct work *w, struct copy *c)
 {
         int r;
@@ -229,7 +230,7 @@ int clone_receive(struct work *w, MYSQL *there, const char *dir,
                         r = unpack(w, c, dir);
                 transfer_done(&c->from);
         }
-        /* What the primary has served, it has removed itself. */
+        /* Withdraw the request after a failure. After a success, the primary has deleted it. */
         if (r < 0 && secret[0] != '\0') {
                 char sql[160];
 

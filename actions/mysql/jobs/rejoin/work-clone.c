@@ -42,7 +42,7 @@ static int prepare(struct work *w, const char *dir)
         return backup_end(w, &b);
 }
 
-/* What was unpacked is on the disk before anything else gives way to it. */
+/* The clone must be on disk before it replaces the old data. */
 static int sync_all(struct work *w, const char *dir)
 {
         _cleanup_(closep) int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -78,7 +78,7 @@ static int make(struct work *w, MYSQL *there, const struct place *p)
         return r;
 }
 
-/* A server that somebody has started between two stages would write into directories that leave. */
+/* Somebody may have started a server since we stopped it. It would write into the directories that we move away. */
 static int refuse_server(struct work *w, const struct place *p)
 {
         pid_t pids[CLUSTER_PROCESSES_MAX];
@@ -88,7 +88,7 @@ static int refuse_server(struct work *w, const struct place *p)
                        : work_fail(w, "a server was started in %s outside failoverd", p->data);
 }
 
-/* Files of another series may not be readable, or only for good. */
+/* Another release series may be unable to read the files, or may upgrade them irreversibly. */
 static int check_programs(struct work *w, MYSQL *there)
 {
         unsigned theirs = dialect_version_number(mysql_get_server_info(there));
@@ -115,7 +115,7 @@ int clone_check(struct work *w, MYSQL *there)
         return identity_check(w, there);
 }
 
-/* One that was cut off on its last way. */
+/* Completes an earlier clone that was interrupted while it replaced the data. */
 static int end_earlier(struct work *w, const struct place *p)
 {
         if (!place_is_unfinished(w))
@@ -124,13 +124,13 @@ static int end_earlier(struct work *w, const struct place *p)
         return place_finish(w, belongings_replace_logs);
 }
 
-/* The copy may not have what the server that it replaces acknowledges meanwhile. */
+/* The old server must acknowledge nothing during the clone: those commits could be missing from its replacement. */
 static int stop_acknowledging(struct work *w)
 {
         _cleanup_(sql_closep) MYSQL *m = NULL;
 
         if (w->sync->id == 0 || sql_connect_here(w, &m) < 0)
-                return 0; /* there need not be one */
+                return 0; /* there may be no server */
         return replica_run(w, m, "STOP REPLICA IO_THREAD");
 }
 
@@ -140,7 +140,7 @@ int work_copy(struct work *w)
         struct place p;
         int r;
 
-        r = options_check(w); /* before it is this server's turn to be master */
+        r = options_check(w); /* now, and not when this server has to take over */
         if (r == 0)
                 r = place_find(w, &p);
         if (r == 0)

@@ -57,7 +57,10 @@ static int save_run(const struct lost_run *run, void *userdata)
                 r = backup_end(e->work, &b);
         if (r == 0 || !run->is_torn || !tells_of_damage(e->work->error))
                 return r;
-        /* It reads one event more than it is to print. */
+        /*
+         * The program reads one event beyond the range, so it fails on a torn end after it has printed
+         * everything.
+         */
         work_log("warning", "%s is damaged at byte %zu; the rest of it cannot be saved", run->path,
                  run->end);
         e->work->error[0] = '\0';
@@ -65,8 +68,8 @@ static int save_run(const struct lost_run *run, void *userdata)
 }
 
 /*
- * Whoever runs the file again must do it under the number of his own server: this one, by then a
- * standby, skips without a word what comes with its number. Such lines become comments.
+ * Comments out the lines that set server_id. If an operator replayed the file on the master under this
+ * server's id, this server, a standby by then, would silently skip those transactions.
  */
 static int disown(const char *path, int fd)
 {
@@ -133,7 +136,7 @@ static uint64_t count_rows(const char *path, char ret_tables[static TABLES_SIZE]
 
 /* --- Saving */
 
-/* "0-1-505.sql", the last one. */
+/* Names the file after the last lost GTID, as in "0-1-505.sql". */
 static void name_it(const struct gtid_set *lost, char ret[static NAME_TEXT_SIZE])
 {
         struct gtid_range last = { 0 };
@@ -151,7 +154,7 @@ static void name_it(const struct gtid_set *lost, char ret[static NAME_TEXT_SIZE]
         snprintf(ret, NAME_TEXT_SIZE, "%s.sql", text);
 }
 
-/* By an attempt to rejoin that has gone no further. */
+/* Whether an earlier attempt to rejoin has saved these transactions. */
 static bool is_saved(const char *dir, const char *name)
 {
         char pattern[PATH_SIZE + NAME_TEXT_SIZE + 4];
@@ -312,5 +315,5 @@ int work_evidence(struct work *w)
                 return r;
         work_log("warning", "cannot count the diverged transactions: %s", w->error);
         tell_uncounted(w, there, "counting failed; see the journal");
-        return 0; /* counting alone holds up no copy */
+        return 0; /* a failure to count does not prevent the clone */
 }

@@ -206,7 +206,7 @@ static int undo(struct flashback *f)
         return r < 0 ? r : run_script(f, fd);
 }
 
-/* The binary log begins anew: nobody may read it, and nothing new may be forgotten with it. */
+/* The binary log is about to be reset, so disconnect its readers, and block writes that would vanish with it. */
 static int finish(struct flashback *f)
 {
         struct work *w = f->work;

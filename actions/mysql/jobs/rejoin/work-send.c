@@ -52,7 +52,7 @@ static int find_request(struct work *w, MYSQL *m, struct request *ret)
         return 1;
 }
 
-/* The one who waits for the copy reads why it does not come. */
+/* Writes the error into the request's row, where the waiting member reads it. */
 static int refuse(struct work *w, MYSQL *m, const struct request *q)
 {
         char quoted[2 * TEXT_SIZE + 3], error[TEXT_SIZE];
@@ -149,8 +149,8 @@ static void keep_pace(struct instant *due, uint64_t rate, size_t n)
 }
 
 /*
- * Until the program has said all. It holds up commits while it copies what comes behind InnoDB's files,
- * so only so much is slowed down.
+ * Sends the backup program's output. Only InnoDB's files are rate-limited, because the program blocks commits
+ * while it copies the rest.
  */
 static int pass_on(struct work *w, int fd_in, const struct transfer *t)
 {

@@ -1,6 +1,6 @@
 /*
- * Each login is a new one, by address and password: replication that has gone on for months proves nothing of the day on
- * which another member is the master.
+ * Tests a new login to each member, by address and password. A replication connection that has been open for
+ * months does not prove that a login would work after a failover.
  */
 #include "actions/mysql/jobs/setup/setup.h"
 
@@ -44,7 +44,10 @@ static void tell_policy(struct work *w, const struct dialect *d)
         w->error[0] = '\0'; /* a local server that refuses us was reported before */
 }
 
-/* What keeps only from following the present master is missing; the others get their accounts with its data. */
+/*
+ * A failure at the present master counts as missing. At another member it is a warning: that one gets its
+ * accounts with the master's data.
+ */
 static void tell_failure(struct work *w, const struct dialect *d, const struct member *m, int error)
 {
         bool is_primary = w->order.has_primary && strcmp(m->name, w->order.primary.name) == 0;
@@ -104,7 +107,7 @@ static void tell_monitor_rights(struct work *w, const struct member *m, MYSQL *t
                             w->settings->replication_user, m->name, missing);
 }
 
-/* A standby needs none now, and may run a newer version during an upgrade. */
+/* Whether this node could clone the master. A standby needs no clone now, and may be newer during an upgrade. */
 static void look_at_clone(struct work *w, const struct member *m, MYSQL *there)
 {
         if (!w->order.has_primary || strcmp(m->name, w->order.primary.name) != 0 ||
@@ -114,7 +117,7 @@ static void look_at_clone(struct work *w, const struct member *m, MYSQL *there)
                     NULL, "a clone would fail: %s", w->error);
 }
 
-/* MySQL's come along when a data directory is copied as files. */
+/* Two MySQL servers have the same UUID if a data directory was copied as files. */
 static void compare_uuids(const struct settings *s, char (*uuids)[ID_SIZE])
 {
         for (size_t i = 0; i < s->n_members; i++)
@@ -127,7 +130,7 @@ static void compare_uuids(const struct settings *s, char (*uuids)[ID_SIZE])
                                         s->members[k].name, s->members[i].name);
 }
 
-/* All that nobody has changed are 1, and become others before they matter. */
+/* Duplicates of the default server_id, 1, do no harm: failoverd replaces it before replication begins. */
 static void compare_ids(const struct settings *s, char (*ids)[ID_SIZE])
 {
         for (size_t i = 0; i < s->n_members; i++)

@@ -7,7 +7,7 @@
 #include "election/base/cleanup.h"
 #include "election/base/endpoint.h"
 
-/* As the session will do it. */
+/* Logs in the way that the health check's session will. */
 static int log_in(struct work *w, const struct member *where, struct admin_login *ret)
 {
         const struct member *self = settings_self(w->settings);

@@ -15,7 +15,10 @@
 
 /* --- A new master */
 
-/* Our own writes would wait as the clients' do: not for long, if the lock comes later. */
+/*
+ * Fails if clients wait for a global lock, since our writes would too. The timeout covers a lock that comes
+ * later.
+ */
 static int look_for_global_lock(struct work *w, MYSQL *m)
 {
         char waiting[16] = "0";

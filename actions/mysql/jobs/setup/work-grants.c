@@ -27,7 +27,7 @@ static void state(const char *format, ...)
         advice_state(statement);
 }
 
-/* Those to the same things in one statement. */
+/* Prints one GRANT for all rights on the same object. */
 static void state_rights(const char *account, const struct right *rights, unsigned version)
 {
         const struct right *right = right_for(rights, version), *next;
@@ -46,7 +46,7 @@ static void state_rights(const char *account, const struct right *rights, unsign
         }
 }
 
-/* An account that is there gets the same; what else it may do stays. */
+/* An existing account gets the same authentication, and keeps its other privileges. */
 static void state_account(const char *account, const char *identified)
 {
         state("CREATE USER IF NOT EXISTS %s IDENTIFIED %s;", account, identified);
@@ -56,7 +56,7 @@ static void state_account(const char *account, const char *identified)
 static int quote_password(struct work *w, const struct dialect *d, char ret[static QUOTED_SIZE])
 {
         char password[PASSWORD_SIZE];
-        _cleanup_(sql_closep) MYSQL *m = mysql_init(NULL); /* goes nowhere */
+        _cleanup_(sql_closep) MYSQL *m = mysql_init(NULL); /* only for quoting; it never connects */
 
         TRY(m ? password_read_for(w, d, password) : work_fail(w, "out of memory"));
         sql_quote(m, password, ret, QUOTED_SIZE);

@@ -45,7 +45,7 @@ static void look_at_copy_programs(const struct work *w, const struct dialect *d)
                 advice_find(VERDICT_OK, NULL, "%s is installed", d->copy_programs[0]);
 }
 
-/* A server that failoverd runs is no child of the unit, so that this disturbs nobody. */
+/* Looks for units that would start the server. Disabling them does not stop a server that failoverd has started. */
 static void look_at_units(void)
 {
         static const struct {

@@ -41,7 +41,7 @@ DEFINE_CLEANUP(PGresult *, PQclear)
 #define WORK_COPY_MARK "copied"
 /* Likewise: the copy may lack databases, and is no standby until it was compared with the primary. */
 #define WORK_UNCHECKED_MARK "unchecked"
-/* Likewise: where the standby.signal of a running primary leads, unless the second name can be used elsewhere. */
+/* Likewise: the target of the standby.signal link of a running primary. The second name is for better places. */
 #define WORK_GUARD "closed"
 #define WORK_GUARD_BESIDE ".failoverd-closed"
 /* Likewise, so that a backup that is restored elsewhere does not wait for standbys. */
@@ -61,24 +61,24 @@ int work_write_if_new(struct work *w, const char *path, const char *text);
 int work_look(struct work *w, const char *dir);
 
 /*
- * Opens lock files of a server that is dead and not reaped, or whose number another process has now: a new one takes
- * these for alive and would not start. Those of processes that do not exist are left to the server, which knows them.
+ * Invalidates lock files whose pid is a zombie or has been reused. A new server would take their owner for
+ * alive, and refuse to start. It deals with the pid of a process that does not exist by itself.
  */
 void work_release_stale_locks(struct work *w);
 
-/* Makes the next start one of a standby, by a file of its own in the place of a primary's guard. */
+/* Makes the next start a standby's: writes standby.signal as a plain file, in place of a primary's link. */
 int work_mark_standby(struct work *w, const char *dir);
 
 /* Whether a primary ran here last, and has followed nobody since, whatever its control file says. */
 bool work_is_guarded(struct work *w);
 
 /*
- * From now on PostgreSQL refuses to start in the data directory, if there is one, whoever tries. Fails, and lets
- * go of it, if a server runs there already.
+ * Makes PostgreSQL refuse to start in the data directory, whoever tries. Fails, and undoes that, if a server
+ * runs.
  */
 int work_keep_servers_out(struct work *w);
 
-/* Ends that for @dir, unless a rewind was cut off, or a copy on its way to its place. */
+/* Allows starts in @dir again, unless a rewind or the installation of a clone is unfinished. */
 void work_let_servers_in(const struct work *w, const char *dir);
 
 /* The postgresql.conf of the database in @dir, as includes_read() returns it. */
@@ -91,12 +91,11 @@ int work_clean_auto_conf(struct work *w, const char *dir, const char *const *nam
 bool work_finds_server(const struct work *w);
 
 /*
- * Whether a server that is started as a standby, by whomever, may take WAL from an archive. What was a primary must not:
- * the new one's history may be there, and it would go on with that behind WAL which nobody else has. It recovers its own
- * first, and is compared then.
+ * Whether a standby may fetch WAL from the archive. A former primary must not until its history has been
+ * compared: it could find the new primary's timeline there, and follow it on top of WAL that nobody else has.
  */
 enum archive_use {
-        ARCHIVE_AS_IT_WAS, /* it was compared, or not */
+        ARCHIVE_AS_IT_WAS, /* keeps the present choice */
         ARCHIVE_OFF,
         ARCHIVE_ON,
 };
@@ -160,9 +159,9 @@ bool work_slot_on(const struct work *w, const struct member *primary,
 /* --- work-connect.c */
 
 /*
- * Blocking connections of jobs. Where there is no database `postgres`, another one has its part: the first that
- * takes connections and is no template, or template1 if that is all there is. A primary's agent sees to it that the
- * others may use it there.
+ * Blocking connections of jobs. They use the database `postgres`. Without it, they use the first that accepts
+ * connections and is no template, or else template1. The primary's agent grants the members their rights
+ * there.
  */
 
 /* Its name, as an SQL expression. */
@@ -214,7 +213,7 @@ int work_get_setting(struct work *w, PGconn *conn, const char *name, char **ret)
 struct source {
         PGconn *replication;
         char system_id[24];
-        bool is_other; /* than the database of w->result.control, if that is known */
+        bool is_other; /* its system id differs from that of the local data */
         unsigned version; /* major */
         uint32_t timeline;
         uint64_t flushed; /* the end of its WAL */
@@ -228,7 +227,7 @@ int source_open_any(struct work *w, struct source *ret);
 /* Fails if @s is another database than the one here. */
 int source_check_identity(struct work *w, const struct source *s);
 
-/* Both. */
+/* source_open_any(), and then source_check_identity(). */
 int source_open(struct work *w, struct source *ret);
 
 /* Only logs in to order.primary for replication. Returns 0, or fails the job. */
@@ -250,7 +249,7 @@ int source_connect(struct work *w, PGconn **ret);
 /* Creates this node's slot on the primary if it is not there, or has lost its WAL. */
 int source_make_slot(struct work *w, struct source *s);
 
-/* The same, but one that is there keeps nothing from before any more. */
+/* The same, but an existing slot gives up the WAL that it has kept. */
 int source_renew_slot(struct work *w, struct source *s);
 
 /*
@@ -260,15 +259,15 @@ int source_renew_slot(struct work *w, struct source *s);
 int source_wait_for_checkpoint(struct work *w, const struct source *s);
 
 /*
- * Makes the primary write something. A rewound server is consistent only from the primary's insert
- * position on, and when that stands behind a page header nothing reaches it before the next record,
- * which an idle primary writes every 15 s. Without success it only takes longer.
+ * Makes the primary write a WAL record. A rewound server is consistent only once it has replayed up to the
+ * primary's insert position. If that lies just after a page header, it takes the next record, which an idle
+ * primary writes only every 15 s. A failure only costs that time.
  */
 void source_nudge(struct work *w);
 
 /*
- * Whether @s has less of its own timeline than a server that stood at @lsn. No primary has less than what it sent, but
- * one that was restored from a backup.
+ * Whether @s has less of its own timeline than a standby at @lsn. That happens only if it was restored from a
+ * backup.
  */
 bool source_is_behind(const struct source *s, uint32_t timeline, uint64_t lsn);
 
@@ -315,8 +314,9 @@ const char *passfile_host(const struct settings *s, const struct member *m);
 /* --- work-parts.c */
 
 /*
- * What a data directory has elsewhere, by links: tablespaces, and a pg_wal on a disk of its own. A copy makes them in the
- * same places, beside what is there, and links of its own say until when.
+ * The "parts" of a data directory that lie elsewhere, behind symbolic links: tablespaces, and a pg_wal on its
+ * own disk. A clone builds each beside the old one, and its links lead there until parts_settle() moves them
+ * into place.
  */
 
 enum { PARTS_MAX = 64 };
@@ -341,24 +341,23 @@ int parts_find(struct work *w, struct parts *ret);
 int parts_clear(const struct parts *parts);
 
 /*
- * Puts what the links of the data directory lead to in the place of what was there; goes on where that was cut off. The
- * links of the directory of before follow what is theirs.
+ * Moves the clone's parts into place, and points the old directory's links to the old parts. Can be repeated
+ * after an interruption.
  */
 int parts_settle(struct work *w, const struct place *p);
 
 /*
- * What belongs to @replaced, which the data directory @dir has replaced, leaves the places. With @keep, tablespaces stay
- * beside their directories where that is possible; WAL does not, because its disk needs the space.
+ * Clears away the parts of @replaced, the predecessor of @dir. With @keep, tablespaces are kept where
+ * possible. WAL never is, because its disk needs the space.
  */
 void parts_put_away(struct work *w, const char *dir, const char *replaced, bool keep);
 
 /* --- work-timeline.c */
 
 /*
- * The timeline that this server wrote as a primary. Two nodes that are promoted one after the other
- * from the same byte give their timelines the same number and the same history file; only memory
- * tells them apart: nobody but this node can rightly be primary on the timeline that it wrote,
- * because all who followed it get a higher number.
+ * Remembers the timeline that this server wrote as a primary. Two nodes that are promoted in turn from the
+ * same position choose the same timeline number and write the same history file, although their WAL differs.
+ * So another primary on a timeline that we wrote means divergence: a true successor has a higher number.
  */
 
 /*

@@ -13,7 +13,7 @@
 
 #define PASSFILE_COPY "passfile" /* in the state directory */
 
-/* Blanks in front of a line: a host has none. What stands at its end may belong to the password. */
+/* Removes leading blanks. Trailing ones may belong to the password. */
 static void trim_lines(char *text)
 {
         char *to = text;
@@ -80,7 +80,10 @@ const char *passfile_host(const struct settings *s, const struct member *m)
 char *passfile_password(const struct settings *s, const struct member *m, const char *dbname)
 {
         char port[8];
-        /* The file is read for `host` when a connection begins, which goes no further than to this machine. */
+        /*
+         * libpq looks up the password for `host` when a connection begins. hostaddr keeps that attempt on
+         * this machine.
+         */
         const char *const keywords[] = { "host", "hostaddr", "port", "dbname",
                                          "user", "passfile", NULL };
         const char *const values[] = { passfile_host(s, m), "127.0.0.1", port, dbname,

@@ -19,7 +19,10 @@ static void ignore_notice(void *userdata, const char *message)
         (void)message;
 }
 
-/* Only the agent's own connections are non-blocking. It sees the end of one that we leave in disorder. */
+/*
+ * A non-blocking connection is borrowed from the agent, and stays open. If it is not idle, we shut its socket
+ * down, so that the agent drops it.
+ */
 void PQfinishp(PGconn **conn)
 {
         if (!*conn || !PQisnonblocking(*conn))
@@ -29,7 +32,7 @@ void PQfinishp(PGconn **conn)
         *conn = NULL;
 }
 
-/* Who drives PQconnectPoll() has to keep connect_timeout by himself. */
+/* With PQconnectPoll(), libpq leaves connect_timeout to the caller. */
 static usec_t limit_of(PGconn *conn)
 {
         PQconninfoOption *options = PQconninfo(conn);

@@ -1,4 +1,8 @@
-/* What keeps others from starting a writable server here, or any server at the wrong moment. */
+/*
+ * Keeps others, such as a unit at boot, from starting a second primary. A running primary has a
+ * standby.signal (the "guard"), so any later start gives a standby. During a rewind or clone, the directory's
+ * mode forbids any start.
+ */
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -16,7 +20,7 @@
 #include "system/clock.h"
 #include "system/files.h"
 
-#define NAP_MSEC 1 /* the first write may come milliseconds behind the removal */
+#define NAP_MSEC 1 /* short: the server is unguarded from the removal until we notice it */
 
 static bool is_later(const struct timespec *a, const struct timespec *b)
 {
@@ -24,8 +28,8 @@ static bool is_later(const struct timespec *a, const struct timespec *b)
 }
 
 /*
- * The postmaster notes "starting" in its pid file and then starts the process that reads the signal
- * files; what that writes next is the control file.
+ * Whether the starting server has read the signal files, so that the guard no longer affects it. It writes
+ * its pid file before that, and its control file afterwards.
  */
 static bool has_read_signals(struct work *w)
 {
@@ -45,8 +49,8 @@ static bool has_read_signals(struct work *w)
 }
 
 /*
- * A link, not a file: pg_basebackup skips it, and in any other copy on another machine it leads nowhere, so
- * that what is restored from a backup is no standby. What is there may be a link to a state directory of before.
+ * The guard is a link, so that a restored backup does not become a standby: pg_basebackup skips links, and in
+ * other copies it dangles. An existing link is replaced, since it may lead to an earlier state directory.
  */
 static int put_link(const char *target, const char *path)
 {
@@ -77,8 +81,8 @@ bool work_finds_server(const struct work *w)
 }
 
 /*
- * A server does not start in a directory that users outside of its group may enter. That holds without us,
- * and behind a power failure; a lock file in our name would be removed by Debian's pg_ctlcluster.
+ * PostgreSQL refuses to start in a directory that other users may enter. That mode outlasts the agent and a
+ * power failure, whereas Debian's pg_ctlcluster would remove a lock file of ours.
  */
 int work_keep_servers_out(struct work *w)
 {
@@ -89,7 +93,10 @@ int work_keep_servers_out(struct work *w)
                 return 0;
         if (chmod(dir, (st.st_mode & 07777) | S_IXOTH) < 0)
                 return work_fail_errno(w, -errno, "cannot change the mode of %s", dir);
-        /* One that looked at the mode just before is seen when it has entered the directory. */
+        /*
+         * A server may have checked the mode just before. Give it time to enter the directory, where we can
+         * find it.
+         */
         (void)work_wait(w);
         if (!work_finds_server(w))
                 return 0;
@@ -141,7 +148,7 @@ int work_guard(struct work *w)
         r = make_target(w, target);
         if (r < 0)
                 return work_fail_errno(w, r, "cannot write %s", target);
-        /* A promotion wants to remove the file itself, and ends the server when it cannot. */
+        /* Wait until the promotion has removed the old file: the server exits if it cannot remove it. */
         while ((w->order.details->promoting && file_exists(path)) || !has_read_signals(w)) {
                 if (instant_reached(w->order.deadline, clock_now()))
                         return 0;
@@ -165,7 +172,10 @@ int work_guard_plainly(struct work *w)
         if (fd < 0)
                 return -errno;
         close(fd);
-        /* Not synced, because a successor waits: behind a power failure either of the two will do. */
+        /*
+         * Not synced, because the next agent is waiting. After a power failure, either the link or the file
+         * will do.
+         */
         return rename(aside, path) < 0 ? -errno : 0;
 }
 
@@ -173,10 +183,13 @@ int work_guard_notes(struct work *w)
 {
         const char *path = work_file(w, "promote");
 
-        /* A request that came while the promotion ended would open the server behind the crash of a backend. */
+        /* A leftover request for promotion would make the server writable after the crash of a backend. */
         if (unlink(path) < 0 && errno != ENOENT)
                 return work_fail_errno(w, -errno, "cannot remove %s", path);
-        /* As a standby it follows nobody until it is told whom, and its control file will not say what it was. */
+        /*
+         * If it is started as a standby, it must follow nobody. Its control file then forgets that it was a
+         * primary, so note that too.
+         */
         TRY(work_write_replication_conf(w, w->settings->data_dir, NULL, ARCHIVE_OFF));
         return work_note_own_timeline(w);
 }

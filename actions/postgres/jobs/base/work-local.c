@@ -95,7 +95,7 @@ int work_connect_as_stand_in(struct work *w, PGconn **ret)
         return connect_as(w, &login, NULL, ret);
 }
 
-/* Before the value the server may log, as that a file of include_if_exists is missing. */
+/* The value is the last line. Log messages may precede it, as about a missing include_if_exists. */
 static void keep_last_line(char *output)
 {
         char *end = strrchr(output, '\n'), *before;
@@ -141,7 +141,7 @@ int work_get_setting(struct work *w, PGconn *conn, const char *name, char **ret)
         return 0;
 }
 
-/* What is wrong with the files stands in front of the refusal to start with them. */
+/* The cause is in a LOG line before the server's final refusal. */
 int work_check_conf(struct work *w)
 {
         _cleanup_(freep) char *output = NULL;

@@ -12,7 +12,7 @@
 #include "system/files.h"
 #include "system/proc.h"
 
-/* Linux has smaller numbers, PID_MAX_LIMIT, and at most as many digits */
+/* PID_MAX_LIMIT: no process has this pid, or one with more digits */
 #define NO_PROCESS "4194304"
 
 enum {
@@ -34,8 +34,8 @@ static bool is_zombie(pid_t pid)
 }
 
 /*
- * Writes the number of no process into the lock, in the place of @pid. Not by removing the file: others may start a
- * server at this moment, and then it would be theirs. Besides, the server finds in it which shared memory to look at.
+ * Replaces @pid in the lock file by an impossible one. Removing the file could hit that of a server which
+ * somebody starts just now, and the server needs it to find the old shared memory.
  */
 static void release_lock(const char *path, pid_t pid)
 {
@@ -62,7 +62,7 @@ static void release_stale_lock(struct work *w, const char *path, const char *dat
         for (unsigned i = 0; i < ZOMBIE_ROUNDS && is_zombie(pid); i++)
                 if (!work_wait(w))
                         return;
-        /* Behind a power failure the number may be that of anybody. */
+        /* After a reboot, any process may have that pid. */
         if (pid > 0 && (is_zombie(pid) || cluster_process_is_other(&postgres_signs, data_dir, pid)))
                 release_lock(path, pid);
 }

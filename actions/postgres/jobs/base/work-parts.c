@@ -87,7 +87,10 @@ static bool strip(char *path, const char *end)
         return true;
 }
 
-/* The new link is made in the data directory, because the server reads all that is in pg_tblspc. */
+/*
+ * Points @link to @target atomically. The temporary link is outside of pg_tblspc, where the server reads
+ * every entry.
+ */
 static int lead(const char *link, const char *target)
 {
         char dir[SWAP_PATH_SIZE + 256], aside[SWAP_PATH_SIZE];
@@ -258,7 +261,7 @@ static void put_away(struct work *w, const char *link, char target[static SWAP_P
                 work_log("warning", "cannot remove %s: %s", from, strerror(errno));
 }
 
-/* Of a copy that never streamed, and is not there any more. */
+/* Removes the parts of a clone that never streamed, and has been replaced. */
 static void remove_rest(struct work *w, const char *link, char target[static SWAP_PATH_SIZE],
                         const void *userdata)
 {

@@ -104,23 +104,23 @@ void differences_find(struct work *w, PGconn *conn, void (*tell)(const char *tex
 /* --- work-limits.c */
 
 /*
- * Settings of which a standby needs as much as its primary has. Where the administrator's files say less, our
- * file raises them, as far as the control file says, which is in the WAL before anything that needs it. They stay
- * raised when the standby becomes the primary, until those files say more, or something else than they did.
+ * "Limits" are settings such as max_connections, which must be at least as high on a standby as on its
+ * primary, or replay stops. Where the administrator's files say less, our file raises them to the values in
+ * the control file. They stay raised after a promotion, until the administrator changes them.
  */
 
 /* Writes them into the configuration in @dir for the next start as a standby. */
 int work_raise_limits(struct work *w, const char *dir);
 
-/* For the next start as the primary: takes back what is not to stay. */
+/* Before a start as the primary: drops the raised values that the administrator has changed since. */
 int work_review_limits(struct work *w, const char *dir);
 
 /* Puts the first one of which the server at @conn has too little into @ret, or nothing. */
 int work_compare_limits(struct work *w, PGconn *conn, char ret[static TEXT_SIZE]);
 
 /*
- * Puts into @ret the first one that others meant to change by a restart of the server at @conn, and that our file
- * has kept as it was, or nothing. A standby only gets more.
+ * Names in @ret the first limit that somebody has changed and restarted the server for, but that our file
+ * overrides; or nothing. On a standby, only an increase counts.
  */
 int work_find_hidden_limit(struct work *w, PGconn *conn, bool is_standby,
                            char ret[static TEXT_SIZE]);
@@ -134,8 +134,8 @@ int work_list_pending_restart(struct work *w, PGconn *conn);
 extern const char *const work_outside_sql[];
 
 struct outside {
-        bool is_outside; /* the primary's is */
-        bool is_wanted; /* this node is to take it over */
+        bool is_outside; /* the primary's configuration is outside of its data directory */
+        bool is_wanted; /* this node is to copy it */
 };
 
 /*

@@ -1,6 +1,7 @@
 /*
- * A real start with the node's files, in a directory that has nothing but a control file. The postmaster
- * reads its settings and certificates and allocates its memory, and only then misses the WAL.
+ * Tests whether the server could restart, while it still runs. A second postmaster starts with the node's
+ * files, in a directory that has only a control file. It reads settings and certificates and allocates memory
+ * before it misses the WAL, so that error means success.
  */
 #include <errno.h>
 #include <stdio.h>

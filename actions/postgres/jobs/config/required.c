@@ -81,7 +81,7 @@ static bool is_limit(const struct work *w, const char *value)
         return value[0] != '-';
 }
 
-/* What an existing cluster must have; the value goes into our file where it has not. */
+/* A setting that replication needs. If an adopted database lacks it, the value goes into our file. */
 struct demand {
         const char *name;
         bool (*is_met)(const struct work *w, const char *value);
@@ -134,7 +134,7 @@ int work_list_missing_settings(struct work *w, PGconn *conn, char ret[static TEX
         return put_missing(w, conn, false, &unused, ret);
 }
 
-/* What the file has from before stays: it may be the reason why nothing is missing now. */
+/* Keeps the file's existing lines: they may be why nothing is missing now. */
 static int plan(struct work *w, PGconn *conn, char *missing, char **ret)
 {
         _cleanup_(buffer_done) struct buffer b = { 0 };

@@ -29,7 +29,7 @@ void server_log_path(const struct work *w, char ret[static PATH_SIZE])
                 work_state_path(w, SERVER_LOG_OWN, ret);
 }
 
-/* What the server tells to clients that come too early is no reason. */
+/* The reason for an exit in @line, or NULL. A FATAL that only turns an early client away is none. */
 static const char *reason_in(const char *line)
 {
         const char *words = strstr(line, "FATAL:");

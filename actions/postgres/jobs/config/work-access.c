@@ -1,7 +1,7 @@
 /*
- * Keeping the way into the running server open: the lines of pg_hba.conf for the members, while these come and go,
- * and for ourselves, if others have taken them out; and what replication_user may do for pg_rewind and clones, which
- * goes with the database in which it was granted.
+ * Keeps the running server accessible. It updates the members' lines in pg_hba.conf, restores our own if
+ * somebody has removed it, and grants replication_user what pg_rewind and clones need. Those grants vanish if
+ * their database is dropped.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -180,7 +180,7 @@ static int return_to_hba(struct work *w, PGconn **ret)
         int r;
 
         if (!work_has_file(w, WORK_REPLICATION_CONF))
-                return -EIO; /* nobody has given us this server, and why we are refused is noted */
+                return -EIO; /* not our server yet; the login's error stands */
         TRY(work_get_setting(w, NULL, "hba_file", &hba));
         r = work_return_to_hba(w, hba);
         if (r <= 0)

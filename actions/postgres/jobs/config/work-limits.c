@@ -1,4 +1,4 @@
-/* Raising what a standby needs as much of as its primary has. */
+/* Raises a standby's limits, such as max_connections, to its primary's. With lower ones, replay stops. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,7 +11,7 @@
 #include "election/base/cleanup.h"
 #include "system/files.h"
 
-/* Behind a raised value in our file: what the administrator's files said then. */
+/* Follows a raised value in our file, with the administrator's value at that time. */
 #define INSTEAD "# instead of "
 
 static void put_limit(struct buffer *b, const char *name, unsigned value, unsigned instead_of)
@@ -24,7 +24,7 @@ static void put_limit(struct buffer *b, const char *name, unsigned value, unsign
 
 /* A limit as our file has it. */
 struct raised {
-        unsigned value; /* 0: it does not */
+        unsigned value; /* 0: our file does not set it */
         unsigned instead_of; /* 0: an earlier version has not noted it */
 };
 
@@ -51,7 +51,7 @@ static bool is_overruled(const struct raised *raised, unsigned own)
 typedef bool choose(struct work *w, size_t limit, const struct raised *before, unsigned own,
                     struct buffer *b);
 
-/* Lets @choice see what those files say, which ours does not hide then. Lists in @ret what it has put into ours. */
+/* Calls @choice for each limit with the administrator's own value. Lists in @ret the limits that it has raised. */
 static int put_limits(struct work *w, const char *before, choose *choice, struct buffer *b,
                       const char *ret[static CONTROL_LIMITS + 1])
 {
@@ -81,7 +81,7 @@ static int rewrite_limits(struct work *w, const char *path, const char *before, 
         if (strcmp(plain, before) != 0)
                 TRY(work_write(w, path, plain));
         buffer_put_text(&b, plain);
-        /* What is wrong with the files is told by the server that does not start with them. */
+        /* If the files are broken, restore ours: the failing start will report the error. */
         if (put_limits(w, before, choice, &b, ret) < 0) {
                 w->error[0] = '\0';
                 ret[0] = NULL;
@@ -170,8 +170,8 @@ static bool was_written_before(const char *path, int64_t usec)
 }
 
 /*
- * What the files but ours say of a limit, if the server has been started since they say so: else nobody has meant it
- * to count yet.
+ * The administrator's value of a limit, if it was written before the server started. A later edit is not
+ * meant to apply yet.
  */
 static int ask_own(struct work *w, PGconn *conn, const char *name, unsigned *ret)
 {

@@ -1,4 +1,7 @@
-/* The configuration outside of the data directory comes by a function that bootstrap makes on the primary. */
+/*
+ * Clones a configuration that lies outside of the data directory, as on Debian, where pg_basebackup misses
+ * it. The files come through an SQL function that bootstrap creates on the primary.
+ */
 #include <errno.h>
 #include <libgen.h>
 #include <stdio.h>
@@ -96,7 +99,10 @@ static int check_fit(struct work *w)
                          w->order.primary.name);
 }
 
-/* What a database has left that was never a member: whoever emptied its directory wants nothing of it. */
+/*
+ * Whether the configuration is left over from a deleted database that was never a member, and so may be
+ * replaced.
+ */
 static bool is_of_nobody(const struct work *w, const char *config_file)
 {
         _cleanup_(freep) char *text = NULL;
@@ -163,7 +169,7 @@ static int write_one(struct work *w, const char *path, const char *text)
         return 0;
 }
 
-/* An include_dir of an empty directory brings no file, and the server wants to see it. */
+/* An empty include_dir is not among the copied files, but the server does not start without it. */
 static void make_include_dir(const char *path, const char *text)
 {
         _cleanup_(freep) char *name = text_setting_value(text, "include_dir");

@@ -1,4 +1,7 @@
-/* Looking for escapes in the server's settings, its sessions, and its log. */
+/*
+ * Finds "escapes": ways in which commits are acknowledged without a synchronous standby, such as
+ * synchronous_commit = local or a cancelled wait. It searches the settings, the sessions and the log.
+ */
 #include "actions/postgres/jobs/probes/escapes.h"
 
 #include <inttypes.h>
@@ -15,7 +18,7 @@
 #include "system/files.h"
 
 enum {
-        NOTE_SECONDS = 600, /* for which what has happened is told */
+        NOTE_SECONDS = 600, /* for how long a past escape is reported */
         LOG_BYTES_MAX = 4 * 1024 * 1024, /* that are read at one look */
 };
 
@@ -38,7 +41,7 @@ static const char settings_sql[] =
         "  LEFT JOIN pg_database d ON d.oid = setdatabase, unnest(setconfig) line"
         "  WHERE line ~* '^synchronous_commit=" BELOW_ON "$' AND NOT pg_is_in_recovery()) escapes";
 
-/* The server does not show the settings of other sessions, only what they have said last. */
+/* The server shows no settings of other sessions, so this searches their last statements. */
 static const char sessions_sql[] =
         "SELECT format('a session of %s in %s lowered synchronous_commit', usename, datname) FROM pg_stat_activity"
         " WHERE application_name <> 'failoverd' AND NOT pg_is_in_recovery() AND query ~*"
@@ -65,7 +68,7 @@ static void add_note(const struct work *w, char escape[static TEXT_SIZE])
                          n > 0 ? "; " : "", text, NOTE_SECONDS / 60);
 }
 
-/* Where the last look has ended; this one ends at the end of @log. The first one reads nothing. */
+/* Returns where the last search of @log has ended, and saves its present end. The first search reads nothing. */
 static off_t advance_offset(const struct work *w, const struct stat *log)
 {
         _cleanup_(freep) char *before = NULL;

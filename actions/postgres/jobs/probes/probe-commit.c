@@ -159,7 +159,7 @@ static bool is_idle(const PGresult *state, const struct idle_mark *mark)
                strcmp(PQgetvalue(state, 0, COLUMN_CONDITIONS), mark->conditions) == 0;
 }
 
-/* The conditions are those from before the commit: only they are known to let one through. */
+/* Saves the conditions from before the commit, since only those are proved to allow one. */
 static int mark_idle(struct work *w, PGconn *conn, const PGresult *state)
 {
         struct idle_mark *mark = &w->found->idle;

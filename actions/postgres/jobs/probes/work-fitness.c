@@ -1,7 +1,7 @@
 /*
- * Comparing a running standby with its primary: settings that replay needs, the libraries by which texts are
- * sorted, and those with functions. Indexes of a primary are in the order of its own library, so that one which
- * sorts in another way does not find all rows in them.
+ * Checks that a standby could serve as its primary does: the limits that replay needs, the libraries of
+ * extensions, and the versions of glibc and ICU. Indexes are sorted by the primary's collation library, so
+ * with another sort order, queries would miss rows after a failover.
  */
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,4 +1,7 @@
-/* Which entries of a data directory belong to the node, and where they wait during a rewind. */
+/*
+ * Saves a node's own logs, certificates and settings from a rewind or clone, which would replace them with
+ * the primary's.
+ */
 #include <errno.h>
 #include <fnmatch.h>
 #include <stdlib.h>
@@ -87,7 +90,7 @@ static void save(struct work *w, bool with_settings, const char *to,
         }
 }
 
-/* pg_rewind empties every place inside the data directory. */
+/* The shelter must be outside of the data directory, where pg_rewind removes all that the primary lacks. */
 static const char *find_shelter(const struct work *w, const struct place *p)
 {
         return p->stays ? work_state_file(w, "own-files") : work_text("%s.own-files", p->data);

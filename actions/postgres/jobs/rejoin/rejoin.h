@@ -63,7 +63,7 @@ struct tables {
         /* the server that has written the WAL can be asked, and not only order.primary */
         bool runs_here;
         uint32_t first_own_oid,
-                n_own_oids; /* given out behind the fork: on the primary they are other tables */
+                n_own_oids; /* OIDs assigned after the fork, which mean other tables on the primary */
         bool has_unknown; /* some have no name */
         struct catalog here, primary;
         void *names; /* for tsearch() */

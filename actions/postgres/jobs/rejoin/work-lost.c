@@ -1,6 +1,7 @@
 /*
- * Lost are the commits in this server's WAL behind the fork, where its history leaves the primary's. What they have
- * changed may stand before the fork, so the WAL is read twice: for the commits, then from where the oldest began.
+ * Counts lost transactions: the commits in this server's WAL after the fork, where its history leaves the
+ * primary's. Their changes may precede the fork, so the WAL is read twice: for the commits, and then from
+ * where the oldest began.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -17,7 +18,7 @@
 
 enum { SEGMENTS_BEFORE_MAX = 32 }; /* of the fork, in which changes are looked for */
 
-/* The service lacks a standby meanwhile. */
+/* Counting delays the rejoin, and the service lacks a standby meanwhile. */
 #define READ_LIMIT (120 * USEC_PER_SEC)
 #define REPLAY_LIMIT (10 * USEC_PER_SEC)
 
@@ -113,8 +114,8 @@ static uint64_t after_span(const struct search *s, const struct wal_span *span)
 }
 
 /*
- * Where by @h the oldest timeline begins that @other, the history of @timeline, knows. That is not the first one after
- * a restore from an archive that lacks the backup's history file.
+ * Where, according to @h, the oldest timeline in @other begins; @other is the history of @timeline. That is
+ * not timeline 1 after a restore from an archive that lacks the backup's history file.
  */
 static uint64_t known_from(const struct history *h, const struct history *other, uint32_t timeline)
 {
@@ -240,7 +241,10 @@ static uint64_t step_back(const struct search *s, uint64_t lsn)
         return begin;
 }
 
-/* Goes back from the fork to before the oldest of the transactions. A busy server notes its next one every 15 s. */
+/*
+ * Searches back from the fork for a point before the oldest transaction. A busy server logs its next xid
+ * every 15 s.
+ */
 static uint64_t find_beginning(struct search *s)
 {
         const struct wal_reader reader = { "Standby", take_next_xid, s, s->deadline };
@@ -262,7 +266,7 @@ static uint64_t find_beginning(struct search *s)
         return lsn;
 }
 
-/* Until then the server does not know the newest tables. */
+/* The server can name the newest tables only after it has replayed their creation. */
 static void wait_for_replay(const struct search *s)
 {
         struct work w = *s->work;

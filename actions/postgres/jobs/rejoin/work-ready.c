@@ -39,14 +39,14 @@ static int check_version(struct work *w, const struct source *s)
                          s->version, w->settings->own->major);
 }
 
-/* How much there is that initdb does not make. */
+/* Counts the objects that were created after initdb. */
 static const char count_made[] =
         "SELECT (SELECT count(*) FROM pg_class WHERE oid >= 16384) + (SELECT count(*) FROM pg_proc WHERE oid >= 16384)"
         " + (SELECT count(*) FROM pg_type WHERE oid >= 16384) + (SELECT count(*) FROM pg_namespace WHERE oid >= 16384)"
         " + (SELECT count(*) FROM pg_authid WHERE oid >= 16384) + (SELECT count(*) FROM pg_largeobject_metadata)"
         " + (SELECT count(*) FROM pg_database WHERE datname NOT IN ('postgres', 'template0', 'template1')) AS made\n";
 
-/* By a single-user server, which recovers one that was not closed, and wants to be no standby. */
+/* Asks a single-user server. It runs crash recovery if necessary, but cannot start as a standby. */
 static bool has_nothing_made(struct work *w, const char *database)
 {
         const struct settings *s = w->settings;

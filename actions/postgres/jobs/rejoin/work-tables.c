@@ -1,4 +1,7 @@
-/* This server knows the tables that lost transactions have made, and the primary those that they have dropped. */
+/*
+ * Names the tables of lost transactions. Both servers are asked: only this one knows the tables that they
+ * have created, and only the primary those that they have dropped.
+ */
 #include <inttypes.h>
 #include <search.h>
 #include <stdio.h>

@@ -29,7 +29,10 @@ static uint64_t last_position(const char *text)
                 snprintf(word, sizeof(word), "%.*s", (int)n, at + 4);
                 (void)lsn_parse(word, &lsn); /* other words leave it as it was */
         }
-        /* What comes next begins behind the header of its page, which nobody has written yet. */
+        /*
+         * A position just after a page header is where the next record would begin. The WAL ends before that
+         * header.
+         */
         return lsn % WAL_PAGE <= PAGE_HEADER_MAX ? lsn - lsn % WAL_PAGE : lsn;
 }
 

@@ -57,7 +57,7 @@ static bool is_later(const struct timespec *a, const struct timespec *b)
         return a->tv_sec != b->tv_sec ? a->tv_sec > b->tv_sec : a->tv_nsec > b->tv_nsec;
 }
 
-/* Files behind the one that was written last are empty ones in reserve. */
+/* Finds the file that was written last. Those with later names are preallocated. */
 static void find_last(const struct dirent *const *entries, int n, const char *wal,
                       struct segments *s)
 {

@@ -41,7 +41,10 @@ static int log_in(struct work *w, const struct member *m, enum refusal *ret_refu
         return work_connect_any(w, m->name, plain, dbname, ret_refusal, ret);
 }
 
-/* What keeps only from following the present primary is missing; the others get their roles with its data. */
+/*
+ * A failure at the present primary counts as missing. At another member it is a warning: that one gets its
+ * roles with the primary's data.
+ */
 static void tell_failure(struct work *w, const struct member *m, enum refusal refusal)
 {
         bool is_primary = w->order.has_primary && strcmp(m->name, w->order.primary.name) == 0;
@@ -66,7 +69,7 @@ static void tell_failure(struct work *w, const struct member *m, enum refusal re
         w->error[0] = '\0';
 }
 
-/* A standby has what its primary has. */
+/* Checks replication_user's privileges, which standbys get from their primary. */
 static void tell_rights(struct work *w, const struct member *m, PGconn *there)
 {
         const char *user = w->settings->replication_user;
@@ -89,7 +92,7 @@ static void tell_rights(struct work *w, const struct member *m, PGconn *there)
                             m->name);
 }
 
-/* Only for a node that needs one: a member or a standby is not asked for room for a second copy. */
+/* Checks whether a clone would work, but only on a node that needs one. */
 static void look_at_clone(struct work *w, const struct member *m)
 {
         struct work dry = *w;

@@ -57,7 +57,7 @@ static void look_at_password(struct work *w)
 
 /* --- Settings */
 
-/* Those of a database that is ours count from its next start on; another one gets them by bootstrap. */
+/* Missing settings take effect at the next start if the database is ours. Otherwise bootstrap adds them. */
 static void look_at_settings(struct work *w, PGconn *conn)
 {
         const char *service = w->settings->service;
@@ -151,7 +151,7 @@ static void look_at_standby(struct work *w, PGconn *conn)
         }
 }
 
-/* Its own role can be mended only by somebody else. */
+/* The agent's role cannot grant itself what it lacks. */
 #define BY_ANOTHER "another superuser must run the SQL that \"failoverctl grants %s\" prints"
 
 static void look_at_rights(struct work *w, PGconn *conn)

@@ -14,14 +14,14 @@ static char *take(struct buffer *b)
         return (char *)TAKE_PTR(b->bytes);
 }
 
-/* The role has one password, and the members take theirs from such files: all lines must tell the same. */
+/* The role has one password, so the password file must give the same one for all members. */
 static int take_password(struct work *w, const struct member *m, const char *dbname, char **found)
 {
         const struct settings *s = w->settings;
         _cleanup_(freep) char *password = passfile_password(s, m, dbname);
 
         if (!password && strcmp(m->name, s->node) == 0)
-                return 0; /* nobody connects to himself for replication */
+                return 0; /* a node does not replicate from itself */
         if (!password)
                 return work_fail(w, "%s has no line for database %s of %s:%u and user %s",
                                  s->passfile, dbname, passfile_host(s, m), m->port,

@@ -1,6 +1,6 @@
 /*
- * Service managers that would start the database by themselves. What they get is a server without writes, thanks to
- * the guard; but at a boot it is in the way of ours, and comes up with nobody to follow.
+ * Finds service managers that would start the database by themselves. The guard keeps such a server
+ * read-only, but at boot it collides with our start, and follows nobody.
  */
 #include <errno.h>
 #include <glob.h>
@@ -21,7 +21,7 @@
 #include "election/base/words.h"
 #include "system/files.h"
 
-/* Replaces the file, so it must be ours: its owner would be another one then. */
+/* Refuses a file of another user: replacing it would change its owner. */
 static int write_as_owner(const char *path, const char *text)
 {
         struct stat st;

@@ -31,10 +31,10 @@ void library_done(struct library *l);
 /* --- work-archive.c */
 
 /*
- * WAL that this server wrote as the primary, and had not archived when it was closed. Its successor takes all that it
- * has received for archived, and a standby archives nothing. So the files leave pg_wal for a directory of ours, laid out
- * like it, and work_archive() hands them to the archive from there. What has a copy there is marked .done in pg_wal: each
- * file is always either the server's business or ours.
+ * WAL that this server wrote as the primary, and had not archived by its shutdown. The new primary assumes
+ * that it is archived, and a standby archives nothing, so the archive would have a gap. We copy such files
+ * into the state directory and mark them .done in pg_wal; work_archive() archives the copies. So either the
+ * server or the agent is responsible for each file at all times.
  */
 
 /*

@@ -71,7 +71,7 @@ static void names_read(const char *dir, struct names *ret)
                 *ret = (struct names){ 0 };
 }
 
-/* WAL of another database that was here before has names like that of this one. */
+/* The path includes the system id, because WAL files of an earlier database here have the same names. */
 static void find_places(const struct work *w, struct places *ret)
 {
         char name[64];
@@ -102,8 +102,8 @@ static bool has_status(const char *dir, const char *name, const char *suffix)
 }
 
 /*
- * A machine that crashes may lose the status of a segment; what this server wrote waits then, too. A copy comes with
- * segments that have none, and of those the primary has taken care.
+ * Whether @name has yet to be archived. A segment without a status file counts if this server wrote it, since
+ * a crash can lose that file. Otherwise it came with a clone, and the primary has archived it.
  */
 static bool is_waiting(const struct work *w, const struct places *p, const char *name)
 {
@@ -137,7 +137,7 @@ static bool is_setting(struct work *w, const char *name, const char *wanted)
         return work_get_setting(w, NULL, name, &value) == 0 && strcmp(value, wanted) == 0;
 }
 
-/* With "always" a standby archives by itself all that it had and gets, and so does its primary. */
+/* Only with archive_mode = on. With "always", a standby archives by itself. */
 static bool is_left_to_us(struct work *w)
 {
         bool is = is_setting(w, "archive_mode", "on");
@@ -185,7 +185,7 @@ static int make_kept(const struct work *w, const struct places *p)
         return 0;
 }
 
-/* The copy becomes ours when the server has let go of the file. Two jobs may do that at once. */
+/* Marks our copy as ready for the archive, once the original is marked .done. Two jobs may do this at once. */
 static int take_over(const struct places *p, const char *name)
 {
         char arriving[FILE_PATH_SIZE], path[FILE_PATH_SIZE], ready[FILE_PATH_SIZE];
@@ -218,7 +218,7 @@ static int keep(const struct places *p, const char *name)
         return r;
 }
 
-/* An agent that ended between the two has left a copy that nobody else has any more. */
+/* Completes copies whose agent exited between mark_done() and take_over(). Their originals may be gone. */
 static void finish_keeping(const struct places *p)
 {
         _cleanup_(names_done) struct names l = { 0 };
@@ -250,8 +250,8 @@ static int send_at_once(struct work *w, struct archiver *x, const struct places 
 }
 
 /*
- * Keeps what belongs to @h, and goes on behind what cannot be kept, but not behind @end. Such files go to @x, unless
- * that is NULL. Returns how many files are left.
+ * Copies the unarchived files of the history @h, until the time @end. A file that cannot be copied is
+ * archived at once by @x, unless that is NULL. Returns how many files are left.
  */
 static unsigned keep_all(struct work *w, const struct places *p, const struct history *h,
                          struct instant end, struct archiver *x)
@@ -295,7 +295,7 @@ static unsigned save(struct work *w, const struct source *s, struct instant end,
 {
         struct places p;
 
-        /* What a rewind has left that was cut off belongs to its source. */
+        /* After an interrupted rewind, the WAL here is the source's. */
         if (!w->found->has_control || w->found->control.segment_size == 0 || s->is_other ||
             file_exists(work_state_file(w, WORK_REWIND_MARK)))
                 return 0;
@@ -344,8 +344,8 @@ void archive_leave_to_source(struct work *w)
 }
 
 /*
- * On a standby that follows @timeline: what is behind the end of an earlier one nobody archives, and of a later one it is
- * not known yet what will be history.
+ * On a standby that follows @timeline. WAL beyond the end of an earlier timeline is never archived. WAL of a
+ * later timeline must wait until we know whether it becomes history.
  */
 static void look_at_rest(struct work *w, const struct places *p, uint32_t timeline)
 {
@@ -402,7 +402,7 @@ int work_keep_unarchived(struct work *w)
 
 /* --- Handing over */
 
-/* From the data directory, where commands run; some put its path in front of %p. */
+/* Appends @path relative to the data directory, because some commands put that directory in front of %p. */
 static void put_path(struct buffer *b, const char *data_dir, const char *path)
 {
         for (const char *s = data_dir; *s; s++)
@@ -528,7 +528,7 @@ static int hand_over(struct work *w, const struct places *p, const struct names 
         return 0;
 }
 
-/* Of whatever database; a cheap look, which is all that there is to do most of the time. */
+/* Whether any WAL waits for the archive. This cheap test is all that most runs do. */
 static bool is_any_kept(const struct work *w)
 {
         glob_t found = { 0 };

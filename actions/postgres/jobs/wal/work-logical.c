@@ -160,7 +160,7 @@ static int drop_originals(struct work *w, PGconn *conn, const PGresult *survey)
         return 0;
 }
 
-/* It goes on until the last copy is gone: only the server's own worker can drop one. */
+/* Slot synchronization stays on until the last copy is gone, because only the server's own worker can drop one. */
 static int copy_slots(struct work *w, PGconn *conn)
 {
         static const char sql[] =
@@ -212,7 +212,10 @@ static int judge_copies(struct work *w, PGconn *conn, const PGresult *survey)
                                        PQgetvalue(result, i, NAME),
                                        PQgetvalue(result, i, OBSTACLE));
         }
-        /* A copy lasts only once the original has passed it, which never happens on a primary that is idle. */
+        /*
+         * A copy becomes persistent only once the original has advanced past it, which needs new WAL on the
+         * primary.
+         */
         if (needs_wal)
                 source_nudge(w);
         return 0;

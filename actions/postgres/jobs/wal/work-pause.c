@@ -34,7 +34,7 @@ static int write_hold(struct work *w, const char *path, const char *text, bool i
 static int begin_hold(struct work *w, const char *path, const char *text)
 {
         TRY(work_limits(w));
-        /* The server has paused by itself then, and a restart is the cure. */
+        /* With a limit that is too low, the server has paused by itself. A restart must end that pause. */
         if (w->found->limits_low)
                 return 0;
         w->found->is_held = true;

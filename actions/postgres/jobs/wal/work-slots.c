@@ -247,7 +247,10 @@ static int keep_copies(struct work *w, const struct slots *ours, struct roles *r
 
 /* --- On the master */
 
-/* The target of a switchover has no time left to make its copy keep WAL. */
+/*
+ * Creates the copy on a standby. On a switchover's target it reserves WAL at once, as that agent has no time
+ * to do so.
+ */
 static void offer(struct work *w, const struct slots *theirs, const struct slot *own)
 {
         struct slot copy = slot_named(theirs, own->name);
