@@ -22,7 +22,7 @@ PLAIN = ["conf/failoverd.conf", "docs/examples/*.conf", "packaging/failoverd.cat
 TROFF = ["packaging/manual/*.[158].in"]
 
 # Options of other programs: systemctl, useradd, the simulator, and the command in an example of "lock".
-FOREIGN = {"--now", "--system", "--seconds", "--full",
+FOREIGN = {"--now", "--no-block", "--system", "--seconds", "--full",
            "--load", "--follow-symlinks",  # augenrules and sed
            # etcd and etcdctl
            "--auto-compaction-retention", "--client-cert-auth", "--max-request-bytes", "--prefix",

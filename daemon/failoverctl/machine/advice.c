@@ -403,6 +403,7 @@ static void check_unit(const struct question *q)
                      "failoverd does not start at boot; run: systemctl enable failoverd");
 }
 
+#define SAVED_GATE "table inet failoverd-" /* as nft(8) lists it */
 #define RULESETS "/etc/{nftables.conf,sysconfig/nftables.conf,nftables/*,nftables.d/*}"
 
 static void check_rulesets(const struct question *q)
@@ -414,8 +415,7 @@ static void check_rulesets(const struct question *q)
                 _cleanup_(freep) char *rules = NULL;
                 char text[512];
 
-                if (file_read(found.gl_pathv[i], &rules) < 0 ||
-                    !strstr(rules, "table inet failoverd-"))
+                if (file_read(found.gl_pathv[i], &rules) < 0 || !strstr(rules, SAVED_GATE))
                         continue;
                 words_print(
                         text, sizeof(text),
