@@ -27,7 +27,7 @@ PUBLIC = {
     "conf": ["conf.h"],
     "agent": ["jobs/advice.h", "jobs/catch-up.h", "agent.h", "attempts.h", "cluster.h", "jobs/evidence.h",
               "jobs/place.h", "own-log.h", "report/loss.h", "report/replay.h", "settings.h", "jobs/environment.h",
-              "jobs/swap.h", "jobs/tree.h", "passwords.h", "work.h"],
+              "jobs/swap.h", "jobs/tree.h", "passwords.h", "report/mastership.h", "work.h"],
     "ground": None,
     "tls": ["tls.h", "authority.h", "invitation.h"],
     "etcd": ["etcd.h"],

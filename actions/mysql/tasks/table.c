@@ -4,6 +4,7 @@
  *
  * START: it may start. FINISH: a run goes on, but none starts. CANCEL: a run is killed, and none starts.
  * "elsewhere" applies while the server is not in the state under "on". The strictest column that applies counts.
+ * "promotion" includes the step restart, and "demotion" every shutdown, even one within another step.
  */
 #include "actions/agent/jobs/environment.h"
 #include "actions/agent/passwords.h"
@@ -16,6 +17,7 @@ const struct task_rule mysql_tasks[] = {
         /* A shutdown would wait for the connections of these two. */
         { &login_task,          ON_ANY_ROLE, CANCEL,   START,    CANCEL,   START,     START,     false },
         { &test_write_task,     ON_MASTER,   CANCEL,   START,    CANCEL,   START,     START,     false },
+
         { &changes_probe,       ON_ANY_ROLE, FINISH,   FINISH,   FINISH,   START,     FINISH,    false },
         { &admin_port_task,     ON_RUNNING,  FINISH,   START,    START,    START,     START,     false },
         { &jam_task,            ON_ANY_ROLE, FINISH,   FINISH,   FINISH,   FINISH,    FINISH,    false },
@@ -23,11 +25,13 @@ const struct task_rule mysql_tasks[] = {
         /* A master that hands over must write nothing more. settle_task would also undo a checkpoint's settings. */
         { &copies_task,         ON_PRIMARY,  CANCEL,   START,    CANCEL,   START,     START,     false },
         { &settle_task,         ON_MASTER,   CANCEL,   FINISH,   CANCEL,   CANCEL,    FINISH,    false },
+
         { &veto_task,           ON_PRIMARY,  FINISH,   START,    START,    START,     START,     false },
         { &log_filter_task,     ON_ANY_ROLE, FINISH,   FINISH,   FINISH,   START,     FINISH,    false },
 
         /* Not on a stopped server: that is when a clone removes the mark which this task writes. */
         { &filtered_task,       ON_ANY_ROLE, FINISH,   START,    START,    START,     START,     false },
+
         { &silence_task,        ON_ANY_ROLE, FINISH,   START,    START,    START,     START,     false },
 
         /* A checkpoint can take minutes, and clients are served meanwhile, so the probes go on. */
@@ -35,6 +39,7 @@ const struct task_rule mysql_tasks[] = {
         { &credentials_probe,   ON_STANDBY,  CANCEL,   FINISH,   FINISH,   START,     FINISH,    false },
         { &standbys_probe,      ON_ANY_ROLE, FINISH,   CANCEL,   FINISH,   START,     FINISH,    false },
         { &links_task,          ON_PRIMARY,  FINISH,   FINISH,   FINISH,   START,     FINISH,    false },
+
         { &errant_task,         ON_STANDBY,  FINISH,   START,    START,    START,     START,     false },
         { &log_task,            ON_RUNNING,  FINISH,   START,    START,    START,     START,     false },
         { &log_reopen_task,     ON_RUNNING,  FINISH,   START,    START,    START,     START,     false },
@@ -42,10 +47,12 @@ const struct task_rule mysql_tasks[] = {
 
         /* Steps and settle_task change the accounts too, so a lock in the server keeps them apart (accounts.c). */
         { &passwords_task,      ON_ANYTHING, FINISH,   START,    CANCEL,   START,     START,     false },
+
         { &environment_task,    ON_RUNNING,  FINISH,   START,    START,    START,     START,     false },
 
         /* During a step, the rejoin may still find that the server has diverged. */
         { &comparison_task,     ON_STANDBY,  CANCEL,   CANCEL,   FINISH,   FINISH,    FINISH,    false },
+
         { &mastership_task,     ON_MASTER,   FINISH,   FINISH,   FINISH,   START,     FINISH,    false },
         { 0 },
 };

@@ -4,6 +4,7 @@
  *
  * START: it may start. FINISH: a run goes on, but none starts. CANCEL: a run is killed, and none starts.
  * "elsewhere" applies while the server is not in the state under "on". The strictest column that applies counts.
+ * "promotion" includes the step restart, and "demotion" every shutdown, even one within another step.
  */
 #include "actions/agent/jobs/environment.h"
 #include "actions/agent/passwords.h"
@@ -17,11 +18,13 @@ const struct task_rule postgres_tasks[] = {
 
         /* A step may be waiting for the login that this repairs. It writes pg_hba.conf, like service_apply_task. */
         { &access_task,         ON_RUNNING,  FINISH,   START,    FINISH,   START,     START,     true },
+
         { &fitness_task,        ON_STANDBY,  CANCEL,   FINISH,   FINISH,   FINISH,    FINISH,    false },
         { &logical_task,        ON_ANY_ROLE, FINISH,   FINISH,   FINISH,   FINISH,    FINISH,    false },
 
         /* It takes WAL files out of the server's care, but a primary must archive its own. */
         { &archive_keep_task,   ON_STANDBY,  FINISH,   CANCEL,   FINISH,   FINISH,    FINISH,    false },
+
         { &archive_task,        ON_ANYTHING, FINISH,   START,    FINISH,   START,     START,     false },
         { &crash_task,          ON_STARTING, FINISH,   START,    FINISH,   START,     START,     false },
         { &unit_task,           ON_ANYTHING, FINISH,   START,    START,    START,     START,     false },
@@ -33,6 +36,7 @@ const struct task_rule postgres_tasks[] = {
         { &server_probe,        ON_ANY_ROLE, FINISH,   FINISH,   FINISH,   START,     FINISH,    false },
         { &credentials_probe,   ON_STANDBY,  CANCEL,   FINISH,   FINISH,   START,     FINISH,    false },
         { &standbys_probe,      ON_ANY_ROLE, FINISH,   CANCEL,   FINISH,   START,     FINISH,    false },
+
         { &service_trial_task,  ON_OURS,     FINISH,   FINISH,   FINISH,   FINISH,    FINISH,    false },
         { &service_apply_task,  ON_RUNNING,  FINISH,   FINISH,   FINISH,   FINISH,    FINISH,    true },
         { &upstream_task,       ON_STANDBY,  FINISH,   FINISH,   FINISH,   FINISH,    FINISH,    false },
@@ -41,11 +45,13 @@ const struct task_rule postgres_tasks[] = {
 
         /* It may change the replication account, and a master that hands over must write nothing more. */
         { &passwords_task,      ON_ANYTHING, FINISH,   START,    CANCEL,   START,     START,     false },
+
         { &environment_task,    ON_RUNNING,  FINISH,   START,    START,    START,     START,     false },
         { &user_slots_task,     ON_ANY_ROLE, FINISH,   FINISH,   FINISH,   FINISH,    FINISH,    false },
 
         /* During a step, the rejoin may still find that the server has diverged. */
         { &comparison_task,     ON_STANDBY,  CANCEL,   CANCEL,   FINISH,   FINISH,    FINISH,    false },
+
         { &mastership_task,     ON_MASTER,   FINISH,   FINISH,   FINISH,   START,     FINISH,    false },
         { 0 },
 };
