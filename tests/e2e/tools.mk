@@ -12,11 +12,12 @@ TOOL_LINK_executor-host  := $(LINK_failoverd)
 TOOL_MAIN_restarting-ctl  := $(BUILD)/daemon/failoverctl/main.o
 TOOL_NEEDS_restarting-ctl := $(NEEDS_failoverctl)
 TOOL_LINK_restarting-ctl  := $(LINK_failoverctl)
+TOOL_FLAGS_restarting-ctl := -Wl,--wrap=manager_ask
 
 $(TOOLS): $(BUILD)/e2e/%: $(BUILD)/tests/e2e/tools/%.o $$(TOOL_MAIN_$$*) $$(call archives,$$(TOOL_NEEDS_$$*))
 	@mkdir -p $(@D)
 	@echo "  LD   $@"
-	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(call pkg_libs,$(or $(TOOL_LINK_$*),libpq libmariadb))
+	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) $(TOOL_FLAGS_$*) -o $@ $^ $(call pkg_libs,$(or $(TOOL_LINK_$*),libpq libmariadb))
 
 # Any program may load these, so they are built without sanitizers.
 $(SHIMS): $(BUILD)/e2e/%.so: tests/e2e/tools/%.c
