@@ -379,9 +379,27 @@ static void state_of_the_gate_is_sent_and_a_later_one_is_unknown(void **state)
         assert_int_equal(gate_received(GATE_STATES), GATE_UNKNOWN);
 }
 
+static void members_hear_of_a_refused_reload_and_of_disk_space(void **state)
+{
+        const struct node_faults *heard;
+        struct bench b;
+
+        (void)state;
+        bench_start(&b, &(struct bench_setup){ 0 });
+        node_set_faults(b.machines[1].node, &(struct node_faults){ .has_refused_reload = true,
+                                                                   .disk_size = 1000,
+                                                                   .disk_free = 7 });
+        bench_wait(&b, 2 * USEC_PER_SEC);
+        heard = node_faults_of(b.machines[2].node, 1);
+        assert_true(heard->has_refused_reload && !heard->lacks_address_tags);
+        assert_true(heard->disk_size == 1000 && heard->disk_free == 7);
+        bench_done(&b);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
+                cmocka_unit_test(members_hear_of_a_refused_reload_and_of_disk_space),
                 cmocka_unit_test(damaged_messages_stop_nobody),
                 cmocka_unit_test(proposal_without_a_command_is_refused),
                 cmocka_unit_test(messages_of_strangers_are_not_read),
