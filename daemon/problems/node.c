@@ -260,7 +260,7 @@ static void judge_database(const struct subject *s, const json_t *service, const
                         "run \"failoverctl clone %s\" on %s", s->service, s->node);
         else if (!is_at(node, "database", "running"))
                 problem_add(s, PROBLEM_DATABASE_DOWN, "the database on %s is %s%s%s", s->node,
-                            text_at(node, "database"), colon, reason);
+                            problems_database_words(node), colon, reason);
         else if (!bool_at(node, "healthy"))
                 problem_add(s, PROBLEM_DATABASE_UNHEALTHY, "the database on %s is unhealthy%s%s",
                             s->node, colon, reason);

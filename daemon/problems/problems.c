@@ -194,6 +194,12 @@ const char *problems_state_words(const char *state)
         return strcmp(state, "fenced") == 0 ? "unverified" : state;
 }
 
+const char *problems_database_words(const json_t *node)
+{
+        return find_by(value_at(node, "findings"), "code", "port") ? "on another port"
+                                                                   : text_at(node, "database");
+}
+
 enum problem_severity problem_severity(const json_t *problem)
 {
         for (enum problem_severity s = 0; s < PROBLEM_SEVERITIES; s++)

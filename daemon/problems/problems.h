@@ -182,6 +182,8 @@ json_int_t problems_outage_msec(const json_t *change);
 
 /* The state of a node for people, to whom "fenced" would mean the opposite. */
 const char *problems_state_words(const char *state);
+/* The state of its database for people. One on another port is "hung" only to its agent. */
+const char *problems_database_words(const json_t *node);
 
 /* The first problem in @list that keeps the member from judging @service, or NULL. */
 const json_t *problems_blinding(const json_t *list, const json_t *service);

@@ -84,6 +84,8 @@ static bool data_fit(const struct failover_config *c, const struct failover_view
 
 static bool database_fit(const struct failover_view *v, const struct failover_report *r, struct failover_verdict *ret)
 {
+        if (r->database == FAILOVER_DATABASE_HUNG && strcmp(r->facts.findings.list[0].code, "port") == 0)
+                return reject(ret, "%s", r->facts.findings.list[0].text);
         if (r->database != FAILOVER_DATABASE_RUNNING)
                 return reject(ret, "its database is %s%s%s",
                               failover_database_state_name(r->database), r->reason[0] ? ": " : "",

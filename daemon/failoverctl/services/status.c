@@ -135,7 +135,7 @@ static void put_database(struct ctl_cell *row, const json_t *service, const json
         char lag[32], replay[64];
         bool healthy = bool_at(node, "healthy") || problems_node_has(node, CONDITION_REJOINING);
 
-        ctl_cell(&row[2], healthy ? CTL_PLAIN : CTL_RED, "%s", text_at(node, "database"));
+        ctl_cell(&row[2], healthy ? CTL_PLAIN : CTL_RED, "%s", problems_database_words(node));
         ctl_cell(&row[3], CTL_PLAIN, "%s%s", is_role_past(service, node) ? "was " : "", text_at(node, "role"));
         if (integer_at(node, "timeline") > 0)
                 ctl_cell(&row[4], CTL_PLAIN, "%" PRId64, integer_at(node, "timeline"));

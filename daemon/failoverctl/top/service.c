@@ -80,7 +80,8 @@ static void draw_replication(const json_t *node, struct sheet *s)
         char lag[32];
 
         if (!bool_at(node, "streaming")) {
-                sheet_put(s, CTL_YELLOW, "not streaming, database %s", text_at(node, "database"));
+                sheet_put(s, CTL_YELLOW, "not streaming, database %s",
+                          problems_database_words(node));
                 return;
         }
         sheet_put(s, CTL_PLAIN, "%s %s", bool_at(node, "synchronous") ? "<==sync==" : "<--async--",

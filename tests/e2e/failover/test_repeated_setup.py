@@ -130,6 +130,9 @@ def test_clone_names_a_server_on_another_port(build, lab_class, sandbox):
         for more, advice in (["--if-needed"], "leave out --if-needed"), ([], "stop that server first"):
             status, said = exit_of(new, "clone", SERVICE, *more)
             assert status != 0 and advice in said, said
+        for node in new, lab.witness:
+            wait_for("the state", lambda: "is on another port" in node.ctl("status", check=False), poll=0.2)
+            assert "hung" not in node.ctl("status", check=False) + node.ctl("why-not")
         run(*pg_ctl, "stop", cwd="/")
         wait_for("the server's end", lambda: "listens on port" not in new.ctl("status", check=False), poll=0.2)
         assert changes(new, "clone", SERVICE) and new.streams()

@@ -12,13 +12,15 @@ import threading
 
 import pytest
 
+from alerts import watched_log
 from expect import check, now, run, wait_for
 from lab import PORT, SERVICE, VIP, Lab, Node
 from serial_shell import PATIENCE, SerialShell
 
 TOP = pathlib.Path(__file__).resolve().parents[3]
 NEEDS = [pytest.mark.needs("busybox-static", "cpio", "qemu-system-x86", "systemd"), pytest.mark.timeout(3 * PATIENCE),
-         pytest.mark.skipif(platform.machine() != "x86_64", reason="the guest runs this machine's programs")]
+         pytest.mark.skipif(platform.machine() != "x86_64", reason="the guest runs this machine's programs"),
+         pytest.mark.alerts("unverified", "second_master", "early_expiry")]  # the guest hangs past its lease
 MARKS = [pytest.mark.long, *NEEDS]
 
 INIT = """#!/bin/busybox sh
@@ -87,6 +89,7 @@ class Guest(SerialShell, Node):
                       "link set eth0 master br0", "link set tap0 master br0 up"):
             run("ip", "-n", self.namespace, *words.split())
         initrd = self.make_initrd(self.lab.kernel)
+        watched_log(self.log_path).close()
         self.qemu = subprocess.Popen(self.inside(
             "qemu-system-x86_64", "-accel", "tcg", "-m", "2048", "-nodefaults", "-display", "none", "-no-reboot",
             "-serial", "stdio", "-serial", "file:" + self.log_path, *self.lab.hardware,

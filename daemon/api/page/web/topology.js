@@ -16,6 +16,7 @@ function stateOf(service, node) {
 function databaseOf(service, node) {
   if (isHeard(node) && node.state === "suspended") return "clients wait";
   if (!isHeard(node) || !node.database) return null;
+  if (node.findings?.some(finding => finding.code === "port")) return "database on another port";
   if (node.database !== "running") return `database ${node.database}`;
   if (stateOf(service, node) === "was master") return null;
   if (node.commits_wait_for) return "commits wait";
