@@ -11,7 +11,6 @@
 #include <sys/stat.h>
 
 #include "actions/agent/agent.h"
-#include "actions/agent/report/loss.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
 
@@ -87,32 +86,4 @@ const struct task_kind mastership_task = {
         .is_due = lacks_mark,
         .prepare = begin_mark,
         .on_done = on_marked,
-};
-
-static int tell_compared(struct work *w)
-{
-        loss_tell_none(w);
-        return 0;
-}
-
-static bool streams_uncompared(const struct agent *a)
-{
-        struct member upstream;
-
-        return !a->mastership.is_compared && !a->needs_rewind && a->sent.streaming &&
-               a->sent.healthy && a->database->find_upstream(a, &upstream);
-}
-
-static void on_compared(struct agent *a, struct task *t, const struct work_result *result)
-{
-        (void)t;
-        a->mastership.is_compared = result->ok;
-}
-
-const struct task_kind comparison_task = {
-        .job = tell_compared,
-        .interval = RETRY,
-        .limit = LIMIT,
-        .is_due = streams_uncompared,
-        .on_done = on_compared,
 };
