@@ -292,7 +292,7 @@ static void tell_takeover(struct headline *h)
         json_int_t left = integer_at(h->service, "lease_left_ms");
 
         if (master && !is_heard(h->service, master) && left > 0 &&
-            bool_at(h->service, "can_failover.possible"))
+            !bool_at(h->service, "respite") && bool_at(h->service, "can_failover.possible"))
                 say(h->text, "Unless it renews its lease, %s takes over in %lld s.",
                     text_at(h->service, "can_failover.successor"), (left + 999) / 1000);
 }

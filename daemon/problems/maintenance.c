@@ -64,6 +64,19 @@ static bool is_adopting(const json_t *problem, const json_t *node)
         return problem_is(problem, PROBLEM_MASTER_NOT_SERVING) && bool_at(node, "writable");
 }
 
+/* Its lease is extended for the restart, and a standby shows that its database still runs. */
+static bool serves_in_silence(const json_t *problem, const json_t *service)
+{
+        const json_t *node;
+        size_t i;
+
+        json_array_foreach(json_object_get(service, "nodes"), i, node)
+                if (problems_streams_from_master(service, node))
+                        return problem_is(problem, PROBLEM_NODE_SILENT) &&
+                               bool_at(service, "respite");
+        return false;
+}
+
 static bool is_expected_of_service(const struct absence *a, const json_t *problem,
                                    const json_t *service)
 {
@@ -73,7 +86,9 @@ static bool is_expected_of_service(const struct absence *a, const json_t *proble
                            integer_at(service, "can_failover.candidates") > 0;
 
         if (is_at(problem, "node", a->name))
-                return is_master ? bool_at(a->member, "restarting") && is_adopting(problem, node)
+                return is_master ? bool_at(a->member, "restarting") &&
+                                           (is_adopting(problem, node) ||
+                                            serves_in_silence(problem, service))
                                  : says_standby_is_away(problem);
         if (!is_about_redundancy(problem) || has_other_cause(a, service, lacks_votes))
                 return false;
