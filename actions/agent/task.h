@@ -8,6 +8,8 @@
  * The work that guards the server is not in the tables, because it must not wait for the scheduler:
  *
  *   health check, disk test, check for new binaries    run beside every step
+ *   saving the epoch (hold/epoch.c)                    runs beside every step
+ *   inspecting the data (watch.c, hold/closing.c)      runs when the server has stopped
  *   synchronous replication (sync.c)                   is cancelled by every step; restarts beside a checkpoint
  *   PostgreSQL's standby.signal (tasks/guard.c)        is written under a hold, until a shutdown begins
  */

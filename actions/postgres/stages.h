@@ -59,7 +59,10 @@ enum progress stage_user_slots(struct agent *a, struct step *s);
 /* Asks @sql on the acting session; STEP_NEXT when it has succeeded. Its columns are not looked at. */
 enum progress stage_ask(struct agent *a, struct step *s, struct session *session, const char *sql);
 
-/* Asks for a new view; STEP_NEXT when one has come that was asked for after this stage or the last one began. */
+/*
+ * Asks the server for its status. Returns STEP_NEXT once an answer has come that was requested after
+ * this stage began, or after this function last returned STEP_NEXT.
+ */
 enum progress stage_look(struct agent *a, struct step *s);
 
 /* Stages that several steps share. */

@@ -52,7 +52,7 @@ struct details {
         bool only_looks; /* no archive_command is run, and no server started */
         usec_t since_renewal; /* of the hold */
         bool is_paused; /* the replay of a delayed standby is paused */
-        bool ends_pause; /* an end of the pause is deliberate, and not due to a restart */
+        bool ends_pause; /* a running replay was resumed on purpose, so do not pause it again */
         bool tells_of_change; /* see WORK_CHANGE_ROW */
         char segment[32]; /* of WAL, at which a recovery stands; or empty */
         char target[NAME_SIZE]; /* of a switchover; or empty */

@@ -92,6 +92,8 @@ static void print_loss(const struct ctl *c, const json_t *event, FILE *list)
         ctl_print_colored(c, stdout, CTL_BOLD, "%s", text_at(event, "node"));
         printf(": %s%s\n", problems_summary(event),
                bool_at(event, "repeated") ? "; the old master has reported these too" : "");
+        if (is_at(event, "label", "discarded"))
+                puts("  No client saw these succeed, unless it skipped or cancelled the wait for the standby.");
         print_field("found", text_at(event, "at"));
         if (json_object_size(json_object_get(details, "tables")) > 0) {
                 printf("  tables     ");

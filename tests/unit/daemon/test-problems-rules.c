@@ -146,6 +146,8 @@ static const struct example {
         { "",                        .status = MEMBER("a", "'up': true"), .service = "'nodes': [], " NO_STANDBY },
         { "node_silent@b",           .standby = "'known': false" },
         { "node_silent@a!",          .master = "'age_ms': 3001, 'healthy': false" },
+        { "node_silent@a?",          .status = MEMBER("a", "'restarting': true"), .service = "'respite': true", .master = "'age_ms': 3001", .standby = "'upstream': 'a'" },
+        { "node_silent@a!",          .status = MEMBER("a", "'restarting': true"), .service = "'respite': true", .master = "'age_ms': 3001" },
         { "",                        .master = "'age_ms': 3000" },
 
         { "database_absent@b",       .standby = "'database': 'absent'" },

@@ -70,7 +70,7 @@ static int note(struct work *w, const char *setting)
 int carried_note(struct work *w)
 {
         if (file_exists(work_state_file(w, WORK_REWIND_MARK)) || !work_has_file(w, "PG_VERSION"))
-                return 0; /* the files are the primary's by now, or gone */
+                return 0; /* an unfinished rewind or clone has replaced our files: keep what was saved */
         for (const char *const *setting = settings; *setting; setting++)
                 TRY(note(w, *setting));
         return 0;
