@@ -71,7 +71,7 @@ static const struct ctl_command moving[] = {
           0, 0, CTL_OPTION_FOR_STOP | CTL_OPTION_DRY_RUN, false, true, ctl_drain, "drain --dry-run",
           "Also transfers the cluster's leadership. Waits until it is done, and prints what stays and why. Use "
           "--for-stop just before failoverd stops: a service that no other node can take over is shut down cleanly; "
-          "if the service manager only restarts failoverd, nothing is done.\n"
+          "if the service manager only restarts failoverd, the leases are extended.\n"
           "Exit status: 0 everything has moved or was shut down, 1 something stays, 3 no answer, 5 timed out." },
 };
 
