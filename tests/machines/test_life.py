@@ -141,6 +141,7 @@ def test_stop_hands_over(pair):
 
 @pytest.mark.long
 @pytest.mark.own_lab
+@pytest.mark.alerts("unverified", "second_master")
 def test_removal_does_not_reopen_a_former_master(pair):
     """All of failoverd has died there, and only the gate keeps clients from the database."""
     primary, standby = pair.wait_whole()

@@ -39,6 +39,7 @@ def install(machine, path):
 
 
 @pytest.mark.spoils_lab
+@pytest.mark.alerts("unverified", "second_master")
 def test_installation_upgrade_and_removal(lab, rpms):
     for machine in lab.machines.values():
         check("failoverd waits for" in install(machine, rpms[0]), "no advice")

@@ -260,6 +260,7 @@ def test_address_that_nobody_can_have_stays_with_its_master(lab):
     equal(front(node)["epoch"], epoch, "the epoch when it serves again")
 
 
+@pytest.mark.alerts("address_removed")
 def test_address_that_is_removed_for_ever_is_served_by_another(lab):
     """A script that removes it on one machine, more often than it is worth to put it back."""
     node = lab.holder()

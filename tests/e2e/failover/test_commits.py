@@ -21,6 +21,8 @@ from matrixlab import Machines, MariaDbMachines, MySqlMachines
 from pairlab import firewall
 from synclab import events, service
 
+pytestmark = pytest.mark.alerts("unverified", "second_master")
+
 LABS = {"postgres": Machines, "mariadb": MariaDbMachines, "mysql": MySqlMachines}
 LIMIT = 240  # seconds for anything, on a busy machine
 POLL = 0.5

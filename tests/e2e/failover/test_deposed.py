@@ -69,6 +69,7 @@ def test_members_that_boot_after_a_secession_never_serve(build, database, sandbo
 
 @pytest.mark.long
 @databases("postgres", "mariadb")
+@pytest.mark.alerts("deposed")
 def test_a_second_master_stops_when_the_sides_meet_and_can_join_again(build, database, sandbox):
     with LABS[database](build=build) as lab:
         old, new, _ = secede(lab)

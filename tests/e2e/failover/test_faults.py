@@ -59,6 +59,7 @@ def test_all_three_killed_at_once(lab):
 
 @pytest.mark.needs("nftables")
 @databases("postgres", "mariadb", long=["mysql"])
+@pytest.mark.alerts("unverified", "second_master")
 def test_all_three_stopped_at_once(lab):
     """Nothing shuts the old primary down, so only the kernel's gate keeps it from clients that name both hosts."""
     primary, standby = fit_pair(lab)
@@ -77,12 +78,13 @@ def test_all_three_stopped_at_once(lab):
     finally:
         kill_pids(pids, signal.SIGCONT)
     assert lab.wait_whole()[0] is standby
-    assert "failoverd" not in run(*primary.inside("nft", "list", "tables")), "the new standby has a gate"
+    wait_for("the new standby's gate to go", lambda: "failoverd" not in run(*primary.inside("nft", "list", "tables")))
     assert old.last_ack() < new.acks()[0][1], "both primaries acknowledged commits"
 
 
 @pytest.mark.own_lab
 @databases(long=["postgres"])
+@pytest.mark.alerts("unverified", "second_master")
 def test_without_the_gate_a_hung_master_still_accepts_writes(lab):
     configure(lab, ["gate = off"])
     primary, standby = fit_pair(lab)

@@ -126,6 +126,7 @@ def test_kept_master_serves_without_failoverd_and_without_its_synchronous_standb
 @pytest.mark.long
 @pytest.mark.spoils_lab
 @databases("postgres", "mariadb")
+@pytest.mark.alerts("unverified", "second_master")
 def test_kept_master_has_no_deadline_until_the_resume(lab):
     primary, standby, writer = replicate(lab, "sync")
     standby.ctl("pause", SERVICE, "--keep-master")

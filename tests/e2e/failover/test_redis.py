@@ -81,6 +81,7 @@ def test_redis_started_by_somebody_with_older_data(lab):
 
 
 @pytest.mark.long_lease
+@pytest.mark.alerts("second_master")
 def test_master_started_by_somebody_on_the_standby(lab):
     """By the service manager at boot, say, or by root: it is closed as soon as the agent sees it."""
     for user in ("redis", "root"):
@@ -107,6 +108,7 @@ def replace(node, guard, text):
 
 
 @pytest.mark.long_lease
+@pytest.mark.alerts("second_master")
 def test_agent_that_takes_its_standby_for_a_master(lab):
     """Its Redis is closed each time, and started later each time; the master does not notice."""
     primary, standby = lab.wait_whole()

@@ -237,6 +237,7 @@ def test_server_killed_while_it_rejoins_is_not_copied_anew(lab):
 
 @pytest.mark.long
 @pytest.mark.timing
+@pytest.mark.alerts("unverified", "second_master")
 def test_machine_stands_still(lab):
     """Every process stops for a while and goes on. What writes over the address is fenced by the
     kernel; what is connected locally is closed as soon as the hands run again."""

@@ -3,10 +3,14 @@ the cluster recovers without help."""
 
 import signal
 
+import pytest
+
 from expect import kill_pids, now
 from harness.selection import databases
 from observer import Observer, whole_again
 from pairlab import hold_fault
+
+pytestmark = pytest.mark.alerts("unverified", "second_master")
 
 STOPPED_SECONDS = 20
 

@@ -32,6 +32,7 @@ def test_firewall_between_the_standbys_is_named(lab):
 
 
 @pytest.mark.timing
+@pytest.mark.alerts("unverified", "second_master")
 def test_lease_passes_on_unseen(lab):
     """The master stands still while another one follows it, and a third one that."""
     first, second, third = lab.wait_whole()

@@ -14,6 +14,8 @@ from safety import predicts
 from scripts.scriptlab import write
 from synclab import wait_until_told
 
+pytestmark = pytest.mark.alerts("unverified", "second_master")
+
 NEEDS_IPMI = pytest.mark.needs("fence-agents", "ipmitool", "openipmi")
 IPMI = pytest.param(Ipmi, marks=[pytest.mark.long, NEEDS_IPMI])
 REDFISH = pytest.param(Redfish, marks=[

@@ -14,6 +14,8 @@ from fence.fencelab import FenceLab, Script
 from lab import SERVICE
 from scripts.scriptlab import write
 
+pytestmark = pytest.mark.alerts("unverified", "second_master")
+
 
 class Center(http.server.BaseHTTPRequestHandler):
     """As much of vCenter's REST API as fence_vmware_rest uses. The server has the machines, by name."""

@@ -131,6 +131,7 @@ def test_after_a_restart_the_master_is_told_once(lab):
 
 
 @LEASE_OUTLASTS_A_RESTART
+@pytest.mark.alerts("unverified")
 def test_what_cannot_be_let_go_is_told_as_fenced(lab):
     """While all of failoverd was dead, somebody else has taken the address to another interface. The file of the hold
     is that of an older version, which does not say what was ours."""

@@ -100,6 +100,7 @@ def test_a_clock_is_a_minute_ahead(lab):
     lab.turns(lab.witness, "clock", "OK")
 
 
+@pytest.mark.alerts("second_master")
 def test_a_standby_is_promoted_by_hand(lab):
     _, standby = lab.wait_whole()
     with paused(lab):

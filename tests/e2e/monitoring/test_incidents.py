@@ -298,6 +298,7 @@ def test_a_synchronous_switchover_blocks_no_commits(lab):
 
 @pytest.mark.long
 @pytest.mark.own_lab
+@pytest.mark.alerts("unverified", "second_master")
 def test_a_master_that_outlived_failoverd_counts_as_a_second_one(lab):
     primary, standby = lab.wait_whole()
     ours = set(primary.pids()) - set(primary.database_pids())

@@ -142,6 +142,7 @@ def replace(lab, store):
     wait_for("%s to vote again" % store.name, lambda: store.name in voters(lab))
 
 
+@pytest.mark.alerts("old_copy")
 def test_older_copy_does_not_vote_and_nothing_is_lost(lab):
     """Not even with a member that has missed the same writes, and has forgotten all that it does not have on disk."""
     leader = lab.leader()
@@ -176,6 +177,7 @@ def test_older_copy_does_not_vote_and_nothing_is_lost(lab):
     wait_for_key(old, "/acknowledged/19", "by two")
 
 
+@pytest.mark.alerts("old_copy")
 def test_older_copy_without_a_start_is_refused(lab):
     """The machine was rolled back to a moment at which the member was running as it did later."""
     old = lab.follower()
