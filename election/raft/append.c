@@ -46,6 +46,7 @@ static void follow(struct raft *r, const struct raft_message *m)
         }
         r->contact = r->now;
         r->n_doublings = 0;
+        r->has_given_way = false;
         raft_reset_election_timer(r);
         raft_rest_follow(r, m->pause);
         if (r->vote == NODE_NOBODY) {

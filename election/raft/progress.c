@@ -183,6 +183,7 @@ void raft_become_leader(struct raft *r)
         r->role = RAFT_LEADER;
         r->leader = r->config.self;
         r->n_doublings = 0;
+        r->has_given_way = false;
         r->rounds_n = 0;
         r->rest.until = r->rest.excused = INSTANT_NEVER;
         r->n_targets = 0;

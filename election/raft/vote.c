@@ -159,8 +159,11 @@ void raft_on_pre_vote(struct raft *r, const struct raft_message *m)
                               .term = granted ? m->term : r->term,
                               .granted = granted,
                       });
-        if (granted && r->role == RAFT_PRE_CANDIDATE && outranks_us(r, m))
+        /* Only once: a member that never hears our answer would end each of our attempts. */
+        if (granted && r->role == RAFT_PRE_CANDIDATE && !r->has_given_way && outranks_us(r, m)) {
+                r->has_given_way = true;
                 raft_become_follower(r, r->term, NODE_NOBODY);
+        }
 }
 
 /* Refusals of a higher term have been adopted before this is called. */

@@ -670,6 +670,10 @@ static void of_two_pre_candidates_one_gives_way(void **state)
         rig_timeout(&rig);
         assert_true(rig.now == deadline.usec);
         assert_int_equal(raft_role(rig.raft), RAFT_PRE_CANDIDATE);
+        rig_receive(&rig, pre_vote(2, 3, 3, 2)); /* it has had its turn, and may not hear us */
+        assert_true(rig_sent(&rig, RAFT_PRE_VOTE_REPLY, 2)->granted);
+        rig_receive(&rig, reply(RAFT_PRE_VOTE_REPLY, 3, 3, true));
+        assert_int_equal(raft_role(rig.raft), RAFT_CANDIDATE);
         rig_done(&rig);
 }
 
