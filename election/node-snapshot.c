@@ -83,6 +83,25 @@ static uint64_t tail_of(const struct node_snapshots *s)
         return n < SNAPSHOT_TAIL_ENTRIES ? n : SNAPSHOT_TAIL_ENTRIES;
 }
 
+/*
+ * A member that is catching up needs all entries after those that it has, or after the snapshot on
+ * its way. Without them it would get one snapshot after another. Raft limits the bytes that are kept.
+ */
+static uint64_t tail_for_members(const struct node *n)
+{
+        uint64_t index = n->snapshots.index, tail = tail_of(&n->snapshots);
+
+        for (unsigned i = 0; node_is_leader(n) && i < n->members.n; i++) {
+                const struct node_transfer *t = &n->transfers[n->members.list[i].id];
+                struct raft_peer_view peer = raft_peer_view(n->raft, n->members.list[i].id);
+                uint64_t has = peer.match > t->snapshot.index ? peer.match : t->snapshot.index;
+
+                if (t->term == raft_term(n->raft) && (t->is_open || !peer.is_silent) && has + tail < index)
+                        tail = index - has;
+        }
+        return tail;
+}
+
 void node_snapshot_order(struct node *n)
 {
         n->snapshots.is_ordered = n->index_applied > n->snapshots.index;
@@ -108,7 +127,7 @@ void node_snapshot_taken(struct node *n, const struct node_event *event)
         node_feed_raft(n, &(struct raft_event){ .type = RAFT_EVENT_COMPACT,
                                                 .now = n->now,
                                                 .index = s->index,
-                                                .keep = tail_of(s) });
+                                                .keep = tail_for_members(n) });
 }
 
 /* Sending. */

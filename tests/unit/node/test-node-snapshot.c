@@ -604,6 +604,24 @@ static void newer_snapshot_takes_the_place_of_one_on_its_way(void **state)
         bench_done(&b);
 }
 
+static void log_is_kept_for_the_receiver_of_a_snapshot(void **state)
+{
+        struct bench b;
+        unsigned left;
+
+        (void)state;
+        start(&b, (struct bench_setup){ 0 });
+        begin_transfer(&b, &left);
+        while (b.machines[1].snapshot_index == at(&b, 3)->arrival.snapshot.index)
+                fill(&b, 1, 1);
+        assert_true(log_reaches(&b, 1, at(&b, 3)->arrival.snapshot.index + 1));
+        left = UINT32_MAX;
+        bench_forget(&b);
+        wait_until_same(&b, 1, 3, 20 * USEC_PER_SEC);
+        assert_int_equal(bench_count_notes(&b, 3, NODE_NOTE_SNAPSHOT_INSTALLED), 1);
+        bench_done(&b);
+}
+
 static void receiver_that_cannot_write_is_not_pressed(void **state)
 {
         struct bench b;
@@ -1144,6 +1162,7 @@ int main(void)
                 cmocka_unit_test(leader_that_steps_down_and_comes_back_sends_it_again),
                 cmocka_unit_test(restart_of_the_receiver_begins_anew),
                 cmocka_unit_test(newer_snapshot_takes_the_place_of_one_on_its_way),
+                cmocka_unit_test(log_is_kept_for_the_receiver_of_a_snapshot),
                 cmocka_unit_test(receiver_that_cannot_write_is_not_pressed),
                 cmocka_unit_test(receiver_whose_disk_is_full_is_not_pressed),
                 cmocka_unit_test(sender_that_cannot_read_tries_again),
