@@ -16,6 +16,7 @@ enum {
         END_CAN_STAND_BY = 1 << 3,
         END_TAKES_PLEDGES = 1 << 4,
         END_WANTS_ENTRIES = 1 << 5,
+        END_STARVED = 1 << 6,
 };
 
 bool node_writes_to_etcd(const struct node *n, node_id id)
@@ -46,6 +47,7 @@ void node_etcd_peer_tell(struct node *n, node_id to)
         buffer_put_u64(b, instant_until(n->now, n->etcd.trusted_since));
         buffer_put_u8(b, (uint8_t)(END_CAN_STAND_BY | END_TAKES_PLEDGES |
                                    (node_etcd_wants_entries(n) ? END_WANTS_ENTRIES : 0) |
+                                   (node_etcd_is_starved(n) ? END_STARVED : 0) |
                                    (is_durable ? END_DURABLE : 0) |
                                    (node_writes_to_etcd(n, n->config.self) ? END_WRITES : 0) |
                                    (has_returned ? END_RETURNED : 0)));
@@ -141,6 +143,7 @@ void node_etcd_peers_told(struct node *n, node_id from, struct reader *r)
         p->has_returned = flags & END_RETURNED;
         if ((flags & END_DURABLE) && index == n->index_applied && term == n->term_applied)
                 p->version_shared = store_index(n->store);
+        node_etcd_make_room(n, from, flags & END_STARVED);
         take_tests(n, p, r);
         if ((flags & END_WANTS_ENTRIES) && n->config.has_etcd && node_shares_store(n, from))
                 node_fill(n, from, p->log_end);

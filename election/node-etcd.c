@@ -19,6 +19,7 @@
 enum {
         POLLS_PER_TTL = 4,
         SLOW_IN_A_ROW = 3,
+        OUTRUN_IN_A_ROW = 3,
         CHECKPOINT_ENTRIES = 1000,
         /* By default, etcd takes requests of 1.5 MiB. */
         CHECKPOINT_BYTES_MAX = 1024 * 1024,
@@ -65,6 +66,26 @@ static void judge_speed(struct node *n)
                 e->n_slow++;
         if (was_slow != node_etcd_is_slow(n))
                 node_etcd_peers_tell(n);
+}
+
+bool node_etcd_is_starved(const struct node *n)
+{
+        return n->etcd.n_outrun >= OUTRUN_IN_A_ROW;
+}
+
+/* The pauses are short and far apart, so they cost no lease. A member that is starved too makes none. */
+void node_etcd_make_room(struct node *n, node_id id, bool is_starved)
+{
+        struct node_etcd *e = &n->etcd;
+        usec_t length = poll_interval(n);
+
+        if (!is_starved && id == e->room_for)
+                e->room_until = instant_earlier(e->room_until, n->now);
+        if (!is_starved || node_etcd_is_starved(n) ||
+            !instant_reached(instant_after(e->room_until, length), n->now))
+                return;
+        e->room_for = id;
+        e->room_until = instant_after(n->now, length);
 }
 
 static void set_state(struct node *n, enum node_etcd_state state)
@@ -317,6 +338,10 @@ void node_etcd_answered(struct node *n, const struct etcd_answer *answer)
         bool has_written = e->transaction.success.n > 0;
 
         e->is_asking = false;
+        if (has_written && answer->outcome == ETCD_CONFLICT)
+                e->n_outrun++;
+        else if (has_written || e->pending.n == 0)
+                e->n_outrun = 0;
         n->memo.has_news = n->memo.has_tally || answer->outcome != ETCD_SUCCEEDED ||
                            n->memo.has_news;
         buffer_clear(&e->change); /* it was decided on a state that may be outdated now */
@@ -340,6 +365,8 @@ void node_etcd_answered(struct node *n, const struct etcd_answer *answer)
                 take_own_batch(n, answer->revision);
         else if (e->state == NODE_ETCD_LOADING)
                 e->poll_at = n->now; /* on a new connection, only a full reading counts */
+        if (node_etcd_is_starved(n))
+                node_etcd_peers_tell(n);
         if (e->state == NODE_ETCD_READY && e->has_settled)
                 node_request_confirm_reads(n, e->read_batch, raft_index_last(n->raft));
 }
@@ -505,7 +532,7 @@ static struct instant write_due(const struct node *n)
                 return INSTANT_FOREVER;
         if (e->state == NODE_ETCD_REPAIRING || e->pending.n > 0 || e->change.n > 0 ||
             e->n_tests_passed < e->n_tests_asked)
-                return leave_room(n, e->write_at);
+                return leave_room(n, instant_later(e->write_at, e->room_until));
         return instant_later(e->write_at, e->proof_at);
 }
 

@@ -309,6 +309,9 @@ struct node_etcd {
         struct instant proof_at; /* we write then, even if there is nothing to write */
         unsigned n_failures; /* in a row */
         unsigned n_slow; /* answers in a row */
+        unsigned n_outrun; /* writes in a row that another member's came before */
+        node_id room_for; /* we hold our writes back for that member, */
+        struct instant room_until; /* at most so long */
 
         /* Before a master gives way, it has the others test whether they can write. */
         uint64_t test; /* names the one that we wait for; 0: none */
@@ -515,6 +518,10 @@ bool node_etcd_propose(struct node *n, const uint8_t *bytes, size_t size);
 /* Tries once to append @m to the log as it is now. */
 void node_etcd_change(struct node *n, const struct raft_membership *m);
 bool node_etcd_is_slow(const struct node *n);
+/* Whether this member's writes keep losing to those of others. */
+bool node_etcd_is_starved(const struct node *n);
+/* The member @id has said that of itself, or not. */
+void node_etcd_make_room(struct node *n, node_id id, bool is_starved);
 /* Reads from etcd as soon as possible. */
 void node_etcd_poll(struct node *n);
 /* Rule E9: the members that have long given no sign of life, counting those in @recorded as such. */
