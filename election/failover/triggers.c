@@ -43,8 +43,8 @@ static bool look_at_lease(struct failover *f, const struct failover_view *v)
         case FAILOVER_LEASE_OURS:
         case FAILOVER_LEASE_EARLIER:
                 return happen(f, v, MASTER_LEASE_EARLIER, "");
-        case FAILOVER_LEASE_UNUSED:
-                return false;
+        case FAILOVER_LEASE_UNUSED: /* R5 */
+                return f->state == FAILOVER_RELEASING && happen(f, v, MASTER_LEASE_FREE, "");
         }
         return false;
 }

@@ -96,7 +96,7 @@ enum failover_lease_state service_lease_state(const struct service_node *n, size
         const struct store_lease *l = service_lease(n, s);
 
         if (s->removal.is_removed)
-                return FAILOVER_LEASE_UNUSED;
+                return service_removal_lease_state(n, s);
         if (is_valid(n, s))
                 return FAILOVER_LEASE_OURS;
         if (!l || l->epoch == 0)
@@ -278,14 +278,17 @@ static void look_at_end(struct service_node *n, size_t service)
  * A refused renewal ends the tenure (rule L3), but for an adopted lease that another process of this
  * node renewed before it died: that one is named next.
  */
-static void refused(struct service_node *n, size_t service)
+static void refused(struct service_node *n, size_t service, bool is_stamped)
 {
         struct node_holder *h = &n->services[service].holder;
         const struct store_lease *l = service_lease(n, &n->services[service]);
 
         if (h->old_incarnation != 0 && l && l->state == STORE_LEASE_HELD &&
             l->holder == n->config.self && l->epoch == h->epoch &&
-            l->incarnation != h->old_incarnation) {
+            (l->incarnation != h->old_incarnation || !is_stamped)) {
+                /* The other renewals that are under way will be refused for the same reason. */
+                if (l->incarnation != h->old_incarnation)
+                        memset(h->stamps, 0, sizeof(h->stamps));
                 h->old_incarnation = l->incarnation;
                 h->renew_at = n->now;
                 return;
@@ -305,7 +308,7 @@ static void renewed(struct service_node *n, size_t service, const struct service
         if (h->over)
                 return;
         if (e->result == SERVICE_LEASE_REFUSED) {
-                refused(n, service);
+                refused(n, service, stamped != NULL);
                 return;
         }
         if (!stamped)
@@ -526,7 +529,6 @@ void service_lease_campaign(struct service_node *n, size_t service)
 {
         struct node_service *s = &n->services[service];
 
-        service_removal_end(n, s);
         stamp(n, &s->holder, backend_acquire(n->node, s->config.name, s->config.ttl));
 }
 

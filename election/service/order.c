@@ -385,23 +385,32 @@ static void look_at_schedule(struct service_node *n, size_t service)
         struct node_service *s = &n->services[service];
         struct node_deferred *d = &s->deferred;
         bool is_void = d->schedule.epoch != s->view.epoch;
+        bool is_late = n->wall > d->schedule.wall + SCHEDULE_GRACE; /* no key expires while the store is down */
 
-        if (d->schedule_id <= d->schedule_taken || failover_state(s->failover) != FAILOVER_MASTER ||
+        if (d->schedule_id == 0 || failover_state(s->failover) != FAILOVER_MASTER ||
             s->view.order.type != FAILOVER_ORDER_NONE || (!is_void && n->wall < d->schedule.wall))
                 return;
+        if (d->schedule_id == d->schedule_taken && !instant_reached(d->schedule_retry_at, n->now))
+                return;
         d->schedule_taken = d->schedule_id;
-        write_system(n, s, SERVICE_KEY_SCHEDULE, SERVICE_DELETE, "", 0);
-        if (!is_void && !s->view.paused) {
+        d->schedule_retry_at = instant_after(n->now, END_RETRY);
+        service_key_write(n, s, SERVICE_KEY_SCHEDULE,
+                          (struct service_write){ .action = SERVICE_DELETE, .if_version = d->schedule_id });
+        if (d->schedule_refused == d->schedule_id)
+                return;
+        if (!is_void && !s->view.paused && !is_late) {
                 store_order(n,
                             &(struct node_event){
                                     .order = { .service = service, .target = d->schedule.target } },
                             FAILOVER_ORDER_SWITCHOVER);
                 return;
         }
+        d->schedule_refused = d->schedule_id;
         service_history_add(n, &(struct history_event){
                 .service = s->config.name,
                 .kind = "result",
                 .text = is_void ? "scheduled switchover refused: the master has changed"
+                        : is_late ? "scheduled switchover refused: its time has passed"
                                 : "scheduled switchover refused: the service is paused",
                 .details = "{\"command\":\"switchover\",\"outcome\":\"refused\"}" });
 }
@@ -562,13 +571,15 @@ static void forget_master(struct service_node *n, const struct node_event *event
 {
         const struct node_service *s = &n->services[event->order.service];
         bool misses_master = service_bystanders_miss_master(n, s, n->now);
-        enum service_key keys[3] = { SERVICE_KEY_PAUSED };
+        enum service_key keys[4] = { SERVICE_KEY_PAUSED };
         size_t n_keys = 1;
 
         if (system_key(n, SERVICE_KEY_KEPT, s).text)
                 keys[n_keys++] = SERVICE_KEY_KEPT;
         if (misses_master && system_key(n, SERVICE_KEY_BYSTANDERS, s).text)
                 keys[n_keys++] = SERVICE_KEY_BYSTANDERS;
+        if (s->removal.is_removed)
+                keys[n_keys++] = SERVICE_KEY_REMOVED;
         if (misses_master)
                 service_pledge_void(n, &n->services[event->order.service]);
         for (size_t i = 0; i + 1 < n_keys; i++)

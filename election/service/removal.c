@@ -1,7 +1,7 @@
 /*
  * A removed service is one that has never had a master, until the operator brings it back: no node
  * takes its lease, closes its database or fences for it. So its block can leave the nodes' files at
- * any time. The rules R1 to R4 are in docs/design/leases.md.
+ * any time. The rules R1 to R5 are in docs/design/leases.md.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -90,7 +90,7 @@ const char *service_removal_objection(struct service_node *n, const struct node_
                 return objection_to_return(n, s, order->master_is_off);
         if (s->config.failover.has_database)
                 return "the service is removed; failoverctl bootstrap --adopt brings it back";
-        return order->type == NODE_ORDER_RESUME
+        return order->type == NODE_ORDER_RESUME || order->type == NODE_ORDER_MASTER_IS_OFF
                        ? NULL
                        : "the service is removed; failoverctl resume brings it back";
 }
@@ -102,11 +102,14 @@ void service_removal_begin(struct service_node *n, const struct node_event *even
         write_key(n, s, s->view.holder, 0, event->request);
 }
 
-/* Rule R3. */
+/*
+ * Rule R3. An adopted primary already accepts writes. If the grant alone ended the removal, a standby
+ * could succeed a master that has not heard of the grant, and that no deadline would stop.
+ */
 void service_removal_end(struct service_node *n, const struct node_service *s)
 {
-        if (s->removal.is_removed)
-                write_key(n, s, s->removal.master, s->view.epoch, 0);
+        if (s->removal.is_removed && s->holder.epoch != 0 && !s->holder.over)
+                write_key(n, s, n->config.self, s->holder.epoch - 1, 0);
 }
 
 void service_removal_read(const struct service_node *n, struct node_service *s)
@@ -143,6 +146,38 @@ static void forget_mastership(struct service_node *n, size_t service)
         s->failover = failover_new(&s->config.failover, n->now);
 }
 
+/* Rule R5. The core closes the service for a lease that it does not hold, and then releases it. */
+enum failover_lease_state service_removal_lease_state(const struct service_node *n,
+                                                      const struct node_service *s)
+{
+        const struct store_lease *l = service_lease(n, s);
+        bool must_release = !s->config.failover.has_database && l && l->state != STORE_LEASE_FREE &&
+                            l->holder == n->config.self && !service_lease_is_of_other_boot(n, l);
+
+        return must_release ? FAILOVER_LEASE_EARLIER : FAILOVER_LEASE_UNUSED;
+}
+
+/*
+ * Rule R5. Without a database, any node may take over after a resume, and the last master may not
+ * even have heard of the removal. Returns whether @key still keeps the two apart.
+ */
+static bool guards_last_master(const struct service_node *n, const struct node_service *s,
+                               enum service_key key)
+{
+        const struct store_lease *l = service_lease(n, s);
+
+        if (key == SERVICE_KEY_KEPT && service_pause_is_respite(s)) /* rule K8 */
+                return true;
+        if (s->config.failover.has_database || !l)
+                return false;
+        if (key == SERVICE_KEY_FENCING)
+                return s->view.fencing.end == FENCING_END_NONE &&
+                       (l->state != STORE_LEASE_FREE || l->expired ||
+                        l->holder != s->view.fencing.node);
+        return (key == SERVICE_KEY_KEPT || key == SERVICE_KEY_BYSTANDERS) &&
+               l->state != STORE_LEASE_FREE;
+}
+
 /* The lease then expires, and a service of the same name starts without these. */
 static void delete_keys(struct service_node *n, struct node_service *s)
 {
@@ -155,9 +190,7 @@ static void delete_keys(struct service_node *n, struct node_service *s)
         for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
                 uint64_t version = service_key_get(n, keys[i], s->config.name).version;
 
-                if (keys[i] == SERVICE_KEY_KEPT && service_pause_is_respite(s))
-                        continue; /* rule K8: its master may not know of the removal */
-                if (version != 0)
+                if (version != 0 && !guards_last_master(n, s, keys[i]))
                         service_key_write(n, s, keys[i],
                                           (struct service_write){ .action = SERVICE_DELETE,
                                                                   .if_version = version });

@@ -60,7 +60,8 @@ struct node_doubt {
 /* Orders that wait in the store for their time, or for this node. Each is known by the version of its key. */
 struct node_deferred {
         struct service_schedule schedule;
-        uint64_t schedule_id, schedule_taken; /* 0: there is none */
+        uint64_t schedule_id, schedule_taken, schedule_refused; /* 0: there is none */
+        struct instant schedule_retry_at; /* if the key is still there, our writes were lost */
         uint64_t restart_id, restart_taken;
         bool is_restarting; /* and the outcome is to be written into that key */
         uint64_t order_version; /* of the key of the order in the view */
@@ -328,8 +329,11 @@ bool service_pause_is_indefinite(const struct service_node *n, const struct node
 /* For an order to remove a service, and for one to a removed service: why not, or NULL. */
 const char *service_removal_objection(struct service_node *n, const struct node_order *order);
 void service_removal_begin(struct service_node *n, const struct node_event *event);
-/* Before a request for the lease, which only a bootstrap makes for a removed service. */
+/* The hands have confirmed a hold, which only a bootstrap gets for a removed service. */
 void service_removal_end(struct service_node *n, const struct node_service *s);
+/* The lease of a removed service, as its core is to see it. */
+enum failover_lease_state service_removal_lease_state(const struct service_node *n,
+                                                      const struct node_service *s);
 void service_removal_read(const struct service_node *n, struct node_service *s);
 void service_removal_look(struct service_node *n, size_t service);
 

@@ -23,6 +23,8 @@ static struct instant closed_by(const struct service_node *n, const struct node_
         struct instant demote_at = instant_after(l->noted, chain.demote);
         struct instant closed = instant_after(demote_at, c->failover.demote_soft);
 
+        if (service_pause_spares(n, c->name, l->epoch)) /* its deadlines follow from no renewal (K2, K5) */
+                return INSTANT_FOREVER;
         /* If all its processes hang, its server acknowledges commits until the gate closes. */
         if (s->view.reports[l->holder].gate == GATE_ON)
                 closed = instant_later(closed, lease_gate_closes_at(l->ttl, demote_at, instant_after(l->noted, chain.end)));
@@ -582,6 +584,7 @@ void service_take(struct service_node *n, const struct node_event *event)
                 s->holder.hands_close_by = event->close_by;
                 service_pause_acknowledged(n, s);
                 service_respite_acknowledged(s);
+                service_removal_end(n, s);
                 break;
         case NODE_HANDS_DONE:
                 got_done(n, event);

@@ -9,6 +9,7 @@
 #include "system/files.h"
 
 #define REMOVE_TIMEOUT (60 * USEC_PER_SEC)
+#define RELEASE_PATIENCE (5 * USEC_PER_SEC)
 
 static bool shares_option_files(const struct conf_database *a, const struct conf_database *b)
 {
@@ -79,6 +80,20 @@ static enum ctl_exit await_removal(struct waiting *w)
                         return CTL_YES;
         }
         return waiting_end_late(w);
+}
+
+/* A kept master has its addresses even without failoverd, and then cannot learn of the removal. */
+static void warn_of_kept_addresses(struct ctl *c)
+{
+        struct waiting w = waiting_begin(c, RELEASE_PATIENCE);
+        const json_t *service;
+
+        while (bool_at(service = waiting_fetch(&w), "master_kept") &&
+               waiting_elapsed(&w) < RELEASE_PATIENCE)
+                ctl_pause(POLL_INTERVAL);
+        if (bool_at(service, "master_kept"))
+                fputs("failoverctl: warning: the kept master may still have the addresses; start failoverd there before you delete the block\n",
+                      stderr);
 }
 
 /* The member objects before the pause, so that a refusal changes nothing. */
@@ -163,6 +178,8 @@ enum ctl_exit ctl_remove_service(struct ctl *c)
                 exit_status = give_up(&w, s, p.order);
         if (exit_status == CTL_YES)
                 exit_status = await_removal(&w);
+        if (exit_status == CTL_YES && !s->database)
+                warn_of_kept_addresses(c);
         if (exit_status == CTL_YES && s->database && conf_service_has_member(s, c->conf->self))
                 exit_status = hand_back(&w, s);
         if (exit_status != CTL_YES)

@@ -95,6 +95,31 @@ static void process_that_restarts_twice_within_a_hold_keeps_the_lease(void **sta
         bench_done(&b);
 }
 
+static void several_renewals_under_an_outdated_name_cost_no_lease(void **state)
+{
+        struct bench b;
+
+        (void)state;
+        start(&b);
+        bench_lead(&b, 3);
+        bench_stop(&b, 1);
+        bench_run(&b, 1, true);
+        b.drop_proposals = true;
+        bench_wait(&b, BENCH_RENEW);
+        bench_holder(&b, 1)->old_incarnation++; /* as if another process had renewed in between */
+        for (node_id id = 1; id <= 3; id++)
+                bench_stall(&b, id, true);
+        b.drop_proposals = false;
+        bench_wait(&b, 3 * BENCH_RENEW);
+        bench_forget(&b);
+        for (node_id id = 1; id <= 3; id++)
+                bench_stall(&b, id, false);
+        bench_wait(&b, BENCH_TTL);
+        assert_int_equal(bench_view(&b, 1).state, FAILOVER_MASTER);
+        assert_int_equal(bench_count(&b, 1, NODE_LET_GO), 0);
+        bench_done(&b);
+}
+
 /* The renewals that @node has asked its leader to propose. */
 static size_t collect_renewals(struct bench *b, node_id node, struct store_command *ret, size_t max)
 {
@@ -620,6 +645,7 @@ int main(void)
                 cmocka_unit_test(renewals_go_on_after_an_outage_of_the_log),
                 cmocka_unit_test(silent_hands_end_the_renewals),
                 cmocka_unit_test(process_that_restarts_twice_within_a_hold_keeps_the_lease),
+                cmocka_unit_test(several_renewals_under_an_outdated_name_cost_no_lease),
                 cmocka_unit_test(adopted_leases_of_different_processes_are_renewed_apart),
                 cmocka_unit_test(validity_counts_from_the_stamp_and_not_from_the_answer),
                 cmocka_unit_test(answer_within_the_validity_extends_from_the_stamp),
