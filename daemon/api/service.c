@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "daemon/api/handlers.h"
+#include "daemon/problems/problems.h"
 #include "election/base/memory.h"
 #include "election/base/status/outcome.h"
 #include "election/base/units.h"
@@ -160,14 +161,28 @@ void api_result(struct api *a, struct http_request *r, const struct api_target *
 
 /* Orders. */
 
+/* NULL unless the order is the dry run of a switchover to a named node. */
+static json_t *hazard_json(struct call *c)
+{
+        const struct node_order *order = c->data;
+        const char *to = api_member_name(c->api, order->target), *hazard;
+        json_auto_t *status = NULL;
+
+        if (!order->is_dry_run || order->type != NODE_ORDER_SWITCHOVER || order->due != 0 || !to)
+                return NULL;
+        status = api_status_json(c->api);
+        hazard = problems_switchover_hazard(status, c->target.conf->name, to);
+        return api_json_string(hazard);
+}
+
 static void reply_ordered(struct call *c)
 {
         struct node_service_view v;
 
         node_service_view(engine_node(c->api->engine), c->target.service, clock_now(), &v);
         api_reply_json(c->request, 202,
-                       json_pack("{s:b, s:o, s:o*}", "ok", 1, "epoch", api_json_u64(v.epoch), "hooks_ms",
-                                 v.hooks_limit > 0 ? api_json_msec(v.hooks_limit) : NULL));
+                       json_pack("{s:b, s:o, s:o*, s:o*}", "ok", 1, "epoch", api_json_u64(v.epoch), "hooks_ms",
+                                 v.hooks_limit > 0 ? api_json_msec(v.hooks_limit) : NULL, "hazard", hazard_json(c)));
 }
 
 /* What the store says of an order that is a key: another one stands there, or there is none. */
@@ -201,7 +216,7 @@ static void on_ordered(struct call *c, const struct node_effect *answer)
 static void begin_order(struct api *a, struct http_request *r, const struct api_target *t,
                         const struct node_order *order)
 {
-        struct call *c = call_new(a, r, on_ordered, NULL, NULL);
+        struct call *c = call_new(a, r, on_ordered, must_copy(order, sizeof(*order)), free);
 
         if (!c)
                 return;

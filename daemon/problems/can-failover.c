@@ -61,6 +61,20 @@ const json_t *problems_local_slots(const json_t *list, const json_t *service)
         return first_of(list, service, &(enum problem_code){ PROBLEM_LOCAL_SLOTS }, 1);
 }
 
+const char *problems_switchover_hazard(const json_t *status, const char *service, const char *node)
+{
+        const json_t *problem;
+        size_t i;
+
+        json_array_foreach(value_at(status, "problems"), i, problem)
+                if (is_at(problem, "service", service) && is_at(problem, "node", node) &&
+                    (problem_is(problem, PROBLEM_STANDBY_STALLED) ||
+                     problem_is(problem, PROBLEM_REPLAY_STALLED) ||
+                     problem_is(problem, PROBLEM_CANNOT_PROMOTE)))
+                        return text_at(problem, "text");
+        return NULL;
+}
+
 json_t *problems_can_failover(const json_t *list, const json_t *service)
 {
         const json_t *prospect = json_object_get(service, "can_failover");

@@ -198,6 +198,9 @@ json_t *problems_can_failover(const json_t *list, const json_t *service);
 /* The problem in @list that names the slots which would stay behind on the master of @service, or NULL. */
 const json_t *problems_local_slots(const json_t *list, const json_t *service);
 
+/* Why a switchover to @node is unwise by the problems in @status, although the master would try it; or NULL. */
+const char *problems_switchover_hazard(const json_t *status, const char *service, const char *node);
+
 /* For an entry of a service's "nodes". */
 bool problems_node_has(const json_t *node, enum condition condition);
 bool problems_node_is_delayed(const json_t *node);

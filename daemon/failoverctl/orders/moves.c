@@ -191,7 +191,24 @@ static void find_best(struct ctl *c, const json_t *service, char ret[static NAME
         }
 }
 
-/* The master itself refuses a target that is unhealthy or behind, but does not heed the probes. */
+/* A member of an earlier version names no hazard, and neither does a refusal; the status has it then. */
+static void ask_for_hazard(struct plan *p, const char *service, const char *to)
+{
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+        char url[CTL_URL_SIZE];
+        const char *hazard;
+
+        order_url(url, service, "switchover");
+        ctl_url_add(url, "to", to);
+        ctl_url_add(url, "dry_run", "true");
+        order_ask(p->c, CTL_GET, url, &a);
+        hazard = json_object_get(a.body, "hazard")
+                         ? text_at(a.body, "hazard")
+                         : problems_switchover_hazard(p->c->status.body, service, to);
+        if (hazard && hazard[0])
+                plan_hazard(p, "%s", hazard);
+}
+
 static void describe_switchover(struct plan *p, const json_t *service)
 {
         const struct ctl_options *o = &p->c->options;
@@ -203,9 +220,7 @@ static void describe_switchover(struct plan *p, const json_t *service)
         } else {
                 if (!o->to)
                         find_best(p->c, service, best);
-                plan_avoid(p, to, PROBLEM_STANDBY_STALLED);
-                plan_avoid(p, to, PROBLEM_REPLAY_STALLED);
-                plan_avoid(p, to, PROBLEM_CANNOT_PROMOTE);
+                ask_for_hazard(p, text_at(service, "name"), to);
         }
         if (bool_at(service, "database"))
                 plan_step(p, "wait until %s has caught up with %s", to, master);

@@ -139,6 +139,8 @@ def test_no_switchover_to_a_standby_that_receives_nothing(lab):
     kill_pids([receiver], signal.SIGSTOP)
     primary.sql("INSERT INTO ledger VALUES (%d)" % unused_numbers())
     wait_until_told(primary, "standby_stalled", "status")
+    status, answer = get(primary, "/v1/services/%s/switchover?to=%s&dry_run=true" % (SERVICE, standby.name))
+    assert status == 202 and standby.name in answer["hazard"], answer
     told(primary, 4, "switchover", SERVICE)
     assert "master -> switching" not in journal.text()
     kill_pids([receiver], signal.SIGCONT)

@@ -9,14 +9,22 @@ const VERDICTS_POLL_MS = 1000;
 const RESULT_POLL_MS = 250;
 const RESULT_MAX_MS = 90000; // longer than a switchover may wait
 const LABELS = { switchover: "Switch over", pause: "Pause", resume: "Resume" };
-// The master refuses a switchover to a node that has one of these problems.
-const OBSTACLES = ["node_silent", "database_absent", "database_down", "not_streaming", "address", "check_failing"];
 
-let order = null; // while the dialog is open: { verb, name, master, verdicts, target, isSent, outcome, error }
+let order = null; // while the dialog is open: { verb, name, master, verdicts, answers, target, isSent, outcome, error }
 
 export function closeOrder() {
   order = null;
   redraw();
+}
+
+// What the member would answer to a switchover: { refusal } or { hazard }, or neither.
+async function dryRun(name, target) {
+  try {
+    return await ask(servicePath(name, `switchover?to=${encodeURIComponent(target)}&dry_run=true`));
+  } catch (error) {
+    if (error.status === 409) return { refusal: error.message };
+    throw error;
+  }
 }
 
 async function open(verb, service) {
@@ -25,8 +33,10 @@ async function open(verb, service) {
   while (verb === "switchover" && order === opened && !opened.isSent) {
     try {
       const { verdicts } = await ask(servicePath(opened.name, "why-not"));
-      opened.verdicts = verdicts.filter(verdict => verdict.node !== opened.master);
-      opened.target ??= (opened.verdicts.find(verdict => verdict.eligible) ?? opened.verdicts[0])?.node;
+      const others = verdicts.filter(verdict => verdict.node !== opened.master);
+      const answers = await Promise.all(others.map(async ({ node }) => [node, await dryRun(opened.name, node)]));
+      Object.assign(opened, { verdicts: others, answers: Object.fromEntries(answers) });
+      opened.target ??= (others.find(({ node }) => !opened.answers[node].refusal) ?? others[0])?.node;
     } catch (error) {
       if (!opened.verdicts) opened.error = error.message;
       if (!opened.verdicts || error.status < 500) break;
@@ -41,10 +51,7 @@ async function open(verb, service) {
 function obstacleOf(service) {
   if (order.verb !== "switchover" || order.isSent) return null;
   if (service.holder !== order.master) return `the master has changed to ${service.holder ?? "none"} meanwhile`;
-  const verdict = order.verdicts?.find(({ node }) => node === order.target);
-  const reason = verdict?.eligible === false ? verdict.reason : feed.view.status.problems
-    .find(p => p.service === service.name && p.node === order.target && OBSTACLES.includes(p.code))?.text;
-  return reason && `${order.target} cannot take over: ${reason}`;
+  return order.answers?.[order.target]?.refusal;
 }
 
 export function orderButtons(service) {
@@ -117,11 +124,13 @@ export function orderDialog() {
   const service = order && feed.view?.status.services.find(({ name }) => name === order.name);
   if (!service) return null;
   const obstacle = obstacleOf(service);
+  const hazard = !order.isSent && order.answers?.[order.target]?.hazard;
   const isReady = isCurrent() && !obstacle && (order.verb !== "switchover" || order.target);
   return h("form", { "data-key": "order", onsubmit: send },
     h("h2", { id: "dialog-title" }, `${LABELS[order.verb]} ${order.name}${order.isSent ? "" : "?"}`),
     !order.isSent && explanation(service),
     obstacle && h("p", { class: "error obstacle", "aria-live": "polite" }, `Not possible: ${obstacle}.`),
+    hazard && h("p", { class: "error", "aria-live": "polite" }, `Not advisable: ${hazard}.`),
     order.isSent && !order.error && h("p", { role: "status" }, order.outcome ?? "Under way…"),
     order.error && h("p", { class: "error", role: "alert" }, capital(order.error)),
     h("footer", {},
