@@ -143,7 +143,8 @@ static void write_key(struct sim *s, struct machine *m, uint64_t floor)
                 command.ttl = sim_between(s, 100 * USEC_PER_MSEC, 5 * USEC_PER_SEC);
         }
         command.n_value = strlen(value);
-        if (sim_chance(s, s->plan.large_permille))
+        /* Such writes outrun any snapshot on a long link, so there they end with the faults. */
+        if (sim_chance(s, s->plan.large_permille) && !(s->plan.has_wires && s->faults_stopped))
                 command.value = large = enlarge(value, &command.n_value);
         history_begin(s->history, event.request, &call);
         engine_feed(s, m, &event);
@@ -161,7 +162,7 @@ static void read_key(struct sim *s, struct machine *m, unsigned key, uint64_t fl
         engine_feed(s, m, &event);
 }
 
-static void give_order(struct sim *s, struct machine *m, struct node_order order)
+void client_give(struct sim *s, struct machine *m, struct node_order order)
 {
         struct request *r;
 
@@ -170,6 +171,7 @@ static void give_order(struct sim *s, struct machine *m, struct node_order order
                 return;
         r = request_new(s, m, REQUEST_ORDER);
         r->order = order.type;
+        s->is_alone[order.service] |= order.type == NODE_ORDER_KEEP_ALONE && !order.is_dry_run;
         engine_feed(s, m,
                     &(struct node_event){
                             .type = NODE_ORDER, .request = s->n_requests, .order = order });
@@ -178,7 +180,7 @@ static void give_order(struct sim *s, struct machine *m, struct node_order order
 void client_order(struct sim *s, struct machine *m, enum node_order_type order, size_t service,
                   node_id target)
 {
-        give_order(s, m,
+        client_give(s, m,
                    (struct node_order){ .type = order,
                                         .service = service,
                                         .target = target,
@@ -187,14 +189,14 @@ void client_order(struct sim *s, struct machine *m, enum node_order_type order, 
 
 void client_bootstrap(struct sim *s, struct machine *m, size_t service, enum failover_bootstrap how)
 {
-        give_order(s, m,
+        client_give(s, m,
                    (struct node_order){
                            .type = NODE_ORDER_BOOTSTRAP, .service = service, .bootstrap = how });
 }
 
 void client_drain(struct sim *s, struct machine *m, enum failover_drain drain, usec_t length)
 {
-        give_order(
+        client_give(
                 s, m,
                 (struct node_order){ .type = NODE_ORDER_DRAIN, .drain = drain, .length = length });
 }

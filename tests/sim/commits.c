@@ -104,7 +104,7 @@ void commits_acknowledge(struct sim *s, size_t service)
                     lsn <= s->timeline_fork[service][d->timeline] ||
                     count_copies(s, m, service, lsn) < d->in_force.number)
                         continue;
-                if (s->plan.sync.mode == SYNC_STRICT &&
+                if (s->plan.sync.mode == SYNC_STRICT && !s->is_alone[service] &&
                     count_copies(s, m, service, lsn) < s->plan.sync.number)
                         sim_fail(s, "%s acknowledges a commit with too few copies",
                                  sim_node_name(s, m->id));

@@ -444,6 +444,9 @@ static const char *bootstrap(struct sim *s, struct machine *m, size_t service,
                 d->timeline = 0;
                 new_timeline(s, service, d);
         }
+        /* The primary of a removed service is adopted without a break. */
+        if (d->running && d->open)
+                return how >= FAILOVER_BOOTSTRAP_ADOPT && how <= FAILOVER_BOOTSTRAP_ADOPT_STANDBY ? NULL : "a primary runs here";
         /* It opens with the promotion, under a lease. */
         run_as(d, false);
         return NULL;

@@ -212,14 +212,16 @@ void engine_pause(struct sim *s, struct machine *m, usec_t length)
         s->tally.pauses++;
 }
 
-static void expiry_noted(struct sim *s, const struct node_note *note)
+static void expiry_noted(struct sim *s, const struct machine *m, const struct node_note *note)
 {
         uint64_t *seen = &s->epoch_expired[note->service];
 
         if (note->epoch > *seen && s->disaster.survivor == NODE_NOBODY) {
                 *seen = note->epoch;
                 s->tally.expiries++;
-                renewals_check_expired(s, note);
+                /* A removed database needs no lease, and rule R4 keeps it the only master. */
+                if (!s->plan.has_database || !node_service_is_removed(m->engine.node, note->service))
+                        renewals_check_expired(s, note);
         }
 }
 
@@ -252,10 +254,11 @@ static void note_taken(struct sim *s, struct machine *m, const struct node_note 
                 return;
         case NODE_NOTE_LEASE_GRANTED:
                 s->tally.grants += note->member == m->node;
+                orders_granted(s, note);
                 fault_aim(s, m, AIM_GRANTED);
                 return;
         case NODE_NOTE_LEASE_EXPIRED:
-                expiry_noted(s, note);
+                expiry_noted(s, m, note);
                 fault_aim(s, m, AIM_EXPIRED);
                 return;
         case NODE_NOTE_LEASE_RELEASED:
@@ -438,6 +441,7 @@ void engine_feed(struct sim *s, struct machine *m, struct node_event *event)
                 return;
         event->now = instant_later(machine_clock(s, m), m->engine.fed);
         m->engine.fed = event->now;
+        event->wall = s->plan.has_orders ? s->now : 0;
         sim_mix(s, (uint64_t)event->type << 56 ^ (uint64_t)m->id << 48 ^ event->now.usec);
         if (worth_telling(event))
                 story_event(s, m, event);

@@ -607,6 +607,8 @@ void fault_start(struct sim *s)
                 terrain_spoil(s, s->heal_at);
         if (s->plan.has_etcd && !s->plan.only_blips)
                 etcd_start_faults(s);
+        if (s->plan.has_orders)
+                orders_start(s);
         if (s->plan.only_blips)
                 blips_start(s);
         else if (s->plan.fault_every != 0)

@@ -504,7 +504,7 @@ void hands_unpause(struct sim *s, struct machine *m)
 
                 if (h->armed && !h->letting_go && !h->suspended)
                         arm_deadline(s, m, i);
-                if (h->address)
+                if (h->address && !h->is_disowned)
                         plan_removal(s, m, i);
         }
 }
@@ -557,10 +557,11 @@ static void take_hold(struct sim *s, struct machine *m, const struct node_effect
         }
         if (h->suspended)
                 resume(s, m, e);
-        if (!h->armed || e->epoch > h->epoch || lease_lasts(h->hold.close_by, machine_clock(s, m))) {
+        if (!h->armed || e->epoch > h->epoch || instant_until(h->hold.close_by, machine_clock(s, m)) > s->plan.ttl) {
                 h->hold = e->hold;
                 h->epoch = e->epoch;
                 h->armed = true;
+                h->is_disowned = false;
         } else {
                 h->hold.incarnation = e->hold.incarnation;
                 h->hold.suspend_until = e->hold.suspend_until;
@@ -593,6 +594,27 @@ static void take_let_go(struct sim *s, struct machine *m, const struct node_effe
         if (h->database.open || h->address)
                 sim_fail(s, "%s is told that all of epoch %llu is closed, but it is not",
                          sim_node_name(s, m->id), (unsigned long long)e->epoch);
+}
+
+/* A database stays open and keeps its address. An address alone is taken away. */
+static void take_removal(struct sim *s, struct machine *m, size_t service)
+{
+        struct hands *h = &m->hands[service];
+
+        end_suspension(s, m, service);
+        if (!h->armed || h->letting_go)
+                return;
+        s->tally.removals++;
+        if (!s->plan.has_database) {
+                let_go_now(s, m, service);
+                return;
+        }
+        STORY(s, m, "the hands leave %s to itself", s->services[service].name);
+        h->is_disowned = true;
+        h->armed = h->address_wanted = false;
+        h->address_until = INSTANT_FOREVER;
+        h->epoch_dead = h->epoch;
+        h->deadline_life++;
 }
 
 static bool opens(enum failover_step step)
@@ -657,6 +679,8 @@ static const char *perform(struct sim *s, struct machine *m, size_t service,
                 return fence_power_off(s, m, step);
         if (!hands_agent_awake(s, m))
                 return "the agent does not answer";
+        if (step->run.step == FAILOVER_STEP_BOOTSTRAP && m->hands[service].is_disowned)
+                remove_address(s, m, service); /* the operator's part of the return */
         failure = database_step(s, m, service, step);
         check_resources(s, m, service);
         hands_report(s, m, service);
@@ -778,7 +802,10 @@ static void executor_hears(struct sim *s, struct occurrence *o)
                         end_suspension(s, m, e->service);
                 return;
         case NODE_LET_GO:
-                take_let_go(s, m, e);
+                if (e->is_removed)
+                        take_removal(s, m, e->service);
+                else
+                        take_let_go(s, m, e);
                 return;
         case NODE_RUN:
                 take_run(s, m, e, o->number);
@@ -887,6 +914,8 @@ static void take_up(struct sim *s, struct machine *m, size_t service)
                 h->epoch_dead = h->epoch;
         h->armed = false;
         h->deadline_life++;
+        if (h->is_disowned)
+                return;
         if (h->database.open)
                 database_close(s, m, service, false);
         remove_address(s, m, service);
@@ -973,7 +1002,7 @@ void hands_machine_crash(struct sim *s, struct machine *m)
                 struct hands *h = &m->hands[i];
                 struct database *d = &h->database;
 
-                h->armed = false;
+                h->armed = h->is_disowned = false;
                 h->letting_go = h->suspended = d->suspended = false;
                 h->address = false;
                 h->address_wanted = false;

@@ -124,6 +124,8 @@ static bool is_at_rest(struct sim *s)
 {
         if (!has_leader(s) || !store_takes_writes(s))
                 return false;
+        if (orders_find_leftover(s))
+                return wait_for(s, "%s", orders_find_leftover(s));
         for (size_t i = 0; i < s->plan.n_services; i++)
                 if (!service_is_whole(s, i))
                         return false;
@@ -165,6 +167,7 @@ static void look(struct sim *s, struct occurrence *o)
                 }
                 STORY(s, NULL, "all is well, %llu ms after the last fault",
                       (unsigned long long)(took / USEC_PER_MSEC));
+                s->has_healed = true;
                 s->tally.heal_usec += took;
                 s->tally.heal_max_usec = took;
                 if (s->plan.has_disaster)
@@ -255,6 +258,15 @@ static void replace_clocks(struct sim *s)
                 s->plan.ppm[i] = 0;
                 machine_crash(s, m, USEC_PER_SEC);
         }
+}
+
+/* Over a long link, a large snapshot takes longer than the bound. The first one has time while it advances. */
+void heal_allow_for_snapshot(struct sim *s, struct machine *m, bool is_last)
+{
+        if (!s->plan.has_wires || !s->faults_stopped || m->disk.arriving.n <= m->snapshot_got)
+                return;
+        m->snapshot_got = is_last ? SIZE_MAX : m->disk.arriving.n;
+        s->healed_at = usec_longer(s->healed_at, s->now);
 }
 
 void heal_start(struct sim *s)

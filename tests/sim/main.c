@@ -53,6 +53,7 @@ struct arguments {
         bool etcd;
         bool network;
         bool twin;
+        bool orders;
         bool verbose;
         bool keep_going;
         bool self_test;
@@ -87,6 +88,7 @@ static struct sim_options options_of(const struct arguments *a, uint64_t seed)
                                      .disaster = a->disaster,
                                      .etcd = a->etcd,
                                      .twin = a->twin,
+                                     .orders = a->orders,
                                      .network = a->network };
 }
 
@@ -304,6 +306,7 @@ static const struct {
         { "seeds with standbys beyond max_loss",   offsetof(struct tally, standbys_held_back),  false },
         { "copies of a machine kept out",         offsetof(struct tally, twins_kept_out),      false },
         { "copies that became the node",          offsetof(struct tally, twins_joined),        false },
+        { "services removed under their master",  offsetof(struct tally, removals),            false },
 };
 /* clang-format on */
 
@@ -319,6 +322,8 @@ static bool must_happen(const struct arguments *a, size_t i)
 {
         size_t offset = counts[i].offset;
 
+        if (offset == offsetof(struct tally, removals))
+                return a->orders;
         if (offset >= offsetof(struct tally, twins_kept_out))
                 return a->twin;
         if (offset == offsetof(struct tally, secessions) ||
@@ -336,7 +341,7 @@ static bool must_happen(const struct arguments *a, size_t i)
                 return a->fence;
         if (offset >= offsetof(struct tally, etcd_outages))
                 return a->etcd;
-        return !a->sync && !a->fence && !a->etcd && !a->network && !a->disaster &&
+        return !a->sync && !a->fence && !a->etcd && !a->network && !a->disaster && !a->orders &&
                counts[i].must_happen;
 }
 
@@ -410,12 +415,12 @@ static int run_many(const struct arguments *a)
         for (size_t i = 0; i < n && i < FAILURES_MAX; i++)
                 printf("seed %" PRIu64 ": %s\n", sh->failures[i].seed, sh->failures[i].text);
         if (n > 0)
-                printf("replay: sim --seed %" PRIu64 " --seconds %" PRIu64 "%s%s%s%s%s%s%s --verbose\n",
+                printf("replay: sim --seed %" PRIu64 " --seconds %" PRIu64 "%s%s%s%s%s%s%s%s --verbose\n",
                        sh->failures[0].seed, a->length / USEC_PER_SEC,
                        a->changes > 0 ? " --changes 1" : "", a->sync ? " --sync" : "",
                        a->fence ? " --fence" : "", a->etcd ? " --etcd" : "",
                        a->network ? " --network" : "", a->twin ? " --twin" : "",
-                       a->disaster ? " --disaster" : "");
+                       a->disaster ? " --disaster" : "", a->orders ? " --orders" : "");
         (void)munmap(sh, sizeof(*sh));
         return n > 0 || !ok;
 }
@@ -474,8 +479,9 @@ static void usage(void)
               "           [--disaster]    each seed ends with a secession, or with a change of sites\n"
               "           [--network]     each seed has a real network, and must make progress on it\n"
               "           [--twin]        each seed ends with a copy of a machine that is booted beside it\n"
+              "           [--orders]      each seed has any order, on any node, at any time\n"
               "       sim --seed N [--seconds N] [--changes 1] [--sync] [--fence] [--etcd] [--network]\n"
-              "           [--twin] [--verbose]\n"
+              "           [--twin] [--orders] [--verbose]\n"
               "       sim --self-test [--seeds FIRST-LAST]\n",
               stderr);
 }
@@ -505,6 +511,7 @@ static bool parse(int argc, char **argv, struct arguments *a)
                 { "disaster", no_argument, NULL, 'D' },
                 { "network", no_argument, NULL, 'n' },
                 { "twin", no_argument, NULL, 'w' },
+                { "orders", no_argument, NULL, 'O' },
                 { "keep-going", no_argument, NULL, 'k' },
                 { "self-test", no_argument, NULL, 'x' },
                 { "quiet", no_argument, NULL, 'q' },
@@ -549,6 +556,9 @@ static bool parse(int argc, char **argv, struct arguments *a)
                         break;
                 case 'w':
                         a->twin = true;
+                        break;
+                case 'O':
+                        a->orders = true;
                         break;
                 case 'v':
                         a->verbose = true;

@@ -35,6 +35,7 @@ static void make_first_master(struct sim *s, size_t service)
         struct machine *m = sim_machine(s, 1);
 
         if (can_be_asked(s, m) && node_is_current(m->engine.node) &&
+            !node_service_is_removed(m->engine.node, service) &&
             view_of(s, m, service).lease == FAILOVER_LEASE_UNUSED && may_order(s, 1, service))
                 client_order(s, m, NODE_ORDER_BOOTSTRAP, service, NODE_NOBODY);
 }

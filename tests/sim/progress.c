@@ -363,6 +363,16 @@ static void check_master(struct sim *s)
                 sim_fail(s, "%s does not resume, though it reaches enough members", name);
 }
 
+/* A false hint makes a member doubt its leader for a moment, in which it rightly promises nothing. */
+static bool is_misled(const struct sim *s)
+{
+        for (unsigned i = 1; s->plan.hints == HINTS_LYING && i <= s->plan.n_nodes; i++)
+                if (engine_is_listening(s, &s->machines[i]) &&
+                    !node_is_connected(s->machines[i].engine.node))
+                        return is_flawless(s);
+        return false;
+}
+
 static void watch_master(struct sim *s, struct occurrence *o)
 {
         struct trial *t = &s->trial;
@@ -370,7 +380,7 @@ static void watch_master(struct sim *s, struct occurrence *o)
         if (t->master != NODE_NOBODY)
                 check_master(s);
         if (s->now < t->quiet_until ||
-            (s->accepting[0] == NODE_NOBODY && s->now < t->quiet_until + NOTICED))
+            ((s->accepting[0] == NODE_NOBODY || is_misled(s)) && s->now < t->quiet_until + NOTICED))
                 queue_plan_again(&s->queue, o, s->now + LOOK_EVERY);
         else if (s->accepting[0] == NODE_NOBODY || s->accepting[0] != t->master)
                 s->over = true;

@@ -70,7 +70,7 @@ static void configure_service(struct sim *s, size_t i)
         c->chain = lease_chain_of(p->ttl, p->demote_soft, p->demote_hard);
         c->failover = (struct failover_config){ .n_members = p->n_candidates,
                                                 .has_database = p->has_database,
-                                                .is_replaceable = p->has_disaster,
+                                                .is_replaceable = p->has_disaster || p->accepts_loss,
                                                 .has_address = p->has_address,
                                                 .options.automatic = true,
                                                 .options.crash_restart = p->crash_restart,
@@ -101,7 +101,10 @@ static struct sim *sim_new(const struct sim_options *options)
                 terrain_plan(&s->plan, options->members);
         if (options->etcd)
                 etcd_plan(&s->plan);
-        blips_plan(&s->plan);
+        if (options->orders)
+                orders_plan(&s->plan);
+        else
+                blips_plan(&s->plan);
         if (options->fence)
                 fence_plan(&s->plan);
         s->plan.has_twin = options->twin;

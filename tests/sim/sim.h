@@ -122,6 +122,11 @@ struct sim_plan {
         bool has_wires; /* the network is that of wire.c */
         usec_t round_trip_max; /* up to which progress is promised */
         bool has_etcd;
+        bool has_orders; /* see orders.c */
+        usec_t order_every; /* mean */
+        unsigned mishap_permille; /* orders that a fault of the master follows at once */
+        enum node_order_type favorite_order;
+        bool accepts_loss; /* that operator also forces failovers, and replaces databases */
         bool has_twin; /* the last fault is that of twin.c */
         bool moves; /* operators move members between the two stores, in any order */
         bool relists; /* operators take the third candidate off the others' lists, and put it back */
@@ -286,6 +291,7 @@ struct hands {
         struct node_hold hold;
         uint64_t epoch_seen; /* on the agent's disk: older steps are refused */
         uint64_t epoch_dead; /* what was let go of is never held again */
+        bool is_disowned; /* the service was removed, and serves on without a hold */
         bool letting_go;
         bool suspended; /* instead of letting go */
         bool address;
@@ -366,6 +372,7 @@ struct machine {
         struct engine engine;
         struct disk disk;
         struct disk *copy; /* of it, from earlier; or NULL */
+        size_t snapshot_got; /* the most bytes of one since the faults stopped; SIZE_MAX: all */
         bool executor_up;
         uint64_t executor_life;
         usec_t executor_paused_until;
@@ -584,6 +591,7 @@ struct tally {
         uint64_t standbys_held_back;
         uint64_t twins_kept_out;
         uint64_t twins_joined; /* when the first machine was gone */
+        uint64_t removals; /* that a master has carried out */
         usec_t heal_usec;
         usec_t heal_max_usec;
 };
@@ -618,10 +626,12 @@ struct sim {
         struct sim_etcd etcd;
         struct node_service_config services[SIM_SERVICES_MAX];
         bool faults_stopped;
+        bool has_healed; /* all has been at rest since */
         bool has_stalled; /* all disks, after the faults had stopped */
         /* all was at rest, and nothing but the loss of a master has happened since; 0: not so */
         usec_t calm_since;
         usec_t lost_at; /* that loss */
+        node_id restarted; /* whose engine or agent crashed at about that time; or nobody */
         usec_t undisturbed_until; /* a blip of etcd must not even suspend the master */
         usec_t waited_until; /* when a candidate last waited for it to come back */
         bool over; /* at rest, or a violation */
@@ -658,6 +668,7 @@ struct sim {
         struct handover handovers[SIM_SERVICES_MAX];
         struct database acknowledged[SIM_SERVICES_MAX]; /* has all that was, and no more */
         usec_t acknowledged_at[SIM_SERVICES_MAX];
+        bool is_alone[SIM_SERVICES_MAX]; /* an operator has allowed commits without a standby */
         bool is_forced[SIM_SERVICES_MAX]; /* an operator has accepted a loss */
         uint64_t timelines[SIM_SERVICES_MAX];
         uint64_t timeline_fork[SIM_SERVICES_MAX][512]; /* where each one begins */
@@ -688,6 +699,7 @@ struct sim_options {
         bool fence; /* each seed has fence devices */
         bool etcd; /* each seed has an external etcd */
         bool network; /* each seed has a real network */
+        bool orders; /* each seed has any order at any time */
         bool twin; /* each seed ends with a copy of a machine */
         bool disaster; /* each seed ends with a secession, or with a change of sites */
         bool record; /* keep the last lines of the story */
@@ -924,6 +936,7 @@ bool doubts_start(struct sim *s);
 /* client.c: requests to the store, and what their answers must be. */
 void client_start(struct sim *s);
 void client_answered(struct sim *s, struct machine *m, const struct node_effect *e);
+void client_give(struct sim *s, struct machine *m, struct node_order order);
 void client_order(struct sim *s, struct machine *m, enum node_order_type order, size_t service,
                   node_id target);
 void client_bootstrap(struct sim *s, struct machine *m, size_t service,
@@ -1025,8 +1038,18 @@ void hint_falsely(struct sim *s, struct machine *m, usec_t at);
 /* operator.c: who sets the services up, and repairs what only people repair. */
 void operator_start(struct sim *s);
 
+/* orders.c: any order, on any node, at any time. */
+void orders_plan(struct sim_plan *p);
+void orders_start(struct sim *s);
+/* If that grant is for the return of a removed service, its master may never hear of it. */
+void orders_granted(struct sim *s, const struct node_note *note);
+/* A mode that the operator has yet to end, or NULL. The engines of all candidates must run. */
+const char *orders_find_leftover(const struct sim *s);
+
 /* heal.c: the faults stop, and the cluster must come to rest. */
 void heal_start(struct sim *s);
+/* A part of a snapshot has reached @m. */
+void heal_allow_for_snapshot(struct sim *s, struct machine *m, bool is_last);
 /* Whether there will be a majority, and a master for every service, without @m for ever. */
 bool heal_can_spare(const struct sim *s, const struct machine *m);
 

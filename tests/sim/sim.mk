@@ -4,7 +4,7 @@ SEEDS ?= 1-2000
 SECONDS ?= 60
 JOBS ?= $(shell nproc)
 
-.PHONY: sim sim-members sim-sync sim-fence sim-etcd sim-network sim-twin sim-self-test mutants
+.PHONY: sim sim-members sim-sync sim-fence sim-etcd sim-network sim-twin sim-orders sim-self-test mutants
 
 $(BUILD)/sim: $(BUILD)/$(ROOM_sim)/main.o $(call archives,$(NEEDS_sim))
 	@echo "  LD   $@"
@@ -37,6 +37,10 @@ sim-network: $(BUILD)/sim
 # A copy of a machine is booted beside it in each seed. MODES as above.
 sim-twin: $(BUILD)/sim
 	$(Q)$< --twin $(MODES) --seeds $(SEEDS) --seconds $(SECONDS) --jobs $(JOBS)
+
+# Any order, on any node, at any time. MODES as above.
+sim-orders: $(BUILD)/sim
+	$(Q)$< --orders $(MODES) --seeds $(SEEDS) --seconds $(SECONDS) --jobs $(JOBS)
 
 sim-self-test: $(BUILD)/sim
 	$(Q)$< --self-test --seeds 1-20 --seconds 20

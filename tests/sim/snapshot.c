@@ -87,6 +87,8 @@ static void part_read(struct sim *s, struct occurrence *o)
 
                 event.bytes = f->bytes + wanted->offset;
                 event.n = (size_t)sim_between(s, most < 512 ? most : 512, most);
+                if (s->plan.has_wires && s->faults_stopped) /* as the daemon does; each part costs a round trip */
+                        event.n = most;
                 event.snapshot.bytes = f->n;
                 event.snapshot.is_last = event.n == left;
         }
@@ -113,6 +115,7 @@ static void part_written(struct sim *s, struct occurrence *o)
         if (!engine_takes(s, o))
                 return;
         event.ok = !goes_wrong(s, m);
+        heal_allow_for_snapshot(s, m, o->number);
         if (event.ok && o->number) {
                 check_whole(s, m, a->bytes, a->n);
                 disk_add_file(&m->disk, *a);

@@ -70,6 +70,24 @@ bool successor_waits_for_last_master(const struct sim *s, size_t service)
         return false;
 }
 
+/*
+ * A synchronous standby whose engine or agent has restarted cannot know that its database is still the same. If it
+ * lacks the master's last position, it must not vouch for the commits.
+ */
+static bool is_held_back_by_restart(const struct sim *s, size_t service)
+{
+        const struct machine *m = &s->machines[s->restarted];
+        struct failover_verdict verdicts[MEMBERS_MAX];
+        unsigned n = 0;
+
+        if (s->restarted <= s->plan.n_candidates && engine_is_listening(s, m))
+                n = node_why_not(m->engine.node, service, machine_clock(s, m), verdicts);
+        for (unsigned i = 0; i < n; i++)
+                if (strstr(verdicts[i].reason, "was restarted or restored since"))
+                        return true;
+        return false;
+}
+
 /* @number: when the master was lost; @epoch: whether another one was disturbed. */
 static void look(struct sim *s, struct occurrence *o)
 {
@@ -87,7 +105,9 @@ static void look(struct sim *s, struct occurrence *o)
             successor_waits_for_last_master(s, o->service))
                 s->waited_until = s->now;
         if (took > patience(s, o->epoch) && s->now > s->waited_until + patience(s, false)) {
-                fail(s, o, took);
+                s->over = is_held_back_by_restart(s, o->service);
+                if (!s->over)
+                        fail(s, o, took);
                 return;
         }
         queue_plan_again(&s->queue, o, s->now + LOOK_EVERY);
@@ -111,9 +131,14 @@ static void disturb(struct sim *s, struct occurrence *o)
         /* Without an address nothing but the hands can stop a database. */
         uint64_t n = sizeof(faults) / sizeof(faults[0]) - !s->plan.has_address;
         struct machine *m = sim_machine(s, (node_id)sim_between(s, 1, s->plan.n_machines));
+        enum sim_fault fault;
 
-        if (!s->over && !(s->dead >> m->id & 1) && s->accepting[o->service] != m->id)
-                fault_strike(s, m, faults[sim_between(s, 0, n - 1)]);
+        if (s->over || s->dead >> m->id & 1 || s->accepting[o->service] == m->id)
+                return;
+        fault = faults[sim_between(s, 0, n - 1)];
+        if (fault == FAULT_ENGINE_CRASH || fault == FAULT_AGENT_CRASH)
+                s->restarted = m->id;
+        fault_strike(s, m, fault);
 }
 
 static void lose(struct sim *s, struct occurrence *o)

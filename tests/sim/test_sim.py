@@ -27,7 +27,8 @@ def simulate(program, *options):
         stamp.touch()
 
 
-@pytest.mark.parametrize("seeds", [pytest.param("1-200", marks=pytest.mark.quick), "201-2000"])
+@pytest.mark.parametrize("seeds", [pytest.param("1-200", marks=pytest.mark.quick), "201-1700",
+                                   pytest.param("1701-2000", marks=pytest.mark.long)])
 def test_random_faults(build, seeds):
     simulate(build + "/sim", "--seeds", seeds, "--seconds", "60")
 
@@ -67,6 +68,20 @@ def test_copy_of_a_running_machine(build, options):
 @pytest.mark.parametrize("seeds", [pytest.param("1-40", marks=pytest.mark.quick), "41-200"])
 def test_secessions_and_standby_clusters(build, seeds):
     simulate(build + "/sim", "--disaster", "--seeds", seeds, "--seconds", "5")
+
+
+@pytest.mark.parametrize("options", [pytest.param("--seeds 1-40", marks=pytest.mark.quick), "--seeds 41-150",
+                                     "--seeds 1-80 --sync", "--seeds 1-80 --etcd", "--seeds 1-60 --sync --etcd",
+                                     "--seeds 1-60 --fence"])
+def test_any_order_at_any_time(build, options):
+    simulate(build + "/sim", "--orders", *options.split(), "--seconds", "30")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("options", ["7000014", "7000151", "7000199", "7000200", "7000558", "7000833",
+                                     "7100005 --etcd", "7100184 --etcd", "7100210 --etcd"])
+def test_seed_that_once_made_no_progress(build, options):
+    simulate(build + "/sim", "--network", "--seed", *options.split(), "--seconds", "10")
 
 
 def test_members_come_and_go(build):
