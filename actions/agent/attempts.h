@@ -9,7 +9,7 @@
 #include "election/base/time.h"
 
 struct attempts {
-        uint64_t epoch; /* of the master that was copied; another one may do better */
+        uint64_t epoch; /* of the master that was cloned; a new master resets the back-off */
         unsigned n_copies; /* in a row */
         struct instant copy_at; /* no automatic clone begins before */
         struct instant calm_at; /* a clone that begins later resets the back-off */

@@ -38,10 +38,7 @@ bool cluster_is_program(const struct cluster_signs *signs, const char *path);
 enum cluster_owner cluster_process_owner(const struct cluster_signs *signs, const char *data_dir,
                                          pid_t pid);
 
-/*
- * Whether @pid is a process of our user that is no server in @data_dir; with NULL, that is none at all. False if
- * that cannot be seen.
- */
+/* Whether @pid is our user's, and certainly no server in @data_dir; with NULL, no server at all. */
 bool cluster_process_is_other(const struct cluster_signs *signs, const char *data_dir, pid_t pid);
 
 /*

@@ -1,7 +1,7 @@
 /*
- * What an agent has to know of its database, to do what all agents do. A database's module defines one of these, and
- * for itself: struct server (what it knows of the server), own_settings, details and findings (of jobs), notes (of
- * steps). The agent only carries those. A function that may be NULL says so.
+ * What the generic agent needs from each database. A database's module fills in one struct database, and
+ * defines these types, which are opaque to the agent: server (its state), own_settings, details and findings
+ * (a job's input and output), and notes (a step's state). A function that may be NULL says so.
  */
 #pragma once
 
@@ -92,7 +92,7 @@ struct database {
 
         /* --- Closing (hold/hold.h) */
 
-        /* by which a server is asked for a fast shutdown, and for an immediate one */
+        /* the signals for a fast shutdown and for an immediate one */
         int signals[CLOSE_KILL];
         /* Polled during a fast shutdown: whether to switch to an immediate one now; or NULL. */
         bool (*is_rest_needless)(struct agent *a);
@@ -146,7 +146,7 @@ struct database {
          */
         bool (*try_commit)(struct agent *a);
         work_job *stamp; /* tells work_stamp() what the probes depend on, at little cost */
-        work_job *try_login; /* has a standby of order.primary all the access that it needs? */
+        work_job *try_login; /* tests all logins that a standby of order.primary needs */
         /* Sets @ret[i] if member i of the settings streams from order.primary, or else from here. */
         int (*find_streaming)(struct work *w, bool *ret);
 
@@ -155,7 +155,7 @@ struct database {
         /* --- The disk (report/report.h) */
 
         const char *log_name; /* for people */
-        const char *scratch_name; /* of a file in the data directory that no copy takes along */
+        const char *scratch_name; /* for the disk test: a file name that backups skip */
         const char *permanent_name; /* of one that the server never replaces; see mastership.h */
         /* in a child; false if there is no database */
         bool (*find_log)(const char *data_dir, struct commit_log *ret);

@@ -15,8 +15,8 @@
 #define TURN_LIMIT (3 * USEC_PER_SEC)
 #define WRITE_EXCUSES (5 * USEC_PER_SEC)
 /*
- * An unhealthy master hands over after 10 s. With these two, a standby that has the same fault is
- * unhealthy by then, so the master stays, and its clients keep their sessions.
+ * An unhealthy master hands over after 10 s. These two times ensure that a standby with the same fault is
+ * unhealthy by then. The master then stays, and its clients keep their sessions.
  */
 #define STANDBY_INTERVAL (10 * USEC_PER_SEC)
 #define PRIMARY_GRACE (4 * USEC_PER_SEC)

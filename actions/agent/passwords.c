@@ -136,7 +136,10 @@ static int accept_new(struct work *w)
         return copy(w, w->settings->passfile, ACCEPTED);
 }
 
-/* A member that does not answer may come back with the old password. PostgreSQL need not let its own node in. */
+/*
+ * Moves the change one step on. The old password is kept while a member is unreachable, since it may come
+ * back with that one. Our own node does not count, because PostgreSQL need not admit it.
+ */
 static int advance(struct work *w, bool is_new)
 {
         const struct settings *s = w->settings;

@@ -76,7 +76,7 @@ void step_free(struct step *s)
         free(s);
 }
 
-/* Takes the step away first, so that whatever is called from here finds none. */
+/* Clears a->step first, so that nothing called from here can end the step again. */
 static void end(struct agent *a, const char *error)
 {
         struct step *s = a->step;

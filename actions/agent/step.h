@@ -32,7 +32,7 @@
 struct agent;
 struct step;
 
-/* No step of the protocol: the agent begins it by itself, and nobody hears of its end. */
+/* The type of a step that the agent begins by itself. It gets no "done" message. */
 #define TYPE_OWN FAILOVER_STEP_NONE
 
 enum progress {
@@ -126,7 +126,7 @@ void step_free(struct step *s);
 
 /* --- For stages */
 
-/* Begins one that nobody has asked for, and that gives way to any other. @primary is whom to follow, or NULL. */
+/* Begins a step of TYPE_OWN, which any other step cancels. @primary is whom to follow, or NULL. */
 void step_begin_own(struct agent *a, const struct step_kind *kind, const struct member *primary);
 
 /* When the step fails unless something happens before. */

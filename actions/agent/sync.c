@@ -16,7 +16,7 @@
 #define STRANGER_INTERVAL USEC_PER_SEC
 #define RETRY (500 * USEC_PER_MSEC)
 #define JOB_LIMIT (10 * USEC_PER_SEC)
-/* A program that has lost its connection retries after 5 s. */
+/* A stranger counts as present for this long after it has left: such programs reconnect after 5 s. */
 #define QUARANTINE (12 * USEC_PER_SEC)
 
 bool sync_names(const struct sync_wanted *wanted, const char *name)

@@ -31,8 +31,8 @@ struct sync_memo {
         uint64_t member_ids, n_acknowledging; /* when there last was no stranger */
         uint64_t n_times_off, n_unacknowledged;
         uint64_t quiet_place,
-                n_quiet; /* of a standby: runs at this place in the log with no commit stuck */
-        bool was_spare; /* and replicating */
+                n_quiet; /* on a standby: a log position, and the runs at it that found no commit stuck */
+        bool was_spare; /* a replicating standby was not needed at the last run */
 };
 
 /* What the job has achieved. It begins with what the last one said of the same server, or zeros. */

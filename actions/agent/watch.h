@@ -30,10 +30,10 @@ enum close_mode {
 
 /* What a server's pid file says, or whatever else tells that there is one. */
 struct sighting {
-        pid_t pid; /* it may be dead: then the server has crashed */
+        pid_t pid; /* if it is dead, the server has crashed */
         bool is_single_user; /* it serves only the program that has started it */
         bool is_stopping;
-        int phase; /* how far it is, in the database's own counting */
+        int phase; /* the stage of its startup, as a database-specific value */
         uint16_t port; /* on which it listens; 0: unknown */
 };
 
@@ -78,7 +78,7 @@ bool watch_note(struct agent *a, const struct work_result *result);
 void watch_signal(struct agent *a, int signal);
 /* One round of SIGKILL for everything of the cluster; stops the server first. */
 void watch_kill(struct agent *a);
-/* Begins to make sure that nothing is left, if that is not so already. */
+/* Kills the server's remaining processes until none is left, and then calls on_gone(). */
 void watch_reap(struct agent *a);
 /*
  * Takes the server for gone, although its last process lingers. The caller knows that it has closed the data for good.

@@ -1,8 +1,7 @@
 /*
- * Jobs that may block: files, programs and connections to another server. Each runs in a child of
- * the agent, in one line of C after the other; the agent's loop goes on meanwhile and can kill it at any moment.
- * A child is a copy of the agent: it sees all that the agent knew when it was started, and changes none of it. What it
- * finds out it writes into memory that both have.
+ * Jobs do all that may block: files, programs and connections to other servers. Each is plain sequential code
+ * in a forked child, so the event loop goes on enforcing the hold, and can kill the job at any moment. A job
+ * sees the agent's state as of the fork and cannot change it. It returns its results through shared memory.
  */
 #pragma once
 

@@ -81,7 +81,7 @@ static int find(const struct agent *a, struct sighting *ret)
                        : -ENOENT;
 }
 
-/* One process does everything, so its work counts only while it has no clients. */
+/* The server is one process, so its work counts as progress only while it starts or stops, and has no clients. */
 static bool does_long_work(const struct agent *a, pid_t pid)
 {
         return pid == a->watch.pid &&

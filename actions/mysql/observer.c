@@ -97,7 +97,7 @@ static void ask_next(struct observer *o)
         const char *sql = group_question(&o->facts, o->n_answered);
         char reason[TEXT_SIZE];
 
-        if (sql) /* what cannot be sent is silence */
+        if (sql) /* a query that cannot be sent times out like an unanswered one */
                 (void)session_query(o->session, sql, o->settings.health_timeout, on_answer, o);
         else
                 find(o, "running", group_judge(&o->facts, reason), reason);

@@ -16,7 +16,7 @@ struct notes {
         bool before_restart; /* the server is to be closed and started next */
         unsigned crossed; /* how often our start has collided with somebody else's */
         bool explaining; /* the server has ended, and its log is being read */
-        struct instant looked; /* an answer to a question that was asked earlier is an old one */
+        struct instant looked; /* a view that was asked for before this is stale */
         uint64_t lsn; /* how far the data were when the server was last seen */
         bool is_second_start, is_second_try; /* of a server that ended, or could not apply */
         struct instant followed; /* when it was pointed to the primary */

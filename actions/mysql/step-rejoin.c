@@ -13,7 +13,7 @@ enum {
 /* for a source to refuse a connected receiver, because it has purged the log that is needed */
 #define REFUSAL_LIMIT (500 * USEC_PER_MSEC)
 #define REFUSAL_LIMIT_FAR (5 * USEC_PER_SEC)
-#define PATIENCE (10 * USEC_PER_SEC) /* with a server that does not say what it is */
+#define PATIENCE (10 * USEC_PER_SEC) /* for a running server to report its role */
 
 static enum progress refuse_primary(struct agent *a, struct step *s)
 {

@@ -10,7 +10,7 @@
 #include "election/base/memory.h"
 #include "system/distribution.h"
 
-enum { UNTESTED_VERSIONS = 10 }; /* that are looked for */
+enum { UNTESTED_VERSIONS = 10 }; /* how many versions beyond VERSION_NEWEST are searched for */
 
 static bool is_installed(const struct settings *s, unsigned version)
 {

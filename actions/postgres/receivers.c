@@ -12,7 +12,7 @@
 #include "actions/postgres/server.h"
 #include "actions/postgres/titles.h"
 
-/* Until a receiver is sent away: when all others have everything, */
+/* How long to wait for such a receiver once all others have everything, */
 #define PATIENCE (50 * USEC_PER_MSEC)
 /* and when it keeps the server from writing its last checkpoint. */
 #define PATIENCE_BEFORE_CHECKPOINT USEC_PER_SEC

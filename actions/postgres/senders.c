@@ -47,7 +47,7 @@ static bool holder_is_the_same(struct senders_of_member *known, const struct sen
         return is_same;
 }
 
-/* The connection that a standby has left behind gets no more replies. */
+/* Whether @s is a dead connection that the standby has abandoned: those get no new replies. */
 static bool is_stale(struct senders_of_member *known, const struct sender *s)
 {
         bool has_replied = strcmp(known->stale_pid, s->pid) == 0 &&
@@ -70,7 +70,7 @@ static bool is_standby_of(const struct member *m, struct senders_of_member *know
         if (strcmp(s->replays, "t") != 0)
                 return false;
         text_slot_name(m->name, slot);
-        /* A standby never goes from its slot to none, so the newer one is somebody else. */
+        /* A standby never reconnects without its slot, so a newer sender with its name is a stranger. */
         if (strcmp(s->slot, slot) == 0)
                 return holder_is_the_same(known, s) && !is_replaced;
         if (strcmp(s->address, m->address) != 0 && strcmp(s->address, known->address) != 0)

@@ -91,7 +91,7 @@ struct view {
 
 struct pulse {
         unsigned ticks;
-        char news[64]; /* when it last read its configuration, and who streams from it */
+        char news[64]; /* changes with each reload, and with the set of streaming standbys */
         bool probe_bad; /* the last new connection got no answer */
         bool probe_shut; /* see PROBE_SHUT */
         bool probe_starved; /* see PROBE_STARVED */
@@ -143,7 +143,7 @@ void readers_end(struct agent *a);
 /* --- receivers.c: Who receives WAL from this primary, and who of them a close does not wait for. */
 
 enum {
-        RECEIVERS_MAX = 64, /* that are known; more are waited for */
+        RECEIVERS_MAX = 64, /* any further ones are waited for */
 };
 
 struct receiver {
@@ -232,7 +232,8 @@ struct server {
         struct replay replay;
         struct replay_speed speed; /* of a standby, or of a crash recovery */
         struct idle_mark idle;
-        uint32_t stamp_told; /* to the standbys; see WORK_CHANGE_ROW */
+        /* the last stamp that was announced to the standbys; see WORK_CHANGE_ROW */
+        uint32_t stamp_told;
         struct guard guard;
         struct unit unit;
         struct upstream upstream;

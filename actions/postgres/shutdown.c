@@ -12,7 +12,7 @@
 #include "actions/postgres/titles.h"
 
 #define ARCHIVER_PATIENCE (200 * USEC_PER_MSEC) /* when nobody else is waited for */
-#define UNHELD_PATIENCE (300 * USEC_PER_MSEC) /* with clients that may write and do not go */
+#define UNHELD_PATIENCE (300 * USEC_PER_MSEC) /* for clients of a primary without a hold to exit */
 
 /*
  * Whether the shutdown checkpoint is written: the state in pg_control, which stands behind an identifier

@@ -35,7 +35,7 @@ struct notes {
         bool answered;
         int query_error;
         struct process *command; /* pg_ctl promote */
-        struct instant looked; /* a view that was asked for earlier is an old one */
+        struct instant looked; /* a view that was asked for before this is stale */
         unsigned quiet; /* answers in a row that say the same */
         unsigned attempts; /* of rejoining */
         uint64_t replayed; /* where the rejoining server was when it last moved */

@@ -38,10 +38,7 @@ struct epoch {
         struct process *writer;
 };
 
-/*
- * Reads the file; a missing one is epoch 0. May block: called once, before anything is guarded
- * by us alone.
- */
+/* Reads the file; a missing one is epoch 0. It may block, so call it only while the agent starts. */
 int epoch_load(struct agent *a);
 /* Returns false if @epoch is older than the highest; else notes it and begins to write it. */
 bool epoch_accept(struct agent *a, uint64_t epoch);

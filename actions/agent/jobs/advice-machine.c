@@ -17,9 +17,9 @@ enum {
         UNIT_PATH_SIZE = 256,
 };
 
-#define ROOM_MIN (UINT64_C(1) << 30) /* its log may grow by that while a standby is away */
+#define ROOM_MIN (UINT64_C(1) << 30) /* the log may grow by this much while a standby is away */
 
-/* On the disk, without what is mounted in it. */
+/* The disk space that @dir uses, without other file systems below it. */
 static uint64_t size_of(const char *dir)
 {
         char *const paths[] = { (char *)(uintptr_t)dir, NULL };

@@ -1,7 +1,8 @@
 /*
- * What people ask the program of an agent for, beside its work: "failoverctl grants", "preflight" and "verify" start it
- * with that word. It reads one hello, runs one job, and prints what that has to say, an object a line. No agent is disturbed, and
- * none has to run. "failoverctl remove" does the same with "disown" and "stop", and "bootstrap" and "clone" with "unit".
+ * One-off jobs for failoverctl. Its commands "grants", "preflight" and "verify" start the agent's program
+ * with that word; "remove" does so with "disown" and "stop", and "bootstrap" and "clone" with "unit". The
+ * program reads one hello, runs the job, and prints one JSON object per line. It neither needs nor disturbs a
+ * running agent.
  */
 #pragma once
 
@@ -33,7 +34,7 @@ void advice_find_failure(struct work *w, enum verdict verdict, const char *comma
 /* For "bootstrap --dry-run": the running server cannot be adopted without a restart. */
 void advice_need_restart(void);
 
-/* A line for the database's own client. */
+/* Prints an SQL statement for the administrator to run. */
 void advice_state(const char *statement);
 
 /* The distribution's unit for this database, and the one to enable for it; without ".service". */

@@ -1,6 +1,6 @@
 /*
- * Before a switchover, while clients are still served, the target replays what it is behind with:
- * it cannot be opened before that. There is no time limit as long as it gains on the master.
+ * Before a switchover, while clients are still served, the target replays its backlog: it cannot become
+ * writable before that. There is no time limit as long as it gains on the master.
  */
 #pragma once
 

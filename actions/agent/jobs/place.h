@@ -1,6 +1,6 @@
 /*
- * The place of a data directory, and how a copy takes it. What was there stays until the copy streams: people have lost
- * data by deleting first.
+ * Replaces a data directory by a clone. The old data stay until the clone streams, since they may be the only
+ * good copy.
  */
 #pragma once
 
@@ -15,7 +15,7 @@
 struct place {
         char data[PATH_SIZE];
         char made[PATH_SIZE + 64]; /* the copy in the making */
-        /* a whole one, where two names cannot be exchanged at once */
+        /* the complete copy, on file systems without an atomic exchange */
         char arriving[PATH_SIZE + 64];
         char replaced[PATH_SIZE + 64]; /* what it replaces, until the copy streams */
         char old[PATH_SIZE + 64]; /* and afterwards */

@@ -1,7 +1,7 @@
 /*
- * Replacing the content of a directory that has to stay itself: a mount point, a tablespace, the pg_wal on a disk of
- * its own. What comes is made in it under SWAP_NEW. Nothing is removed, and each act is on the disk before the next one
- * begins, so that whatever was cut off is finished by the same calls.
+ * Replaces the content of a directory that cannot be renamed: a mount point, a tablespace, or a pg_wal on its
+ * own disk. The new content is built inside it, under SWAP_NEW. Nothing is removed, and each move is on disk
+ * before the next begins, so the same calls complete an interrupted swap.
  */
 #pragma once
 
@@ -26,8 +26,8 @@ bool swap_moves(const char *name, const char *prefix);
 int swap_content(const char *dir, const char *prefix);
 
 /*
- * When nobody looks for anything in SWAP_NEW any more: what was put aside becomes SWAP_REPLACED. If that is there already,
- * it is what was good last, and what has come since is removed.
+ * Call it once nothing refers to SWAP_NEW: the old entries become SWAP_REPLACED. If that exists already, it
+ * has the last good data, and the newer entries are removed instead.
  */
 int swap_end(const char *dir);
 

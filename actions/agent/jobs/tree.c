@@ -13,7 +13,7 @@
 #include "system/files.h"
 #include "system/io.h"
 
-/* A copy leaves as much free: the disk may also have failoverd's own log. */
+/* A copy leaves this much free, because the disk may also have failoverd's own log. */
 #define SPACE_SPARE (UINT64_C(64) << 20)
 
 static int copy(const char *from, const char *to);

@@ -6,7 +6,7 @@
 
 #include "actions/agent/agent.h"
 
-/* The tries get rarer as the wait goes on, so each adds little to what is measured. */
+/* The pause is a twentieth of the wait so far, which limits both the load and the error of the measurement. */
 #define TRY_PART 20
 #define TRY_MIN (3 * USEC_PER_MSEC)
 #define TRY_MAX USEC_PER_SEC

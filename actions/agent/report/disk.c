@@ -148,7 +148,7 @@ static void on_done(const struct process_result *result, void *userdata)
         struct agent *a = userdata;
         struct disk *d = &a->disk;
 
-        (void)result; /* its lines say it all */
+        (void)result; /* on_line() has recorded the results */
         d->writer = NULL;
         if (d->state == DISK_HANGS && d->was_late && !is_primary(a)) {
                 d->begun = d->moved = clock_now(); /* a whole interval from now */

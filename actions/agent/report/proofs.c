@@ -181,7 +181,7 @@ const struct task_kind credentials_probe = {
         .on_done = take_logins,
 };
 
-/* A standby that does not stream has a problem of its own, and may well be closed. */
+/* A standby that does not stream is skipped: that is reported already, and its server may be down. */
 static int visit_standbys(struct work *w)
 {
         const struct settings *s = w->settings;

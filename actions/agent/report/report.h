@@ -109,7 +109,7 @@ struct test_commits {
 void commits_init(struct agent *a);
 /* A step begins that makes the server writable. */
 void commits_expect(struct agent *a);
-/* It has ended. */
+/* That step has ended: begins the test commits. */
 void commits_try(struct agent *a);
 /* After each good look at the server. */
 void commits_look(struct agent *a);
@@ -132,7 +132,7 @@ struct disk_space {
 
 struct disk {
         enum disk_state state;
-        char reason[TEXT_SIZE]; /* also of a disk that will be full soon */
+        char reason[TEXT_SIZE]; /* also set while the disk is only slow or nearly full */
         struct process *writer;
         struct instant begun; /* when the last test write began */
         struct instant moved; /* the log reached the disk, or the write began */
@@ -168,7 +168,7 @@ void upgrade_forget(struct agent *a);
  */
 
 #define PROOF_COMMIT_INTERVAL (4 * USEC_PER_SEC)
-#define PROOF_INTERVAL (7 * USEC_PER_SEC) /* of the others */
+#define PROOF_INTERVAL (7 * USEC_PER_SEC) /* of the other probes */
 #define PROOF_CALM_INTERVAL                                                                        \
         (50 * USEC_PER_SEC) /* of their jobs, while they pass and nothing changes */
 #define PROOF_LIMIT (10 * USEC_PER_SEC) /* of a probe's job */

@@ -128,7 +128,7 @@ bool tls_is_error(unsigned error);
 struct right {
         const char *names;
         const char *on;
-        /* versions that have it: from the first on, and before the second; 0: all */
+        /* the server versions that have it: @since <= version < @until; 0 is no bound */
         unsigned since, until;
 };
 
@@ -143,7 +143,7 @@ struct rights {
         /* what the agent needs besides to run events on the master; NULL: nothing */
         const char *scheduler;
         const struct right *members; /* of replication_user, from each member's address */
-        /* what that one needs besides to see how a server is, also a full one */
+        /* replication_user's additional rights to monitor a server, even a full one */
         const struct right *monitor;
         /* the agent's additional rights for a flashback; NULL if the family has none */
         const struct right *flashback;

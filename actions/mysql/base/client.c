@@ -21,7 +21,7 @@ MYSQL *client_new(void)
                     (int)(basename(library.dli_fname) - library.dli_fname), library.dli_fname);
         if (file_exists(plugins))
                 (void)mysql_options(m, MYSQL_PLUGIN_DIR,
-                                    plugins); /* or the login names the plugin */
+                                    plugins); /* on failure, the login's error names the plugin */
         return m;
 }
 

@@ -164,7 +164,10 @@ static const struct dialect dialects[] = {
                 .wait = "WAIT_FOR_EXECUTED_GTID_SET",
                 .change_source = "CHANGE REPLICATION SOURCE",
                 .source = "source",
-                /* Accounts with caching_sha2_password want an encrypted password, whenever the source has forgotten them. */
+                /*
+                 * Without TLS, caching_sha2_password needs the source's public key whenever its cache lacks
+                 * the account.
+                 */
                 .source_options = "source_auto_position = 1, source_retry_count = 0, get_source_public_key = 1",
                 .network_timeout = "replica_net_timeout",
 

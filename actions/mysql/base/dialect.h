@@ -29,8 +29,8 @@
 #define SLOW_LOG_OFF "SET SESSION slow_query_log = OFF"
 
 /*
- * For the process list. That lock is a session's name: program_name shows only in the performance
- * schema, which is often off.
+ * A condition for the process list. Our sessions mark themselves with a named lock, because program_name
+ * shows only in the performance schema, which is often off.
  */
 #define SESSION_IS_OURS "(is_used_lock(concat('failoverd.', id)) <=> id)"
 
@@ -52,7 +52,7 @@ struct needed_option {
 
 /* An option that is not required, but whose absence does harm in some failure. */
 struct advised_option {
-        const char *name, *value; /* as above; what begins with the value is the same */
+        const char *name, *value; /* as above; the value is matched as a prefix */
         const char *line;
         const char *why; /* what may happen without it */
 };
@@ -90,9 +90,9 @@ struct dialect {
         const char *sources_sql;
         const char *channel, *host, *port, *user, *receiver, *applier, *received, *receiver_error,
                 *applier_error;
-        /* how a source says that it has not kept, or never had, what comes next */
+        /* the source's errors for a log position that it has purged or never had */
         const char *purged[2];
-        /* a column, and what is in it when nothing is left to apply */
+        /* a column, and its value when nothing is left to apply */
         const char *applier_state, *all_applied;
         const char *relay_file, *relay_place; /* where the applier is */
         const char *receiver_state, *uses_tls;
@@ -109,8 +109,7 @@ struct dialect {
         const char *our_channel;
         const char *stop_channels; /* all of them */
         const char *open_for_us; /* lets the agent write, and no client; NULL: it always may */
-        /* lets in nobody but administrators until the server ends; NULL: its end waits for
-         * nobody */
+        /* admits only administrators from now on; NULL if a shutdown waits for no client */
         const char *turn_away;
         /* replicates on from what is in the binary log; NULL: it always does */
         const char *take_position;

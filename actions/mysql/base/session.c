@@ -117,7 +117,7 @@ static void note_trouble(struct session *s)
         charset_make_plain(s->trouble);
 }
 
-/* The connection is of no use any more; whoever waits is told. */
+/* Drops the connection, and reports the loss to the pending query and to the owner. */
 static void lose(struct session *s, int error)
 {
         enum session_state before = s->state;
@@ -188,7 +188,7 @@ static void on_refused(struct session *s)
                 finish(s, NULL, -EPROTO);
 }
 
-/* The call under way is over, and the next one begins, until one has to wait. */
+/* A library call has completed: starts the next ones, until one has to wait. */
 static void proceed(struct session *s, int error, MYSQL_RES *result)
 {
         if (s->state == SESSION_CONNECTING) {
@@ -282,7 +282,8 @@ static int begin_connecting(struct session *s, MYSQL **ret)
                 return mysql_real_connect_start(ret, s->mysql, s->admin.where.address,
                                                 settings->replication_user, s->admin.password, NULL,
                                                 s->admin.where.port, NULL, 0);
-        (void)tls_apply(s->mysql, &settings->own->tls, TLS_DISABLE); /* or it cannot be lent */
+        /* a connection with TLS cannot be lent to a job */
+        (void)tls_apply(s->mysql, &settings->own->tls, TLS_DISABLE);
         return mysql_real_connect_start(ret, s->mysql, NULL, settings->user, NULL, NULL, 0,
                                         settings->own->socket, 0);
 }

@@ -33,7 +33,7 @@ static int mark(struct work *w, void *userdata)
         return replica_get_written(w, p->here, "the local server", &p->mark);
 }
 
-/* It is not 0 unless @standby has all of @master. */
+/* Returns 0 only if @standby has all of @master. */
 static uint64_t count_missing(const struct gtid_set *standby, const struct gtid_set *master)
 {
         if (survey_has_reached(standby, master))
@@ -108,7 +108,7 @@ static int await_large_writes(struct work *w, MYSQL *here, bool *ret_waited)
         }
 }
 
-/* This server is to replicate from there afterwards, with the login that has just failed with @error. */
+/* Refuses the switchover: afterwards, this server would need the login that has just failed with @error. */
 static int refuse_login(struct work *w, int error)
 {
         char cause[TEXT_SIZE];

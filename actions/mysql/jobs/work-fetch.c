@@ -1,6 +1,6 @@
 /*
- * Before a promotion: another standby may have more of the last master's transactions, if it could
- * not be chosen or an operator has named this one. They are replicated from there.
+ * Fetches transactions from another standby before a promotion. That one may have more of the last master's,
+ * if it could not be chosen or an operator has named this node. They would otherwise be lost.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -130,7 +130,7 @@ int work_fetch(struct work *w)
                     last_master, sizeof(last_master)));
         if (last_master[0] == '\0')
                 return 0;
-        /* Clients wait meanwhile, so the one that has most likely failed is not asked. */
+        /* Clients are waiting, so the last master, which has probably failed, is not asked. */
         n = survey_members(w, last_master, w->settings->health_timeout / 2, others);
         for (size_t i = 0; i < n; i++)
                 if (count_gain(&here, &others[i]) > count_gain(&here, best))

@@ -130,7 +130,7 @@ static int compare(struct work *w, MYSQL *here, MYSQL *there)
                          primary, text);
 }
 
-/* A standby from before the bootstrap learns by its own replication whose data it has. */
+/* A standby that was set up before the bootstrap gets the service's id by replication. Waits for that. */
 static int await_identity(struct work *w, MYSQL *m)
 {
         struct instant late = instant_after(clock_now(), ADOPTION_LIMIT);
@@ -208,7 +208,7 @@ int work_follow(struct work *w)
 
         TRY(sql_connect_here(w, &here));
         TRY(position_settle(w, here));
-        TRY(events_disable(w, here)); /* however long the rest may take */
+        TRY(events_disable(w, here)); /* first, because the rest may take long */
         TRY(semi_sync_end(w, here));
         TRY(sql_connect_member(w, &w->order.primary, &there));
         TRY(await_identity(w, here));

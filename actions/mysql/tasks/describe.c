@@ -40,7 +40,7 @@ bool server_find_upstream(const struct agent *a, struct member *ret)
         return true;
 }
 
-/* Whose data these are is known from when the server ran. */
+/* The identity and version of a stopped server are those that it last reported. */
 static void describe_stopped(const struct agent *a, struct status *s)
 {
         const struct findings *disk = &a->server->directory;

@@ -27,7 +27,7 @@ static void watch(struct agent *a, struct task *t)
         a->server->is_settled = false;
 }
 
-/* The jobs need the order: without one, they may turn semi-synchronous replication off. */
+/* Wait until the order of synchronous replication is known, or the job might turn that off. */
 static bool is_due(const struct agent *a)
 {
         return a->sync.wanted.is_known;

@@ -150,7 +150,7 @@ struct probe {
         struct instant advanced; /* a client last committed */
         char error[TEXT_SIZE]; /* why the last write has failed */
         unsigned long prepared_id; /* the connection that has our settings */
-        bool is_calm; /* the last write has committed, and its result is not needed again soon */
+        bool is_calm; /* the last write has committed, so the next can wait longer */
         bool has_committed; /* since probe_prove() last looked */
         struct instant written; /* start of the last write that committed or lacked a privilege */
         unsigned refusal; /* of the last write, even for a good reason; or 0 */
@@ -226,7 +226,7 @@ extern const struct task_kind veto_task;
 
 /* --- view.c: What the server says of itself, and how it answers. */
 
-#define VIEW_SETTLING (2 * USEC_PER_SEC) /* a transaction has its GTID before its rows show */
+#define VIEW_SETTLING (2 * USEC_PER_SEC) /* after a change, for its rows to become visible */
 #define VIEW_DISCARDED "it has discarded its relay log, with commits that it may have acknowledged"
 #define VIEW_HELD                                                                                  \
         "it is a delayed standby that was stopped by hand: run START REPLICA on it to go on"
@@ -243,7 +243,7 @@ struct view {
         bool is_held; /* see look_for_hold() */
         /* the relay log may have more than the server has reported since its start */
         bool has_more;
-        /* the source has not kept what this server needs next, or has never had it */
+        /* the source has purged, or never had, the log that this server needs */
         bool is_purged;
         char system_id[24]; /* of the service, from our own table; or empty */
         uint32_t timeline; /* the epoch of the last mastership that has come here */

@@ -20,7 +20,7 @@ struct idle_mark {
 #define WORK_WOULD_NOT_START "the server would not start: "
 #define WORK_REPLAY_PAUSED "replay is paused: SELECT pg_wal_replay_resume()"
 
-/* Why a job has failed, where that tells what can help. */
+/* Why a job has failed, which decides the next remedy. */
 enum work_cause {
         CAUSE_ANY,
         CAUSE_HERE, /* not the data, so a clone would not start either */
@@ -77,7 +77,7 @@ struct findings {
         bool is_held; /* the pause of a delayed standby will outlast a restart */
         /* the standby cannot replay on, because settings are lower than its primary's */
         bool limits_low;
-        bool wal_waits; /* for the archive, or for a later look; nothing is wrong */
+        bool wal_waits; /* WAL is left for a later run; this is no error */
         /* our file overrides a limit that somebody has changed and restarted the server for */
         bool limits_hidden;
         char doubt[TEXT_SIZE]; /* what speaks against a takeover by this server, or its rejoin */
@@ -99,7 +99,7 @@ struct findings {
         unsigned version; /* major version of the data directory */
 };
 
-/* What each of them begins with. */
+/* Runs at the start of each job. */
 void jobs_prepare(struct work *w, struct settings *s);
 
 /* Variables of the programs that they run. */
@@ -111,7 +111,7 @@ void jobs_add_variables(const struct work *w, struct environment *e);
 /* The jobs. */
 work_job work_inspect; /* what is in the data directory */
 work_job work_after_close; /* standby.signal, and what the server left */
-work_job work_guard; /* standby.signal beside a running primary, as soon as it can stand */
+work_job work_guard; /* puts standby.signal beside a running primary, as soon as that is safe */
 work_job work_guard_plainly; /* the same by a file that is no link */
 work_job work_guard_notes; /* prepares for a start by others, which gives a standby */
 work_job work_start; /* starts the server as a standby */
@@ -134,7 +134,7 @@ work_job work_adopt_backup; /* prepares what is here to follow only the archive 
 work_job work_prepare; /* for a shutdown: checkpoints, and the replay of details->target */
 work_job work_freeze; /* points it to nobody */
 work_job work_synchronize; /* sets whom commits wait for */
-/* For that job: acknowledges the commits behind w->sync_found.lsn for a few seconds. */
+/* For that job: acknowledges the commits after w->sync_found.lsn for a few seconds. */
 int stand_in_run(struct work *w, pid_t checkpointer);
 work_job work_fitness; /* whether a running standby could take over */
 work_job work_probe_commit; /* PROOF_COMMIT */
@@ -149,7 +149,7 @@ work_job work_rejoin; /* makes a stopped server a startable standby of order.pri
 work_job work_check_clone; /* whether a copy can work; changes nothing */
 work_job work_clone; /* the same by a copy */
 work_job work_compare_copy; /* whether the running copy has the databases of order.primary */
-work_job work_tidy; /* what is left of a clone, once the new server streams */
+work_job work_tidy; /* puts the replaced data away, once the clone streams */
 work_job work_find_any_unit; /* the distribution's unit for the database */
 const char *jobs_unit_of_cluster(struct work *w); /* its name, or NULL */
 work_job work_find_unit; /* the same, if the database is ours */

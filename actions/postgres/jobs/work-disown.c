@@ -9,7 +9,7 @@
 #define OUR_SLOTS                                                                                  \
         " FROM pg_replication_slots WHERE slot_name ~ '^failoverd_' AND slot_type = 'physical'"
 
-/* What our files include lies in the state directory, and serves only failoverd. */
+/* Moves our settings out of our files, without the includes: those lead into failoverd's state directory. */
 static int move_settings(struct work *w)
 {
         static const char *const dropped[] = { WORK_FILE_HEAD, "include_if_exists", NULL };
@@ -25,7 +25,7 @@ static int move_settings(struct work *w)
                         shared, lines));
 }
 
-/* The guard has made a standby of a server that somebody has started since the removal. */
+/* If somebody has restarted the primary since the removal, the guard has made it a standby, so promote it. */
 static int remove_guard(struct work *w, PGconn *conn)
 {
         char is_open[TEXT_SIZE] = "t";
@@ -39,7 +39,7 @@ static int remove_guard(struct work *w, PGconn *conn)
         return work_remove(w, work_file(w, "standby.signal"));
 }
 
-/* Nobody watches any more whether a slot fills the disk. The checkpoint shortens the restart. */
+/* Drops our slots, since nobody would notice if they filled the disk. The checkpoint shortens the restart. */
 static int tidy_server(struct work *w, PGconn *conn)
 {
         char answer[TEXT_SIZE];

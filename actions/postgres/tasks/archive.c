@@ -10,7 +10,8 @@
 #include "actions/postgres/tasks/tasks.h"
 
 enum {
-        QUICK_LOOKS = 10, /* at a standby that may not have come to its primary's timeline */
+        /* quick retries while a standby may not have reached its primary's timeline */
+        QUICK_LOOKS = 10,
         QUICK_TRIES = 3, /* of a command that fails, as by PostgreSQL; then once a minute */
 };
 
@@ -18,7 +19,8 @@ enum {
 #define SILENCE_MAX (60 * USEC_PER_SEC) /* before a running archive_command is reported as hung */
 #define LOOK_AGAIN USEC_PER_SEC
 #define LOOK_INTERVAL (60 * USEC_PER_SEC)
-#define LOOK_FOR_FILES (3 * USEC_PER_SEC) /* between two tries: an operator may delete them */
+/* between two tries, check whether an operator has deleted the files */
+#define LOOK_FOR_FILES (3 * USEC_PER_SEC)
 
 static void archive_soon(struct agent *a)
 {

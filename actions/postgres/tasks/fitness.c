@@ -9,7 +9,7 @@
 #include "actions/postgres/server.h"
 #include "actions/postgres/tasks/tasks.h"
 
-enum { RESTARTS_MAX = 2 }; /* in a row without success: something overrules our file */
+enum { RESTARTS_MAX = 2 }; /* in a row; if they do not help, something overrides our file */
 
 #define LOOK_AGAIN (5 * USEC_PER_SEC) /* while replay is paused */
 

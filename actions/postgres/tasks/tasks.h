@@ -20,7 +20,7 @@ struct question {
 
 struct round {
         struct instant again; /* not begun before */
-        bool is_due; /* as soon as there is a connection for it */
+        bool is_due; /* it begins as soon as the connection is free */
         unsigned next; /* the index of the running or next question */
 };
 
@@ -36,7 +36,7 @@ struct access {
         char error[TEXT_SIZE]; /* of the last time */
 };
 
-/* Brings it up to date if that is wanted and the server runs. */
+/* Repairs pg_hba.conf and the privileges when that is needed. */
 extern const struct task_kind access_task;
 /* Whether replication_user may do what it has to, and where. */
 extern const struct question access_rights;
@@ -67,7 +67,7 @@ extern const struct task_kind archive_task;
 struct crash {
         char system_id[24];
         uint32_t timeline; /* 0: the last server was no primary */
-        uint64_t lsn; /* that it was at, by its last answer */
+        uint64_t lsn; /* its last reported position */
         uint64_t end; /* 0: not known */
         uint64_t redo; /* where the recovery begins */
         uint32_t segment_size;
@@ -135,7 +135,8 @@ struct logical {
         uint32_t streamer; /* the receiver at the last look */
         unsigned n_ready; /* slots from which subscribers could go on if this standby took over */
         unsigned n_own; /* the failover slots of this primary */
-        struct instant demote_at, renewed; /* of the hold at the last look, and since when */
+        /* the hold's deadline at the last look, and when it last moved */
+        struct instant demote_at, renewed;
         char warning[TEXT_SIZE]; /* why another one is not ready, or empty */
 };
 
@@ -185,7 +186,7 @@ struct recovery {
 void recovery_look(struct agent *a);
 void recovery_begin_promotion(struct agent *a);
 bool recovery_does_long_work(const struct agent *a, pid_t pid);
-/* Whether nothing has moved for so long that a server which starts misses something. */
+/* Whether the recovery has made no progress for so long that it must be waiting for something. */
 bool recovery_stands_still(const struct agent *a);
 /* Whether it stands still with nothing to wait for but its primary. */
 bool recovery_waits_for_wal(const struct agent *a);
@@ -253,7 +254,7 @@ struct user_slots {
         char digest_of_run[16];
         bool was_standby; /* at that run */
         char local
-                [FACT_TEXT_SIZE]; /* logical ones: no standby copies them, or nobody reads them on one */
+                [FACT_TEXT_SIZE]; /* logical slots that a failover would lose, or that nobody reads on a standby */
         char warning[TEXT_SIZE];
 };
 
@@ -272,7 +273,7 @@ struct upstream {
 
 extern const struct task_kind upstream_task, depose_task;
 
-/* Why a leader does not follow it, or what a promoted one has against it; or empty. */
+/* Why a leader does not follow its upstream, or that a former upstream is a primary too; or empty. */
 const char *upstream_trouble(const struct agent *a);
 
 /* --- table.c: When each task may run. */

@@ -43,7 +43,7 @@ bool apparmor_forbids(const struct work *w, const char *dir)
         return is_forbidden;
 }
 
-/* What a job that was killed has left. Anybody can create such a name in /var/tmp. */
+/* Removes the leftovers of a killed job, but only our own: anybody can create such a name in /var/tmp. */
 static void remove_own(const char *pattern)
 {
         glob_t found = { 0 };

@@ -75,11 +75,11 @@ int clients_end_listed(struct work *w, MYSQL *m, const char *question);
 
 /* --- create.c: Making a new, empty database. */
 
-/* The user who owns it is its administrator. Return 0, or fail the job. */
+/* These create a new database, with the owning user as its administrator. Return 0, or fail the job. */
 int create_mariadb(struct work *w);
 int create_mysql(struct work *w);
 
-/* One that is thrown away after use, in @data_dir. @scratch is from apparmor_find_scratch(). */
+/* A throwaway database in @data_dir. @scratch is from apparmor_find_scratch(). */
 int create_mysql_in(struct work *w, const char *scratch, const char *data_dir);
 
 /* --- events.c: The server's own scheduled statements. */
@@ -251,7 +251,7 @@ bool options_is_in_data(const struct work *w, const char *path);
 /* Fails the job if dialect.validate finds a mistake. It knows no plugin that a statement has installed. */
 int options_validate(struct work *w, const struct dialect *d);
 
-/* What the program here is, which a server that does not run cannot be asked. Returns 0, or fails the job. */
+/* Finds the dialect from the installed program, for when no server runs. Returns 0, or fails the job. */
 int options_find_dialect(struct work *w, const struct dialect **ret);
 
 /* --- overrides.c: The settings in which failoverd overrules the administrator. */
@@ -289,7 +289,10 @@ int password_invent(struct work *w, char ret[static PASSWORD_SIZE]);
  * files and arguments, so that one of them could open a server that has to start closed.
  */
 
-/* Removes what would open the next server, let it replicate by itself, or discard its relay log. Returns 0, or fails the job. */
+/*
+ * Removes the settings that would make the next server writable, start its replication, or discard its relay
+ * log. Returns 0, or fails the job.
+ */
 int persisted_close(struct work *w);
 
 /* The persisted value of a variable, which lasts as long as the job; or NULL. */
@@ -363,7 +366,7 @@ struct replica {
         bool is_denied; /* the source has refused the receiver's password, or TLS fails */
         bool uses_tls;
         unsigned long delay_seconds; /* on purpose */
-        const char *filter; /* by which it does not apply all that comes; or NULL */
+        const char *filter; /* the name of a replication filter that is set; or NULL */
         bool others_run; /* channels with a name, which are the administrator's */
         char host[ADDRESS_SIZE];
         unsigned port;
@@ -386,17 +389,16 @@ int replica_run(struct work *w, MYSQL *m, const char *statement);
 /* Stops the channel, without waiting for the rest of a transaction whose source has failed. */
 int replica_stop(struct work *w, MYSQL *m);
 
-/* Lets the channel, which is stopped, replicate from @source, behind what is in the binary log.
- * It logs in as that connection of ours has: with the same password, and with TLS or without. */
+/*
+ * Points the stopped channel to @source, and starts it after the last transaction in the binary log. It uses
+ * the same password and TLS mode as our connection @source.
+ */
 int replica_start_from(struct work *w, MYSQL *m, MYSQL *source);
 
 /* Stops the channel; from its next start on it applies without delay what it has received. */
 int replica_end_delay(struct work *w, MYSQL *m);
 
-/*
- * Sees to it that what was received and not applied is still there when the applier starts again. To be done whenever
- * neither receives nor applies any more.
- */
+/* Keeps the unapplied relay log across the applier's next start. Call it whenever both threads have stopped. */
 int replica_keep_received(struct work *w, MYSQL *m, const struct replica *here);
 
 /* All transactions of the binary log of @whom, for messages. */
@@ -458,12 +460,12 @@ bool semi_sync_is_stuck(struct work *w, MYSQL *m);
 
 /* --- server-id.c: The number by which servers tell each other apart. */
 
-/* One that only this machine has. */
+/* A server_id that is unique to this machine. */
 unsigned server_id_make(const struct settings *s);
 
 /*
- * Gives the server one that only this machine has, unless its administrator did: 1 is what all have. Sessions that are
- * there keep the old one: @ret_changed, unless NULL, becomes true if there may be some.
+ * Replaces the default server_id, 1, by a unique one. Open sessions keep the old id, so @ret_changed, unless
+ * NULL, says whether it has changed.
  */
 int server_id_settle(struct work *w, MYSQL *m, bool *ret_changed);
 

@@ -70,7 +70,7 @@ int log_name_check(struct work *w)
 
         if (options_read(w, &o) < 0 || !o.dialect->take_position || !o.has_log || is_begun(&o) ||
             !(find_inside(w, &o, name) || find_outside(w, name))) {
-                w->error[0] = '\0'; /* others tell what is wrong with the options */
+                w->error[0] = '\0'; /* other checks report what is wrong with the options */
                 return 0;
         }
         return work_fail(w,

@@ -377,7 +377,7 @@ const char *options_next(char **list, const char **ret_value)
         return strncmp(name, "loose_", strlen("loose_")) == 0 ? name + strlen("loose_") : name;
 }
 
-/* "--help" does not show these. One that is for a channel with a name has that name in it. */
+/* Finds a filter among the options, which "--help" does not show. A named channel's filter contains that name. */
 static const char *find_filter(char *arguments)
 {
         static const char *const names[] = {

@@ -19,10 +19,10 @@ enum { MARIADB = 1 << FAMILY_MARIADB, ORACLE = 1 << FAMILY_MYSQL, BOTH = MARIADB
 
 /* clang-format off */
 static const struct override {
-        const char *name, *value; /* patterns, if there is a need that ends */
+        const char *name, *value; /* patterns, if the override is ever taken back */
         unsigned families;
         enum override_need need;
-        const char *when; /* equal ones stand together */
+        const char *when; /* rows with the same text must be adjacent */
 } overrides[] = {
         { "datadir, port, socket",                 NULL,               BOTH,    OVERRIDE_OTHER,   "at each start" },
         { "server_id (unless set)",                NULL,               BOTH,    OVERRIDE_OTHER,   "at each start" },

@@ -56,7 +56,7 @@ static bool pass_event(struct search *s, MYSQL_RES *result, MYSQL_ROW row)
         return true;
 }
 
-/* Row by row, because those before a torn event count. */
+/* Reads row by row, because the events before a torn one still count. */
 static enum stop pass_page(MYSQL *m, struct search *s)
 {
         char file[2 * TEXT_SIZE + 3], sql[3 * TEXT_SIZE];

@@ -114,7 +114,7 @@ int replica_stop(struct work *w, MYSQL *m)
 
         TRY(replica_read(w, m, &here));
 
-        /* Before a promotion, all that is whole has been applied. */
+        /* Before a promotion, every complete transaction has been applied. */
         if (sql_dialect(m)->unfinished_sql && here.applies &&
             (here.is_all_applied || is_for_promotion) && !here.is_connected && !here.others_run)
                 TRY(stop_unfinished(w, m));
@@ -212,7 +212,10 @@ static int start_from(struct work *w, MYSQL *m, MYSQL *source, const struct repl
         TRY(sql_run(w, m, "SET GLOBAL %s = %d", d->network_timeout, HEARTBEAT_TIMEOUT_SECONDS));
         if (change_source(w, m, source, options) == 0 && replica_run(w, m, "START REPLICA") == 0)
                 return 0;
-        /* A power failure can tear the files in which a replica keeps its source and relay log. The source has it all. */
+        /*
+         * A power failure can tear the files in which a replica keeps its source and relay log. They can be
+         * reset, because the source still has all transactions.
+         */
         TRY(replica_run(w, m, "RESET REPLICA ALL"));
         TRY(change_source(w, m, source, options));
         return replica_run(w, m, "START REPLICA");

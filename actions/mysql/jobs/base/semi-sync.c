@@ -218,7 +218,8 @@ int semi_sync_enforce(struct work *w, MYSQL *m)
                 r = semi_sync_get_status(w, m, SEMI_SYNC_SOURCE, "status", &is_on);
         if (r != 0 || is_on)
                 return r;
-        TRY(semi_sync_end(w, m)); /* one that has timed out is enabled, and waits for nobody */
+        /* after a timeout it is still enabled but waits for nobody, so reset it */
+        TRY(semi_sync_end(w, m));
         return set_enabled(w, m, SEMI_SYNC_SOURCE, true);
 }
 

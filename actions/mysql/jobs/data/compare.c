@@ -18,7 +18,7 @@
 
 enum {
         CHUNK_ROWS = 10000,
-        LAG_SECONDS = 30, /* for which a standby is awaited */
+        LAG_SECONDS = 30, /* how long to wait for the standby to catch up */
         LOCKED_LAG_SECONDS = 1, /* the same while writers wait */
         LOCK_TRIES = 5,
 };
@@ -35,7 +35,7 @@ struct scan {
         const struct table *table;
         char *columns; /* a checksum of each */
         char *key; /* its columns; NULL: the table is one chunk */
-        char *bound; /* gives the condition for all rows after a row */
+        char *bound; /* SQL that yields, for a row, the condition "after this row" */
         char *after, *beyond; /* such conditions: the chunk is between them */
 };
 

@@ -35,7 +35,7 @@ static int make_like(const char *path, const struct stat *like)
         return chmod(path, like->st_mode & mask) < 0 ? -errno : 0;
 }
 
-/* A backup may read the data as another user. The system's own tables show what that needs. */
+/* Gives the clone the old file modes, taken from the system tables: a backup may read the data as another user. */
 static int carry_modes(const struct place *p)
 {
         char made[sizeof(p->made)];
@@ -141,7 +141,10 @@ int belongings_carry_over(struct work *w, const struct place *p)
         return w->order.details->delay > 0 ? note_delay(w, p) : 0;
 }
 
-/* A log in the data directory has left with it. The index goes last, since it names the rest. */
+/*
+ * Removes a log outside of the data directory. Its index goes last, so that an interrupted removal can be
+ * repeated.
+ */
 static int remove_log(struct work *w, const char *index)
 {
         _cleanup_(freep) char *text = NULL;

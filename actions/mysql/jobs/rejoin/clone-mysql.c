@@ -185,5 +185,6 @@ int clone_mysql(struct work *w, MYSQL *there, const char *dir)
                 r = copy(w, &h, m, dir, there);
         }
         end(&h);
-        return r < 0 ? r : hazards_check_donor(w, there); /* a table may be new */
+        /* again: a table may have been created meanwhile */
+        return r < 0 ? r : hazards_check_donor(w, there);
 }

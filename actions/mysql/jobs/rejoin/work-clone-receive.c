@@ -69,7 +69,7 @@ static int await(struct work *w, MYSQL *there, int fd_door, char *secret, struct
         while (transfer_accept(w, fd_door, secret, ret) < 0) {
                 TRY(look(w, there, secret, &is_first));
                 if (!is_first)
-                        since = clock_now(); /* others get theirs first */
+                        since = clock_now(); /* the timeout does not run while other members are served */
                 if (instant_reached(instant_after(since, PATIENCE), clock_now()) || !work_wait(w))
                         return work_fail(
                                 w,
@@ -186,7 +186,7 @@ static int unpack(struct work *w, struct copy *c, const char *dir)
         r = pass_on(w, c);
         (void)close(c->fd_out); /* that is the end for the program */
         if (r < 0) {
-                (void)kill(unpacker.pid, SIGKILL); /* it would complain about the end */
+                (void)kill(unpacker.pid, SIGKILL); /* or it would complain of truncated input */
                 return r;
         }
         TRY(backup_end(w, &unpacker));

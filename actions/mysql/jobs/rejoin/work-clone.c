@@ -17,7 +17,7 @@
 #include "system/files.h"
 #include "system/io.h"
 
-/* The server that was there may let others look into its directory, for example at its log. */
+/* Copies the old directory's mode: others may need access, for example to the log. */
 static int make_directory(struct work *w, const struct place *p)
 {
         struct stat st;

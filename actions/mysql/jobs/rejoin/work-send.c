@@ -64,7 +64,10 @@ static int refuse(struct work *w, MYSQL *m, const struct request *q)
         return work_fail(w, "cannot send a base backup to %s: %.180s", q->name, error);
 }
 
-/* Of the files in @path that go into a copy: those of each database whose names contain @part, and what InnoDB has beside them. */
+/*
+ * The size of the files in @path that go into a copy: InnoDB's shared files, and those of each database whose
+ * names contain @part.
+ */
 static uint64_t size_of(const char *path, bool is_database, const char *part)
 {
         _cleanup_(closedirp) DIR *d = opendir(path);
@@ -128,7 +131,7 @@ static int begin_backup(struct work *w, int fd_out, struct backup *ret)
         return backup_begin(w, "mariadb-backup", args, -1, fd_out, ret);
 }
 
-/* A receiver gives up on a program that hangs. */
+/* Also watches the receiver, which disconnects if the backup program hangs. */
 static int await_data(int fd_in, int fd_out)
 {
         struct pollfd fds[] = { { .fd = fd_in, .events = POLLIN },

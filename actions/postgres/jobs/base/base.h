@@ -139,7 +139,7 @@ char *work_hba_with_members(const struct settings *s, const char *text);
 int work_write_hba(struct work *w, const char *path);
 /* The same where there are such lines already. Returns 1 if they were others, else 0 or a negative errno. */
 int work_renew_hba(struct work *w, const char *path);
-/* Puts them there with one for the agent's own user. Returns the same. */
+/* Puts them back, with a line for the agent's own user. Returns the same. */
 int work_return_to_hba(struct work *w, const char *path);
 
 /* Whom this server followed last. Returns 0, or -ENOENT. */
@@ -271,7 +271,10 @@ void source_nudge(struct work *w);
  */
 bool source_is_behind(const struct source *s, uint32_t timeline, uint64_t lsn);
 
-/* Whether @s leads a standby cluster, and has yet to get from its upstream what a server at @lsn has got already. */
+/*
+ * Whether @s leads a standby cluster, and is behind a standby at @lsn only because it still waits for its
+ * upstream.
+ */
 bool source_may_catch_up(const struct work *w, const struct source *s, uint32_t timeline,
                          uint64_t lsn);
 
@@ -324,7 +327,7 @@ enum { PARTS_MAX = 64 };
 struct part {
         char name[NAME_SIZE]; /* of the tablespace; "pg_wal" */
         char dir[PATH_SIZE];
-        uint64_t bytes; /* that the copy needs there, as far as known */
+        uint64_t bytes; /* the clone's size there, as far as known */
         bool is_wal;
 };
 

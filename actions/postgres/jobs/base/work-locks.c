@@ -54,7 +54,7 @@ static void release_lock(const char *path, pid_t pid)
         close(fd);
 }
 
-/* @data_dir is that of the server that the lock keeps out, or NULL for one that keeps out all. */
+/* The lock stands if its pid is a server in @data_dir; with NULL, if it is any server. */
 static void release_stale_lock(struct work *w, const char *path, const char *data_dir)
 {
         pid_t pid = first_line_pid(path);

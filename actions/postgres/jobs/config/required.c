@@ -13,7 +13,7 @@
 
 #define HEAD "# Written by failoverd when the service was made; the same on all members.\n"
 #define YIELDS "# this node has its own: " /* in front of a line */
-#define WAL_KEPT "256MB" /* pg_rewind must find a checkpoint from before the switch */
+#define WAL_KEPT "256MB" /* pg_rewind needs the WAL back to a checkpoint before the fork */
 
 enum {
         SENDERS_SPARE = 4, /* for clones and people, beside one for each member */
@@ -204,7 +204,7 @@ static double parse_amount(const char *value)
         return unit && *unit ? n * (double)(1ULL << 10 * (unit - units)) / (1 << 20) : n;
 }
 
-/* Slots and standbys may have come to depend on our amount: with less they are lost, or no server starts. */
+/* Whether @value is below ours. Lowering it could invalidate slots, or keep a server from starting. */
 static bool is_less(const char *value, const char *line, const char *name)
 {
         _cleanup_(freep) char *ours = text_setting_value(

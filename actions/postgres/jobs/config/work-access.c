@@ -27,7 +27,7 @@ static const char *const functions[] = {
 
 /* --- Rights */
 
-/* What stands in template1 would be in each new database, so there is no schema of ours in it. */
+/* Our schema is never created in template1, since every new database would inherit it. */
 void work_put_access_question(struct buffer *b, const struct settings *s)
 {
         _cleanup_(freep) char *name = text_sql_quote(s->replication_user);
@@ -172,7 +172,7 @@ static int renew_hba(struct work *w, PGconn *conn)
         return 0;
 }
 
-/* A file without our lines has taken the place of the one that bootstrap has prepared. */
+/* Somebody has replaced pg_hba.conf by one without our lines: puts them back. */
 static int return_to_hba(struct work *w, PGconn **ret)
 {
         const char *const args[] = { "reload", "-D", w->settings->data_dir, NULL };

@@ -41,7 +41,7 @@ static struct raised find_raised(const char *conf, const char *name)
         };
 }
 
-/* Whether @own, which the administrator's files say, counts for a primary. */
+/* Whether the administrator's value @own replaces our raised one on a primary. */
 static bool is_overruled(const struct raised *raised, unsigned own)
 {
         return own >= raised->value || (raised->instead_of != 0 && own != raised->instead_of);

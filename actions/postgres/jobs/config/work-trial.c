@@ -178,7 +178,7 @@ static int write_hba(struct trial *t, const char *lines)
         return 0;
 }
 
-/* What the trial's server cannot show. */
+/* Checks the requirements of replication, which the isolated trial server cannot test. */
 
 static int check_replication(struct trial *t, bool has_tls)
 {

@@ -5,7 +5,7 @@
 
 #include "actions/postgres/jobs/jobs.h"
 
-/* Something has happened that leaves no trace in the server: it is told for a while. */
+/* Records an escape that leaves no trace in the server, so that it is reported for a while. */
 void escapes_note(struct work *w, const char *text);
 
 /* Saves the offset from which the log is searched, unless there is one. Call it before commits start to wait. */

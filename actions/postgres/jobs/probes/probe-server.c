@@ -158,7 +158,7 @@ static int check_settings(struct work *w, PGconn *conn)
         return text[0] == '\0' ? 0 : work_fail(w, "%s", text);
 }
 
-/* A server that does not answer our questions may need the restart for just that reason. */
+/* Failed queries do not prevent the restart: it may be the cure for them. */
 int work_check_restart(struct work *w)
 {
         _cleanup_(PQfinishp) PGconn *conn = NULL;

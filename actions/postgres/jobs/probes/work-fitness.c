@@ -48,7 +48,7 @@ static const char own_sql[] =
         "(SELECT datlocprovider::text FROM pg_database WHERE datname = current_database()"
         " AND pg_database_collation_actual_version(oid) IS NOT NULL)";
 
-/* Libraries of functions that are not where the server looks for them. */
+/* Finds the shared libraries of functions that are not installed here. */
 static const char missing_sql[] =
         "SELECT string_agg(DISTINCT substr(p.probin, 9), ', ') FROM pg_proc p, pg_config() c"
         " WHERE c.name = 'PKGLIBDIR' AND current_setting('dynamic_library_path') = '$libdir'"

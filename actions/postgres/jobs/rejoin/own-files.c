@@ -172,7 +172,7 @@ int own_files_return(struct work *w)
 
 int own_files_copy(struct work *w, const struct source *s, const char *dir)
 {
-        /* A backup may need the command that its program has put there. */
+        /* Keep the restore_command that the backup tool has written. */
         _cleanup_(freep) char *command = w->found->from_backup
                                                  ? carried_find(w, dir, "restore_command")
                                                  : NULL;

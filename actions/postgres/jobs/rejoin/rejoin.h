@@ -131,5 +131,8 @@ struct wal_hold {
 /* Before the rewind. Holds the files that are part of @history, the primary's. work_look() comes first. */
 void wal_hold(struct work *w, const struct history *history, struct wal_hold *ret);
 
-/* After it, and lets go of all. If it @has_succeeded, those that are needed and missing are written again. */
+/*
+ * After the rewind: closes all files. If it @has_succeeded, first restores those that are needed and were
+ * removed.
+ */
 void wal_put_back(struct work *w, struct wal_hold *h, bool has_succeeded);

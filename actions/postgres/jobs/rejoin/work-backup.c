@@ -94,7 +94,7 @@ static int clear_signals(struct work *w, const char *dir)
         return 0;
 }
 
-/* To where pg_basebackup would have put it. */
+/* Moves a restored pg_wal to its own disk, where pg_basebackup would have put it. */
 static int move_wal(struct work *w, const char *dir, const struct part *part)
 {
         char from[SWAP_PATH_SIZE], to[SWAP_PATH_SIZE];

@@ -16,7 +16,7 @@
 #include "system/clock.h"
 #include "system/files.h"
 
-enum { SEGMENTS_BEFORE_MAX = 32 }; /* of the fork, in which changes are looked for */
+enum { SEGMENTS_BEFORE_MAX = 32 }; /* how far before the fork changes are looked for */
 
 /* Counting delays the rejoin, and the service lacks a standby meanwhile. */
 #define READ_LIMIT (120 * USEC_PER_SEC)

@@ -93,7 +93,7 @@ static int check_what_is_here(struct work *w, const struct source *s, bool tell,
         return *ret_fresh ? 0 : source_check_identity(w, s);
 }
 
-/* A directory to which the copy brings something. */
+/* A directory into which the clone writes. */
 struct target {
         char dir[PATH_SIZE + 64];
         uint64_t bytes;
@@ -140,7 +140,7 @@ static int check_target(struct work *w, const struct target *t, const struct tar
         return 0;
 }
 
-/* Databases that the replication user may not measure are no reason to do without a copy. */
+/* A database whose size we may not read does not prevent the clone. */
 static int check_space(struct work *w, const struct parts *parts, bool tell)
 {
         struct target targets[1 + PARTS_MAX] = { 0 };

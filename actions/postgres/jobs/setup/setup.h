@@ -27,5 +27,8 @@ int preflight_hba(struct work *w, PGconn *conn);
 
 /* --- work-role.c: The role as which the members replicate, copy and rewind. */
 
-/* The statements that make it, with password and rights, each on a line of its own; free() it. Returns 0, or fails the job. */
+/*
+ * The statements that create the role, with its password and rights, one on each line; free() the result.
+ * Returns 0, or fails the job.
+ */
 int work_make_role_sql(struct work *w, char **ret);

@@ -15,7 +15,7 @@
 #include "system/files.h"
 #include "system/io.h"
 
-/* The server's own WAL has a name that none of ours has, and never fills this one file. */
+/* The throwaway server's own WAL file. Its name collides with none of ours, and it never fills up. */
 #define OWN_WAL "7FFFFFFF0000000000000001"
 
 enum {

@@ -41,7 +41,7 @@ struct names {
         int n;
 };
 
-/* The way into the archive, found at the first file. */
+/* How to archive: by command or by library. It is set up for the first file. */
 struct archiver {
         const char *scratch; /* the name for library_start(): two jobs may archive at once */
         char *command;
