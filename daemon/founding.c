@@ -121,6 +121,24 @@ static const char *read_token(char ret[static JOINING_TOKEN_SIZE])
         return ret;
 }
 
+/*
+ * After a secession, the abandoned side can have reached a higher epoch than the cluster that this node now joins,
+ * and its agents would refuse every step as outdated. A node without a log holds no lease, so they may forget.
+ */
+static void forget_epochs(const struct conf *conf)
+{
+        char path[PATH_MAX];
+
+        (void)snprintf(path, sizeof(path), "%s/raft/meta", conf->node.data_dir); /* fits */
+        if (access(path, F_OK) == 0 || errno != ENOENT)
+                return;
+        for (size_t i = 0; i < conf->n_services; i++) {
+                (void)snprintf(path, sizeof(path), "%s/agents/%s/epoch", conf->node.data_dir, conf->services[i]->name);
+                if (unlink(path) < 0 && errno != ENOENT)
+                        (void)log_warning(-errno, "cannot remove %s", path);
+        }
+}
+
 int founding_join(const struct conf *conf, const struct arguments *a)
 {
         char complaint[JOINING_COMPLAINT_SIZE], dir[PATH_MAX], line[JOINING_TOKEN_SIZE];
@@ -140,6 +158,7 @@ int founding_join(const struct conf *conf, const struct arguments *a)
                                 name, conf->node.name, name, name);
                 return EX_CONFIG;
         }
+        forget_epochs(conf);
         if (enter(conf, dir) < 0)
                 return EXIT_FAILURE;
         return join(conf, dir, &j, a);
