@@ -100,13 +100,19 @@ static bool takes_commits(const struct failover *f, const struct failover_view *
         return f->config.has_database && !v->follows;
 }
 
+/* After a secession it is none. It may have gone on with the others, and changed the record without us. */
+static bool holder_is_member(const struct failover *f, const struct failover_view *v)
+{
+        return node_set_has(standbys_all(f) | node_set_of(f->config.self), v->holder);
+}
+
 /* The promise does not cover commits that a setting exempts from it. */
 static bool has_all_by_promise(const struct failover *f, const struct failover_view *v)
 {
         char why_not[FAILOVER_REASON_SIZE];
 
-        return sync_exists(&v->sync) && v->sync.copies > 0 && !v->reports[v->holder].escape[0] &&
-               !own_report(f, v)->escape[0] &&
+        return holder_is_member(f, v) && sync_exists(&v->sync) && v->sync.copies > 0 &&
+               !v->reports[v->holder].escape[0] && !own_report(f, v)->escape[0] &&
                quorum_admits(&f->config, v, f->config.self, why_not);
 }
 
@@ -132,7 +138,7 @@ static void set_bound(const struct failover *f, const struct failover_view *v,
 
         a->behind = reported > recorded ? reported : recorded;
         a->counts_transactions = position_counts_transactions(own);
-        if (f->outage.served_at.usec != INSTANT_NEVER.usec)
+        if (holder_is_member(f, v) && last->known && f->outage.served_at.usec != INSTANT_NEVER.usec)
                 a->unseen = instant_until(v->freed_at,
                                           instant_earlier(last->heard, f->outage.served_at)) +
                             POSITION_LOOKS * f->config.options.health_interval;

@@ -36,6 +36,7 @@ def secede(lab):
     lab.witness.die()
     wait_for("the quorum to be missed", lambda: not new.ctl_json("status")["raft"]["leader"], LIMIT, 0.2)
     told = new.ctl("secede", SERVICE, "--yes", timeout=150)
+    assert "in about" not in wait_until_told(new, "NOT KNOWN", "lost"), "nothing bounds what the other side commits"
     return old, new, told
 
 
@@ -80,6 +81,8 @@ def test_a_second_master_stops_when_the_sides_meet_and_can_join_again(build, dat
         new.heal()
         wait_for("the old master to stop", lambda: not old.is_primary() and not old.has_address(), LIMIT, 0.1)
         assert new.is_primary()
+        with open(old.dir + "/lib/agents/%s/epoch" % SERVICE, "w", encoding="ascii") as file:
+            file.write("1000000\n")  # as if the old side had gone on for a week
         join(old, new)
         wait_for("the old master to follow", old.streams, LIMIT, 0.2)
 

@@ -10,7 +10,7 @@ import pytest
 from expect import kill_pids, now, run, wait_for
 from harness.selection import databases
 from observer import PATIENT, Watch
-from pairlab import Journal, hold_fault, leader, switch_to
+from pairlab import Journal, fit_pair, hold_fault, leader, switch_to
 
 pytestmark = databases("postgres")
 
@@ -127,6 +127,8 @@ def test_full_disk_of_who_must_take_over(lab):
     _, standby = lab.wait_whole()
     with SmallDisk(standby) as disk:
         primary, _ = lab.wait_whole()
+        lab.outlast_lease(standby)  # the master may still go by a report from before the standby's restart
+        fit_pair(lab)
         watch = Watch(lab)
         journal = Journal(standby)
         since = now()
