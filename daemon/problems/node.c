@@ -64,7 +64,7 @@ static void add_silence(const struct subject *s, const json_t *service, const js
                         problem_add(s, PROBLEM_NODE_SILENT,
                                     "%s is restarting failoverd, and may still serve %s", s->node,
                                     s->service),
-                        "its lease is extended by 15 s for that, so a failover would come that much later");
+                        "its lease is extended by 15 s for that, so a failover would come about that much later");
         else if (!bool_at(node, "known"))
                 problem_add(s, PROBLEM_NODE_SILENT, "%s has never reported on service %s", s->node,
                             s->service);

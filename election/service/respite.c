@@ -11,7 +11,6 @@
 
 #define REQUEST_AGE_MAX (5 * USEC_PER_SEC)
 #define RETRY_INTERVAL (500 * USEC_PER_MSEC)
-#define RESPITE_DRIFT (LEASE_RESPITE / 100) /* more than two clocks can differ in that time */
 
 void service_respite_read(struct service_node *n)
 {
@@ -51,6 +50,17 @@ static bool is_claimed(const struct service_node *n, const struct node_service *
                s->pause.stamp.usec == n->respite_asked.usec;
 }
 
+/*
+ * The kernel's timers get coarser with their length, so it removes a virtual IP up to an eighth of
+ * its lifetime late. That is also far more than two clocks can differ.
+ */
+static usec_t ttl_of_key(const struct service_node *n, const struct node_service *s)
+{
+        usec_t length = service_lease(n, s)->ttl + LEASE_RESPITE;
+
+        return length + length / 8;
+}
+
 /* Rule K6. A lasting hold may rely on a key without a TTL, so that is never replaced. */
 static void claim(struct service_node *n, struct node_service *s)
 {
@@ -65,8 +75,7 @@ static void claim(struct service_node *n, struct node_service *s)
         service_key_write(n, s, SERVICE_KEY_KEPT,
                           (struct service_write){ .action = SERVICE_PUT,
                                                   .value = value,
-                                                  .ttl = service_lease(n, s)->ttl + LEASE_RESPITE +
-                                                         RESPITE_DRIFT,
+                                                  .ttl = ttl_of_key(n, s),
                                                   .if_absent = s->pause.version == 0,
                                                   .if_version = s->pause.version });
 }

@@ -81,7 +81,9 @@ static void master_that_does_not_return_is_replaced_when_its_hold_has_ended(void
         (void)state;
         start(&b);
         stop_with_respite(&b);
-        assert_replaced_just_after(&b, b.machines[1].holds[0].close_by);
+        /* By so much the kernel can be late in removing a virtual IP. */
+        assert_replaced_just_after(
+                &b, instant_after(b.machines[1].holds[0].close_by, LEASE_RESPITE / 8));
         bench_done(&b);
 }
 
