@@ -82,6 +82,9 @@ static void end_maintenance(struct sim *s, size_t service)
                 v = view_of(s, m, service);
                 is_off = (v.is_kept || v.is_master_unknown) && node_is_current(m->engine.node) &&
                          ((s->dead >> v.holder & 1) || (v.is_kept && has_rebooted(s, m, service)));
+                /* A kept master serves on without its log. The operator makes the statement true first. */
+                if (is_off && s->machines[v.holder].disk.rotten && s->machines[v.holder].hands[service].armed)
+                        machine_crash(s, sim_machine(s, v.holder), USEC_INFINITY / 2);
                 is_off = is_off || awaits_only_the_dead(s, m);
                 if ((v.paused || is_off) && may_order(s, m->id, service)) {
                         client_order(s, m, is_off ? NODE_ORDER_MASTER_IS_OFF : NODE_ORDER_RESUME,
