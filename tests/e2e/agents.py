@@ -251,7 +251,7 @@ def ask(node, word, **hello):
     r = subprocess.run(node.inside(node.world.program, word), input=json.dumps({**node.hello(), **hello}),
                        capture_output=True, text=True, cwd="/", timeout=LIMIT)
     assert r.returncode == 0, r
-    return [json.loads(line) for line in r.stdout.splitlines()]
+    return [json.loads(line) for line in r.stdout.splitlines() if "adoption" not in json.loads(line)]
 
 
 def missing(node, **hello):
