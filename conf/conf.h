@@ -321,8 +321,8 @@ struct conf_service {
         enum conf_mode mode;
         uint64_t max_loss; /* bytes */
         unsigned max_lost_transactions; /* instead, where they have names */
-        uint64_t max_switchover_lag; /* bytes */
         unsigned max_switchover_transactions;
+        uint64_t max_switchover_lag; /* bytes */
         enum conf_replication replication;
         struct conf_standbys sync_standbys;
         enum conf_sync_site sync_site;
