@@ -24,6 +24,9 @@ static uint32_t slot_lifetime(const struct service *s)
 {
         usec_t left = instant_until(s->hold.close_by, clock_now());
 
+        /* A long timer fires up to an eighth late. A gate would block the address meanwhile. */
+        if (s->gate.state != GATE_ON)
+                left -= left / 9;
         return left < 2 * USEC_PER_SEC ? 1 : (uint32_t)(left / USEC_PER_SEC);
 }
 

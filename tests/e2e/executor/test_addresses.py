@@ -274,3 +274,12 @@ def test_an_address_that_outlived_the_lease_goes_at_the_start(host):
     engine = host.start().accept("engine")
     engine.hear("hello")
     check(not entries(VIP), entries(VIP))
+
+
+def test_lifetime_allows_for_a_late_timer_if_no_gate_would_block_the_address(host):
+    host.configure()
+    host.conf.write_text(host.conf.read_text().replace('service "orders" {', 'service "orders" { gate = off'))
+    engine = host.start().accept("engine")
+    hold(engine)
+    add_address(engine)
+    assert LONG_TTL / 2 < addresses()[VIP] * 9 / 8 <= LONG_TTL
