@@ -24,6 +24,7 @@ suite.e2e-drill             = $(call e2e,failover,drill) $(if $(DATABASE),-m $(D
 suite.e2e-redis             = $(call e2e,failover,redis) $(FAULT_TESTS) -m redis
 suite.commits               = $(call e2e,failover,commits) -s -m $(or $(DATABASE),postgres)
 env.commits                 = FAULTS=$(or $(FAULTS),100) SEED=$(or $(SEED),1)
+suite.soak                  = tests/e2e/soak/endless.py -s
 suite.e2e-network           = $(call e2e,network,links)
 suite.far-witness           = $(call e2e,network,endurance) -s
 env.far-witness             = MINUTES=$(or $(MINUTES),30) RATE=$(or $(RATE),50)
@@ -133,6 +134,7 @@ OTHER_SUITES := e2e-agent-versions e2e-agent-mysql-versions e2e-mariadb-11 e2e-m
 
 .PHONY: $(SUITES) $(OTHER_SUITES) machines-shell fixture fixture-etcd
 $(SUITES) $(OTHER_SUITES): all $(E2E_TOOLS)
+soak: $(BUILD)/sim
 gate-debian-12: $(BUILD)/unit/test-netlink-gate
 
 # Somebody chose these tests and may have enlarged them, so only their own waits limit them.

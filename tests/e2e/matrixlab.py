@@ -66,6 +66,9 @@ class Machines(Lab):
         for disk in self.disks[node]:
             disk.mount_again()
 
+    def restore_power(self, node):
+        node.boot()
+
     def keep_logs(self, test=""):
         super().keep_logs(test)
         logs = [node.dir + "/lib/agents/%s/server.log" % SERVICE for node in self.databases()]
@@ -86,15 +89,22 @@ class MySqlMachines(Machines, mysqllab.Lab):
     pass
 
 
+LABS = {"postgres": Machines, "mariadb": MariaDbMachines, "mysql": MySqlMachines}
+
+
 class Clients:
     """Writers of unique values: one through the address, one at each server's socket. They outlive the machines."""
 
     def __init__(self, lab):
-        def writer(number, *where):
-            return lab._follow(Writer, lab.client, "writer-mysql", "-i", str(INTERVAL_MSEC), "-t", str(PATIENCE_MSEC),
+        def writer(number, node=None):
+            if isinstance(lab, marialab.Lab):
+                program, where = "writer-mysql", [node.socket] if node else [VIP, str(marialab.PORT)]
+            else:
+                program, where = "writer", ["host=%s user=app dbname=postgres" % (node.socket_dir if node else VIP)]
+            return lab._follow(Writer, lab.client, program, "-i", str(INTERVAL_MSEC), "-t", str(PATIENCE_MSEC),
                                "-f", str(number * 10 ** 9), *where)
-        self.remote = writer(1, VIP, str(marialab.PORT))
-        self.local = {node: writer(number, node.socket) for number, node in enumerate(lab.databases(), 2)}
+        self.remote = writer(1)
+        self.local = {node: writer(number, node) for number, node in enumerate(lab.databases(), 2)}
         self.writers = [self.remote, *self.local.values()]
 
     def acks(self):

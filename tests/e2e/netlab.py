@@ -106,7 +106,7 @@ class EtcdLab(WithNetwork, etcdlab.PostgresLab):
     pass
 
 
-class TlsLab(Lab):
+class WithTls:
     def configuration(self, node):
         return super().configuration(node) + "tls { }\n"
 
@@ -118,7 +118,11 @@ class TlsLab(Lab):
             node.start()
         invitations = failoverd(self.db1, "--init-ca")
         wait_for("db1 to have a certificate", lambda: (self.db1.ctl_json("tls", "status") or {}).get("expires"))
-        for node in self.db2, self.witness:
+        for node in list(self.nodes.values())[1:]:
             failoverd(node, "--join", token_in(invitations.split("on %s," % node.name)[1]))
         for node in self.nodes.values():
             wait_for("%s to have caught up" % node.name, lambda: "has caught up with the cluster" in node.log())
+
+
+class TlsLab(WithTls, Lab):
+    pass

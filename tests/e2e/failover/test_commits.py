@@ -8,74 +8,25 @@ REPLICATION is the mode, FAULTS their number, and SEED chooses the first one."""
 import contextlib
 import os
 import random
-import signal
 
 import pytest
 
 import marialab
-from expect import check, equal, kill_pids, now, wait_for
+from expect import check, equal, now, wait_for
+from faults import deaf, disk_full, frozen, isolated, killed, mute, power_failure
 from harness.labs import shared_lab
 from harness.selection import databases
 from lab import VIP, Writer
-from matrixlab import Machines, MariaDbMachines, MySqlMachines
-from pairlab import firewall
+from matrixlab import LABS
 from synclab import events, service
 
 pytestmark = pytest.mark.alerts("unverified", "second_master")
 
-LABS = {"postgres": Machines, "mariadb": MariaDbMachines, "mysql": MySqlMachines}
 LIMIT = 240  # seconds for anything, on a busy machine
 POLL = 0.5
 REPLICATION = os.environ.get("REPLICATION", "strict")
 N_FAULTS = int(os.environ.get("FAULTS", 2))
 SEED = int(os.environ.get("SEED", 6))  # 6 and 7 include a power failure
-
-
-def killed(lab, node):
-    kill_pids(node.database_pids())
-    yield
-
-
-def power_failure(lab, node):
-    lab.cut_power(node)
-    yield
-    node.boot()
-
-
-def isolated(lab, node):
-    node.isolate()
-    yield
-    node.heal()
-
-
-def dropping(lab, node, rule):
-    """Clients still reach it."""
-    firewall(node, *[rule % other.address for other in lab.nodes.values() if other is not node])
-    yield
-    firewall(node)
-
-
-def deaf(lab, node):
-    return dropping(lab, node, "input ip saddr %s drop")
-
-
-def mute(lab, node):
-    return dropping(lab, node, "output ip daddr %s drop")
-
-
-def frozen(lab, node):
-    pids = node.database_pids()
-    kill_pids(pids, signal.SIGSTOP)
-    yield
-    kill_pids(pids, signal.SIGCONT)
-
-
-def disk_full(lab, node):
-    lab.data_disk(node).fill()
-    yield
-    lab.data_disk(node).empty()
-
-
 FAULTS = [killed, power_failure, isolated, deaf, mute, frozen, disk_full]
 
 

@@ -143,6 +143,22 @@ http.server.HTTPServer(("127.0.0.1", int(sys.argv[1])), Relay).serve_forever()
                         "systems_uri=/redfish/v1/Systems/" + self.SYSTEM]
 
 
+def write_secrets(lab, password=PASSWORD):
+    write(lab.dir + "/secrets", "# of the device\npassword=%s\n" % password)
+    os.chmod(lab.dir + "/secrets", 0o600)
+
+
+def fence_block(node, device, timeout):
+    return '''fence "%s" {
+  agent = "%s"
+  options = { %s }
+  secrets_file = "%s/secrets"
+  user = "nobody"
+  timeout = %s
+}
+''' % (node.name, device.agent, ", ".join('"%s"' % o for o in device.options), node.lab.dir, timeout)
+
+
 class FenceLab(AddressLab):
     """The service is an address. Only db1 has a fence device, and starts as the master."""
 
@@ -187,8 +203,7 @@ class FenceLab(AddressLab):
         return server
 
     def set_password(self, password):
-        write(self.dir + "/secrets", "# of the device\npassword=%s\n" % password)
-        os.chmod(self.dir + "/secrets", 0o600)
+        write_secrets(self, password)
 
     def run_agent(self, action):
         lines = [*self.device.options, "password=" + PASSWORD, "action=" + action]
@@ -196,15 +211,7 @@ class FenceLab(AddressLab):
                         self.device.agent], input="\n".join(lines), text=True, check=True)
 
     def configuration(self, node):
-        return super().configuration(node) + ('''fence "db1" {
-  agent = "%s"
-  options = { %s }
-  secrets_file = "%s/secrets"
-  user = "nobody"
-  timeout = %s
-}
-''' % (self.device.agent, ", ".join('"%s"' % o for o in self.device.options), self.dir, self.timeout)
-            if self.device else "")
+        return super().configuration(node) + (fence_block(self.db1, self.device, self.timeout) if self.device else "")
 
     def status(self, node):
         return wait_for("the status of " + node.name, lambda: node.ctl_json("status"), poll=0.1)

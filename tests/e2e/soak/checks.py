@@ -1,0 +1,53 @@
+"""What must hold after each round of a soak. test_checks.py shows that each check can fail."""
+
+from expect import check, equal, wait_for
+from lab import SERVICE
+from pairlab import exit_of
+
+LIMIT = 300  # seconds; enough for a clone on a busy machine
+POLL = 0.5
+
+
+def changes_after(node, epoch):
+    history = wait_for("the history", lambda: (node.ctl_json("history", SERVICE) or {}).get("history"), poll=POLL)
+    return [change for change in history if change["epoch"] > epoch]
+
+
+def heals(lab, clients, limit=LIMIT):
+    """Returns the master and the standby. The servers themselves must bear out what failoverd reports."""
+    wait_for("a master that could fail", poll=POLL, limit=limit,
+             condition=lambda: all(exit_of(node, "can-failover")[0] == 0 for node in lab.nodes.values()))
+    master, standby = lab.wait_whole(limit)
+    clients.wait_for_writes(master)
+    return master, standby
+
+
+def data_are_equal(lab, clients, limit=LIMIT):
+    query = " UNION ALL ".join("SELECT count(*), sum(n) FROM " + lab.table(name) for name in ("ledger", "ballast"))
+    with clients.resting():
+        wait_for("equal data", lambda: lab.db1.sql(query) == lab.db2.sql(query), limit, POLL)
+
+
+def loss_is_permitted(replication, missing):
+    check(replication == "async" or not missing, "acknowledged values are missing: %s" % sorted(missing)[:10])
+
+
+def loss_is_reported(node, epoch, replication, missing, limit=LIMIT):
+    """@missing are the values that were acknowledged since @epoch began, and are gone."""
+    def losses():
+        return [change["loss"] for change in changes_after(node, epoch) if "loss" in change]
+
+    def is_admitted():
+        told = losses()
+        return (any(loss["answer"] == "unknown" for loss in told) or
+                sum(loss.get("transactions", 0) for loss in told if loss["answer"] == "lost") >= len(missing))
+
+    wait_for("the history to admit %d lost values" % len(missing), is_admitted, limit, POLL)
+    if replication == "strict":
+        equal([loss["text"] for loss in losses() if loss["answer"] == "lost"], [], "false reports of a loss")
+
+
+def command_was_truthful(status, output, has_happened):
+    """A command that has timed out or lost its answer may have taken effect or not."""
+    check(status in (0, 1, 3, 4, 5, -9), "status %d: %s" % (status, output))
+    check(status != 0 or not has_happened or has_happened(), "a command has claimed what did not happen: " + output)

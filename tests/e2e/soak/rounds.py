@@ -1,0 +1,140 @@
+"""One round of a soak: faults and operators' commands that overlap, and then the checks."""
+
+import contextlib
+import dataclasses
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from typing import Callable, Sequence
+
+import faults
+from expect import now, wait_for
+from lab import SERVICE, Node
+from pairlab import Journal, exit_of, hold_fault
+from soak import checks
+from soak.setups import SUSPEND_TIMEOUT
+from synclab import service
+
+FAULTS_OF_MEMBERS = [faults.power_failure, faults.isolated, faults.deaf, faults.mute, faults.engine_killed,
+                     faults.executor_killed]
+FAULTS_OF_DATABASES = [*FAULTS_OF_MEMBERS, faults.killed, faults.frozen, faults.disk_full, faults.agent_killed]
+# What a node's journal says at each step of a change of role.
+STEPS = ["role=" + role for role in ("switching", "demoting", "releasing", "suspended", "campaigning", "promoting",
+                                     "master")]
+AIM_SECONDS = 10  # a fault whose step has not come by then strikes anyway
+UPDATES_MAX = 100  # of the ballast in a round, so that the logs fit on the disks
+
+
+@dataclasses.dataclass
+class Command:
+    node: Node
+    words: Sequence[str]
+    has_happened: Callable[[], bool] | None = None  # if its success leaves a trace that no fault can erase
+    undo: Sequence[str] = ()
+
+
+class Round:
+    def __init__(self, lab, clients, dice, aim=None):
+        self.lab, self.clients, self.dice, self.aim = lab, clients, dice, aim
+        self.master, self.standby = checks.heals(lab, clients)
+        self.epoch = service(self.master)["epoch"]
+        self.servers = {node: node.postmaster() for node in lab.databases()}
+        self.journals = [Journal(node) for node in lab.databases()]
+        self.began, self.is_over = now(), threading.Event()
+
+    def say(self, node, text):
+        role = {self.master: "master", self.standby: "standby"}.get(node, "member")
+        print("  %5.1f s  %s %s: %s\n" % (now() - self.began, role, node.name, text), end="", flush=True)
+
+    def has_moved(self):
+        return any(change["node"] == self.standby.name for change in checks.changes_after(self.lab.db1, self.epoch))
+
+    def has_new_server(self, node):
+        return node.postmaster() != self.servers[node]
+
+    def is_in_maintenance(self, node):
+        return any(m["name"] == node.name and m.get("maintenance") for m in node.ctl_json("status")["members"])
+
+    def commands(self):
+        anywhere = self.dice.choice([self.master, self.standby, *(n for n in self.lab.nodes.values() if n.witness)])
+        either = self.dice.choice([self.master, self.standby])
+        return [
+            Command(anywhere, ["switchover", SERVICE, "--to", self.standby.name], self.has_moved),
+            Command(self.master, ["drain"]),
+            Command(either, ["restart", SERVICE], lambda: self.has_new_server(either)),
+            Command(anywhere, ["restart", SERVICE, "--all"], lambda: all(map(self.has_new_server, self.servers))),
+            Command(self.standby, ["clone", SERVICE], lambda: self.has_new_server(self.standby)),
+            Command(anywhere, ["pause", SERVICE, *self.dice.choice([[], ["--keep-master"]])],
+                    lambda: service(anywhere)["paused"], ["resume", SERVICE]),
+            Command(either, ["maintenance", "begin"], lambda: self.is_in_maintenance(either),
+                    ["maintenance", "end", "--force"]),
+            Command(anywhere, ["cancel", SERVICE]),
+            Command(anywhere, ["reload"]),
+        ]
+
+    def give(self, command, delay):
+        hold_fault(delay)
+        self.say(command.node, " ".join(command.words))
+        status, output = exit_of(command.node, "--timeout", "60s", *command.words, timeout=checks.LIMIT)
+        self.say(command.node, "%s exits with %d: %s" % (command.words[0], status, output.strip().split("\n")[-1]))
+        return status, output
+
+    def strike(self, node, fault, step, delay, length):
+        def has_come():
+            return step and any(step in journal.text() for journal in self.journals)
+
+        end = now() + (AIM_SECONDS if step else delay)
+        wait_for("the moment", lambda: now() > end or has_come(), poll=0.005)
+        self.say(node, "%s for %.1f s%s" % (fault.__name__, length, " at " + step if has_come() else ""))
+        with contextlib.contextmanager(fault)(self.lab, node):
+            hold_fault(length)
+
+    def write_heavily(self):
+        for _ in range(UPDATES_MAX):
+            if not self.is_over.wait(0.05):
+                self.lab.update_ballast()
+
+    def draw_faults(self, has_commands):
+        """At most one on each machine. A fault is aimed only if something else can start a change of role."""
+        dice = self.dice
+        nodes = [self.master, self.master, self.standby, *(n for n in self.lab.nodes.values() if n.witness)]
+        for number, node in enumerate(dict.fromkeys(dice.sample(nodes, dice.choice([1, 1, 2, 2, 3])))):
+            step = dice.choice([None, dice.choice(STEPS)])
+            yield (node, dice.choice(FAULTS_OF_MEMBERS if node.witness else FAULTS_OF_DATABASES),
+                   (self.aim or step) if number or has_commands else None, dice.uniform(0, 3),
+                   dice.uniform(0, 3 * SUSPEND_TIMEOUT))
+
+    def play(self):
+        """All dice are thrown in this thread, so that a seed gives the same plan again."""
+        commands = self.dice.sample(self.commands(), self.dice.randint(0, 2))
+        with ThreadPoolExecutor(8) as threads:
+            if self.dice.random() < 0.5:
+                self.say(self.master, "heavy writes")
+                threads.submit(self.write_heavily)
+            given = [threads.submit(self.give, command, self.dice.uniform(0, 3)) for command in commands]
+            for struck in [threads.submit(self.strike, *fault) for fault in self.draw_faults(bool(commands))]:
+                struck.result()
+            answers = [command.result() for command in given]
+            self.is_over.set()
+        for node in self.lab.nodes.values():
+            insist(node, "wait", "quorum")
+        for command, answer in zip(commands, answers):
+            checks.command_was_truthful(*answer, command.has_happened)
+        for command in commands:
+            if command.undo:
+                insist(command.node, *command.undo)
+
+    def judge(self, written_off):
+        """Returns the acknowledged values that are missing, other than those @written_off in earlier rounds."""
+        master, _ = checks.heals(self.lab, self.clients)
+        self.clients.check_one_writable()
+        missing = set(self.lab.missing(self.clients.acks())) - written_off
+        checks.loss_is_permitted(self.lab.replication, missing)
+        checks.loss_is_reported(master, self.epoch, self.lab.replication, missing)
+        checks.data_are_equal(self.lab, self.clients)
+        for change in checks.changes_after(master, self.epoch):
+            print("           -> %s: %s. %s" % (change["node"], change["summary"], change["loss"]["text"]))
+        return missing
+
+
+def insist(node, *words):
+    wait_for(" ".join(words), lambda: exit_of(node, "--timeout", "20s", *words)[0] == 0, checks.LIMIT, checks.POLL)

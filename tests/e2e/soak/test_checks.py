@@ -1,0 +1,56 @@
+"""Each check of "make soak" fails when somebody does behind failoverd's back what the check is there to find."""
+
+import random
+
+import pytest
+
+from expect import Failure, wait_for
+from harness.labs import shared_lab
+from lab import SERVICE
+from matrixlab import Clients
+from soak import checks
+from soak.rounds import Round
+from soak.setups import Setup
+
+pytestmark = [pytest.mark.long, pytest.mark.own_lab, pytest.mark.needs("nftables")]
+
+
+@shared_lab
+def lab(build):
+    with Setup().lab(build) as lab:
+        yield lab.start_pair()
+
+
+def test_unreported_loss_and_false_claims_are_found(lab):
+    clients = Clients(lab)
+    one = Round(lab, clients, random.Random(1))
+    assert not one.judge(set())
+    claims = [command.has_happened for command in one.commands() if command.has_happened]
+    assert len(claims) > 5
+    for has_happened in claims:
+        with pytest.raises(Failure, match="has claimed"):
+            checks.command_was_truthful(0, "done", has_happened)
+
+    one.master.sql("DELETE FROM ledger WHERE n = %d" % clients.acks()[0][0])
+    missing = lab.missing(clients.acks())
+    with pytest.raises(Failure, match="are missing"):
+        checks.loss_is_permitted("sync", missing)
+    with pytest.raises(Failure, match="to admit 1 lost"):
+        checks.loss_is_reported(one.master, one.epoch, "async", missing, limit=1)
+
+
+def test_second_writer_is_found_with_its_consequences(lab):
+    clients = Clients(lab)
+    master, standby = checks.heals(lab, clients)
+    master.ctl("pause", SERVICE)
+    standby.stop()
+    wait_for("the agent to end", lambda: not standby.processes("agent"), poll=0.1)
+    standby.sql("SELECT pg_promote()")
+    for node in standby, master:
+        clients.wait_for_writes(node, 1)
+    with pytest.raises(Failure, match="both servers"):
+        clients.check_one_writable()
+    with pytest.raises(Failure, match="equal data"):
+        checks.data_are_equal(lab, clients, limit=1)
+    with pytest.raises(Failure, match="a master that could fail"):
+        checks.heals(lab, clients, limit=1)
