@@ -11,6 +11,7 @@ enum {
         /* A master that goes on without a standby within this time does so because of the event. */
         FOLD_MSEC = 15 * 1000,
         CLOCKS_MSEC = 1000, /* by which the effect may seem to come first */
+        SEQUEL_MSEC = 60 * 1000, /* between two requests that belong to one action */
 };
 
 /* By the trigger in a change's account, or else by its cause. */
@@ -71,6 +72,33 @@ static void explain_command(json_t *event)
         /* systemd sends these two, and does not say for whom. */
         if (!is_at(event, "label", "stop") && !is_at(event, "label", "shutdown"))
                 set_author(event, event);
+}
+
+static json_t *next_command_for_node(const json_t *events, size_t at)
+{
+        const char *node = text_at(json_array_get(events, at), "details.node");
+
+        while (++at < json_array_size(events))
+                if (has_text(json_array_get(events, at), "label") &&
+                    is_at(json_array_get(events, at), "details.node", node))
+                        return json_array_get(events, at);
+        return NULL;
+}
+
+/* An action that sends the command @first and then @second gets only one line. */
+static void fold_sequels(const json_t *events, const char *first, const char *second)
+{
+        json_t *event, *next;
+        size_t i;
+
+        json_array_foreach(events, i, event) {
+                if (!is_at(event, "label", first) || bool_at(event, "folded"))
+                        continue;
+                next = next_command_for_node(events, i);
+                if (is_at(next, "label", second) &&
+                    wall_msec_at(next, "at") - wall_msec_at(event, "at") <= SEQUEL_MSEC)
+                        fold(next);
+        }
 }
 
 /* An epoch is the log index of its grant, so this needs the clocks only if the epoch has stayed. */
@@ -212,8 +240,10 @@ void problems_explain_history(const json_t *changes, const json_t *events, bool 
                 if (is_at(entry, "kind", PROBLEMS_COMPARED_KIND))
                         fold(entry); /* the change tells the result */
         }
+        fold_sequels(events, "shutdown", "shutdown"); /* each of the two units reports it */
         for (i = 0; i < json_array_size(changes); i++)
                 explain_change(changes, i, events);
+        fold_sequels(events, "maintenance", "drain");
         json_array_foreach(events, i, entry)
                 if (is_at(entry, "kind", "unprotected"))
                         fold_span(changes, events, i);
