@@ -433,6 +433,20 @@ static bool plan_restart(struct draining *d)
         return has_short_lease || d->is_stop;
 }
 
+const char *ctl_drain_obstacle(const json_t *service)
+{
+        const json_t *node;
+        size_t i;
+
+        if (bool_at(service, "paused") || integer_at(service, "can_failover.candidates") == 0)
+                return text_at(service, "can_failover.reason");
+        /* A failover can do with a standby that has stopped receiving, but a switchover cannot. */
+        json_array_foreach(value_at(service, "nodes"), i, node)
+                if (!ctl_is_holder(service, node) && bool_at(node, "streaming"))
+                        return NULL;
+        return bool_at(service, "database") ? "no standby streams from the master" : NULL;
+}
+
 static void describe(struct plan *p, const json_t *status)
 {
         const json_t *service;
@@ -443,10 +457,8 @@ static void describe(struct plan *p, const json_t *status)
 
                 if (!is_at(service, "holder", text_at(status, "node")))
                         continue;
-                if (bool_at(service, "paused") ||
-                    integer_at(service, "can_failover.candidates") == 0)
-                        plan_step(p, "leave %s here: %s", name,
-                                  text_at(service, "can_failover.reason"));
+                if (ctl_drain_obstacle(service))
+                        plan_step(p, "leave %s here: %s", name, ctl_drain_obstacle(service));
                 else
                         plan_step(p, "switch %s over to the best standby", name);
         }

@@ -1,4 +1,4 @@
-/* When a mere restart of failoverd begins with a drain. */
+/* What a drain can move, and when a mere restart of failoverd begins with one. */
 #pragma once
 
 #include <jansson.h>
@@ -21,3 +21,6 @@ enum { CTL_SERVICE_LIST_SIZE = SERVICES_MAX * NAME_SIZE };
  */
 void ctl_list_abandoned(const json_t *status, const struct conf *next,
                         char ret[static CTL_SERVICE_LIST_SIZE]);
+
+/* Why a drain would leave this @service of the status where it is, or NULL. */
+const char *ctl_drain_obstacle(const json_t *service);

@@ -1,6 +1,7 @@
 /* maintenance: takes this node out of service, and gives it back when it is ready. */
 #include <string.h>
 
+#include "daemon/failoverctl/machine/drain.h"
 #include "daemon/failoverctl/orders/orders.h"
 #include "election/base/words.h"
 
@@ -79,10 +80,9 @@ static void describe_begin(struct plan *p, const json_t *status)
                                 name, here);
                 if (!is_at(service, "holder", here))
                         continue;
-                if (bool_at(service, "paused") ||
-                    integer_at(service, "can_failover.candidates") == 0)
+                if (ctl_drain_obstacle(service))
                         plan_hazard(p, "service %s cannot move: %s", name,
-                                    text_at(service, "can_failover.reason"));
+                                    ctl_drain_obstacle(service));
                 plan_step(p, "switch %s over to the best standby", name);
         }
 }
@@ -174,7 +174,8 @@ static enum ctl_exit end(struct ctl *c)
         plan_step(&p, "wait until %s is ready, and let it take over services again", name);
         if (exit_status != CTL_YES || !plan_approve(&p, &exit_status))
                 return exit_status;
-        if (is_at(c->status.body, "node", name))
+        if (is_at(c->status.body, "node", name) &&
+            bool_at(member_named(c->status.body, name), "maintenance"))
                 ctl_announce_restart(c); /* some members may not have reconnected yet */
         ctl_url_add(url, "node", name);
         exit_status = order_post(c, url);

@@ -6,7 +6,7 @@ from expect import now, wait_for
 from harness.selection import databases
 from lab import SERVICE
 from observer import Watch
-from pairlab import exit_of, fit_pair
+from pairlab import exit_of, firewall, fit_pair, reported
 from synclab import configure, get
 
 pytestmark = [databases("postgres", long=["mariadb"]), pytest.mark.long_lease]
@@ -88,3 +88,15 @@ def test_last_standby_of_strict_replication_is_refused(lab):
     assert "maintenance" not in severities(standby)
     standby.ctl("maintenance", "begin", "--force")
     assert "maintenance" in severities(standby)
+
+
+@pytest.mark.long
+def test_maintenance_is_refused_while_no_standby_streams(lab):
+    primary, standby = fit_pair(lab)
+    firewall(standby, "output tcp dport { 5432, 3306 } drop")
+    wait_for("the end of the stream", lambda: not reported(primary, standby)["streaming"], poll=0.2)
+    assert "leave %s here" % SERVICE in primary.ctl("drain", "--dry-run")
+    for option in ["--dry-run"], []:
+        status, said = exit_of(primary, "maintenance", "begin", "--timeout", "6s", *option)
+        assert status == REFUSED and "cannot move" in said, said
+    assert "maintenance" not in severities(primary)
