@@ -198,9 +198,12 @@ static void tell_change(struct headline *h)
                     bool_at(h->service, "database") ? " without a commit" : " without a master");
         }
         say(h->text, ".");
-        /* Beside an earlier loss, this would read like a denial. */
-        if (is_at(change, "loss.answer", "none") && !h->loss[0])
-                say(h->text, " %s", text_at(change, "loss.text"));
+        /* Beside an earlier loss, the full answer would read like a denial. */
+        if (is_at(change, "loss.answer", "none"))
+                say(h->text, " %s",
+                    h->loss[0] && !has_value(change, "loss.discarded")
+                            ? "That change lost nothing."
+                            : text_at(change, "loss.text"));
         if (has_failed && bool_at(h->service, "database") && !has_value(change, "loss") &&
             !bool_at(h->service, "standby_cluster"))
                 h->lacks_history = true;
@@ -261,9 +264,17 @@ static bool tell_doubt(struct headline *h)
         const json_t *doubts = value_at(h->service, "recent.doubts");
 
         for (size_t i = json_array_size(doubts); i-- > 0;) {
-                if (!is_open(h, json_array_get(doubts, i)))
+                const json_t *doubt = json_array_get(doubts, i);
+
+                if (!is_open(h, doubt))
                         continue;
-                say(h->loss, " %s", text_at(json_array_get(doubts, i), "text"));
+                if (integer_at(doubt, "time_ms") <
+                    integer_at(h->service, "recent.change.time_ms")) {
+                        say(h->loss, " An earlier failover,");
+                        say_length(h->loss, age_msec(h, doubt));
+                        say(h->loss, " ago, is still in doubt.");
+                }
+                say(h->loss, " %s", text_at(doubt, "text"));
                 return true;
         }
         return false;

@@ -146,13 +146,21 @@ static void answer_none(json_t *loss, const char *basis, const char *node)
                 { "comparison", "the data of ",    " were compared with its successor's" },
         };
         /* clang-format on */
+        json_int_t n = integer_at(loss, "discarded");
+        char discarded[TEXT_SIZE] = "";
 
+        /* No log shows whether a session has opted out, and only the reader knows the clients. */
+        if (n > 0)
+                words_print(
+                        discarded, sizeof(discarded),
+                        " %lld that no standby had confirmed %s discarded, which is a loss only if a client skipped or cancelled that wait.",
+                        n, n == 1 ? "was" : "were");
         set_text(loss, "answer", "none");
         set_text(loss, "basis", "%s", basis);
         for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]); i++)
                 if (strcmp(basis, reasons[i].basis) == 0)
-                        set_text(loss, "text", "No acknowledged commit was lost: %s%s%s.",
-                                 reasons[i].before, node, reasons[i].after);
+                        set_text(loss, "text", "No acknowledged commit was lost: %s%s%s.%s",
+                                 reasons[i].before, node, reasons[i].after, discarded);
 }
 
 static void print_bound(const struct inquiry *q, char ret[static TEXT_SIZE])

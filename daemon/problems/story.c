@@ -36,6 +36,8 @@ static const struct explanation {
         { "lease",           "", " could not renew its lease in time",       { 0 } },
         { "silence",         "", " stopped answering, and its lease expired", { 0 } },
         { "step",            "a change of role failed on ", "",              { 0 } },
+        /* When all members were down, only the log remembers why. */
+        { "unknown",         NULL, NULL,                                     { "stop", "shutdown" } },
         { "first",           NULL, NULL,                                     { "bootstrap", "promote" } },
 };
 /* clang-format on */

@@ -86,6 +86,9 @@ static struct failover_departure departure_of_holder(const struct failover *f,
 {
         const struct failover_report *last = &v->reports[v->holder];
 
+        if (order_forces(v, f->config.self) && v->expired)
+                return (struct failover_departure){ .trigger = TRIGGER_FAILOVER,
+                                                    .detail = "it had stopped answering" };
         if (order_forces(v, f->config.self))
                 return (struct failover_departure){ .trigger = TRIGGER_FAILOVER };
         /* Whatever it had begun, it has not finished that. */

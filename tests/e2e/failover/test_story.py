@@ -10,7 +10,7 @@ from expect import equal, kill_pids, run, wait_for
 from harness.selection import databases
 from lab import SERVICE
 from observer import unused_numbers
-from pairlab import Journal, exit_of, firewall, fit_pair, in_background
+from pairlab import Journal, exit_of, firewall, fit_pair, in_background, switch_to
 from synclab import configure, events, get, service, wait_for_writes, wait_protected, wait_until_told
 
 pytestmark = pytest.mark.needs("nftables")
@@ -75,6 +75,9 @@ def test_loss_stays_unknown_when_the_old_master_is_replaced(lab):
     wait_until_told(new, "No other fault is known", "status")
     told_everywhere(new, "It is NOT KNOWN whether commits of %s were lost" % old.name)
     assert "committed in about" in new.ctl("lost")
+    for node in old, new:
+        switch_to(lab, node)
+    assert "An earlier failover" in wait_until_told(new, "That change lost nothing", "status")
 
     wait_for("the removal", lambda: exit_of(new, "member", "remove", old.name)[0] == 0, poll=0.2)
     wait_until_told(new, "%s was removed from the cluster; ordered by local user root" % old.name, "history")
@@ -147,6 +150,7 @@ def test_synchronous_failover_loses_nothing_that_was_acknowledged(lab):
     equal(lab.missing(writer.acks()), [])
     if is_postgres(old):  # the others may roll it back in their crash recovery
         assert "unacknowledged transaction" in new.ctl("lost")
+        told_everywhere(new, "only if a client skipped or cancelled that wait")
 
 
 @pytest.mark.own_lab

@@ -63,6 +63,7 @@ static const struct {
         { "a was drained; ordered by ann via a", 0, PLANNED("drain"), COMMAND("drain", "a", 19) },
         { "a was drained", 2, PLANNED("drain"), COMMAND("drain", "c", 19) "," COMMAND("drain", "a", 20) },
         { "said; unprotected since then", 0, PLANNED("stop"), COMMAND("shutdown", "a", 19) "," EVENT("unprotected", "b", 21, "") },
+        { "said", 0, PLANNED("unknown"), COMMAND("shutdown", "a", 19) },
         { "said", 0, PLANNED("stop"), COMMAND("shutdown", "a", 19) "," COMMAND("shutdown", "a", 21) },
         { "said", 1, PLANNED("stop"), COMMAND("shutdown", "a", 19) "," COMMAND("shutdown", "a", 21) "," COMMAND("shutdown", "a", 50) },
         { "a was drained", 1, PLANNED("drain"), COMMAND("maintenance", "c", 18) "," COMMAND("drain", "c", 19) },
