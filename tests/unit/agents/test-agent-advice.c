@@ -82,7 +82,7 @@ static void findings_have_a_verdict_and_what_to_run(void **state)
         assert_int_equal(ask(&database, "preflight", HELLO, &said), 0);
         assert_string_equal(
                 said, "{\"verdict\":\"ok\",\"text\":\"2 members\",\"run\":\"\"}\n"
-                      "{\"verdict\":\"missing\",\"text\":\"no?line\",\"run\":\"mend db2\"}\n");
+                      "{\"verdict\":\"missing\",\"text\":\"no line\",\"run\":\"mend db2\"}\n");
         free(said);
 }
 
