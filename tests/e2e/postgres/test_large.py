@@ -55,8 +55,8 @@ def slowed(pid, share):
 
 
 def send_wal(primary, standby, mib):
-    """Many small records, which take their time to replay."""
-    primary.sql("CREATE TABLE bulk (n int, s char(100));"
+    """Many small records, which take their time to replay. A vacuum would later write as much again."""
+    primary.sql("CREATE TABLE bulk (n int, s char(100)) WITH (autovacuum_enabled = off);"
                 "INSERT INTO bulk SELECT n, '' FROM generate_series(1, %d) n" % (mib * 6400))
     end = primary.sql("SELECT pg_current_wal_flush_lsn()")
     wait_for("the receiver", lambda: primary.sql(
