@@ -1,10 +1,10 @@
-"""When the executor refuses to begin or to continue a suspension: rules S1 and S3 of docs/design/leases.md."""
+"""When the executor refuses to begin or to continue a suspension: rules S1 to S5 of docs/design/leases.md."""
 import pytest
 
 from agents import clock
-from executor.host import LONG_DEMOTE_HARD, LONG_TTL, heard, status
+from executor.host import LONG_DEMOTE_HARD, LONG_TTL, catch_up, heard, status
 from executor.machine import process_start
-from expect import Failure, check, equal, kill_pids, wait_for
+from expect import Failure, check, equal, kill_pids, run, wait_for
 
 pytestmark = pytest.mark.needs("nftables")
 
@@ -40,9 +40,13 @@ def run_out(host, freezes):
     raise Failure("no hold is accepted")
 
 
+def is_suspended(host):
+    return "gate_stops_members" in (host.dir / "run/orders.hold").read_text()
+
+
 def suspend(host):
     engine, agent = run_out(host, freezes=True)
-    wait_for("the suspension", lambda: "gate_stops_members" in (host.dir / "run/orders.hold").read_text())
+    wait_for("the suspension", lambda: is_suspended(host))
     return engine, agent
 
 
@@ -54,6 +58,8 @@ def finish_release(host, engine, agent):
 
 def test_a_database_that_is_not_frozen_in_time_is_released(host):
     engine, agent = run_out(host, freezes=False)
+    wait_for("the decision", lambda: host.logged("the suspension ends") or is_suspended(host))
+    check(host.logged("the suspension ends"), "it counts as suspended")
     host.wait_logged("the suspension ends: the agent has not frozen the database in time")
     check(not say_hold(engine, EPOCH, clock() + HOLD_ENDS_IN), "a renewal has stopped the release")
     finish_release(host, engine, agent)
@@ -75,3 +81,21 @@ def test_an_older_hold_is_refused_and_the_next_one_continues(host):
     check(say_hold(engine, EPOCH + 4, clock() + HOLD_ENDS_IN, resumes=EPOCH), "the next hold is refused")
     agent.hear("hold", epoch=EPOCH + 4)
     equal(agent.take("run"), [], "the steps of the agent")
+
+
+def test_the_gate_stays_closed_to_everybody_until_a_valid_hold_comes(host):
+    engine, _ = suspend(host)
+    catch_up(engine)
+    rules = run("nft", "list", "ruleset")
+    check("54329" in rules and "expires" not in rules and "127.0.0.2" not in rules, rules)
+    say_hold(engine, EPOCH, clock())
+    check(say_hold(engine, EPOCH, clock() + HOLD_ENDS_IN), "an expired hold has ended the suspension")
+    check("expires" in run("nft", "list", "ruleset"), "the gate stays closed")
+
+
+def test_a_suspension_ends_with_its_engine(host):
+    engine, agent = suspend(host)
+    kill_pids([engine.pid])
+    engine = host.accept("engine")
+    check(not say_hold(engine, EPOCH, clock() + HOLD_ENDS_IN), "the next engine has continued it")
+    finish_release(host, engine, agent)

@@ -141,7 +141,8 @@ def test_a_suspension_disarms_it_until_the_master_continues(host, device):
 def test_a_lease_with_a_shorter_ttl_does_not_arm_it(host, device):
     engine, _ = start(host, device)
     hold(engine, demote_in=80, close_in=90)
-    check(not engine.hear("watchdog", unguarded="orders")["armed"] and not device.is_running(), "it runs")
+    equal([(told["unguarded"], told["armed"]) for told in heard(engine, "watchdog")][-1:], [("orders", False)])
+    check(not device.is_running(), "it runs")
 
 
 def test_a_device_that_does_not_stop_is_fed(host, device):

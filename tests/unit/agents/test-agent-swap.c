@@ -21,6 +21,20 @@
 enum { RENAMES_MAX = 32 };
 
 static unsigned renames_left; /* until the power fails */
+static char calls[4 * RENAMES_MAX]; /* r for a rename, s for a sync */
+
+static void note(char call)
+{
+        size_t n = strlen(calls);
+
+        (void)snprintf(calls + n, sizeof(calls) - n, "%c", call); /* the first ones are enough */
+}
+
+int fsync(int fd)
+{
+        note('s');
+        return (int)syscall(SYS_fsync, fd);
+}
 
 int rename(const char *from, const char *to)
 {
@@ -29,6 +43,7 @@ int rename(const char *from, const char *to)
                 return -1;
         }
         renames_left--;
+        note('r');
         return (int)syscall(SYS_renameat2, AT_FDCWD, from, AT_FDCWD, to, 0);
 }
 
@@ -130,11 +145,25 @@ static void what_was_good_last_is_kept(void **state)
         scratch_remove(dir);
 }
 
+/* The old entries leave, their directory's name says so, and the new ones come. */
+static void each_phase_is_synced_before_the_next(void **state)
+{
+        char dir[SCRATCH_PATH_SIZE];
+
+        (void)state;
+        lay_out(dir);
+        calls[0] = '\0';
+        assert_int_equal(swap_content(dir, "PG_15_"), 0);
+        scratch_remove(dir);
+        assert_string_equal(calls, "rrsrsrrss");
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(swap_that_was_cut_off_is_ended_by_the_next),
                 cmocka_unit_test(what_was_good_last_is_kept),
+                cmocka_unit_test(each_phase_is_synced_before_the_next),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

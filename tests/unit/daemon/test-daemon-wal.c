@@ -1756,6 +1756,7 @@ static void live(struct fixture *f, uint64_t seed, unsigned n_lives, bool refuse
                 machine_starts();
                 machine.random = (struct random){ random_next(&r) };
                 machine.refuses_flags = refuses_flags;
+                machine.refuses_direct = seed % 3 == 0;
                 machine.is_recording = true;
                 machine.n_calls_left = (long)random_below(&r, 40) + 1;
                 error = open_in(f, f->dir, SMALLER);

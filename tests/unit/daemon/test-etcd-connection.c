@@ -34,11 +34,11 @@ static void serve(int listener, unsigned n)
         _exit(0);
 }
 
-static int ask_server_that_sends(unsigned n, struct etcd_trouble *ret_trouble)
+static int ask_server_that_sends(unsigned n, bool may_connect, struct etcd_trouble *ret_trouble)
 {
         static const struct conf_etcd conf = { .ca_file = "", .cert_file = "" };
         struct sockaddr_in at = { .sin_family = AF_INET, .sin_addr = { htonl(INADDR_LOOPBACK) } };
-        struct etcd_connection c = { .conf = &conf, .may_connect = true };
+        struct etcd_connection c = { .conf = &conf, .may_connect = may_connect };
         char endpoint[ETCD_TEXT_SIZE];
         const struct etcd_request request = { .endpoint = endpoint,
                                               .path = "/",
@@ -69,7 +69,7 @@ static void an_answer_that_keeps_arriving_is_awaited(void **state)
         struct etcd_trouble trouble;
 
         (void)state;
-        assert_int_equal(ask_server_that_sends(BODY_SIZE, &trouble), 0);
+        assert_int_equal(ask_server_that_sends(BODY_SIZE, true, &trouble), 0);
 }
 
 static void an_endpoint_that_falls_silent_is_left(void **state)
@@ -77,9 +77,19 @@ static void an_endpoint_that_falls_silent_is_left(void **state)
         struct etcd_trouble trouble;
 
         (void)state;
-        assert_int_equal(ask_server_that_sends(1, &trouble), -EIO);
+        assert_int_equal(ask_server_that_sends(1, true, &trouble), -EIO);
         assert_non_null(strstr(trouble.text, "timed out"));
         assert_non_null(strstr(trouble.advice, "check that etcd runs"));
+}
+
+/* Rule E2: etcd may have been restored since the last answer. */
+static void a_write_gets_no_new_connection(void **state)
+{
+        struct etcd_trouble trouble = { 0 };
+
+        (void)state;
+        assert_true(ask_server_that_sends(BODY_SIZE, false, &trouble) < 0);
+        assert_null(strstr(trouble.text, "timed out"));
 }
 
 int main(void)
@@ -87,6 +97,7 @@ int main(void)
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(an_answer_that_keeps_arriving_is_awaited),
                 cmocka_unit_test(an_endpoint_that_falls_silent_is_left),
+                cmocka_unit_test(a_write_gets_no_new_connection),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

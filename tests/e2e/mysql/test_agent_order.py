@@ -1,0 +1,72 @@
+"""The order of the agent's statements and syncs. A client can commit, or the power can fail, between any two."""
+
+import re
+from pathlib import Path
+
+from expect import wait_for
+from harness.selection import databases
+from mysql.servers import on_both
+from mysql.steps import fail_over
+from sequences import Syncs, check_order
+
+STRICT = {"id": 1, "number": 1, "standbys": ["db1", "db-2"]}
+OPEN = "SET GLOBAL read_only = OFF"
+
+
+def record_statements(node):
+    """Returns a function that lists what this run of the server has been told since, without mere questions."""
+    log = Path(node.world.dir, node.name + ".statements")
+    node.sql("SET GLOBAL general_log_file = '%s', GLOBAL general_log = ON" % log)
+    return lambda: re.findall(r"\d Query\t(?!SELECT|SHOW)(.*)", log.read_text(encoding="utf-8", errors="replace"))
+
+
+@on_both
+def test_each_protection_is_in_force_before_a_commit_relies_on_it(w):
+    _, _, two, agent = w.pair()
+    statements = record_statements(two)
+    agent.send({"type": "sync", "sync": STRICT})
+    wait_for("the answer", lambda: agent.status().get("sync", {}).get("id") == STRICT["id"])
+    check_order(statements(), "SET GLOBAL sync_relay_log = 1*", "SET GLOBAL rpl_semi_sync_*_enabled = 1")
+
+    before = len(statements())
+    agent.hold(2)
+    agent.run("promote", 2, sync=STRICT)
+    promotion = statements()[before:]
+    enable = "SET GLOBAL rpl_semi_sync_%s_enabled = 1" % ("source" if w.is_mysql else "master")
+    check_order(promotion, "STOP *IO_THREAD*", "RESET * ALL*", "REPLACE INTO *masterships*", enable, OPEN)
+    for setting in "_timeout = " + "[0-9]" * 10, "_wait_point = AFTER_SYNC", "_wait_no_* = ON":
+        check_order(promotion, "SET GLOBAL rpl_semi_sync_*%s*" % setting, enable)
+
+
+@on_both
+def test_a_demotion_stops_writes_and_then_ends_whole_sessions(w):
+    """A client would come back to a writable server. If only its waiting commit is killed, it is told of success."""
+    node, agent, _ = w.primary()
+    session = node.lock("DO 0")
+    statements = record_statements(node)
+    agent.run("demote", 1, mode="fast")
+    check_order(statements(), "SET GLOBAL read_only = ON", "KILL *CONNECTION " + session)
+    assert not [statement for statement in statements() if re.match("KILL.*QUERY", statement)]
+
+
+@databases(long=["mariadb"])
+def test_a_standby_acknowledges_nothing_until_its_clone_is_on_disk(w):
+    one, _, two, _ = w.pair()
+    syncs = Syncs(two)
+    agent = syncs.replace_agent()
+    agent.wait_status(role="standby", streaming=True)
+    statements = record_statements(two)
+    agent.run("clone", 1, primary=one.member(), sync=STRICT)
+    check_order(statements(), "STOP *IO_THREAD*")
+    check_order(syncs.calls(), "syncfs *", "rename " + two.data)
+    assert "sync %s/master.info" % two.data in syncs.calls()
+
+
+@databases(long=["mariadb"])
+def test_lost_transactions_are_on_disk_before_a_clone_replaces_them(w):
+    one, a1, two, a2 = w.pair()
+    fail_over(one, a1, two, a2, 1)
+    syncs = Syncs(one)
+    syncs.replace_agent().run("rejoin", 2, primary=two.member())
+    for file in "evidence/*.sql", "lost/.new":
+        check_order(syncs.calls(), "sync %s/%s" % (one.state, file), "rename " + one.data)
