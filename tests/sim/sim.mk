@@ -47,4 +47,4 @@ sim-self-test: $(BUILD)/sim
 
 # Deliberate bugs, each in a copy of the tree, that the simulator must find. MUTANT=04 tries one.
 mutants: $(BUILD)/sim
-	$(Q)$(PYTEST) -v -s tests/mutants -m long -k '$(MUTANT)'
+	$(Q)$(PYTEST) -v -s tests/mutants/test_mutants.py -m long -k '$(MUTANT)'
