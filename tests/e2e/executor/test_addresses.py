@@ -101,6 +101,7 @@ def test_an_address_that_somebody_removes_is_back_at_once(host):
     host.wait_logged(": restored")
 
 
+@pytest.mark.alerts("address_removed")
 def test_an_address_that_somebody_removes_for_ever_is_put_back_later_each_time(host):
     engine = host.start().accept("engine")
 

@@ -110,7 +110,7 @@ def test_exit_codes(lab):
         expect(node, (0, 1), "why-not", SERVICE)
         expect(node, (2,), "who-is-master", "nonsense")
         expect(node, (2,), "nonsense")
-        expect(node, (2,), "switchover")
+        expect(node, (2,), "switchover", SERVICE, "another")
         expect(node, (2,), "switchover", SERVICE, "--to", "nobody")
         expect(node, (4,), "switchover", SERVICE, "--to", primary.name)
         expect(node, (4,), "failover", SERVICE, "--to", standby.name)

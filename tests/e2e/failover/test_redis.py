@@ -44,6 +44,7 @@ def test_redis_and_failoverd_killed_at_once(lab):
     has_all(lab, before)
 
 
+@pytest.mark.alerts("unverified")
 def test_agent_that_is_missing_for_a_while(lab):
     """The master's Redis ends meanwhile: the other node does not wait for the agent."""
     primary, standby = lab.wait_whole()

@@ -15,7 +15,7 @@ def refresh_arp_cache(node):
 
 
 @databases("postgres", long=["mariadb"])
-@pytest.mark.alerts("twin")
+@pytest.mark.alerts("twin", "old_copy")
 def test_copy_of_the_master_is_kept_out_until_the_first_is_gone(sandbox, build, lab_class):
     with lab_class(build=build, extra="  ttl = 6s\n") as lab:
         first, standby = lab.start_pair().wait_whole()

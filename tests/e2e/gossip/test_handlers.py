@@ -163,6 +163,7 @@ def test_what_cannot_be_let_go_is_told_as_fenced(lab):
 
 
 @LEASE_EXPIRES
+@pytest.mark.alerts("early_expiry")
 def test_a_lease_that_is_taken_too_early_is_told_as_a_split(lab):
     """To a master whose clocks run too slowly its lease is still valid when the others take it."""
     old = master_of(lab)
