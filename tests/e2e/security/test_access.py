@@ -9,6 +9,7 @@ import re
 import shutil
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
+from unittest.mock import ANY
 
 import pytest
 
@@ -192,8 +193,9 @@ def test_a_token_gives_orders_from_elsewhere(lab):
     equal(lab.status("POST", PAUSE, "Bearer " + token, Origin="http://page.example"), 403)
     equal(lab.status("POST", "/v1/services/web/failover", "Bearer " + token, "to=x%0Ay"), 400)
     lab.recorded("token deploy from %s1: POST /v1/services/web/failover to=x?y: not done (400)" % NETWORK)
-    check({"who": "token deploy", "from": NETWORK + "1", "what": "POST " + PAUSE, "result": "accepted"}
-          in [event.get("details") for event in lab.events()], "the fields of the record")
+    record = {"who": "token deploy", "from": NETWORK + "1", "what": "POST " + PAUSE, "result": "accepted",
+              "command": "pause", "node": "", "words": "the service was paused", "index": ANY}
+    check(record in [event.get("details") for event in lab.events()], "the fields of the record")
 
 
 @pytest.mark.needs("etcd-client")
