@@ -234,6 +234,7 @@ def test_an_address_that_somebody_adopts_stays_with_the_lease(host):
         check("10.99.0.1" in addresses(), "the machine has its own address")
 
 
+@pytest.mark.alerts("address_removed")
 def test_an_address_that_somebody_adopts_again_and_again_goes_all_the_same(host):
     """Also when failoverd has given up taking it back, and when it was not there to see it."""
     engine = host.start().accept("engine")

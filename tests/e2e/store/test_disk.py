@@ -550,6 +550,7 @@ def starts(lab, store, *words):
     lab.check_known()
 
 
+@pytest.mark.alerts("old_copy")
 def test_damaged_log_is_refused_with_the_place(lab):
     store = lab.follower()
     lab.note()
@@ -590,6 +591,7 @@ def test_damaged_log_is_refused_with_the_place(lab):
     starts(lab, store)
 
 
+@pytest.mark.alerts("old_copy")
 def test_torn_tail_is_cut_off(lab):
     store = lab.follower()
     lab.note()
