@@ -135,12 +135,14 @@ void lost_record(struct engine *e, json_t *message)
                 return;
         if (l.n > 0 || l.incomplete) {
                 event.kind = "lost";
-                event.text = text = describe(&l, "lost");
+                text = describe(&l, "lost");
+                event.text = text;
                 if (!is_repeated)
                         tell_journal(&l);
         }
         event.service = l.service;
         event.wall = (uint64_t)l.time;
-        event.details = details = print_details(&l);
+        details = print_details(&l);
+        event.details = details;
         engine_history_add(e, &event);
 }
