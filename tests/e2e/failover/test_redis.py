@@ -70,6 +70,7 @@ def start_by_hand(node, user):
                      node.dir + "/redis.conf", "--dir", node.data_dir, "--daemonize", "yes"), check=False)
 
 
+@pytest.mark.alerts("second_master")  # if that Redis opens only after the lease has moved
 def test_redis_started_by_somebody_with_older_data(lab):
     for user in ("redis", "root"):
         primary, standby = lab.wait_whole()
