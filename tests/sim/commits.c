@@ -62,7 +62,9 @@ void commits_open(struct sim *s, struct machine *m, size_t service)
         s->tally.openings_checked++;
         if (database_has_all(s, service, d, acknowledged))
                 return;
-        if (!s->is_forced[service] && s->tally.etcd_forks == 0)
+        /* Once the log has forked, each side knows only what it has acknowledged itself. */
+        if (!s->is_forced[service] && s->tally.etcd_forks == 0 &&
+            s->disaster.survivor == NODE_NOBODY)
                 sim_fail(s,
                          "%s opens with timeline %" PRIu64 ", %" PRIu64 ", and %" PRIu64
                          ", %" PRIu64 " was acknowledged",
