@@ -132,7 +132,8 @@ class Round:
         checks.loss_is_reported(master, self.epoch, self.lab.replication, missing)
         checks.data_are_equal(self.lab, self.clients)
         for change in checks.changes_after(master, self.epoch):
-            print("           -> %s: %s. %s" % (change["node"], change["summary"], change["loss"]["text"]))
+            print("           -> %s: %s. %s" % (change["node"], change.get("summary") or change["text"],
+                                                change["loss"]["text"]))
         return missing
 
 
