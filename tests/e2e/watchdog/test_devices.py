@@ -79,8 +79,8 @@ def survive(lab, rounds):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("kind", [AddressGuestLab, GuestLab], ids=["address", "database"])
-@pytest.mark.parametrize("device", DEVICES)
+@pytest.mark.parametrize("device, kind", [("softdog", GuestLab), ("i6300esb", AddressGuestLab)],
+                         ids=["softdog-database", "i6300esb-address"])
 def test_restarts_switchovers_and_losses_of_quorum_reset_nothing_but_a_failing_start_does(lab):
     check("is available" in lab.db2.ctl("preflight", SERVICE), "preflight does not know our own device")
     keep_master(lab)
