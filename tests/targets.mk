@@ -156,13 +156,13 @@ e2e-agent-mysql-versions:
 	done
 
 e2e-mariadb-11:
-	$(Q)tests/lib/mariadb.sh $(RUN_SUITE) $(MYSQL_PAIR) $(MYSQL_MATRIX) -m mariadb
+	$(Q)tests/lib/mariadb.sh $(RUN_SUITE) $(MYSQL_AGENT) $(MYSQL_PAIR) $(MYSQL_MATRIX) -m mariadb
 
 mariadb-11-settings:
 	$(Q)tests/lib/mariadb.sh $(RUN_SUITE) $(suite.mariadb-settings)
 
 e2e-mysql-debian:
-	$(Q)tests/lib/mysql-debian.sh $(RUN_SUITE) $(MYSQL_PAIR) $(MYSQL_MATRIX) -m mysql
+	$(Q)tests/lib/mysql-debian.sh $(RUN_SUITE) $(MYSQL_AGENT) $(MYSQL_PAIR) $(MYSQL_MATRIX) -m mysql
 
 e2e-etcd-newest:
 	$(Q)tests/lib/etcd.sh $(RUN_SUITE) $(suite.e2e-etcd)

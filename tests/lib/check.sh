@@ -160,22 +160,22 @@ phase() { # phase NAME WORKERS MARKERS [WRAPPER...]
                 "${options[@]}" -m "$markers and $3" --junitxml="$results/$1.xml" --journal="$(journal_of "$1")"
 }
 
-# The suites that depend on a server's version, with the versions that the other phases do not use; and another processor.
+# The tests that depend on a server's version, with the versions that the other phases do not use; and another processor.
 other_versions() {
         while read -r name target; do
                 # shellcheck disable=SC2086 # a target and its variables
                 ONLY="-q -n $labs --timeout 1800 --journal=$(journal_of "$name")" timed "$name" run_pytest "$name" \
                         make --no-print-directory BUILD="$build" $target
         done <<-END
-		mariadb-11 e2e-mariadb-11
+		mariadb-11 e2e-mariadb-11 TESTS=per_version
 		mariadb-11-settings mariadb-11-settings
-		mysql-debian e2e-mysql-debian
-		mysql-8.0 e2e-agent-mysql-versions MYSQL_VERSIONS=8.0
-		mysql-8.4 e2e-agent-mysql-versions MYSQL_VERSIONS=8.4
-		postgres-13 e2e-agent-versions VERSIONS=13
-		postgres-17 e2e-agent-versions VERSIONS=17
-		postgres-18 e2e-agent-versions VERSIONS=18
-		etcd-newest e2e-etcd-newest
+		mysql-debian e2e-mysql-debian TESTS=per_version
+		mysql-8.0 e2e-agent-mysql-versions MYSQL_VERSIONS=8.0 TESTS=per_version
+		mysql-8.4 e2e-agent-mysql-versions MYSQL_VERSIONS=8.4 TESTS=per_version
+		postgres-13 e2e-agent-versions VERSIONS=13 TESTS=per_version
+		postgres-17 e2e-agent-versions VERSIONS=17 TESTS=per_version
+		postgres-18 e2e-agent-versions VERSIONS=18 TESTS=per_version
+		etcd-newest e2e-etcd-newest TESTS=per_version
 		debian-13 debian-13
 		confinement confinement
 		arm64 unit-arm64
@@ -188,9 +188,9 @@ run_tests() {
         phase labs "$labs" 'not busy and not unit and not timing'
         phase units "$((cores ? cores + 1 : 0))" 'unit and not timing' # some wait for timers
         phase timing 0 timing
+        [ "$tier" != release ] || other_versions
         timed 'waiting for busy' wait
         cat "$results/busy.txt" && rm "$results/busy.txt"
-        [ "$tier" != release ] || other_versions
 }
 
 choose_tests

@@ -143,6 +143,7 @@ def test_master_serves_without_a_break(lab, act):
 
 
 @databases("postgres", long=["mariadb"])
+@pytest.mark.per_version
 def test_restore_does_not_bring_back_the_former_master(lab):
     """The snapshot names the old master, which has not heard of its successor, and sees only etcd when it is back."""
     primary, standby = fit_pair(lab)
@@ -355,6 +356,7 @@ def test_drill_cuts_the_master_off_from_etcd_too(lab):
 
 @pytest.mark.own_lab
 @databases(long=["postgres"])
+@pytest.mark.per_version
 def test_survivor_fills_a_new_etcd(lab):
     primary, standby = fit_pair(lab)
     standby.die()
@@ -426,6 +428,7 @@ def test_master_is_not_kept_while_the_standby_is_down(lab):
 
 @pytest.mark.own_lab
 @databases(long=["postgres"])
+@pytest.mark.per_version
 def test_master_that_dies_on_a_full_etcd_is_replaced_when_there_is_room(lab):
     configure(lab, ["replication = sync"])
     primary, standby = fit_pair(lab)

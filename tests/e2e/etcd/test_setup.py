@@ -68,6 +68,7 @@ def tls_options(ca, identity):
     return ['ca_file = "%s"' % ca.certificate, 'cert_file = "%s.crt"' % identity, 'key_file = "%s.key"' % identity]
 
 
+@pytest.mark.per_version
 def test_client_certificates(build, etcd):
     ca = use_tls(etcd)
     options = tls_options(ca, ca.issue("db1"))
@@ -123,11 +124,13 @@ def test_client_certificate_that_expires(build, etcd, seconds, words):
         assert "renew cert_file" in wait_status(daemon, words)
 
 
+@pytest.mark.per_version
 def test_server_certificate_that_the_gateway_refuses(build, etcd):
     ca = use_tls(etcd, "serverAuth")
     assert "the usage clientAuth" in preflight(build, etcd, *tls_options(ca, ca.issue("db1")))
 
 
+@pytest.mark.per_version
 def test_passwords_rights_and_tokens(build, etcd):
     etcd.start()
     options = add_user(etcd)
@@ -147,6 +150,7 @@ def test_passwords_rights_and_tokens(build, etcd):
         assert "second" not in daemon.log() + daemon.ctl("status")[1]
 
 
+@pytest.mark.per_version
 def test_token_from_after_the_snapshot(build, etcd):
     """A restored etcd does not answer at all to such a token."""
     etcd.start()
@@ -162,6 +166,7 @@ def test_token_from_after_the_snapshot(build, etcd):
                  and PREFIX + "head" in etcd.keys(), poll=0.1)
 
 
+@pytest.mark.per_version
 def test_gateway_switched_off_or_nobody_there(build, etcd):
     assert "check that etcd runs" in preflight(build, etcd)
     etcd.options = ["--enable-grpc-gateway=false"]
@@ -189,6 +194,7 @@ def test_a_member_reconnects_without_dns(build, etcd):
     daemon.stop()
 
 
+@pytest.mark.per_version
 def test_a_learner_is_no_spare_endpoint(build, etcd):
     etcd.start()
     etcd.ctl("member", "add", "e1", "--learner", "--peer-urls", "http://127.0.0.1:2390")
@@ -212,6 +218,7 @@ def test_name_lookup_that_hangs(build, sandbox):
     assert "check this machine's DNS" in out
 
 
+@pytest.mark.per_version
 def test_space_and_compaction(build, etcd):
     etcd.options = ["--quota-backend-bytes", str(2 ** 20)]
     etcd.start()

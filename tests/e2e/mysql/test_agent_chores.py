@@ -32,6 +32,7 @@ def set_password(w, password):
 
 
 @on_both_long
+@pytest.mark.per_version
 def test_changed_password_reaches_the_running_standby(w):
     """One that is too long for a replica changes nothing."""
     one, a1, two, a2 = w.pair()

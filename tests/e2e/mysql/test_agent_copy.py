@@ -9,6 +9,8 @@ import socket
 import subprocess
 from pathlib import Path
 
+import pytest
+
 from agents import missing, processes_in
 from expect import LIMIT, run, wait_for
 from harness.selection import databases
@@ -115,6 +117,7 @@ def test_old_master_that_lost_nothing_goes_on_as_it_is(w):
 
 
 @on_both
+@pytest.mark.per_version
 def test_lost_transactions_are_saved_before_the_old_master_is_copied(w):
     one, a1, two, a2 = w.pair()
     insert(one, 1)

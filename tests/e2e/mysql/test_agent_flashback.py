@@ -4,6 +4,8 @@ import os
 import random
 import subprocess
 
+import pytest
+
 from agents import ask
 from expect import wait_for
 from mysql.servers import CLIENT, has_told, on_both, on_mariadb, on_mysql
@@ -28,6 +30,7 @@ def random_transactions(seed, n):
 
 
 @on_mariadb
+@pytest.mark.per_version
 def test_flashback_spares_the_old_master_a_copy(w):
     """Over several files of the log, with the rights that are printed; and once more for an errant transaction."""
     one, a1, two, a2 = w.pair()

@@ -3,6 +3,8 @@
 import os
 import signal
 
+import pytest
+
 from agents import as_user, ask, free_port, missing
 from expect import LIMIT, run, wait_for
 from mysql.servers import POLL, has_told, on_both, on_mariadb, on_mysql
@@ -176,6 +178,7 @@ def test_standby_that_would_not_let_us_in_is_ill(w):
 
 
 @on_mariadb
+@pytest.mark.per_version
 def test_mistake_in_an_option_file_is_named(w):
     """MySQL's --help accepts it."""
     node = w.nodes[0]

@@ -4,6 +4,8 @@ import os
 import signal
 import subprocess
 
+import pytest
+
 from expect import LIMIT, now, wait_for
 from harness.selection import databases
 from mysql.servers import POLL, has_told, on_both
@@ -113,6 +115,7 @@ def test_lock_of_the_agents_account_does_not_hold_up_the_applier(w):
 
 
 @on_both
+@pytest.mark.per_version
 def test_standby_with_a_filter_cannot_take_over(w):
     _, _, two, agent = w.pair()
     change = ("CHANGE REPLICATION FILTER replicate_ignore_db = (%s)" if w.is_mysql else
@@ -176,6 +179,7 @@ def test_standby_that_ignores_its_masters_id_cannot_take_over(w):
 
 
 @on_both
+@pytest.mark.per_version
 def test_killed_standby_has_it_all(w):
     w.nodes[1].configure("relay_log_recovery = ON")  # as many guides advise
     one, _, two, agent = w.pair()

@@ -6,6 +6,8 @@ import re
 import subprocess
 from pathlib import Path
 
+import pytest
+
 from agents import ask, missing
 from expect import LIMIT, wait_for
 from mysql.servers import POLL, on_both, on_mariadb, on_mysql
@@ -13,6 +15,7 @@ from mysql.steps import hardened
 
 
 @on_both
+@pytest.mark.per_version
 def test_printed_rights_are_enough(w):
     """For all that an agent does: adopting, promoting, copies, following, freezing, switching over and back."""
     one, two = w.nodes
@@ -92,6 +95,7 @@ def test_preflight_finds_what_a_pair_lacks(w):
 
 
 @on_both
+@pytest.mark.per_version
 def test_preflight_finds_filters(w):
     """A standby counts what they leave out among what it has. Those of channels with a name are not ours."""
     one, _, two, _ = w.pair()
@@ -123,6 +127,7 @@ def test_preflight_names_an_untested_version_and_options_that_cannot_work(w):
 
 
 @on_mysql
+@pytest.mark.per_version
 def test_preflight_refuses_a_character_set_with_which_mysql_cannot_start_again(w):
     node = w.nodes[0]
     node.configure("character_set_server = binary")

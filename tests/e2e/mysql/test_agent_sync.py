@@ -51,6 +51,7 @@ def replace_agent(node):
 
 
 @on_both
+@pytest.mark.per_version
 def test_commits_wait_as_the_order_says(w):
     """At first the standby receives and does not acknowledge, as when an acknowledgement is lost."""
     one, a1, two, a2 = w.pair()
@@ -82,6 +83,7 @@ def test_commit_that_waits_is_no_errant_transaction_of_a_standby_that_has_it(w):
 
 
 @on_mysql
+@pytest.mark.per_version
 def test_older_plugins_keep_the_order_through_a_failover(w):
     if not Path(w.bin, "../lib/plugin/semisync_master.so").exists():
         pytest.skip("MySQL 9 no longer has them")
@@ -212,6 +214,7 @@ def test_new_agent_notices_a_discarded_relay_log(w):
 
 
 @on_both
+@pytest.mark.per_version
 def test_acknowledged_commits_outlive_both_servers(w):
     """The new master waits from its first moment on, and its end acknowledges nothing."""
     one, a1, two, a2 = w.pair()
@@ -363,6 +366,7 @@ def answer_after_a_look(agent, sync):
 
 
 @on_both
+@pytest.mark.per_version
 def test_only_a_stranger_that_acknowledges_ends_the_promise(w):
     """db3 does not acknowledge, so there are as many semi-synchronous replicas as members."""
     def is_acknowledging():

@@ -7,6 +7,8 @@ import subprocess
 import threading
 from pathlib import Path
 
+import pytest
+
 from agents import ask
 from expect import wait_for
 from harness.selection import databases
@@ -54,6 +56,7 @@ def overheard():
 
 
 @databases(long=["mariadb", "mysql"])
+@pytest.mark.per_version
 def test_running_pair_moves_to_verified_tls(w):
     tls = certify(w)
     one, a1, _ = w.primary()

@@ -2,6 +2,8 @@
 
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
+
 from expect import wait_for
 from harness.selection import databases
 from mysql.servers import POLL
@@ -15,6 +17,7 @@ FILL = ("INSERT INTO test.`a ``b` SELECT concat('it''s ', a.n), unhex(concat('FF
 
 
 @databases(long=["mariadb", "mysql"])
+@pytest.mark.per_version
 def test_differences_are_found_while_clients_write(w):
     one, _, two, _ = w.pair()
     one.sql("CREATE TABLE test.`a ``b` (s varchar(9), b binary(3), n bigint, v text, PRIMARY KEY (s, b, n));" + FILL +

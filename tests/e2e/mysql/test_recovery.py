@@ -3,6 +3,8 @@
 import re
 import signal
 
+import pytest
+
 from expect import check, equal, kill_pids, now, run, wait_for
 from lab import SERVICE
 from mysql.pairs import POLL, acknowledged, whole_and_equal
@@ -81,6 +83,7 @@ def test_what_is_received_is_applied_before_it_is_opened(lab):
 
 
 @on_both
+@pytest.mark.per_version
 def test_old_master_with_transactions_of_its_own_comes_back(lab):
     """It was cut off before it could send them."""
     primary, standby = whole_and_equal(lab)

@@ -60,6 +60,7 @@ def test_tables_are_equal_behind_switchovers_under_load(lab):
 
 
 @on_both
+@pytest.mark.per_version
 def test_events_run_on_the_master_alone(lab, database):
     """With the definer and the settings that they had."""
     disabled = "REPLICA_SIDE_DISABLED" if database == "mysql" else "SLAVESIDE_DISABLED"

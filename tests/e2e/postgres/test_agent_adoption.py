@@ -122,6 +122,7 @@ def test_environment_comes_with_the_copy(w):
     assert os.stat(two.etc + "/environment").st_mode & 0o777 == 0o600
 
 
+@pytest.mark.per_version
 def test_configuration_elsewhere_and_own_commands_work(w):
     one, two = w.nodes
     subprocess.run([BIN + "/initdb", "-D", one.data, "-k", "--auth=peer"], user=USER, group=USER,

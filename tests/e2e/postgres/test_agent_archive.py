@@ -151,6 +151,7 @@ def crash(w, copies):
     assert not (left - kept) & set(os.listdir(archive)), "WAL that is not history is in the archive"
 
 
+@pytest.mark.per_version
 def test_crash_and_rewind_leave_no_hole_in_the_archive(w):
     crash(w, copies=False)
 
@@ -189,6 +190,7 @@ def test_no_rejoin_destroys_wal_that_can_be_neither_kept_nor_archived(w, method)
 
 
 @pytest.mark.skipif(VERSION < 15, reason="archive_library came with PostgreSQL 15")
+@pytest.mark.per_version
 def test_an_archive_library_gets_the_wal_of_a_former_primary(w):
     one, a1, two, a2, archive = archiving_pair(w)
     for node in (one, two):

@@ -4,6 +4,8 @@ import contextlib
 import signal
 import subprocess
 
+import pytest
+
 from agents import BIN
 from expect import LIMIT, kill_pids, wait_for
 
@@ -47,6 +49,7 @@ def settled_pair(w):
     return one, a1, two, a2
 
 
+@pytest.mark.per_version
 def test_no_promise_is_given_before_commits_really_wait(w):
     one, a1, two, a2 = settled_pair(w)
     a2.run("freeze", 1)
@@ -72,6 +75,7 @@ def test_a_promotion_opens_the_server_only_when_commits_wait(w):
     waiting_commit(two, 1).kill()
 
 
+@pytest.mark.per_version
 def test_commits_stop_waiting_while_the_checkpointer_is_busy(w):
     one, a1, two, a2 = settled_pair(w)
     a2.run("freeze", 1)

@@ -4,10 +4,13 @@ import os
 import signal
 import subprocess
 
+import pytest
+
 from agents import BIN, USER, Agent, clock, processes_in
 from expect import LIMIT, kill_pids, wait_for
 
 
+@pytest.mark.per_version
 def test_crash_is_told_at_once_and_repaired_in_place(w):
     node, agent, _ = w.primary()
     busy = subprocess.Popen([BIN + "/psql", "-XqAt", "-h", w.dir, "-p", str(node.port), "-d",

@@ -12,6 +12,7 @@ from expect import wait_for
 from postgres.situations import own_settings, raise_on_primary
 
 
+@pytest.mark.per_version
 def test_standby_gets_settings_of_its_primary(w):
     one, a1, two, a2 = w.pair()
     two.sql("ALTER SYSTEM SET max_connections = 90")  # as a copy has it of a primary before it was raised
@@ -27,6 +28,7 @@ def test_standby_gets_settings_of_its_primary(w):
     a2.wait_status(healthy=True, streaming=True, reason="")
 
 
+@pytest.mark.per_version
 def test_own_higher_settings_stay(w):
     one, a1, two, a2 = w.pair()
     own_settings(two, "max_connections = 180")
@@ -38,6 +40,7 @@ def test_own_higher_settings_stay(w):
              lambda: two.sql("SHOW max_connections", ok=False) == "180")
 
 
+@pytest.mark.per_version
 def test_standby_is_promoted_though_its_settings_were_lower(w):
     """The old primary dies before anybody has had the time to see it."""
     one, a1, two, a2 = w.pair()
@@ -162,6 +165,7 @@ def icu_of_another_version(w):
     return path
 
 
+@pytest.mark.per_version
 def test_library_that_sorts_in_another_way_is_named(w, monkeypatch):
     one, _, two, a2 = w.pair()
     one.sql('CREATE TABLE names (name text COLLATE "de-x-icu" PRIMARY KEY)')
@@ -229,6 +233,7 @@ def test_only_replication_has_a_tcp_timeout(w):
     assert two.sql("SHOW tcp_user_timeout", database=streaming + " options=''") == "0"
 
 
+@pytest.mark.per_version
 def test_logical_slots_are_kept_on_the_standby(w):
     one, a1, two, a2 = w.pair()
     if VERSION < 17:
@@ -246,6 +251,7 @@ def test_logical_slots_are_kept_on_the_standby(w):
 
 
 @pytest.mark.skipif(VERSION < 17, reason="needs PostgreSQL 17")
+@pytest.mark.per_version
 def test_own_database_in_the_conninfo_survives(w):
     one, _, two, a2 = w.pair()
     assert "dbname=''postgres''" in conninfo(two), conninfo(two)

@@ -29,6 +29,7 @@ def is_guarded(node):
 
 
 @pytest.mark.quick
+@pytest.mark.per_version
 def test_whoever_starts_a_crashed_primary_gets_a_standby(w):
     node, agent, done = w.primary()
     assert is_guarded(node)

@@ -89,6 +89,7 @@ def test_commands_get_the_environment_and_replication_does_not(w, more):
 
 
 @pytest.mark.needs("openssl")
+@pytest.mark.per_version
 def test_a_setting_is_tested_by_a_real_start(w):
     def refusal():
         return agent.done(agent.begin("checkpoint", 1, restart=True))["error"]

@@ -4,6 +4,8 @@ import signal
 import subprocess
 from pathlib import Path
 
+import pytest
+
 from agents import BIN
 from expect import LIMIT, now, wait_for
 from postgres.situations import copies, follows, programs_with
@@ -46,6 +48,7 @@ def diverged_behind_a_spread_checkpoint(w):
     return one, a1, two, redo
 
 
+@pytest.mark.per_version
 def test_a_rewind_keeps_the_wal_that_the_server_starts_from(w):
     one, a1, two, _ = diverged_behind_a_spread_checkpoint(w)
     a1.run("rejoin", 2, primary=two.member())

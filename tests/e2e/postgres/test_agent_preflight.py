@@ -7,6 +7,7 @@ from agents import BIN, USER, ask, missing
 from expect import wait_for
 
 
+@pytest.mark.per_version
 def test_printed_rights_are_enough(w):
     """In a cluster that another superuser has made."""
     one, two = w.nodes

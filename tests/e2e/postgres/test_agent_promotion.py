@@ -117,6 +117,7 @@ def test_promotion_waits_for_a_reader_that_is_slow_to_end(w):
             assert new.ask("SELECT 3") == "3", "a reader that was not in the way is gone"
 
 
+@pytest.mark.per_version
 def test_promotion_ends_readers_whose_lock_is_in_the_way(w):
     one, a1, two, a2 = w.pair()
     set_on(two, max_standby_streaming_delay=-1, max_standby_archive_delay=-1)
@@ -147,6 +148,7 @@ def bytes_of(lsn):
     return int(high, 16) << 32 | int(low, 16)
 
 
+@pytest.mark.per_version
 def test_what_was_received_counts_though_it_is_not_replayed(w):
     """The others compare what a standby would have as a primary, and it gets there before it takes writes."""
     one, a1, two, a2 = w.pair()

@@ -49,6 +49,7 @@ def replayed(node):
     return int(node.sql("SELECT pg_last_wal_replay_lsn() - '0/0'"))
 
 
+@pytest.mark.per_version
 def test_recovering_primary_says_where_its_wal_ends(w):
     """What a standby must have so that nothing acknowledged is lost."""
     node, agent, _ = w.primary()
@@ -90,6 +91,7 @@ def recover_one_file(startup):
 
 
 @pytest.mark.skipif(VERSION < 14, reason="PostgreSQL 13 first syncs each file, which shows no progress in such slices")
+@pytest.mark.per_version
 def test_slow_recovery_is_waited_for_and_one_that_stands_still_is_not(w):
     """For longer than the minute that a step has if nothing goes on."""
     one, a1, two, a2 = w.pair()

@@ -4,6 +4,8 @@ import shutil
 import signal
 import subprocess
 
+import pytest
+
 from agents import BIN, VERSION
 from expect import wait_for
 from postgres.situations import own_settings, raise_on_primary
@@ -50,6 +52,7 @@ def test_raised_limit_counts_until_the_files_say_otherwise(w):
         assert limit(two) == wanted, (own, limit(two))
 
 
+@pytest.mark.per_version
 def test_restart_by_others_takes_over_the_files(w):
     one, a1, two, a2 = raised_and_promoted(w)
     for own, wanted in ((None, "150"), (200, "200"), (220, "220")):
@@ -78,6 +81,7 @@ def test_a_server_that_was_restarted_before_the_agent_noticed_is_not_killed(w):
     a2.wait_status(postmaster=new, streaming=True)
 
 
+@pytest.mark.per_version
 def test_standby_restarted_by_others_takes_over_the_files(w):
     one, a1, two, a2 = w.pair()
     own_settings(two, "max_connections = 60")
@@ -98,6 +102,7 @@ def test_standby_restarted_by_others_takes_over_the_files(w):
     a2.wait_status(healthy=True, streaming=True, reason="")
 
 
+@pytest.mark.per_version
 def test_daemon_ends_what_the_agent_has_begun(w):
     """A standby that restarts with raised settings is found closed, and started; nothing was given up."""
     one, a1, two, a2 = w.pair()
@@ -117,6 +122,7 @@ def test_daemon_ends_what_the_agent_has_begun(w):
     assert not a2.logged("was cancelled"), a2.all("log")
 
 
+@pytest.mark.per_version
 def test_error_in_the_files_is_told_before_the_server_closes(w):
     node, agent, _ = w.primary()
     agent.run("checkpoint", 1, restart=True)

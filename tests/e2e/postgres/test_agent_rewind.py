@@ -39,6 +39,7 @@ def test_loss_is_reported_without_the_timeline_history(w, is_twin):
         assert told["transactions"] == 1
 
 
+@pytest.mark.per_version
 def test_diverged_primary_is_rewound(w):
     one, a1, two, a2 = w.pair()
     w.caught_up(one, two)
@@ -70,6 +71,7 @@ def test_diverged_primary_is_rewound(w):
     assert not os.path.exists(one.data + ".old")
 
 
+@pytest.mark.per_version
 def test_diverged_standby_is_found_and_rewound(w):
     one, a1, two, a2 = w.pair()
     w.caught_up(one, two)

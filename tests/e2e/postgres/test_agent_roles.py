@@ -27,6 +27,7 @@ def test_fresh_cluster_becomes_writable_only_under_a_hold(w):
     assert done["timeline"] == 2, done
 
 
+@pytest.mark.per_version
 def test_standby_is_cloned_and_streams(w):
     one, a1, two, a2 = w.pair()
     one.sql("INSERT INTO t VALUES (1)")
@@ -45,6 +46,7 @@ def test_standby_is_cloned_and_streams(w):
 
 
 @pytest.mark.quick
+@pytest.mark.per_version
 def test_standby_is_promoted_in_a_moment(w):
     one, a1, two, a2 = w.pair()
     w.caught_up(one, two)
@@ -65,6 +67,7 @@ def test_standby_is_promoted_in_a_moment(w):
     assert one.sql("SELECT count(*) FROM t") == "1"
 
 
+@pytest.mark.per_version
 def test_frozen_standby_receives_nothing(w):
     one, a1, two, a2 = w.pair()
     w.caught_up(one, two)

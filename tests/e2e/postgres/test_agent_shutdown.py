@@ -48,6 +48,7 @@ def fill_buffers(node):
     node.sql("SELECT count(pg_logical_emit_message(false, 'x', repeat('x', 1000000))) FROM generate_series(1, 32)")
 
 
+@pytest.mark.per_version
 def test_hand_over_does_not_wait_for_a_stuck_receiver(w):
     one, a1, two, a2 = w.pair()
     with receiver_that_hangs(w, one):
@@ -109,6 +110,7 @@ def test_busy_server_gets_time_to_name_its_receivers(w):
     assert was_closed_without_the_receiver(agent)
 
 
+@pytest.mark.per_version
 def test_hand_over_waits_for_its_target(w):
     """Not even for a moment less than it takes: what it does not get now, it never will."""
     one, a1, two, a2 = w.pair()
@@ -193,6 +195,7 @@ def slow_checkpoint(node, agent):
 
 
 @pytest.mark.skipif(VERSION < 17, reason="needs transaction_timeout")
+@pytest.mark.per_version
 def test_transaction_timeout_does_not_end_a_checkpoint(w):
     node, agent, _ = w.primary()
     with slow_checkpoint(node, agent):
@@ -203,6 +206,7 @@ def test_transaction_timeout_does_not_end_a_checkpoint(w):
 
 @pytest.mark.timing
 @pytest.mark.skipif(VERSION < 18, reason="needs io workers")
+@pytest.mark.per_version
 def test_io_workers_are_not_taken_for_clients(w):
     node, agent, _ = w.primary()
     with slow_checkpoint(node, agent):

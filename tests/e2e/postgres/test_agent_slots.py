@@ -67,6 +67,7 @@ def test_archive_that_takes_no_wal_is_named(w):
     wait_for("no warning", lambda: agent.status()["reason"] == "")
 
 
+@pytest.mark.per_version
 def test_standby_whose_slot_has_lost_its_wal_gets_a_new_one(w):
     one, _, two, a2 = w.pair()
     keep_little_wal(one, "max_slot_wal_keep_size = '16MB'")
@@ -100,6 +101,7 @@ def test_slot_keeps_what_its_member_lacks(w):
 
 @pytest.mark.long
 @pytest.mark.skipif(VERSION < 17, reason="needs PostgreSQL 17")
+@pytest.mark.per_version
 def test_subscribers_wait_for_a_lost_standby_while_the_lease_is_not_renewed(w):
     """With a long ttl, a primary that is cut off goes on for longer than it waits for a dead standby."""
     one, a1, _, a2 = w.pair()
