@@ -70,6 +70,9 @@ static char *without_block(const char *text)
         struct buffer b = { 0 };
 
         if (to) {
+                /* An earlier block may have lost its end. What follows that one is not all ours. */
+                for (const char *s = from; s && s < to; s = strstr(s + 1, SERVICE_BEGIN))
+                        from = s;
                 buffer_put(&b, text, (size_t)(from - text));
                 text = text_next_line(to);
         }

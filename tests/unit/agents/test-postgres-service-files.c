@@ -30,6 +30,13 @@ static void settings_come_last(void **state)
         expect(service_files_put_conf("b = 2", ""), "b = 2");
 }
 
+static void lines_after_a_block_that_has_lost_its_end_are_kept(void **state)
+{
+        (void)state;
+        expect(service_files_put_hba(SERVICE_BEGIN "\nown\n" MEMBERS BLOCK("old\n"), "new"),
+               SERVICE_BEGIN "\nown\n" MEMBERS BLOCK("new\n"));
+}
+
 static void rules_come_between_the_members_and_the_nodes_own(void **state)
 {
         (void)state;
@@ -85,6 +92,7 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(settings_come_last),
+                cmocka_unit_test(lines_after_a_block_that_has_lost_its_end_are_kept),
                 cmocka_unit_test(rules_come_between_the_members_and_the_nodes_own),
                 cmocka_unit_test(what_belongs_to_a_node_is_refused),
                 cmocka_unit_test(the_cause_is_told_and_not_its_summary),
