@@ -6,6 +6,8 @@
 
 #include "actions/postgres/formats/formats.h"
 
+#define STATE_LINE "Database cluster state"
+
 enum { OID_OF_MANY = 8 * 16384 }; /* a server begins with FirstNormalObjectId, 16384, and skips 8192 behind a crash */
 
 const struct control_limit controldata_limits[CONTROL_LIMITS] = {
@@ -44,43 +46,38 @@ static void take_limit(struct controldata *c, const char *name, const char *valu
                         c->limits[i] = (unsigned)strtoul(value, NULL, 10);
 }
 
-/* Returns whether the line is one that must be there. */
-static bool take(struct controldata *c, const char *name, const char *value)
+static void take(struct controldata *c, const char *name, const char *value)
 {
-        if (strcmp(name, "Database cluster state") == 0)
+        if (strcmp(name, STATE_LINE) == 0)
                 c->state = parse_state(value);
         else if (strcmp(name, "Database system identifier") == 0)
                 snprintf(c->system_id, sizeof(c->system_id), "%s", value);
         else if (strcmp(name, "Latest checkpoint location") == 0)
-                return lsn_parse(value, &c->checkpoint) == 0;
+                (void)lsn_parse(value, &c->checkpoint); /* or it stays 0, where no record is */
         else if (strcmp(name, "Latest checkpoint's TimeLineID") == 0)
                 c->timeline = (uint32_t)strtoul(value, NULL, 10);
-        else {
-                if (strcmp(name, "Minimum recovery ending location") == 0)
-                        (void)lsn_parse(value, &c->recovery_end); /* 0 if not known */
-                else if (strcmp(name, "Latest checkpoint's REDO location") == 0)
-                        (void)lsn_parse(value, &c->redo);
-                else if (strcmp(name, "Min recovery ending loc's timeline") == 0)
-                        c->recovery_end_timeline = (uint32_t)strtoul(value, NULL, 10);
-                else if (strcmp(name, "Latest checkpoint's NextOID") == 0)
-                        c->next_oid = (uint32_t)strtoul(value, NULL, 10);
-                else if (strcmp(name, "Bytes per WAL segment") == 0)
-                        c->segment_size = (uint32_t)strtoul(value, NULL, 10);
-                else if (strcmp(name, "wal_log_hints setting") == 0)
-                        c->wal_log_hints = strcmp(value, "on") == 0;
-                else if (strcmp(name, "Data page checksum version") == 0)
-                        c->checksums = strcmp(value, "0") != 0;
-                else
-                        take_limit(c, name, value);
-                return false;
-        }
-        return true;
+        else if (strcmp(name, "Minimum recovery ending location") == 0)
+                (void)lsn_parse(value, &c->recovery_end); /* 0 if not known */
+        else if (strcmp(name, "Latest checkpoint's REDO location") == 0)
+                (void)lsn_parse(value, &c->redo);
+        else if (strcmp(name, "Min recovery ending loc's timeline") == 0)
+                c->recovery_end_timeline = (uint32_t)strtoul(value, NULL, 10);
+        else if (strcmp(name, "Latest checkpoint's NextOID") == 0)
+                c->next_oid = (uint32_t)strtoul(value, NULL, 10);
+        else if (strcmp(name, "Bytes per WAL segment") == 0)
+                c->segment_size = (uint32_t)strtoul(value, NULL, 10);
+        else if (strcmp(name, "wal_log_hints setting") == 0)
+                c->wal_log_hints = strcmp(value, "on") == 0;
+        else if (strcmp(name, "Data page checksum version") == 0)
+                c->checksums = strcmp(value, "0") != 0;
+        else
+                take_limit(c, name, value);
 }
 
 int controldata_parse(const char *text, struct controldata *ret)
 {
         struct controldata c = { 0 };
-        unsigned n_found = 0;
+        bool has_state = false;
         char line[256];
 
         while (*text) {
@@ -95,9 +92,10 @@ int controldata_parse(const char *text, struct controldata *ret)
                 if (!value)
                         continue;
                 *value++ = '\0';
-                n_found += take(&c, line, value + strspn(value, " \t"));
+                has_state |= strcmp(line, STATE_LINE) == 0;
+                take(&c, line, value + strspn(value, " \t"));
         }
-        if (n_found != 4 || c.timeline == 0)
+        if (!has_state || c.system_id[0] == '\0' || c.checkpoint == 0 || c.timeline == 0)
                 return -EINVAL;
         *ret = c;
         return 0;
