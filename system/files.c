@@ -155,7 +155,7 @@ int file_copy(const char *from, const char *to)
                 if (r < 0)
                         return r;
         }
-        return fsync(out) < 0 ? -errno : 0;
+        return fsync(out) < 0 ? -errno : file_sync_parent(to);
 }
 
 size_t file_allow_many(void)
@@ -167,6 +167,13 @@ size_t file_allow_many(void)
         if (setrlimit(RLIMIT_NOFILE, &(struct rlimit){ limit.rlim_max, limit.rlim_max }) < 0)
                 return limit.rlim_cur;
         return limit.rlim_max;
+}
+
+int dir_make(const char *path, unsigned mode)
+{
+        if (mkdir(path, mode) < 0)
+                return errno == EEXIST ? 0 : -errno;
+        return file_sync_parent(path);
 }
 
 int dir_is_free(const char *path)

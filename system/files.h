@@ -28,7 +28,7 @@ int file_remove(const char *path);
 
 bool file_exists(const char *path);
 
-/* Copies a regular file; the copy is synced. */
+/* Copies a regular file; the copy and its name are synced. */
 int file_copy(const char *from, const char *to);
 
 /* Syncs the directory that @path is in. */
@@ -36,6 +36,9 @@ int file_sync_parent(const char *path);
 
 /* Raises this process's limit of open files as far as it may. Returns the limit. */
 size_t file_allow_many(void);
+
+/* Creates a directory if it is not there, durably. */
+int dir_make(const char *path, unsigned mode);
 
 /* 1 if @path is missing or an empty directory, 0 if it holds something, or a negative errno. */
 int dir_is_free(const char *path);

@@ -50,3 +50,15 @@ class Syncs:
         following = {next((later for who, later in records[n + 1:] if who == pid), None)
                      for n, (pid, call) in enumerate(records) if call == "rename " + path}
         check("sync " + os.path.dirname(path) in following, "after the rename to %s: %s" % (path, following))
+
+    def check_is_reachable(self, pattern, before):
+        """The file that @pattern matches, and each new directory above it, has its name on disk ahead of the call
+        @before. A sync of the file alone does not save its name."""
+        calls = self.calls()
+        check_order(calls, "* " + pattern, before)
+        calls = calls[:calls.index(fnmatch.filter(calls, before)[0])]
+        first = fnmatch.filter(calls, "* " + pattern)[0]
+        file = pathlib.Path(first.split(" ", 1)[1])
+        for path, call in [(file, first), *((folder, "mkdir %s" % folder) for folder in file.parents)]:
+            check(call not in calls or "sync %s" % path.parent in calls[calls.index(call):],
+                  "the name of %s is not synced before %s" % (path, before))

@@ -42,7 +42,7 @@ void loss_init(struct loss *l, struct work *w, const char *name)
 
         *l = (struct loss){ .work = w, .pending = json_object(), .tables = json_object() };
         work_state_path(w, LISTS, path);
-        (void)mkdir(path, 0700); /* writing tells if it is not there */
+        (void)dir_make(path, 0700); /* writing tells if it is not there */
         (void)snprintf(l->path, sizeof(l->path), "%s/%020" PRIu64 "_%s.jsonl", path, w->order.epoch,
                        name);
         work_state_path(w, LIST_UNFINISHED, path);
@@ -134,7 +134,7 @@ static char *print_message(const struct loss *l, bool has_list)
 
 static void save_message(const struct work *w, const char *message)
 {
-        (void)mkdir(work_state_file(w, LISTS), 0700); /* it may be there */
+        (void)dir_make(work_state_file(w, LISTS), 0700); /* it may be there */
         (void)file_write(work_state_file(w, LAST_MESSAGE), message,
                          0600); /* else it is told only now */
         mastership_forget(w);

@@ -5,6 +5,7 @@ import os
 import signal
 import subprocess
 import uuid
+from pathlib import Path
 
 from agents import STEP_SECONDS, ask
 from expect import wait_for
@@ -57,6 +58,21 @@ def fail_over(one, a1, two, a2, *lost, epoch=2):
 def evidence_of(node):
     folder = os.path.join(node.state, "evidence")
     return sorted(os.path.join(folder, name) for name in os.listdir(folder)) if os.path.isdir(folder) else []
+
+
+def hold_log_reader(node, option):
+    """For the node's next agent, mariadb-binlog with @option creates the returned file, and waits while it is empty."""
+    folder, gate = Path(node.world.dir, "bin"), Path(node.world.dir, "gate")
+    folder.mkdir()
+    for program in *Path("/usr/bin").glob("mariadb*"), Path("/usr/bin/mbstream"), Path("/usr/sbin/mariadbd"):
+        (folder / program.name).symlink_to(program)
+    reader = folder / "mariadb-binlog"
+    reader.unlink()
+    reader.write_text('#!/bin/sh\ncase "$*" in *{0}*) while touch {1} && [ ! -s {1} ]; do sleep 0.05; done; esac\n'
+                      'exec /usr/bin/mariadb-binlog "$@"\n'.format(option, gate), encoding="ascii")
+    reader.chmod(0o755)
+    node.bin = str(folder)
+    return gate
 
 
 def wait_reason(agent, words, healthy):

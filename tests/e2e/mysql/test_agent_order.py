@@ -6,7 +6,7 @@ from pathlib import Path
 from expect import wait_for
 from harness.selection import databases
 from mysql.servers import on_both
-from mysql.steps import fail_over
+from mysql.steps import evidence_of, fail_over, hold_log_reader
 from sequences import Syncs, check_order
 
 STRICT = {"id": 1, "number": 1, "standbys": ["db1", "db-2"]}
@@ -59,7 +59,10 @@ def test_a_standby_acknowledges_nothing_until_its_clone_is_on_disk(w):
     agent.run("clone", 1, primary=one.member(), sync=STRICT)
     check_order(statements(), "STOP *IO_THREAD*")
     check_order(syncs.calls(), "syncfs *", "rename " + two.data)
-    assert "sync %s/master.info" % two.data in syncs.calls()
+    records = syncs.records()
+    jobs = [pid for pid, call in records if call == "sync %s/master.info" % two.data]
+    assert jobs, "master.info is not synced"
+    assert [call for pid, call in records if pid == jobs[-1]][-1] == "sync " + two.data
 
 
 @databases(long=["mariadb"])
@@ -68,5 +71,22 @@ def test_lost_transactions_are_on_disk_before_a_clone_replaces_them(w):
     fail_over(one, a1, two, a2, 1)
     syncs = Syncs(one)
     syncs.replace_agent().run("rejoin", 2, primary=two.member())
-    for file in "evidence/*.sql", "lost/.new":
-        check_order(syncs.calls(), "sync %s/%s" % (one.state, file), "rename " + one.data)
+    for folder in one.state + "/evidence", one.state + "/lost":
+        syncs.check_is_reachable(folder + "/0*", before="rename " + one.data)
+        check_order(syncs.calls(), "sync %s/.new" % folder, "rename %s/0*" % folder)
+
+
+@databases(long=["mariadb"])
+def test_half_of_the_evidence_is_not_taken_for_all(w):
+    one, a1, two, a2 = w.pair()
+    fail_over(one, a1, two, a2, 4711)
+    a1.kill()
+    gate = hold_log_reader(one, "--verbose")
+    one.start_agent().begin("rejoin", 2, primary=two.member())
+    wait_for("the reader of the log", gate.exists)
+    one.agent.run("demote", 2, mode="fast")
+    gate.write_text("open", encoding="ascii")
+    one.agent.run("rejoin", 2, primary=two.member())
+    assert [loss["transactions"] for loss in one.agent.all("lost")] == [1]
+    file, = evidence_of(one)
+    assert b"@1=4711" in Path(file).read_bytes()

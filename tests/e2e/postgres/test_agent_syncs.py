@@ -56,3 +56,21 @@ def test_no_server_can_start_until_a_rewind_is_on_disk(w):
     agent.run("rejoin", 2, primary=two.member(), method="rewind")
     assert int(mode.read_text(encoding="ascii"), 8) & stat.S_IRWXO, "PostgreSQL would have accepted the directory"
     check_order(syncs.calls(), "sync */rewind-unfinished", "sync */base/1/PG_VERSION", "remove */rewind-unfinished")
+    syncs.check_is_reachable(one.state + "/evidence/*/0*", before="sync */rewind-unfinished")
+
+
+@pytest.mark.long
+def test_unarchived_wal_is_on_disk_before_the_server_may_remove_it(w):
+    one, agent, two, a2 = w.pair()
+    one.sql("ALTER SYSTEM SET archive_mode = on")
+    agent.run("demote", 1, mode="fast")
+    agent.run("restart", 1)
+    one.sql("INSERT INTO t VALUES (1); SELECT pg_switch_wal()")
+    w.caught_up(one, two)
+    agent.run("demote", 1, mode="fast")
+    a2.hold(2)
+    a2.run("promote", 2)
+    syncs = Syncs(one)
+    syncs.replace_agent().run("clone", 2, primary=two.member())
+    syncs.check_is_reachable(one.state + "/unarchived/*.new", before="*.done")
+    check_order(syncs.calls(), "*.done", "rename " + one.data)

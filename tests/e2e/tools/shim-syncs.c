@@ -1,11 +1,12 @@
 /*
- * Appends a line to $SHIM_SYNCS for each sync, rename and removal by a process that has this library
- * preloaded: process number, call, and the file or its new name.
+ * Appends a line to $SHIM_SYNCS for each sync, rename, removal and new directory of a process that has
+ * this library preloaded: process number, call, and the file or its new name.
  */
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -58,4 +59,9 @@ int rename(const char *from, const char *to)
 int unlink(const char *path)
 {
         return note(unlinkat(AT_FDCWD, path, 0), "remove", path);
+}
+
+int mkdir(const char *path, mode_t mode)
+{
+        return note(mkdirat(AT_FDCWD, path, mode), "mkdir", path);
 }

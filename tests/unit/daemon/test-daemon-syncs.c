@@ -103,7 +103,10 @@ static void small_files_are_durable(void **state)
         assert_int_equal(file_touch("b"), 0);
         assert_calls("sync b; sync top; ");
         assert_int_equal(file_copy("a", "c"), 0);
-        assert_calls("sync c; ");
+        assert_calls("sync c; sync top; ");
+        assert_int_equal(dir_make("d", 0700), 0);
+        assert_calls("sync top; ");
+        assert_int_equal(dir_make("d", 0700), 0);
         assert_int_equal(file_remove("b"), 0);
         assert_calls("sync top; ");
 }

@@ -127,9 +127,13 @@ static int sync_source_file(struct work *w)
 {
         const char *path = work_file(w, "master.info");
         _cleanup_(closep) int fd = -1;
+        int r;
 
         fd = open(path, O_RDONLY | O_CLOEXEC);
-        return fd >= 0 && fsync(fd) < 0 ? work_fail_errno(w, -errno, "cannot sync %s", path) : 0;
+        if (fd < 0)
+                return 0;
+        r = fsync(fd) < 0 ? -errno : file_sync_parent(path);
+        return r < 0 ? work_fail_errno(w, r, "cannot sync %s", path) : 0;
 }
 
 static const char *text_option(MYSQL *m, const char *name, const char *value)

@@ -74,7 +74,7 @@ static int carry(const struct place *p, const char *name)
                 const char *parent = work_text("%s/%.*s", p->made, (int)(slash - name), name);
                 struct stat old;
 
-                (void)mkdir(parent, 0700); /* it may be there */
+                (void)dir_make(parent, 0700); /* it may be there */
                 if (stat(work_text("%s/%.*s", p->data, (int)(slash - name), name), &old) < 0)
                         return -errno;
                 old.st_mode |= S_IRWXU;

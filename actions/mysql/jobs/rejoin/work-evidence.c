@@ -154,17 +154,16 @@ static void name_it(const struct gtid_set *lost, char ret[static NAME_TEXT_SIZE]
         snprintf(ret, NAME_TEXT_SIZE, "%s.sql", text);
 }
 
-/* Whether an earlier attempt to rejoin has saved these transactions. */
-static bool is_saved(const char *dir, const char *name)
+/* The file in which an earlier attempt to rejoin has saved these transactions, or NULL. */
+static const char *find_saved(const char *dir, const char *name)
 {
-        char pattern[PATH_SIZE + NAME_TEXT_SIZE + 4];
+        const char *path = NULL;
         glob_t found = { 0 };
-        bool is_there;
 
-        snprintf(pattern, sizeof(pattern), "%s/*_%s", dir, name);
-        is_there = glob(pattern, 0, NULL, &found) == 0;
+        if (glob(work_text("%s/*_%s", dir, name), 0, NULL, &found) == 0)
+                path = work_text("%s", found.gl_pathv[0]);
         globfree(&found);
-        return is_there;
+        return path;
 }
 
 static int write_evidence(struct evidence *e, const char *path)
@@ -183,14 +182,27 @@ static int write_evidence(struct evidence *e, const char *path)
         (void)close(e->fd); /* synced */
         if (r == 0)
                 return 0;
-        (void)unlink(path); /* a part of it would be taken for all */
+        (void)unlink(path); /* or the next attempt overwrites it */
         return w->error[0] ? r : work_fail_errno(w, r, "cannot read the binary log");
+}
+
+/* The job can be killed at any time, so the file gets its name only when it is whole. */
+static int create_evidence(struct evidence *e, const char *dir, const char *path)
+{
+        const char *unfinished = work_text("%s/.new", dir);
+        int r = dir_make(dir, 0700);
+
+        if (r < 0)
+                return work_fail_errno(e->work, r, "cannot create %s", dir);
+        TRY(write_evidence(e, unfinished));
+        r = rename(unfinished, path) < 0 ? -errno : file_sync_parent(path);
+        return r < 0 ? work_fail_errno(e->work, r, "cannot write %s", path) : 0;
 }
 
 static int save(struct evidence *e)
 {
         struct work *w = e->work;
-        const char *dir = work_state_file(w, EVIDENCE_DIR);
+        const char *dir = work_state_file(w, EVIDENCE_DIR), *saved;
         char path[PATH_SIZE + NAME_TEXT_SIZE + 32], name[NAME_TEXT_SIZE], tables[TABLES_SIZE];
         uint64_t n_rows;
 
@@ -199,13 +211,14 @@ static int save(struct evidence *e)
                 return 0;
         }
         name_it(&e->lost, name);
-        if (is_saved(dir, name)) {
-                mastership_forget(w); /* that attempt may have ended before its report */
+        saved = find_saved(dir, name);
+        if (saved) { /* that attempt may have ended before its report */
+                lost_list_tell(w, saved, e->n);
+                mastership_forget(w);
                 return 0;
         }
-        (void)mkdir(dir, 0700); /* writing tells if it is not there */
         snprintf(path, sizeof(path), "%s/%020" PRIu64 "_%s", dir, w->order.epoch, name);
-        TRY(write_evidence(e, path));
+        TRY(create_evidence(e, dir, path));
         lost_list_tell(w, path, e->n);
         if (!w->settings->keep_diverged)
                 return file_remove(path);

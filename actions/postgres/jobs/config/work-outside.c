@@ -55,8 +55,7 @@ static int make_directories(const char *path)
         snprintf(copy, sizeof(copy), "%s", path);
         for (char *slash = strchr(copy + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
                 *slash = '\0';
-                if (mkdir(copy, 0755) < 0 && errno != EEXIST)
-                        return -errno;
+                TRY(dir_make(copy, 0755));
                 *slash = '/';
         }
         return 0;

@@ -111,8 +111,8 @@ bool wal_keep(struct work *w, const struct wal_span *span, const char *dir)
         int n;
 
         segment_name(span->timeline, span->begin, w->found->control.segment_size, s.first);
-        (void)mkdir(evidence, 0700); /* copying tells if it is not there */
-        (void)mkdir(dir, 0700);
+        (void)dir_make(evidence, 0700); /* copying tells if it is not there */
+        (void)dir_make(dir, 0700);
         n = scandir(wal, &entries, NULL, alphasort);
         find_last((const struct dirent *const *)entries, n, wal, &s);
         n_copied = copy_segments(entries, n, wal, &s, dir);

@@ -178,11 +178,9 @@ static int make_kept(const struct work *w, const struct places *p)
 
         work_state_path(w, KEPT, top);
         path_of(p->kept, "archive_status", "", status_dir);
-        if ((mkdir(top, 0700) < 0 && errno != EEXIST) ||
-            (mkdir(p->kept, 0700) < 0 && errno != EEXIST) ||
-            (mkdir(status_dir, 0700) < 0 && errno != EEXIST))
-                return -errno;
-        return 0;
+        TRY(dir_make(top, 0700));
+        TRY(dir_make(p->kept, 0700));
+        return dir_make(status_dir, 0700);
 }
 
 /* Marks our copy as ready for the archive, once the original is marked .done. Two jobs may do this at once. */
