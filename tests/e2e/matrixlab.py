@@ -125,6 +125,15 @@ class Clients:
         finally:
             kill_pids(pids, signal.SIGCONT)
 
+    @contextlib.contextmanager
+    def explaining_failures(self):
+        try:
+            yield
+        except Exception:
+            for place, writer in zip([VIP, *(node.name for node in self.local)], self.writers):
+                print("---- the client of %s, at %d: %s" % (place, now() * 1e6, writer.lines[-3:]))
+            raise
+
     def check_one_writable(self):
         """A server that takes two values in a row was open in between: the other one has taken none then."""
         first, second = (writer.acks() for writer in self.local.values())

@@ -32,9 +32,10 @@ def soak_cluster(build, setup, seeds):
         clients, written_off = Clients(lab.start_pair()), set()
         for seed in seeds:
             print("SEED=%d" % seed, flush=True)
-            one = Round(lab, clients, random.Random(seed), AIM)
-            one.play()
-            missing = one.judge(written_off)
+            with clients.explaining_failures():
+                one = Round(lab, clients, random.Random(seed), AIM)
+                one.play()
+                missing = one.judge(written_off)
             written_off |= missing
             simulate(build, seed, setup)
             print("  passed: %d acknowledged so far, %d lost in this round" % (len(clients.acks()), len(missing)))
