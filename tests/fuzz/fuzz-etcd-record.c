@@ -7,14 +7,7 @@
 
 #include "election/base/crc32c.h"
 #include "election/etcd-record.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t n);
-
-static void require(bool truth)
-{
-        if (!truth)
-                abort();
-}
+#include "tests/fuzz/fuzz.h"
 
 static void try_head(const uint8_t *bytes, size_t n)
 {

@@ -6,14 +6,7 @@
 #include <string.h>
 
 #include "election/base/gtid.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t n);
-
-static void require(bool truth)
-{
-        if (!truth)
-                abort();
-}
+#include "tests/fuzz/fuzz.h"
 
 static bool is_same(const struct gtid_set *a, const struct gtid_set *b)
 {

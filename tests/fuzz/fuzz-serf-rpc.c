@@ -10,16 +10,9 @@
 #include "daemon/base/tcp.h"
 #include "daemon/gossip/rpc-internal.h"
 #include "election/base/memory.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t n);
+#include "tests/fuzz/fuzz.h"
 
 enum { PIECE = 61 }; /* bytes that arrive at a time, so that requests are split */
-
-static void require(bool truth)
-{
-        if (!truth)
-                abort();
-}
 
 /* The port. Its only connection is one end of a socket pair. */
 

@@ -16,9 +16,8 @@
 #include "daemon/tls/authority.h"
 #include "daemon/tls/certificate.h"
 #include "system/files.h"
+#include "tests/fuzz/fuzz.h"
 #include "tests/lib/scratch.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t n);
 
 enum {
         API_PORT = 14001,
@@ -50,12 +49,6 @@ static struct {
         struct tls *tls;
         SSL_CTX *visitors;
 } member;
-
-static void require(bool truth)
-{
-        if (!truth)
-                abort();
-}
 
 /* A new CA, which alone is trusted, and its certificate for the member. */
 static void certify(void)

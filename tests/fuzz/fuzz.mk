@@ -5,15 +5,16 @@ FUZZ_SECONDS ?= 30
 FUZZ ?= $(patsubst tests/fuzz/fuzz-%.c,%,$(wildcard tests/fuzz/fuzz-*.c))
 
 FUZZ_NEEDS := testlib $(DATABASES) agent $(NEEDS_daemon)
+FUZZ_WRAPS_mysql-options := -Wl,--wrap=work_run_path,--wrap=file_read,--wrap=glob
 
 .PHONY: fuzz-programs fuzzers fuzz fuzz-corpus
 
-# Needs CC=clang and SAN=1. These can replay inputs; to find new ones, they also need the coverage that "fuzzers" adds.
+# Needs CC=clang and SAN=1. These mutate blindly; "fuzzers" adds the coverage that guides them.
 fuzz-programs: $(FUZZ:%=$(BUILD)/fuzz-%)
 
 $(BUILD)/fuzz-%: $(BUILD)/tests/fuzz/fuzz-%.o $(call archives,$(FUZZ_NEEDS))
 	@echo "  LD   $@"
-	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -fsanitize=fuzzer -o $@ $^ $(call pkg_libs,$(PKG_CONFIG_LIBS)) -lm
+	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) $(FUZZ_WRAPS_$*) -fsanitize=fuzzer -o $@ $^ $(call pkg_libs,$(PKG_CONFIG_LIBS)) -lm
 
 fuzzers:
 	$(Q)$(MAKE) --no-print-directory BUILD=$(BUILD)/fuzz CC=clang SAN=1 CFLAGS='-O1 -g -fsanitize=fuzzer-no-link' fuzz-programs
@@ -25,7 +26,7 @@ fuzz: fuzzers
 			$$(ls -d tests/fuzz/corpus/$$target 2>/dev/null) || exit 1; \
 	done
 
-# Once over what is committed: no finding comes back.
+# What CI runs: the committed inputs, and the same few mutations of them each time.
 fuzz-corpus:
 	$(Q)$(MAKE) --no-print-directory BUILD=$(BUILD)/sanitized CC=clang SAN=1 fuzz-programs
 	$(Q)$(PYTEST) tests/fuzz
