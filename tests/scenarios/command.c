@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "election/base/try.h"
 #include "tests/scenarios/world.h"
 
 enum { WORDS_MAX = 12 };
@@ -634,6 +635,37 @@ static int run_why_not(struct line *l)
         return 0;
 }
 
+/* Bounds. They are commands, so that rewriting a story cannot move them. */
+
+static int check_bounds(struct line *l, bool of_lease)
+{
+        char words[WORLD_LINE_SIZE], *end = stpcpy(words, l->words[2]);
+        const struct moment *moment;
+        usec_t from = 0, to = 0, at;
+
+        TRY(parse_time(l, l->words[0], &from));
+        TRY(parse_time(l, l->words[1], &to));
+        for (size_t i = 3; i < l->n; i++)
+                end = stpcpy(stpcpy(end, " "), l->words[i]); /* they come from one line */
+        moment = tell_find(l->script->world, words);
+        if (!moment)
+                return complain(l, "no further line has these words");
+        at = of_lease ? moment->lease_age : moment->time;
+        if (at < from || at > to)
+                return complain(l, "it was at %.1f ms", (double)at / USEC_PER_MSEC);
+        return 0;
+}
+
+static int run_between(struct line *l)
+{
+        return check_bounds(l, false);
+}
+
+static int run_lease_age(struct line *l)
+{
+        return check_bounds(l, true);
+}
+
 /* clang-format off */
 static const struct command commands[] = {
         { "cluster",        1, 6, true,  run_cluster },
@@ -666,6 +698,8 @@ static const struct command commands[] = {
         { "clock",          2, 2, false, run_clock },
         { "who",            0, 0, false, run_who },
         { "why-not",        1, 1, false, run_why_not },
+        { "between",        3, 9, false, run_between },
+        { "lease-age",      3, 9, false, run_lease_age },
 };
 /* clang-format on */
 

@@ -114,6 +114,8 @@ static void block_ends(struct story *s, bool rewrite)
         append(&s->written, got, strlen(got));
         s->expected.n = 0;
         s->n_told = s->script.world ? s->script.world->n_text : 0;
+        if (s->script.world)
+                s->script.world->n_moments_passed = s->script.world->n_moments;
         s->block = 0;
         s->n_blocks++;
 }
@@ -127,7 +129,8 @@ static void obey(struct story *s, const char *line)
         if (s->block == 0)
                 s->block = s->line;
         if (command_run(&s->script, line, why, sizeof(why)) < 0) {
-                printf("%s:%u: %s: %s\n", s->file, s->line, line, why);
+                printf("%s:%u: %s: %s\n-------- told\n%s--------\n", s->file, s->line, line, why,
+                       told(s));
                 s->failed = true;
         }
 }

@@ -3,7 +3,6 @@
  * the same fact, what only the mechanics of an election say, and what repeats is left out.
  */
 #include <ctype.h>
-#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -12,10 +11,30 @@
 #include "election/describe.h"
 #include "tests/scenarios/world.h"
 
-static void add(struct world *w, const char *line)
+static bool begins_with_unit(const char *s, const char *unit)
 {
-        size_t n = strlen(line);
+        return strncmp(s, unit, strlen(unit)) == 0 && !isalpha((unsigned char)s[strlen(unit)]);
+}
 
+/* "after 1.2 ms" becomes "after N ms". */
+static void hide_durations(char *line)
+{
+        for (char *s = line; *s; s++) {
+                const char *end = s + strspn(s, "0123456789.");
+
+                if (end == s || !(begins_with_unit(end, " ms") || begins_with_unit(end, " s")))
+                        continue;
+                *s = 'N';
+                memmove(s + 1, end, strlen(end) + 1);
+        }
+}
+
+static void add(struct world *w, char *line)
+{
+        size_t n;
+
+        hide_durations(line);
+        n = strlen(line);
         while (w->n_text_max < w->n_text + n + 2) {
                 w->n_text_max = w->n_text_max ? 2 * w->n_text_max : 1024;
                 w->text = must_resize(w->text, w->n_text_max, 1);
@@ -45,12 +64,26 @@ static bool repeats(const struct machine *m, const char *text)
 
 static void add_timed(struct world *w, const struct machine *m, const char *text)
 {
-        usec_t t = (w->now - w->origin) / USEC_PER_MSEC;
         char line[WORLD_LINE_SIZE];
 
-        (void)snprintf(line, sizeof(line), "[%" PRIu64 ".%03" PRIu64 "s] %s: %s", t / 1000,
-                       t % 1000, m->name, text);
+        MUST_GROW(w->moments, w->n_moments, w->n_moments_max);
+        w->moments[w->n_moments++] = (struct moment){ .offset = w->n_text,
+                                                      .time = w->now - w->origin,
+                                                      .lease_age = w->now - w->renewed };
+        (void)snprintf(line, sizeof(line), "%s: %s", m->name, text);
         add(w, line);
+}
+
+const struct moment *tell_find(struct world *w, const char *words)
+{
+        while (w->n_moments_passed < w->n_moments) {
+                const struct moment *moment = &w->moments[w->n_moments_passed++];
+                const char *line = w->text + moment->offset;
+
+                if (memmem(line, strcspn(line, "\n"), words, strlen(words)))
+                        return moment;
+        }
+        return NULL;
 }
 
 void tell(struct world *w, const struct machine *m, const char *format, ...)

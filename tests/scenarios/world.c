@@ -173,8 +173,20 @@ static void answered(struct world *w, struct machine *m, const struct node_effec
                 tell(w, m, "the operator is answered: refused, an earlier order is not done yet");
 }
 
+static void note_renewal(struct world *w, const struct machine *m, const struct node_hold *hold)
+{
+        struct instant sent = instant_before(hold->valid_until, w->service.chain.holder_valid);
+
+        /* Rule L1. Bounds on the lease's age rely on it, since they count from @sent too. */
+        if (w->setup.n_nodes > 1 && instant_until(m->fed, sent) < 2 * WORLD_MESSAGE_DELAY)
+                tell_violation(w, m, "a hold counts from later than its request was sent");
+        w->renewed = w->now - instant_until(m->fed, sent);
+}
+
 static void carry_out(struct world *w, struct machine *m, const struct node_effect *e)
 {
+        if (e->type == NODE_HOLD)
+                note_renewal(w, m, &e->hold);
         switch (e->type) {
         case NODE_PERSIST:
                 write_disk(w, m, &e->persist);
@@ -644,5 +656,6 @@ void world_free(struct world *w)
                 free(m->entries);
         }
         free(w->text);
+        free(w->moments);
         free(w);
 }

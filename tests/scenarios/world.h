@@ -146,6 +146,13 @@ struct happening {
         uint64_t serial; /* of a step */
 };
 
+/* When a line was told. Stories show only the order, and ask for the times that they are about. */
+struct moment {
+        size_t offset; /* of the line in the text */
+        usec_t time; /* since the story began */
+        usec_t lease_age;
+};
+
 struct world {
         struct world_setup setup;
         struct node_service_config service;
@@ -167,6 +174,10 @@ struct world {
         uint64_t epoch_told[NODE_NOTE_BAD_MESSAGE + 1]; /* news of leases are told once */
         char *text; /* what was told */
         size_t n_text, n_text_max;
+        struct moment *moments;
+        size_t n_moments, n_moments_max;
+        size_t n_moments_passed; /* by earlier blocks and bounds */
+        usec_t renewed; /* when the request was sent from which the newest hold counts */
 };
 
 /* world.c: time, machines, network, disks. */
@@ -240,6 +251,8 @@ void database_replicate(struct world *w);
 void tell(struct world *w, const struct machine *m, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
 void tell_note(struct world *w, const struct machine *m, const struct node_note *note);
+/* The next line of this block that contains @words, or NULL. Each call goes on behind the last. */
+const struct moment *tell_find(struct world *w, const char *words);
 /* A line without time or name. */
 void tell_line(struct world *w, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* What must never happen has happened. */
