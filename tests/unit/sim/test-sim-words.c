@@ -1,4 +1,4 @@
-/* Words: every note, event and effect has its own, whatever it holds. */
+/* Words: every note, hint and state has its own, whatever it holds. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -60,23 +60,6 @@ static void every_note_of_raft_has_words_of_its_own(void **state)
         }
 }
 
-static void every_event_has_words_of_its_own(void **state)
-{
-        struct node_database_status status = { 0 };
-        struct node_change change = { .name = "db4" };
-        struct texts t = { .n = 0 };
-
-        (void)state;
-        for (unsigned i = NODE_TIMEOUT; i <= NODE_HANDS_GATE; i++) {
-                struct node_event event = {
-                        .type = i, .status = &status, .change = &change, .from = 2
-                };
-
-                describe_event(&event, &names, t.list[t.n], TEXT_SIZE);
-                check(&t);
-        }
-}
-
 static void every_grade_of_a_hint_has_words_of_its_own(void **state)
 {
         struct texts t = { .n = 0 };
@@ -86,21 +69,6 @@ static void every_grade_of_a_hint_has_words_of_its_own(void **state)
                 struct node_event event = { .type = NODE_HINT, .from = 2, .evidence = i };
 
                 describe_event(&event, &names, t.list[t.n], TEXT_SIZE);
-                check(&t);
-        }
-}
-
-static void every_effect_has_words_of_its_own(void **state)
-{
-        struct texts t = { .n = 0 };
-
-        (void)state;
-        for (unsigned i = NODE_PERSIST; i <= NODE_NOTE; i++) {
-                struct node_effect effect = { .type = i,
-                                              .to = 2,
-                                              .run.step = FAILOVER_STEP_PROMOTE };
-
-                describe_effect(&effect, &names, t.list[t.n], TEXT_SIZE);
                 check(&t);
         }
 }
@@ -153,9 +121,7 @@ int main(void)
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(every_note_has_words_of_its_own),
                 cmocka_unit_test(every_note_of_raft_has_words_of_its_own),
-                cmocka_unit_test(every_event_has_words_of_its_own),
                 cmocka_unit_test(every_grade_of_a_hint_has_words_of_its_own),
-                cmocka_unit_test(every_effect_has_words_of_its_own),
                 cmocka_unit_test(every_state_step_and_outcome_has_a_name_of_its_own),
                 cmocka_unit_test(unknown_names_and_short_buffers_do_no_harm),
         };

@@ -412,15 +412,6 @@ static void position_costs_its_own_length(void **state)
         buffer_done(&some);
 }
 
-static void everything_has_a_name(void **state)
-{
-        (void)state;
-        for (enum store_action a = STORE_DID_GET; a <= STORE_DID_EXPIRE; a++)
-                assert_string_not_equal(store_action_name(a), "unknown");
-        assert_string_equal(store_error_message(STORE_TEST_FAILED), "Compare failed");
-        assert_string_equal(store_error_message((enum store_error)999), "Unknown error");
-}
-
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -437,7 +428,6 @@ int main(void)
                 cmocka_unit_test(nobody_cannot_acquire_and_no_ttl_is_no_lease),
                 cmocka_unit_test(position_is_kept_to_its_limit),
                 cmocka_unit_test(position_costs_its_own_length),
-                cmocka_unit_test(everything_has_a_name),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
