@@ -18,6 +18,7 @@
 
 #include "election/base/charset.h"
 #include "election/base/cleanup.h"
+#include "system/files.h"
 #include "system/io.h"
 
 enum {
@@ -316,5 +317,7 @@ int seal_write_file(const char *path, const struct seal_keyring *keys)
                 r = -errno;
         if (r < 0)
                 (void)unlink(aside); /* nobody misses it */
+        else
+                (void)file_sync_parent(path); /* the file is replaced, even if its folder cannot be opened */
         return r;
 }

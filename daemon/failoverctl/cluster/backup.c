@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "daemon/failoverctl/ctl.h"
+#include "system/files.h"
 
 enum { PIECE = 1 << 20 };
 
@@ -50,6 +51,10 @@ static int copy_file(const char *source, const char *target)
                 r = -errno;
         if (r < 0 && to >= 0)
                 (void)unlink(part);
+        /* No error: a folder for backups may be one that we can write to, but not open. */
+        if (r == 0 && file_sync_parent(target) < 0)
+                fprintf(stderr, "failoverctl: warning: cannot sync the folder of %s, so a power failure may lose it\n",
+                        target);
         return r;
 }
 

@@ -21,6 +21,8 @@
 #include "daemon/disk/wal-direct.h"
 #include "daemon/disk/wal-format.h"
 #include "daemon/engine/joining.h"
+#include "daemon/gossip/internal.h"
+#include "daemon/tls/authority.h"
 #include "system/files.h"
 #include "tests/lib/scratch.h"
 #include "tests/lib/skip.h"
@@ -204,6 +206,33 @@ static void received_snapshot_is_durable_before_it_is_acknowledged(void **state)
         event_base_free(base);
 }
 
+static void removal_of_a_directory_is_durable(void **state)
+{
+        (void)state;
+        assert_int_equal(mkdir("a", 0700), 0);
+        assert_int_equal(dir_remove("a"), 0);
+        assert_calls("sync top; ");
+}
+
+static void gossip_keys_are_durable(void **state)
+{
+        (void)state;
+        assert_int_equal(seal_write_file("keys", &(struct seal_keyring){ 0 }), 0);
+        assert_calls("sync keys.new; rename keys; sync top; ");
+}
+
+static void directory_of_the_certificates_is_durable(void **state)
+{
+        char here[] = ".", none[] = "", text[] = "text", problem[TLS_PROBLEM_SIZE];
+        const struct conf conf = { .node.data_dir = here,
+                                   .tls = {
+                                           .ca_file = none, .cert_file = none, .key_file = none } };
+
+        (void)state;
+        assert_int_equal(tls_bundle_install(&(struct tls_bundle){ .ca = text }, &conf, problem), 0);
+        assert_calls("sync top; sync ca.crt*; rename ca.crt; sync tls; ");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -214,6 +243,9 @@ int main(void)
                 TEST(direct_write_is_synced_too),
                 TEST(restored_snapshot_is_durable_before_its_log),
                 TEST(received_snapshot_is_durable_before_it_is_acknowledged),
+                TEST(removal_of_a_directory_is_durable),
+                TEST(gossip_keys_are_durable),
+                TEST(directory_of_the_certificates_is_durable),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
