@@ -1,4 +1,4 @@
-/* Each error of etcd's gateway gets the advice for its cause. */
+/* What etcd's gateway is asked, and the advice for each of its errors. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -49,11 +49,30 @@ static void other_errors_do_not_blame_the_certificate(void **state)
         assert_false(blames_certificate("http://etcd:2379", UNAVAILABLE, "connection closed"));
 }
 
+/* Rule E1. */
+static void head_is_compared_by_revision_and_by_value(void **state)
+{
+        const struct etcd_transaction t = { .expected = { .key = "head",
+                                                          .value = (const uint8_t *)"abc",
+                                                          .n = 3,
+                                                          .revision = 7 } };
+        json_t *request = etcd_transaction_json("/", &t);
+        json_t *wanted = json_pack("[{s:s, s:s, s:s}, {s:s, s:s, s:s}]", "key",
+                                   "L2hlYWQ=", "target", "MOD", "mod_revision", "7", "key",
+                                   "L2hlYWQ=", "target", "VALUE", "value", "YWJj");
+
+        (void)state;
+        assert_true(json_equal(json_object_get(request, "compare"), wanted));
+        json_decref(request);
+        json_decref(wanted);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(any_broken_connection_of_the_gateway_may_be_a_refused_certificate),
                 cmocka_unit_test(other_errors_do_not_blame_the_certificate),
+                cmocka_unit_test(head_is_compared_by_revision_and_by_value),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -254,6 +254,24 @@ static void a_standby_records_a_master_that_does_not_know_fencing(void **state)
         failover_free(w.f);
 }
 
+/* Rule F5. */
+static void a_node_that_is_about_to_be_powered_off_begins_no_attempt(void **state)
+{
+        struct world w;
+
+        (void)state;
+        begin(&w, (struct fencing_policy){ FENCING_UNVERIFIED, .devices = node_set_of(OLD) },
+              FENCING_END_NONE);
+        acquire(&w);
+        w.view.is_fenced_first = true;
+        commit(&w);
+        assert_null(find(&w, FAILOVER_RUN));
+        w.view.is_fenced_first = false;
+        look(&w);
+        assert_non_null(find_step(&w, FAILOVER_STEP_POWER_OFF));
+        failover_free(w.f);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -265,6 +283,7 @@ int main(void)
                 cmocka_unit_test(an_old_master_that_reports_gets_a_ttl_to_verify_its_release),
                 cmocka_unit_test(a_new_process_releases_before_it_records_that),
                 cmocka_unit_test(a_standby_records_a_master_that_does_not_know_fencing),
+                cmocka_unit_test(a_node_that_is_about_to_be_powered_off_begins_no_attempt),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

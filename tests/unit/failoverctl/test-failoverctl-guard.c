@@ -290,6 +290,20 @@ static void when_its_owner_dies_the_guard_ends_the_command(void **state)
         (void)wait_for_the_last(fd);
 }
 
+/* The lock is released on that report. */
+static void the_end_is_reported_only_when_no_process_is_left(void **state)
+{
+        struct pollfd p = { .fd = hold_pipe() };
+        struct guard g;
+
+        (void)state;
+        start(&g, "sleep 600 >/dev/null 2>&1 &", in(LONG, LONG));
+        assert_int_equal(close(9), 0);
+        assert_int_equal(end_of(&g), 0);
+        assert_int_equal(poll(&p, 1, 0), 1);
+        assert_int_equal(close(p.fd), 0);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -307,6 +321,7 @@ int main(void)
                 cmocka_unit_test(when_the_guard_dies_its_command_is_killed),
                 cmocka_unit_test(a_stopped_guard_is_killed_with_its_command),
                 cmocka_unit_test(when_its_owner_dies_the_guard_ends_the_command),
+                cmocka_unit_test(the_end_is_reported_only_when_no_process_is_left),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -458,6 +458,26 @@ static void malformed_extensions_are_noted_and_unknown_ones_ignored(void **state
         }
 }
 
+/* Rule D6. */
+static void members_do_not_change_while_an_expiry_is_on_its_way(void **state)
+{
+        struct bench *b = *state;
+        struct node_change add = { .type = NODE_CHANGE_ADD,
+                                   .name = "n4",
+                                   .peer = bench_endpoint(4),
+                                   .api = bench_endpoint(4) };
+
+        bench_isolate(b, 1, true);
+        b->catches = drops_entries;
+        bench_wait(b, BENCH_TTL + BENCH_RENEW);
+        assert_true(node_expiry_is_pending(node_of(b, 3), 0, 0));
+        (void)bench_change(b, 3, &add);
+        assert_int_equal(node_of(b, 3)->members.n, 3);
+        b->catches = NULL;
+        bench_wait(b, BENCH_TTL / 2);
+        assert_int_equal(node_of(b, 3)->members.n, 4);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, start, stop)
 
 int main(void)
@@ -481,6 +501,7 @@ int main(void)
                 cmocka_unit_test(expiry_that_a_crash_could_bring_back_is_never_written),
                 cmocka_unit_test(first_hold_of_a_new_master_allows_a_suspension),
                 TEST(malformed_extensions_are_noted_and_unknown_ones_ignored),
+                TEST(members_do_not_change_while_an_expiry_is_on_its_way),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -138,6 +138,52 @@ static void respite_puts_no_end_to_a_kept_master(void **state)
         bench_done(&b);
 }
 
+static bool drops_proposals_after_the_key(struct bench *b, node_id from, node_id to,
+                                          const uint8_t *bytes, size_t n)
+{
+        (void)to, (void)n;
+        return from == 1 && bytes[0] == NODE_MESSAGE_PROPOSE &&
+               b->machines[1].node->services->services[0].pause.epoch_own != 0;
+}
+
+/* Until then, an expiry that a leader has proposed before it knew the key could still take effect. */
+static void assert_hold_grows_only_after_a_logged_renewal(struct bench *b)
+{
+        bench_wait(b, 3 * BENCH_RENEW);
+        assert_true(service_pause_spares(b->machines[1].node->services, b->services[0].name,
+                                         bench_lease(b, 1)->epoch));
+        assert_true(instant_until(b->machines[1].holds[0].close_by, b->now) < BENCH_TTL);
+        b->catches = NULL;
+        bench_wait(b, 3 * BENCH_RENEW);
+        assert_true(instant_until(b->machines[1].holds[0].close_by, b->now) > BENCH_TTL);
+}
+
+/* Rule K2. */
+static void lasting_hold_needs_a_renewal_behind_its_key(void **state)
+{
+        struct bench b;
+
+        (void)state;
+        start(&b);
+        b.catches = drops_proposals_after_the_key;
+        (void)bench_order(&b, 3, NODE_ORDER_KEEP_MASTER, NODE_NOBODY);
+        assert_hold_grows_only_after_a_logged_renewal(&b);
+        bench_done(&b);
+}
+
+/* Rule K7. */
+static void respite_needs_a_renewal_behind_its_key(void **state)
+{
+        struct bench b;
+
+        (void)state;
+        start(&b);
+        b.catches = drops_proposals_after_the_key;
+        announce(&b);
+        assert_hold_grows_only_after_a_logged_renewal(&b);
+        bench_done(&b);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -146,6 +192,8 @@ int main(void)
                 cmocka_unit_test(lease_is_spared_until_the_hands_confirm_the_shorter_hold),
                 cmocka_unit_test(master_without_the_log_gets_no_more_time),
                 cmocka_unit_test(respite_puts_no_end_to_a_kept_master),
+                cmocka_unit_test(lasting_hold_needs_a_renewal_behind_its_key),
+                cmocka_unit_test(respite_needs_a_renewal_behind_its_key),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
