@@ -363,7 +363,12 @@ def test_success_is_not_believed(b, cloud):
     cloud.dispatch = lambda r: (201, cloud.action(1, "completed")) if cloud.is_move(r) else dispatch(r)
     agent = b.agent(interval=0.1)
     agent.hold(1, 600)
-    agent.expect("not held", "the move was accepted, but")
+
+    def is_verdict(status):
+        is_doubt = status["state"] == "not held" and "the move was accepted, but" in status["reason"]
+        return is_doubt or status["state"] == "held"
+
+    wait_for("a verdict", lambda: any(map(is_verdict, agent.statuses)), PATIENCE)
     check(all(status["state"] != "held" for status in agent.statuses), "it was believed")
 
 

@@ -116,10 +116,10 @@ class Host:
         self.configure()
 
     def configure(self, database=False, vip=True, ttl=LONG_TTL, health_interval="600s", handlers=(),
-                  handler_timeout="600s"):
+                  handler_timeout="600s", demote_hard=LONG_DEMOTE_HARD):
         """By default, no time limit that can be configured is reached during a test."""
         self.ttl = ttl
-        lease = f"ttl = {ttl}s" + (f" demote_hard = {LONG_DEMOTE_HARD}s" if ttl == LONG_TTL else "")
+        lease = f"ttl = {ttl}s" + (f" demote_hard = {demote_hard}s" if ttl == LONG_TTL else "")
         postgres = f'''postgres {{ data_dir = "{self.data}" version = {VERSION} port = 54329 trust_members = true
                 health_interval = {health_interval} socket_dir = "{self.data.parent}" }}''' if database else ""
         address = f'vip {{ address = "{VIP}/24" }}' if vip else ""
@@ -141,6 +141,9 @@ cluster "test" {{
 service "orders" {{ {lease} {postgres} {address} }}
 gossip {{ {commands} }}
 ''')
+
+    def add_to_service(self, text):
+        self.conf.write_text(self.conf.read_text().replace('service "orders" {', 'service "orders" { ' + text))
 
     def start(self, environment=None):
         argv = [self.program, str(self.conf), "/usr/bin/python3", "-IS", f"{self.dir}/relay.py", "engine",
@@ -264,11 +267,12 @@ def heard(engine, kind):
     return engine.take(kind)
 
 
-def let_run_out(engine, epoch=5, by_force=False, service="orders"):
+def let_run_out(engine, epoch=5, by_force=False, service="orders", seconds=None):
     """Gives a hold whose release begins in a moment, and returns its demote_at. The agent gets minutes for the release,
-    or no time at all. A hold that has expired on its way is refused, so a slow machine gets a longer one."""
+    or no time at all, unless @seconds says how long it may take. A hold that has expired on its way is refused, so a
+    slow machine gets a longer one."""
     heard(engine, "ack")
-    seconds = (LONG_DEMOTE_HARD if by_force else LONG_TTL) / 2
+    seconds = seconds or (LONG_DEMOTE_HARD if by_force else LONG_TTL) / 2
     for demote_in in 0.25, 1, 4, 16:
         demote_at, _ = hold(engine, epoch, demote_in, demote_in + seconds, service)
         if heard(engine, "ack"):

@@ -13,7 +13,7 @@ import pytest
 from agents import clock
 from executor.host import LONG_TTL, add_address, catch_up, heard, hold, let_run_out, pass_instant, ready_agent, run
 from executor.host import status
-from executor.machine import VIP, has_address, ip
+from executor.machine import VIP, addresses, has_address, ip, process_state
 from expect import LIMIT, check, equal, wait_for
 
 pytestmark = pytest.mark.needs("nftables")
@@ -102,10 +102,10 @@ def assert_works(client, backend):
     equal(client.recv(1), b"x", "what the client gets")
 
 
-def begin(host, **fields):
+def begin(host, environment=None, **fields):
     """An executor with a standby."""
     host.configure(database=True)
-    engine = host.start().accept("engine")
+    engine = host.start(environment).accept("engine")
     equal(engine.hear("gate")["state"], "on", "the state")
     agent = ready_agent(host)
     status(agent, role="standby", writable=False, **fields)
@@ -440,3 +440,48 @@ def test_without_the_right_to_filter_it_runs_as_before(host):
     equal(engine.hear("gate")["state"], "unavailable", "the state")
     promote(engine, ready_agent(host))
     equal(tables(), set(), "the tables")
+
+
+def serve_with_shim(host):
+    engine, agent = begin(host, {"LD_PRELOAD": f"{host.build}/e2e/shim-gate.so", "SHIM_GATE": str(host.dir)})
+    promote(engine, agent)
+    return engine
+
+
+@pytest.mark.quick
+def test_a_gate_that_cannot_be_renewed_is_removed(host):
+    """G4. It would close on a master whose lease is valid."""
+    engine = serve_with_shim(host)
+    (host.dir / "refuses").touch()
+    hold(engine)
+    engine.hear("gate", state="failing")
+    equal(tables(), set(), "the tables")
+
+
+@pytest.mark.quick
+def test_an_address_that_is_back_for_the_resets_serves_nobody(host, connect):
+    """G5, during a switchover, while the gate is open."""
+    engine = serve_with_shim(host)
+    add_address(engine)
+    connect()
+    with socket.socket(type=socket.SOCK_DGRAM) as sender:
+        sender.setsockopt(socket.SOL_IP, socket.IP_TRANSPARENT, 1)  # so that it works even if the address expires
+        sender.bind((VIP, 0))
+        sender.sendto(b"x", (NEAR, PORT))
+        (host.dir / "stops").touch()
+        run(engine, "address_remove", number=2)
+        wait_for("the first reset", lambda: process_state(host.process.pid) == "T")
+        check(addresses().get(VIP, 0) <= 1, f"the lifetimes are {addresses()}")
+        with pytest.raises(PermissionError):
+            sender.sendto(b"x", (NEAR, PORT))
+    host.process.send_signal(signal.SIGCONT)
+
+
+@pytest.mark.quick
+def test_a_suspension_closes_it_before_its_timeout(host):
+    """S1."""
+    engine = host.start().accept("engine")
+    hold(engine)
+    add_address(engine)
+    suspend(engine)
+    check(tables() and not is_open(), ruleset())

@@ -5,10 +5,10 @@ import signal
 import pytest
 
 from agents import clock
-from executor.host import (add_address, agent_of_primary, heard, hold, let_run_out, pass_instant, paused, ready_agent,
-                           run, status)
+from executor.host import (add_address, agent_of_primary, catch_up, heard, hold, let_run_out, pass_instant, paused,
+                           ready_agent, run, status)
 from executor.machine import VIP, addresses, has_address, ip, process_start
-from expect import LIMIT, check, wait_for
+from expect import LIMIT, check, equal, wait_for
 
 
 @pytest.mark.timing
@@ -232,3 +232,44 @@ def test_one_service_is_let_go_and_the_other_stays(host):
     check(not has_address() and "10.99.0.110" in addresses(), addresses())
     let_run_out(engine, epoch=6, service="other")
     check(engine.hear("closed", service="other")["epoch"] == 6, "the other one later")
+
+
+@pytest.mark.quick
+@pytest.mark.parametrize("seconds, modes, is_killed",
+                         [(300, ["fast"], False), (180, ["fast", "kill"], False), (90, ["fast", "kill"], True)],
+                         ids=["soft", "hard", "kill"])
+def test_each_step_of_a_release_comes_when_its_time_is_left(host, seconds, modes, is_killed):
+    """The release begins with so little time that these steps are due at once, and the next one is far off."""
+    host.configure(database=True, vip=False, demote_hard=180)
+    engine = host.start().accept("engine")
+    agent, _ = agent_of_primary(host, engine)
+    let_run_out(engine, seconds=seconds)
+    host.wait_logged("releasing the service")
+    for _ in modes:  # each step has a timer of its own
+        catch_up(engine)
+    (postmaster,) = host.children
+    postmaster.send_signal(signal.SIGUSR1)  # the first fatal signal decides how it ends
+    equal(postmaster.wait(LIMIT) == -signal.SIGKILL, is_killed, "whether the executor has killed the server")
+    status(agent, state="down", role="none", writable=False)
+    agent.hear("release")
+    equal([step["args"]["mode"] for step in agent.take("run")], modes, "the demotions")
+
+
+@pytest.mark.quick
+@pytest.mark.parametrize("end", ["switchover", "lost_lease"])
+def test_an_elastic_ip_is_released_only_when_its_agent_cannot_move_it(host, end):
+    """This agent never confirms a release, so only its death proves one."""
+    program = host.agent.with_name("failoverd-cloud")
+    program.write_text("#!/bin/sh\nexec sleep 1000\n")
+    program.chmod(0o755)
+    host.add_to_service('elastic_ip { provider = command command = "/bin/true" address = "203.0.113.9" user = nobody }')
+    engine = host.start().accept("engine")
+    hold(engine)
+    add_address(engine)
+    if end == "switchover":
+        run(engine, "address_remove")
+        engine.hear("done", id=1, ok=True)
+    else:
+        let_run_out(engine)
+        engine.hear("closed", ok=True)
+    check(any("is not running" in report["reason"] for report in engine.take("elastic")), "the agent still runs")

@@ -1,10 +1,12 @@
 """When the executor refuses to begin or to continue a suspension: rules S1 to S5 of docs/design/leases.md."""
+import socket
+
 import pytest
 
 from agents import clock
-from executor.host import LONG_DEMOTE_HARD, LONG_TTL, catch_up, heard, status
+from executor.host import LONG_DEMOTE_HARD, LONG_TTL, catch_up, heard, ready_agent, status
 from executor.machine import process_start
-from expect import Failure, check, equal, kill_pids, run, wait_for
+from expect import LIMIT, Failure, check, equal, kill_pids, run, wait_for
 
 pytestmark = pytest.mark.needs("nftables")
 
@@ -12,11 +14,11 @@ EPOCH = 5
 HOLD_ENDS_IN = LONG_TTL // 2 * 10 ** 6
 
 
-def say_hold(engine, epoch, demote_at, **fields):
+def say_hold(engine, epoch, demote_at, suspend_for=HOLD_ENDS_IN, **fields):
     """Leaves the agent the shortest time to freeze the database. Returns whether the hold is accepted."""
     close_by = demote_at + LONG_DEMOTE_HARD * 10 ** 6
     engine.say(type="hold", service="orders", epoch=epoch, incarnation=77, demote_at=demote_at, close_by=close_by,
-               valid_until=close_by, suspend_until=demote_at + HOLD_ENDS_IN, **fields)
+               valid_until=close_by, suspend_until=demote_at + suspend_for, **fields)
     return bool(heard(engine, "ack"))
 
 
@@ -99,3 +101,50 @@ def test_a_suspension_ends_with_its_engine(host):
     engine = host.accept("engine")
     check(not say_hold(engine, EPOCH, clock() + HOLD_ENDS_IN), "the next engine has continued it")
     finish_release(host, engine, agent)
+
+
+@pytest.mark.quick
+def test_a_suspension_ends_with_its_agent(host):
+    engine, agent = suspend(host)
+    kill_pids([agent.pid])
+    host.wait_logged("the suspension ends: the gate, the agent or the server has failed")
+    finish_release(host, engine, ready_agent(host))
+
+
+@pytest.mark.quick
+def test_the_next_executor_lets_no_answer_of_a_suspended_server_reach_a_member(host):
+    with socket.create_server(("127.0.0.1", 54329)) as server, \
+            socket.create_connection(server.getsockname(), LIMIT, ("127.0.0.2", 0)) as member, \
+            server.accept()[0] as backend:
+        engine, _ = suspend(host)
+        catch_up(engine)
+        backend.sendall(b"committed")
+        host.process.kill()
+        host.process.wait()
+        engine = host.start().accept("engine")
+        with pytest.raises(ConnectionResetError):
+            member.recv(100)
+    finish_release(host, engine, ready_agent(host))
+
+
+def run_out_without_database(host, **fields):
+    engine = host.start().accept("engine")
+    check(any(say_hold(engine, EPOCH, clock() + int(seconds * 1e6), **fields) for seconds in (0.1, 1, 4, 16)),
+          "no hold is accepted")
+    host.wait_logged("the lease was not renewed in time")
+    return engine
+
+
+@pytest.mark.quick
+def test_a_suspension_ends_at_its_timeout(host):
+    run_out_without_database(host, suspend_for=500_000).hear("closed", ok=True)
+
+
+@pytest.mark.quick
+@pytest.mark.parametrize("option", ["gate = off", 'hook after_demote { user = root command = "true" }'],
+                         ids=["no_gate", "hook"])
+def test_a_service_that_the_gate_cannot_stop_is_not_suspended(host, option):
+    host.add_to_service(option)
+    engine = run_out_without_database(host)
+    check(not host.logged("suspending the service"), "it is suspended")
+    engine.hear("closed", ok=True)

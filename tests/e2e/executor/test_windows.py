@@ -7,7 +7,7 @@ import pytest
 
 from executor.host import add_address, catch_up, heard, hold, let_run_out, ready_agent, run, status
 from executor.machine import VIP, has_address, ip
-from expect import LIMIT, check, equal
+from expect import LIMIT, check, equal, wait_for
 from expect import run as run_program
 
 pytestmark = pytest.mark.needs("nftables")
@@ -120,3 +120,43 @@ def test_gate_and_deadline_stay_until_server_and_sockets_are_gone(host):
         engine.hear("closed", ok=True)
         with pytest.raises(ConnectionError):
             backend.sendall(b"committed")
+
+
+@pytest.mark.quick
+def test_no_hook_of_a_promotion_begins_after_the_hold(host):
+    """L11. The first hook ends during the release, which stays open because the agent says nothing."""
+    host.configure(database=True)
+    host.add_to_service(f"""
+        hook first {{ on = after_promote user = root timeout = 5min
+                      command = "cd {host.dir}; touch begun; until test -e go; do sleep 0.05; done" }}
+        hook second {{ on = after_promote user = root command = "touch {host.dir}/second" }}""")
+    engine = host.start().accept("engine")
+    agent = ready_agent(host)
+    hold(engine)
+    run(engine, "after_promote")
+    wait_for("the first hook", (host.dir / "begun").exists)
+    let_run_out(engine)
+    agent.hear("run", step="demote")
+    (host.dir / "go").touch()
+    engine.hear("done", id=1)
+    check(not (host.dir / "second").exists(), "the second hook has run")
+    status(agent, state="down", role="none", writable=False)
+    engine.hear("closed", ok=True)
+
+
+@pytest.mark.quick
+def test_a_hook_that_must_succeed_fails_its_step(host):
+    host.add_to_service('hook before_promote { user = root must_succeed = true command = "exit 1" }')
+    engine = host.start().accept("engine")
+    hold(engine)
+    run(engine, "before_promote")
+    check(not engine.hear("done", id=1)["ok"], "the promotion would go on")
+
+
+@pytest.mark.quick
+def test_after_demote_runs_without_an_order_from_the_engine(host):
+    """Without a database, it may be all that stops the service."""
+    host.add_to_service('hook after_demote { user = root command = "true" }')
+    engine = host.start().accept("engine")
+    let_run_out(engine)
+    engine.hear("hooked", on="after_demote")
