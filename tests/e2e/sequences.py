@@ -3,6 +3,7 @@
 import fnmatch
 import os
 import pathlib
+import re
 import shutil
 
 import pytest
@@ -39,7 +40,7 @@ class Syncs:
             return self.node.start_agent(**config)
 
     def records(self):
-        return [line.split(" ", 1) for line in self.path.read_text(encoding="utf-8").split("\n")[:-1]]
+        return re.findall(r"^(\d+) ([a-z]+ .*)\n", self.path.read_text(encoding="utf-8", errors="replace"), re.M)
 
     def calls(self):
         return [call for _, call in self.records()]

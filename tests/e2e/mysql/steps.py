@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import signal
 import subprocess
 import uuid
@@ -20,6 +21,22 @@ def insert(node, *numbers):
 
 def numbers_in(node):
     return [int(n) for n in node.sql("SELECT id FROM test.t ORDER BY id").split()]
+
+
+def order(agent, sync):
+    agent.send({"type": "sync", "sync": sync})
+    wait_for("the answer", lambda: agent.status().get("sync", {}).get("id") == sync["id"])
+
+
+def record_statements(node, log=None):
+    """Returns a function that lists what this run of the server has been told since. By default, that leaves out mere
+    questions."""
+    def statements(pattern="(?!SELECT|SHOW).*"):
+        return re.findall(r"\d Query\t(%s)" % pattern, log.read_text(encoding="utf-8", errors="replace"))
+
+    log = log or Path(node.world.dir, node.name + ".statements")
+    node.sql("SET GLOBAL general_log_file = '%s', GLOBAL general_log = ON" % log)
+    return statements
 
 
 def add_history(master):

@@ -6,26 +6,18 @@ from pathlib import Path
 from expect import wait_for
 from harness.selection import databases
 from mysql.servers import on_both
-from mysql.steps import evidence_of, fail_over, hold_log_reader
+from mysql.steps import evidence_of, fail_over, hold_log_reader, order, record_statements
 from sequences import Syncs, check_order
 
 STRICT = {"id": 1, "number": 1, "standbys": ["db1", "db-2"]}
 OPEN = "SET GLOBAL read_only = OFF"
 
 
-def record_statements(node):
-    """Returns a function that lists what this run of the server has been told since, without mere questions."""
-    log = Path(node.world.dir, node.name + ".statements")
-    node.sql("SET GLOBAL general_log_file = '%s', GLOBAL general_log = ON" % log)
-    return lambda: re.findall(r"\d Query\t(?!SELECT|SHOW)(.*)", log.read_text(encoding="utf-8", errors="replace"))
-
-
 @on_both
 def test_each_protection_is_in_force_before_a_commit_relies_on_it(w):
     _, _, two, agent = w.pair()
     statements = record_statements(two)
-    agent.send({"type": "sync", "sync": STRICT})
-    wait_for("the answer", lambda: agent.status().get("sync", {}).get("id") == STRICT["id"])
+    order(agent, STRICT)
     check_order(statements(), "SET GLOBAL sync_relay_log = 1*", "SET GLOBAL rpl_semi_sync_*_enabled = 1")
 
     before = len(statements())
@@ -43,10 +35,19 @@ def test_a_demotion_stops_writes_and_then_ends_whole_sessions(w):
     """A client would come back to a writable server. If only its waiting commit is killed, it is told of success."""
     node, agent, _ = w.primary()
     session = node.lock("DO 0")
+    change = ("CHANGE REPLICATION SOURCE TO source_host = '{address}', source_user = 'u', source_port = {port} "
+              "FOR CHANNEL 'feed'" if w.is_mysql else
+              "CHANGE MASTER 'feed' TO master_host = '{address}', master_user = 'u', master_port = {port}")
+    node.sql(change.format(**w.nodes[1].member()) + "; START REPLICA FOR CHANNEL 'feed'")
     statements = record_statements(node)
-    agent.run("demote", 1, mode="fast")
+    agent.run("demote", 1, mode="fast", target="db-2")
     check_order(statements(), "SET GLOBAL read_only = ON", "KILL *CONNECTION " + session)
     assert not [statement for statement in statements() if re.match("KILL.*QUERY", statement)]
+    # A channel and a killed session can both still commit, so the last position is known only after their end.
+    sent = "*state NOT LIKE*has sent all binlog*"
+    check_order(statements(".*"), "SET GLOBAL " + w.read_only, "STOP *", sent, "FLUSH LOCAL ENGINE LOGS*")
+    if not statements(".*ROLLING BACK"):  # asked when the wait has timed out, as on an overloaded machine
+        check_order(statements(".*"), "STOP *", "SELECT count(*list WHERE command = 'Killed'", sent)
 
 
 @databases(long=["mariadb"])

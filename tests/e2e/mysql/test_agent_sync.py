@@ -11,16 +11,11 @@ from agents import FOR_EVER, closed_at
 from expect import LIMIT, kill_pids, wait_for
 from harness.selection import databases
 from mysql.servers import POLL, has_told, on_both, on_mariadb, on_mysql
-from mysql.steps import insert, kill, numbers_in, wait_reason
+from mysql.steps import insert, kill, numbers_in, order, wait_reason
 from mysql.strangers import Reader
 
 STRICT = {"id": 1, "number": 1, "standbys": ["db-2"]}
 UNKNOWN = 2**53 - 1  # the id that an agent reports until it knows the order
-
-
-def order(agent, sync):
-    agent.send({"type": "sync", "sync": sync})
-    wait_for("the answer", lambda: agent.status().get("sync", {}).get("id") == sync["id"])
 
 
 def jam(node, numbers, user="root"):

@@ -128,6 +128,25 @@ def test_hand_over_waits_for_its_target(w):
     assert a2.run("position", 1)["lsn"] > done["lsn"]
 
 
+def test_archiver_that_hangs_does_not_end_the_wait_for_the_target(w):
+    one, a1, two, _ = w.pair()
+    one.sql("ALTER SYSTEM SET archive_mode = on")
+    one.sql("ALTER SYSTEM SET archive_command = 'sleep 1000'")
+    a1.run("demote", 1, mode="fast")
+    a1.run("restart", 1)
+    follows(w, one, two, 1)
+    receiver = int(two.sql("SELECT pid FROM pg_stat_wal_receiver"))
+    one.sql("SELECT pg_switch_wal()")
+    w.caught_up(one, two)
+    w.signal([receiver], signal.SIGSTOP)
+    number = a1.begin("demote", 1, mode="fast", target="db-2")
+    wait_for("the last checkpoint", lambda: "shut down" in run(BIN + "/pg_controldata", one.data))
+    a1.wait_reports(8)  # longer than its patience with the archiver
+    assert not a1.logged("an immediate shutdown")
+    w.signal([receiver], signal.SIGCONT)
+    assert a1.done(number)["ok"]
+
+
 @contextlib.contextmanager
 def clients_that_come_again(node):
     """Each is refused while the server stops, by a process that the postmaster starts for it."""

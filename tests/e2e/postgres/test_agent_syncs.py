@@ -7,7 +7,7 @@ import stat
 import pytest
 
 from agents import BIN
-from postgres.situations import diverged, programs_with
+from postgres.situations import back_up, diverged, programs_with
 from sequences import Syncs, check_order
 
 
@@ -46,6 +46,17 @@ def test_a_clone_is_on_disk_before_it_replaces_the_data(w):
     check_order(syncs.calls(), "sync */base/1/PG_VERSION", "sync */taking-place", "rename " + two.data,
                 "remove */taking-place")
     syncs.check_name_is_synced(two.data)
+
+
+@pytest.mark.long
+def test_a_restored_backup_is_on_disk_before_it_replaces_the_data(w):
+    one, _, _ = w.primary()
+    two = w.nodes[1]
+    two.start_agent()
+    syncs, command = Syncs(two), 'cp -a %s/. "$PGDATA"' % back_up(w, one)
+    agent = syncs.replace_agent(bin_dir=recording(w, syncs, "initdb"), clone_command=command)
+    agent.run("clone", 1, primary=one.member())
+    check_order(syncs.calls(), "sync */base/1/PG_VERSION", "rename " + two.data)
 
 
 def test_no_server_can_start_until_a_rewind_is_on_disk(w):

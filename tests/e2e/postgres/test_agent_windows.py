@@ -5,6 +5,8 @@ import pathlib
 import re
 import signal
 
+import pytest
+
 from agents import FOR_EVER, clock
 from executor.machine import process_state
 from expect import kill_pids, wait_for
@@ -143,3 +145,49 @@ def test_a_standby_is_not_frozen_while_its_receiver_can_acknowledge(w):
         agent.wait_reports(5)
         assert not is_done(agent, step)
     assert agent.done(step)["ok"]
+
+
+@pytest.mark.quick
+def test_a_promise_begins_behind_the_last_commit_that_did_not_wait(w):
+    node, agent, _ = w.primary()
+    agent.run("checkpoint", 1)
+    with stopped(idle(node, "checkpointer")):
+        agent.send({"type": "sync", "sync": {"id": 7, "number": 2, "standbys": ["db1", "db-2", "db3"]}})
+        wait_for("the wait for the checkpointer", lambda: node.sql(
+            "SELECT pid FROM pg_stat_activity WHERE query LIKE '%CheckpointerMain%' AND pid <> pg_backend_pid()"))
+        node.sql("INSERT INTO t VALUES (1)")
+        end = int(node.sql("SELECT pg_current_wal_flush_lsn() - '0/0'"))
+    wait_for("the promise", lambda: agent.status().get("sync", {}).get("number") == 2)
+    assert agent.status()["sync"]["lsn"] >= end
+    assert node.sql("SHOW synchronous_standby_names") == 'ANY 2 ("db-2", "db3")'
+
+
+@pytest.mark.quick
+def test_a_demotion_is_done_only_when_nothing_can_write_or_start_writable(w):
+    node, agent, _ = w.primary()
+    for name in "clone", "rejoin":
+        assert "demote it first" in agent.run(name, 1, ok=False, primary=w.nodes[1].member())["error"]
+    with stopped(idle(node, "walwriter")):
+        step = agent.begin("demote", 1, mode="fast", target="db-2")
+        wait_for("the shutdown", lambda: agent.status()["state"] != "running")
+        agent.wait_reports(3)
+        assert not is_done(agent, step)
+        os.unlink(node.data + "/standby.signal")  # as when the demotion interrupts a promotion
+    assert agent.done(step)["lsn"] > 0
+    assert os.path.exists(node.data + "/standby.signal")
+
+
+@pytest.mark.quick
+def test_only_a_primary_with_a_hold_is_restarted_writable(w):
+    node, agent, _ = w.primary()
+    agent.run("demote", 1, mode="fast")
+    control = pathlib.Path(node.data, "global/pg_control")
+    before = control.read_bytes()
+    agent.send({"type": "release", "epoch": 1})
+    agent.run("restart", 1, ok=False)
+    assert control.read_bytes() == before, "the server has run"
+
+    agent.run("start", 1)
+    agent.run("demote", 1, mode="fast")
+    agent.hold(2)
+    assert "promote it instead" in agent.run("restart", 2, ok=False)["error"]

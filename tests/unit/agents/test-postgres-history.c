@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/base/base.h"
 #include "election/base/buffer.h"
 
 static const char sample[] = "1\t0/3000000\tno recovery target specified\n"
@@ -82,6 +83,15 @@ static void ancestor_may_follow_up_to_the_switch_and_not_beyond(void **state)
         history_done(&h);
 }
 
+static void one_byte_more_than_the_primary_is_a_divergence(void **state)
+{
+        const struct source s = { .timeline = 1, .flushed = 0x5000148 };
+
+        (void)state;
+        assert_int_equal(source_compare(&s, "", 1, s.flushed), ANCESTRY_SAME);
+        assert_int_equal(source_compare(&s, "", 1, s.flushed + 1), ANCESTRY_DIVERGED);
+}
+
 static void unknown_timeline_is_foreign(void **state)
 {
         struct history h;
@@ -149,6 +159,7 @@ int main(void)
                 cmocka_unit_test(broken_history_is_refused),
                 cmocka_unit_test(endless_history_is_refused),
                 cmocka_unit_test(ancestor_may_follow_up_to_the_switch_and_not_beyond),
+                cmocka_unit_test(one_byte_more_than_the_primary_is_a_divergence),
                 cmocka_unit_test(unknown_timeline_is_foreign),
                 cmocka_unit_test(same_number_does_not_mean_same_timeline),
                 cmocka_unit_test(files_of_a_history_end_where_a_timeline_was_left),
