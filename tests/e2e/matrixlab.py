@@ -50,6 +50,11 @@ class Machines(Lab):
                 self.disks[node].append(PowerDisk(image, path, MEGABYTES, owner))
         super().start()
 
+    def make_pair(self):
+        super().make_pair()
+        for node in self.databases():  # or an early power failure would undo our edits, such as that of pg_hba.conf
+            run("sync", "--file-system", node.data_dir)
+
     def data_disk(self, node):
         return self.disks[node][0]
 
