@@ -115,11 +115,13 @@ class Clients:
     def acks(self):
         return [ack for writer in self.writers for ack in writer.acks()]
 
+    def have_written(self, node, since):
+        """Through the address and on @node."""
+        return min(self.remote.last_ack(), self.local[node].last_ack()) > since
+
     def wait_for_writes(self, node, seconds=0.0):
-        """Through the address and on @node, for so long."""
         end = now() + seconds
-        wait_for("writes on " + node.name, lambda: min(self.remote.last_ack(), self.local[node].last_ack()) > end,
-                 poll=0.05)
+        wait_for("writes on " + node.name, lambda: self.have_written(node, end), poll=0.05)
 
     @contextlib.contextmanager
     def resting(self):

@@ -13,7 +13,8 @@ from xdist.scheduler import LoadScopeScheduling
 GROUPS = ("postgres", "mariadb", "mysql", "redis", "sanitized", "valgrind")
 # These start first, or one worker would still be busy with them when the others have finished.
 SLOWEST = ("tests/machines/", "tests/e2e/mysql/test_debians.py", "tests/package/", "tests/docs/", "tests/lint/",
-           "tests/sim/", "tests/mutants/", "tests/e2e/watchdog/", "tests/e2e/failover/test_faults.py", "tests/e2e/etcd/")
+           "tests/sim/", "tests/mutants/", "tests/e2e/watchdog/", "tests/e2e/failover/test_faults.py",
+           "tests/e2e/etcd/")
 BUSY_LIMIT = 1800  # seconds
 PACKAGES = {"postgres": ["postgresql-common"], "mariadb": ["mariadb-server", "mariadb-backup"], "mysql": [],
             "redis": ["redis-server"]}

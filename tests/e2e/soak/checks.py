@@ -1,6 +1,6 @@
 """What must hold after each round of a soak. test_checks.py shows that each check can fail."""
 
-from expect import check, equal, wait_for
+from expect import check, equal, now, wait_for
 from lab import SERVICE
 from pairlab import exit_of
 
@@ -15,11 +15,15 @@ def changes_after(node, epoch):
 
 def heals(lab, clients, limit=LIMIT):
     """Returns the master and the standby. The servers themselves must bear out what failoverd reports."""
-    wait_for("a master that could fail", poll=POLL, limit=limit,
-             condition=lambda: all(exit_of(node, "can-failover")[0] == 0 for node in lab.nodes.values()))
-    master, standby = lab.wait_whole(limit)
-    clients.wait_for_writes(master)
-    return master, standby
+    def is_healed():
+        since = now()
+        if any(exit_of(node, "can-failover")[0] != 0 for node in lab.nodes.values()):
+            return None
+        master, standby = lab.wait_whole(limit)
+        # A fault can have stalled this master so recently that its failover is still to come.
+        return clients.have_written(master, since) and (master, standby)
+
+    return wait_for("a master that could fail, and commits", is_healed, limit, POLL)
 
 
 def data_are_equal(lab, clients, limit=LIMIT):
@@ -47,7 +51,9 @@ def loss_is_reported(node, epoch, replication, missing, limit=LIMIT):
         equal([loss["text"] for loss in losses() if loss["answer"] == "lost"], [], "false reports of a loss")
 
 
-def command_was_truthful(status, output, has_happened):
-    """A command that has timed out or lost its answer may have taken effect or not."""
+def command_was_truthful(status, output, has_happened, limit=10):
+    """A command that has timed out or lost its answer may have taken effect or not. A master that was cut off records
+    its promotion only when it is back."""
     check(status in (0, 1, 3, 4, 5, -9), "status %d: %s" % (status, output))
-    check(status != 0 or not has_happened or has_happened(), "a command has claimed what did not happen: " + output)
+    if status == 0 and has_happened:
+        wait_for("what a command has claimed: " + output, has_happened, limit, POLL)

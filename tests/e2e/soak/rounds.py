@@ -38,6 +38,7 @@ class Round:
         self.master, self.standby = checks.heals(lab, clients)
         self.epoch = service(self.master)["epoch"]
         self.servers = {node: node.postmaster() for node in lab.databases()}
+        self.boots = {node: node.supervisor for node in lab.databases()}
         self.journals = [Journal(node) for node in lab.databases()]
         self.began, self.is_over = now(), threading.Event()
 
@@ -122,6 +123,16 @@ class Round:
         for command in commands:
             if command.undo:
                 insist(command.node, *command.undo)
+        wait_for("the end of the pause", self.end_keeping, checks.LIMIT, checks.POLL)
+
+    def end_keeping(self):
+        """A kept master that has rebooted cannot tell itself from a copy, so the manual has the operator vouch for it."""
+        seen = service(self.master)
+        for node, boot in self.boots.items():
+            if seen.get("master_kept") and seen["holder"] == node.name and node.supervisor is not boot and \
+                    not node.database_pids():
+                self.give(Command(node, ["resume", SERVICE, "--master-is-off"]), 0)
+        return not seen.get("master_kept")
 
     def judge(self, written_off):
         """Returns the acknowledged values that are missing, other than those @written_off in earlier rounds."""

@@ -29,7 +29,7 @@ def test_unreported_loss_and_false_claims_are_found(lab):
     assert len(claims) > 5
     for has_happened in claims:
         with pytest.raises(Failure, match="has claimed"):
-            checks.command_was_truthful(0, "done", has_happened)
+            checks.command_was_truthful(0, "done", has_happened, limit=0.1)
 
     one.master.sql("DELETE FROM ledger WHERE n = %d" % clients.acks()[0][0])
     missing = lab.missing(clients.acks())
