@@ -88,8 +88,11 @@ static unsigned copy_segments(struct dirent *const *entries, int n, const char *
                         continue;
                 (void)snprintf(from_path, sizeof(from_path), "%s/%s", wal, name);
                 (void)snprintf(to_path, sizeof(to_path), "%s/%s", to, name);
-                if (file_copy(from_path, to_path) < 0)
+                if (file_copy(from_path, to_path) < 0) {
+                        work_log("warning", "cannot save the diverged WAL from %s onward in %s",
+                                 name, to);
                         break;
+                }
                 n_copied++;
         }
         return n_copied;
