@@ -1,4 +1,4 @@
-/* Any bytes as an event of a binary log: its type, its server, and its body. For libFuzzer. */
+/* Any bytes as an event of a binary log: its type, its server, and its body; and as a whole file. For libFuzzer. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -38,5 +38,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t n)
         e.server = reader_get_u32(&e.body);
         read_transactions(e);
         read_rows(e);
+        if (log_tail_find(bytes, n) > n)
+                abort();
         return 0;
 }

@@ -1,4 +1,4 @@
-/* The last file of the binary log has a flag that is set while a server writes to it. */
+/* How a stopped server has left its binary log. The last file has a flag that is set while a server writes to it. */
 #include "actions/mysql/base/base.h"
 
 #include <errno.h>
@@ -7,8 +7,10 @@
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
+#include "actions/mysql/formats/formats.h"
 #include "election/base/cleanup.h"
 #include "election/base/try.h"
 #include "system/files.h"
@@ -69,6 +71,28 @@ int binlog_reopen(const char *data_dir, const char *index)
                 return -EALREADY;
         flags |= FLAG_IN_USE;
         return pwrite(fd, &flags, 1, FLAGS_OFFSET) == 1 && fsync(fd) == 0 ? 0 : -EIO;
+}
+
+int binlog_trim(const char *data_dir, const char *index)
+{
+        char path[PATH_MAX];
+        _cleanup_(closep) int fd = -1;
+        off_t size, whole;
+        void *bytes;
+
+        TRY(find_last(data_dir, index, path));
+        fd = open(path, O_RDWR | O_CLOEXEC | O_NONBLOCK);
+        size = fd < 0 ? -1 : lseek(fd, 0, SEEK_END);
+        if (size < 0)
+                return -errno;
+        bytes = mmap(NULL, (size_t)size, PROT_READ, MAP_SHARED, fd, 0);
+        if (bytes == MAP_FAILED)
+                return -errno;
+        whole = (off_t)log_tail_find(bytes, (size_t)size);
+        (void)munmap(bytes, (size_t)size); /* was mapped */
+        if (whole == size)
+                return 0;
+        return ftruncate(fd, whole) == 0 && fsync(fd) == 0 ? 1 : -errno;
 }
 
 /* At a clean shutdown, MariaDB writes its GTIDs into a .state file, one on each line. */

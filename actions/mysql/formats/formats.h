@@ -63,6 +63,11 @@ uint32_t group_id(const struct group_facts *facts);
  * sql/rpl_gtid_set.cc of its sources.
  */
 
+enum {
+        LOG_MAGIC_SIZE = 4, /* before the first event of a file */
+        LOG_HEAD_SIZE = 19,
+};
+
 enum log_event_kind {
         LOG_EVENT_OTHER,
         LOG_EVENT_TRANSACTION, /* the beginning of one */
@@ -76,6 +81,9 @@ struct log_event {
         struct reader body;
 };
 
+/* Reads the event at offset @at of a file, and moves @at past it. Returns false after the last whole one. */
+bool log_event_next(const uint8_t *bytes, size_t n, size_t *at, struct log_event *ret);
+
 enum log_event_kind log_event_kind(const struct log_event *e);
 
 /* MariaDB's or MySQL's; for those that say something of transactions. */
@@ -86,6 +94,11 @@ bool log_event_get_gtid(struct log_event *e, struct gtid_range *ret);
 
 /* Adds the transactions of the files before. Returns false if they cannot be read. */
 bool log_event_add_before(struct log_event *e, struct gtid_set *set);
+
+/* --- log-tail.c: A torn transaction at the end of a file of MariaDB's binary log. */
+
+/* Where it begins, or @n if nothing can safely be removed. */
+size_t log_tail_find(const uint8_t *bytes, size_t n);
 
 /* --- row-event.c: What an event of MariaDB's binary log means to somebody who wants to undo it. */
 

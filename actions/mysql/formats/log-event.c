@@ -14,6 +14,25 @@ enum {
         LIST_COUNT_MASK = 0x0fffffff,
 };
 
+bool log_event_next(const uint8_t *bytes, size_t n, size_t *at, struct log_event *ret)
+{
+        struct reader head;
+        uint32_t size;
+
+        if (n < *at + LOG_HEAD_SIZE)
+                return false;
+        head = reader_of(bytes + *at, LOG_HEAD_SIZE);
+        (void)reader_get_u32(&head); /* the time */
+        ret->type = reader_get_u8(&head);
+        ret->server = reader_get_u32(&head);
+        size = reader_get_u32(&head);
+        if (size < LOG_HEAD_SIZE || size > n - *at)
+                return false;
+        ret->body = reader_of(bytes + *at + LOG_HEAD_SIZE, size - LOG_HEAD_SIZE);
+        *at += size;
+        return true;
+}
+
 enum log_event_kind log_event_kind(const struct log_event *e)
 {
         switch (e->type) {

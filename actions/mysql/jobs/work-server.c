@@ -250,6 +250,18 @@ static void free_socket(const struct work *w)
                 (void)unlink(path); /* else the server complains */
 }
 
+/* A server that somebody else has just started may be in the middle of a write, so its log is left alone. */
+static int prepare_log(struct work *w)
+{
+        struct options o;
+
+        if (options_read(w, &o) == 0 && o.dialect->family == FAMILY_MARIADB && o.has_log &&
+            !lets_in(w) && binlog_trim(w->settings->data_dir, o.log_index) > 0)
+                work_log("warning",
+                         "removed an incomplete transaction from the end of the binary log");
+        return log_name_check(w, &o);
+}
+
 int work_start(struct work *w)
 {
         char *const *args = w->settings->start_command.args;
@@ -260,7 +272,7 @@ int work_start(struct work *w)
                 return work_fail(w, "there is no database in %s", w->settings->data_dir);
         r = work_check_socket_dir(w);
         if (r == 0)
-                r = log_name_check(w);
+                r = prepare_log(w);
         w->found->is_not_the_data = r < 0;
         if (r == 0)
                 r = persisted_close(w);

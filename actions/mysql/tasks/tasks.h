@@ -243,7 +243,7 @@ struct view {
         bool is_held; /* see look_for_hold() */
         /* the relay log may have more than the server has reported since its start */
         bool has_more;
-        /* the source has purged, or never had, the log that this server needs */
+        /* the source has purged, never had, or cannot read the log that this server needs */
         bool is_purged;
         char system_id[24]; /* of the service, from our own table; or empty */
         uint32_t timeline; /* the epoch of the last mastership that has come here */

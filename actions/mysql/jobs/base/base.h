@@ -120,8 +120,10 @@ bool identity_is_system(const char *name);
  * GTIDs.
  */
 
-/* Fails the job if the next start would do so, and says which line keeps the present name. */
-int log_name_check(struct work *w);
+struct options;
+
+/* Fails the job if the next start would do so, and says which line keeps the present name. @o may be empty. */
+int log_name_check(struct work *w, const struct options *o);
 
 /*
  * --- lost.c: Transactions that a binary log has and another server does not: which ones, and where

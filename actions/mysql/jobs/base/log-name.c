@@ -63,18 +63,17 @@ static bool is_begun(const struct options *o)
         return file_exists(o->log_index) || file_exists(state);
 }
 
-int log_name_check(struct work *w)
+int log_name_check(struct work *w, const struct options *o)
 {
         char name[PATH_SIZE];
-        struct options o;
 
-        if (options_read(w, &o) < 0 || !o.dialect->take_position || !o.has_log || is_begun(&o) ||
-            !(find_inside(w, &o, name) || find_outside(w, name))) {
+        if (!o->dialect || !o->dialect->take_position || !o->has_log || is_begun(o) ||
+            !(find_inside(w, o, name) || find_outside(w, name))) {
                 w->error[0] = '\0'; /* other checks report what is wrong with the options */
                 return 0;
         }
         return work_fail(w,
                          "change log_bin = %s to log_bin = %s in the option files, or the server "
                          "loses its GTIDs; if that log is not in use, delete its .index file",
-                         basename(o.log_base), name);
+                         basename(o->log_base), name);
 }

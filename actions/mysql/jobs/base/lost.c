@@ -19,8 +19,6 @@
 #include "system/io.h"
 
 enum {
-        MAGIC_SIZE = 4,
-        HEAD_SIZE = 19,
         MAGIC = 0xfe, /* the first byte; an encrypted file of MySQL's has another one */
         FILES_MAX = 100000,
 };
@@ -48,7 +46,7 @@ static int file_open(const char *path, struct file *ret)
         if (fd < 0 || fstat(fd, &st) < 0)
                 return -errno;
         snprintf(ret->path, sizeof(ret->path), "%s", path);
-        if (st.st_size <= MAGIC_SIZE)
+        if (st.st_size <= LOG_MAGIC_SIZE)
                 return 0;
         bytes = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_SHARED, fd, 0);
         if (bytes == MAP_FAILED)
@@ -56,26 +54,6 @@ static int file_open(const char *path, struct file *ret)
         ret->bytes = bytes;
         ret->n = (size_t)st.st_size;
         return 0;
-}
-
-/* Returns false after the last complete event. */
-static bool next_event(const struct file *f, size_t *at, struct log_event *ret)
-{
-        struct reader head;
-        uint32_t size;
-
-        if (f->n < *at + HEAD_SIZE)
-                return false;
-        head = reader_of(f->bytes + *at, HEAD_SIZE);
-        (void)reader_get_u32(&head); /* the time */
-        ret->type = reader_get_u8(&head);
-        ret->server = reader_get_u32(&head);
-        size = reader_get_u32(&head);
-        if (size < HEAD_SIZE || size > f->n - *at)
-                return false;
-        ret->body = reader_of(f->bytes + *at + HEAD_SIZE, size - HEAD_SIZE);
-        *at += size;
-        return true;
 }
 
 /* --- Transactions */
@@ -136,13 +114,13 @@ static int read_state(const struct file *f, struct gtid_set *ret)
 {
         struct gtid_range last = { 0 }, gtid;
         enum gtid_kind family = GTID_NONE;
-        size_t at = MAGIC_SIZE;
+        size_t at = LOG_MAGIC_SIZE;
         struct log_event e;
 
         *ret = (struct gtid_set){ 0 };
         if (f->bytes && f->n > 0 && f->bytes[0] != MAGIC)
                 return -EACCES;
-        while (next_event(f, &at, &e)) {
+        while (log_event_next(f->bytes, f->n, &at, &e)) {
                 switch (log_event_kind(&e)) {
                 case LOG_EVENT_ENCRYPTION:
                         return -EACCES;
@@ -197,10 +175,11 @@ int lost_find(const struct log_place *log, const struct gtid_set *theirs, struct
 static bool goes_back(const struct file *f, const struct gtid_set *lost)
 {
         struct gtid_set before = { 0 };
-        size_t at = MAGIC_SIZE;
+        size_t at = LOG_MAGIC_SIZE;
         struct log_event e;
 
-        while (next_event(f, &at, &e) && log_event_kind(&e) != LOG_EVENT_TRANSACTION)
+        while (log_event_next(f->bytes, f->n, &at, &e) &&
+               log_event_kind(&e) != LOG_EVENT_TRANSACTION)
                 if (log_event_kind(&e) == LOG_EVENT_BEFORE)
                         (void)log_event_add_before(&e, &before); /* the last file could be read */
         for (struct gtid_cursor i = gtid_begin(&before); gtid_next(&i);)
@@ -215,12 +194,12 @@ static int take_runs(const struct file *f, const struct gtid_set *lost,
                      int (*take)(const struct lost_run *run, void *userdata), void *userdata)
 {
         struct lost_run run = { 0 };
-        size_t at = MAGIC_SIZE, begin = at;
+        size_t at = LOG_MAGIC_SIZE, begin = at;
         struct log_event e;
         int r = 0;
 
         snprintf(run.path, sizeof(run.path), "%s", f->path);
-        while (r == 0 && next_event(f, &at, &e)) {
+        while (r == 0 && log_event_next(f->bytes, f->n, &at, &e)) {
                 if (log_event_kind(&e) == LOG_EVENT_TRANSACTION) {
                         struct gtid_range gtid;
                         bool is_lost = log_event_get_gtid(&e, &gtid) && is_in(lost, &gtid);
@@ -280,6 +259,6 @@ int lost_each_event(const struct lost_run *run, int (*take)(struct log_event *e,
 
         TRY(file_open(run->path, &f));
         for (size_t at = run->begin; at < run->end;)
-                TRY(next_event(&f, &at, &e) ? take(&e, userdata) : -EBADMSG);
+                TRY(log_event_next(f.bytes, f.n, &at, &e) ? take(&e, userdata) : -EBADMSG);
         return 0;
 }

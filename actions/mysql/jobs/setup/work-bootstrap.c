@@ -173,10 +173,12 @@ int bootstrap_check_running(struct work *w, MYSQL *m)
 int work_bootstrap(struct work *w)
 {
         _cleanup_(sql_closep) MYSQL *m = NULL;
+        struct options o;
 
         w->passfile = w->settings->passfile;
         TRY(options_check(w));
-        TRY(log_name_check(w));
+        TRY(options_read(w, &o));
+        TRY(log_name_check(w, &o));
         TRY(sql_connect_here(w, &m));
         TRY(bootstrap_check_running(w, m));
         if (w->found->needs_restart)

@@ -329,7 +329,7 @@ int work_preflight(struct work *w)
         look_at_units();
         look_at_capability(w);
         look_at_options(w, d, &o);
-        if (log_name_check(w) < 0)
+        if (log_name_check(w, &o) < 0)
                 advice_find_failure(w, VERDICT_MISSING, NULL);
         if (!w->order.has_primary && !file_exists(work_file(w, "mysql")) &&
             bootstrap_check_new(w) < 0)

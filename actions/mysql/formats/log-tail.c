@@ -1,0 +1,97 @@
+/*
+ * Finds a transaction that a full disk or a power failure has cut short at the end of MariaDB's binary log.
+ *
+ * InnoDB commits only what is in the log whole, so the server has rolled it back. MySQL then removes the
+ * fragment, but MariaDB leaves it, and can send no standby past it. Removing too much would hide a commit from
+ * the standbys, so anything doubtful counts as whole.
+ */
+#include "actions/mysql/formats/formats.h"
+
+#include <string.h>
+
+enum {
+        QUERY = 2,
+        STOP = 3,
+        GTID = 162,
+        CHECKSUM_SIZE = 4,
+
+        GTID_STANDALONE = 1, /* a statement without a COMMIT */
+        GTID_TRANSACTIONAL = 4, /* it can be rolled back */
+};
+
+/* Spares reading the whole file after a clean shutdown. */
+static bool ends_with_stop(const uint8_t *bytes, size_t n, size_t size)
+{
+        size_t at = n - size;
+        struct log_event e;
+
+        return n >= size && log_event_next(bytes, n, &at, &e) && e.type == STOP && at == n;
+}
+
+static uint8_t flags_of(struct reader gtid)
+{
+        (void)reader_get_u64(&gtid); /* the sequence number */
+        (void)reader_get_u32(&gtid); /* the domain */
+        return reader_get_u8(&gtid);
+}
+
+/* The statement follows the name of its database, which ends with a zero. */
+static bool may_end_transaction(const uint8_t *query, size_t n)
+{
+        return memmem(query, n, "\0COMMIT", 7) ||
+               (memmem(query, n, "\0ROLLBACK", 9) && !memmem(query, n, "\0ROLLBACK TO ", 13));
+}
+
+/* Whether a transaction certainly goes on after this event. */
+static bool needs_sequel(uint8_t type, const uint8_t *event, size_t n)
+{
+        static const uint8_t inner[] = {
+                5,   13,  14, /* values for the next statement */
+                19,  160, /* the table and the statement of the next rows */
+                23,  24,  25, /* rows */
+                166, 167, 168, /* compressed rows */
+        };
+
+        return type == QUERY ? !may_end_transaction(event, n)
+                             : memchr(inner, type, sizeof(inner)) != NULL;
+}
+
+/* Whether @server seems to have begun another transaction after the unreadable event at @rest. */
+static bool goes_on(const uint8_t *rest, size_t n, uint32_t server)
+{
+        const uint8_t sign[] = { GTID, (uint8_t)server, (uint8_t)(server >> 8),
+                                 (uint8_t)(server >> 16), (uint8_t)(server >> 24) };
+        const size_t own = 5; /* the time and the type of that event itself */
+
+        return n > own && memmem(rest + own, n - own, sign, sizeof(sign));
+}
+
+size_t log_tail_find(const uint8_t *bytes, size_t n)
+{
+        size_t at = LOG_MAGIC_SIZE, whole = n;
+        uint8_t flags = GTID_STANDALONE;
+        struct log_event e;
+        uint32_t server = 0;
+
+        if (ends_with_stop(bytes, n, LOG_HEAD_SIZE + CHECKSUM_SIZE) ||
+            ends_with_stop(bytes, n, LOG_HEAD_SIZE))
+                return n;
+        for (size_t begin = at; log_event_next(bytes, n, &at, &e); begin = at) {
+                if (log_event_kind(&e) == LOG_EVENT_ENCRYPTION)
+                        return n;
+                server = e.server;
+                if (e.type == GTID) {
+                        whole = begin;
+                        flags = flags_of(e.body);
+                } else if ((e.type == QUERY && (flags & GTID_STANDALONE)) ||
+                           !needs_sequel(e.type, bytes + begin, at - begin)) {
+                        whole = at;
+                }
+        }
+        if (whole == n || goes_on(bytes + at, n - at, server))
+                return n;
+        /* A change of the schema or of a MyISAM table has taken effect: only a clone brings that to a standby. */
+        if (whole < at && (flags & (GTID_STANDALONE | GTID_TRANSACTIONAL)) != GTID_TRANSACTIONAL)
+                return n;
+        return whole;
+}

@@ -1,0 +1,65 @@
+"""A full disk has cut the master's last transaction short in its binary log."""
+
+import os
+
+import pytest
+
+from expect import wait_for
+from mysql.servers import POLL, has_told, on_mariadb
+from mysql.steps import insert, numbers_in
+
+# The deletion stands for the rollback of what could not be logged.
+ROLLED_BACK = ("BEGIN; INSERT INTO test.t VALUES (2); SAVEPOINT s; UPDATE test.t SET id = 22 WHERE id = 2; COMMIT;"
+               "SET sql_log_bin = OFF; DELETE FROM test.t WHERE id = 22")
+
+
+def torn_pair(w, statements, event, n_bytes):
+    """db1 is down, and has written only @n_bytes of the first such @event of @statements."""
+    one, a1, two, a2 = w.pair()
+    insert(one, 1)
+    w.caught_up(one, two)
+    a2.run("freeze", 1)
+    log, end = one.sql("SHOW MASTER STATUS").split()[:2]
+    one.sql(statements)
+    events = [row.split("\t") for row in one.sql("SHOW BINLOG EVENTS IN '%s' FROM %s" % (log, end)).split("\n")]
+    a1.run("demote", 1, mode="fast")
+    a1.let_go()
+    os.truncate(os.path.join(one.data, log), next(int(row[1]) for row in events if row[2] == event) + n_bytes)
+    return one, a1, two, a2
+
+
+def go_on(master, standby):
+    master.agent.run("start", 2)
+    master.agent.hold(2)
+    master.agent.run("promote", 2)
+    insert(master, 3)
+    standby.agent.run("rejoin", 2, primary=master.member())
+    wait_for("the same rows", lambda: numbers_in(standby) == numbers_in(master) == [1, 3], poll=POLL)
+
+
+@on_mariadb
+@pytest.mark.per_version
+@pytest.mark.parametrize("event, n_bytes", [("Update_rows_v1", 25), pytest.param("Gtid", 7, marks=pytest.mark.long),
+                                            pytest.param("Xid", 0, marks=pytest.mark.long)])
+def test_standby_gets_past_the_tear_without_a_clone(w, event, n_bytes):
+    one, _, two, _ = torn_pair(w, ROLLED_BACK, event, n_bytes)
+    server = two.server()
+    go_on(one, two)
+    assert two.server() == server
+
+
+@on_mariadb
+@pytest.mark.long
+def test_standby_is_cloned_if_the_torn_change_has_taken_effect(w):
+    one, _, two, _ = torn_pair(w, "CREATE TABLE test.new (id int PRIMARY KEY)", "Query", 25)
+    go_on(one, two)
+    assert two.sql("SELECT count(*) FROM test.new") == "0"
+
+
+@on_mariadb
+@pytest.mark.long
+def test_former_master_rejoins_after_the_tear_is_removed(w):
+    one, a1, two, _ = torn_pair(w, ROLLED_BACK, "Xid", 7)
+    a1.run("start", 1)
+    assert has_told(a1, "removed an incomplete transaction")
+    go_on(two, one)
