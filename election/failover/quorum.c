@@ -100,14 +100,19 @@ static void name_doubtful(const struct failover_config *c, node_set doubtful,
         }
 }
 
-static node_set find_unconfirmed(const struct failover_view *v, node_set among)
+/*
+ * The unconfirmed members that may be older copies. It is not enough that @candidate has the recorded
+ * position: commits were acknowledged after that, perhaps by such a member alone.
+ */
+static node_set find_suspects(const struct failover_view *v, node_id candidate)
 {
         node_set set = 0;
 
         for (node_id node = 1; node <= (node_id)MEMBERS_MAX; node++)
-                if (v->reports[node].conditions & CONDITION_UNCONFIRMED)
+                if ((v->reports[node].conditions & CONDITION_UNCONFIRMED) &&
+                    (rank_is_behind_record(v, node) || rank_is_behind_record(v, candidate)))
                         set |= node_set_of(node);
-        return set & among;
+        return set & v->sync.members;
 }
 
 /* Whether each acknowledged commit is on a member that is not in @doubtful. */
@@ -179,12 +184,12 @@ bool quorum_admits(const struct failover_config *c, const struct failover_view *
                 return false;
         }
         /* Once all members have been compared, there is no better copy to wait for. */
-        if (doubtful == 0 || !rank_is_behind_record(v, node) ||
-            is_covered(r, copies, doubtful | find_unconfirmed(v, r->members)))
+        if (doubtful == 0 || is_covered(r, copies, doubtful | find_suspects(v, node)))
                 return true;
         (void)snprintf(ret_why_not, FAILOVER_REASON_SIZE,
-                       "it may lack acknowledged commits: it has less than %s had, and a database "
+                       "it may lack acknowledged commits: %s has less than %s had, and a database "
                        "was restarted or restored since",
+                       rank_is_behind_record(v, node) ? "it" : "another node",
                        failover_member(c, r->master));
         return false;
 }

@@ -136,6 +136,19 @@ static void a_restarted_standby_with_less_than_the_master_needs_an_operator(void
         assert_true(best(&v).eligible);
 }
 
+/* Commits were acknowledged after the last recorded position, perhaps by db2 alone. */
+static void an_older_copy_does_not_vouch_for_a_standby_that_seems_complete(void **state)
+{
+        struct failover_view v = after_the_master();
+
+        (void)state;
+        v.recorded = v.reports[1].position;
+        v.reports[2].position.lsn--;
+        assert_true(best(&v).eligible);
+        v.reports[2].conditions = CONDITION_UNCONFIRMED;
+        assert_false(best(&v).eligible);
+}
+
 /* db3 has waited for db1 only, and db2 has received more. */
 static struct failover_view with_the_other_one_ahead(void)
 {
@@ -642,6 +655,7 @@ int main(void)
                         commits_wait_for_no_excluded_standby_and_last_for_a_never_promoted_one),
                 cmocka_unit_test(data_from_a_backup_need_an_operator),
                 cmocka_unit_test(a_restarted_standby_with_less_than_the_master_needs_an_operator),
+                cmocka_unit_test(an_older_copy_does_not_vouch_for_a_standby_that_seems_complete),
                 cmocka_unit_test(a_standby_that_is_ahead_of_the_synchronous_one_wins),
                 cmocka_unit_test(a_standby_that_does_not_sync_vouches_for_nothing_after_a_restart),
                 cmocka_unit_test(a_database_is_confirmed_when_it_has_reached_its_master),
