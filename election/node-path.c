@@ -90,6 +90,19 @@ static bool is_open(const struct path *p, node_id standby)
         return false;
 }
 
+/* A report comes directly, or is passed on by one member. */
+static bool gets_reports(const struct path *p, node_id standby, node_id from)
+{
+        for (unsigned i = 0; i < p->n->members.n; i++) {
+                node_id via = p->n->members.list[i].id;
+
+                if (via != p->master && node_link_works(p->n, from, via) &&
+                    node_link_works(p->n, via, standby))
+                        return true;
+        }
+        return false;
+}
+
 void node_foresee(const struct node *n, size_t service, struct instant now,
                   const struct failover_voters *voters, struct failover_prospect *ret)
 {
@@ -97,12 +110,15 @@ void node_foresee(const struct node *n, size_t service, struct instant now,
         const struct store_lease *l = store_lease(n->store, c->name);
         struct failover_voters judged = *voters;
 
-        for (unsigned i = 0; l && !n->config.has_etcd && i < c->failover.n_members; i++) {
+        for (unsigned i = 0; l && i < c->failover.n_members; i++) {
                 node_id id = c->failover.members[i];
                 const struct path p = { n, voters, l->holder, c->ttl, judged.obstacles[id] };
 
-                if (is_open(&p, id))
+                if (!n->config.has_etcd && is_open(&p, id))
                         p.obstacle[0] = '\0';
+                for (unsigned k = 0; k < c->failover.n_members; k++)
+                        if (!gets_reports(&p, id, c->failover.members[k]))
+                                judged.unheard[id] |= node_set_of(c->failover.members[k]);
         }
         service_foresee(n->services, service, now, &judged, ret);
 }

@@ -74,6 +74,51 @@ static bool find_obstacle(const struct failover_config *c, const struct failover
         return p->reason[0] != '\0';
 }
 
+/*
+ * Why @standby could not count on @other after the master's death, or NULL. Without the store, @other
+ * may never learn that the lease is free, and it cannot take over if it turns out to be ahead.
+ */
+static const char *why_out_of_reach(const struct failover_view *v,
+                                    const struct failover_voters *voters, node_id standby,
+                                    node_id other)
+{
+        if (voters->obstacles[other][0])
+                return voters->obstacles[other];
+        if (v->may_acquire_at[other].usec == INSTANT_FOREVER.usec)
+                return "that node cannot write to etcd, or only too slowly";
+        if (node_set_has(voters->unheard[standby], other))
+                return "the link between them does not work; repair it";
+        return NULL;
+}
+
+/* What the network puts in the way of @standby, or of the standbys that must vouch for it. */
+static bool find_obstacle_for(const struct failover_config *c, const struct failover_view *v,
+                              const struct failover_voters *voters, node_id standby,
+                              struct failover_prospect *p)
+{
+        struct failover_view left = *v;
+        char why_not[FAILOVER_REASON_SIZE];
+
+        if (voters->obstacles[standby][0]) {
+                explain(p, "%s", voters->obstacles[standby]);
+                return true;
+        }
+        for (unsigned i = 0; c->has_database && sync_exists(&v->sync) && i < c->n_members; i++) {
+                node_id other = c->members[i];
+                const char *why = why_out_of_reach(v, voters, standby, other);
+
+                if (!why || other == standby || other == v->holder)
+                        continue;
+                left.reports[other].database = FAILOVER_DATABASE_UNKNOWN;
+                if (quorum_admits(c, &left, standby, why_not))
+                        continue;
+                explain(p, "%s needs %s to show that it has all commits: %s",
+                        failover_member(c, standby), failover_member(c, other), why);
+                return true;
+        }
+        return false;
+}
+
 /* Who takes a free lease in spite of a red check, or of elastic IPs that may not follow. */
 static node_id find_last_resort(const struct failover_config *c, const struct failover_view *v)
 {
@@ -102,17 +147,19 @@ void failover_foresee(const struct failover_config *c, const struct failover_vie
         node_id best = NODE_NOBODY;
 
         *ret = (struct failover_prospect){ .successor = NODE_NOBODY };
-        for (unsigned i = 0; i < n; i++)
+        for (unsigned i = 0; i < n; i++) {
+                struct failover_prospect unused = { 0 };
+
                 if (is_ready(c, view, &standbys[i]) &&
                     (ret->n_ready++ == 0 ||
-                     (voters->obstacles[best][0] && !voters->obstacles[standbys[i].node][0])))
+                     (find_obstacle_for(c, view, voters, best, &unused) &&
+                      !find_obstacle_for(c, view, voters, standbys[i].node, &unused))))
                         best = standbys[i].node;
+        }
         if (find_obstacle(c, view, voters, ret))
                 return;
-        if (ret->n_ready > 0 && voters->obstacles[best][0]) {
-                explain(ret, "%s", voters->obstacles[best]);
+        if (ret->n_ready > 0 && find_obstacle_for(c, view, voters, best, ret))
                 return;
-        }
         if (ret->n_ready > 0) {
                 ret->successor = best;
                 explain(ret, "%s would take over", failover_member(c, ret->successor));

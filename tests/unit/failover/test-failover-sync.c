@@ -149,6 +149,35 @@ static void an_older_copy_does_not_vouch_for_a_standby_that_seems_complete(void 
         assert_false(best(&v).eligible);
 }
 
+static void assert_foreseen(const struct failover_view *v, const struct failover_voters *voters,
+                            const char *reason)
+{
+        struct failover_prospect p;
+
+        failover_foresee(&config, v, voters, &p);
+        assert_string_equal(p.reason, reason);
+        assert_int_equal(p.successor != NODE_NOBODY, strstr(reason, "would take over") != NULL);
+}
+
+#define NEEDS_DB2 "db1 needs db2 to show that it has all commits: "
+
+static void no_failover_is_foreseen_that_needs_a_standby_out_of_reach(void **state)
+{
+        const struct failover_voters whole = { 0 }, cut_off = { .obstacles[2] = "no path" },
+                                     apart = { .unheard = { [1] = TWO, [2] = ONE } };
+        struct failover_view v = after_the_master();
+
+        (void)state;
+        v.lease = FAILOVER_LEASE_THEIRS;
+        assert_foreseen(&v, &whole, "db1 would take over");
+        assert_foreseen(&v, &cut_off, NEEDS_DB2 "no path");
+        assert_foreseen(&v, &apart, NEEDS_DB2 "the link between them does not work; repair it");
+        v.may_acquire_at[2] = INSTANT_FOREVER;
+        assert_foreseen(&v, &whole, NEEDS_DB2 "that node cannot write to etcd, or only too slowly");
+        v.sync.copies = 2;
+        assert_foreseen(&v, &cut_off, "db1 would take over");
+}
+
 /* db3 has waited for db1 only, and db2 has received more. */
 static struct failover_view with_the_other_one_ahead(void)
 {
@@ -656,6 +685,7 @@ int main(void)
                 cmocka_unit_test(data_from_a_backup_need_an_operator),
                 cmocka_unit_test(a_restarted_standby_with_less_than_the_master_needs_an_operator),
                 cmocka_unit_test(an_older_copy_does_not_vouch_for_a_standby_that_seems_complete),
+                cmocka_unit_test(no_failover_is_foreseen_that_needs_a_standby_out_of_reach),
                 cmocka_unit_test(a_standby_that_is_ahead_of_the_synchronous_one_wins),
                 cmocka_unit_test(a_standby_that_does_not_sync_vouches_for_nothing_after_a_restart),
                 cmocka_unit_test(a_database_is_confirmed_when_it_has_reached_its_master),
