@@ -18,13 +18,16 @@ void service_respite_read(struct service_node *n)
         const char *text = service_key_get(n, SERVICE_KEY_RESTARTING, name).text;
 
         n->respite_asked = (struct instant){ text ? strtoull(text, NULL, 10) : 0 };
+        /* The clock begins anew with each boot, and may yet reach a time of the last one. */
+        if (!instant_reached(n->respite_asked, n->now))
+                n->respite_foreign = n->respite_asked;
 }
 
 /* A request from before this process started has been served by that very restart. */
 static bool is_asked(const struct service_node *n)
 {
         return !instant_reached(n->respite_asked, n->started) &&
-               instant_reached(n->respite_asked, n->now) &&
+               n->respite_asked.usec != n->respite_foreign.usec &&
                instant_until(n->now, n->respite_asked) < REQUEST_AGE_MAX;
 }
 

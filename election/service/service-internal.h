@@ -214,6 +214,7 @@ struct service_node {
         struct node_drain drain;
         node_set maintenance; /* the members that are in it */
         struct instant respite_asked; /* the time in our key restarting/NODE */
+        struct instant respite_foreign; /* such a time that is not from this boot's clock */
         struct node_history_entry *history; /* what the store does not have yet, oldest first */
         struct node_service services[];
 };

@@ -18,18 +18,23 @@ static void start(struct bench *b)
         bench_wait(b, BENCH_TTL);
 }
 
-static void announce(struct bench *b)
+static void announce_with(struct bench *b, struct instant stamp)
 {
         char path[SERVICE_KEY_PATH_SIZE], value[SERVICE_KEY_VALUE_SIZE];
 
         service_key_path(SERVICE_KEY_RESTARTING,
                          service_member_name(b->machines[1].node->services, 1), path);
-        words_print(value, sizeof(value), "%" PRIu64, bench_clock(b, 1).usec);
+        words_print(value, sizeof(value), "%" PRIu64, stamp.usec);
         (void)bench_write(
                 b, 1,
                 &(struct store_key_command){
                         .action = STORE_SET, .path = path, .value = value, .system = true });
         bench_wait(b, BENCH_HEARTBEAT);
+}
+
+static void announce(struct bench *b)
+{
+        announce_with(b, bench_clock(b, 1));
 }
 
 static void stop_with_respite(struct bench *b)
@@ -184,6 +189,19 @@ static void respite_needs_a_renewal_behind_its_key(void **state)
         bench_done(&b);
 }
 
+static void request_of_an_earlier_boot_does_not_come_due(void **state)
+{
+        struct bench b;
+
+        (void)state;
+        start(&b);
+        announce_with(&b, instant_after(bench_clock(&b, 1), BENCH_TTL));
+        bench_wait(&b, 2 * BENCH_TTL);
+        assert_false(bench_view(&b, 3).has_respite);
+        stop_with_respite(&b);
+        bench_done(&b);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -194,6 +212,7 @@ int main(void)
                 cmocka_unit_test(respite_puts_no_end_to_a_kept_master),
                 cmocka_unit_test(lasting_hold_needs_a_renewal_behind_its_key),
                 cmocka_unit_test(respite_needs_a_renewal_behind_its_key),
+                cmocka_unit_test(request_of_an_earlier_boot_does_not_come_due),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
