@@ -95,11 +95,22 @@ static void note_key(struct sim *s, uint64_t index, const struct store_command *
                                                       c->key.ttl * SIM_PPM_MAX / 1000000 - 1;
 }
 
+/* Notes why the engine lets go. An order may be cancelled before the release is committed. */
+void check_let_go(const struct sim *s, struct machine *m, const struct node_effect *e)
+{
+        struct node_service_view view;
+
+        node_service_view(m->engine.node, e->service, machine_clock(s, m), &view);
+        if (view.order.type == FAILOVER_ORDER_FAILOVER)
+                m->hands[e->service].epoch_forced = e->epoch;
+        if (view.state != FAILOVER_RELEASING)
+                m->hands[e->service].epoch_lost = e->epoch;
+}
+
 /* A release in favour of another node, unless an operator accepts that something is lost. */
 static void note_release(struct sim *s, const struct store_command *c)
 {
         struct machine *m = sim_machine(s, c->origin.node);
-        struct node_service_view view;
 
         for (size_t i = 0; i < s->plan.n_services; i++) {
                 if (strcmp(c->service, s->services[i].name) != 0)
@@ -107,8 +118,7 @@ static void note_release(struct sim *s, const struct store_command *c)
                 s->handovers[i] = (struct handover){ 0 };
                 if (c->reserved_for == NODE_NOBODY || !m->engine.running || !s->plan.has_database)
                         return;
-                node_service_view(m->engine.node, i, machine_clock(s, m), &view);
-                if (view.order.type != FAILOVER_ORDER_FAILOVER)
+                if (m->hands[i].epoch_forced != c->epoch)
                         s->handovers[i] = (struct handover){ .to = c->reserved_for,
                                                              .lsn = m->hands[i].database.lsn };
         }

@@ -346,6 +346,7 @@ static void carry_out_one(struct sim *s, struct machine *m, const struct node_ef
                 fault_aim(s, m, AIM_HELD);
                 return;
         case NODE_LET_GO:
+                check_let_go(s, m, e);
                 hands_let_go(s, m, e);
                 return;
         case NODE_SYNC:

@@ -586,6 +586,13 @@ static void take_let_go(struct sim *s, struct machine *m, const struct node_effe
                 end_suspension(s, m, e->service);
         if (!h->armed || h->epoch != e->epoch)
                 return;
+        /* Rule K5: no clock ends a lasting hold, so its release is the order to close. */
+        if (lease_lasts(h->hold.close_by, machine_clock(s, m)) && (h->database.open || h->address) &&
+            h->epoch_lost == e->epoch) {
+                cancel_steps(s, m, e->service, "the lease is lost");
+                let_go_now(s, m, e->service);
+                return;
+        }
         h->armed = false;
         h->epoch_dead = h->epoch;
         h->letting_go = false;

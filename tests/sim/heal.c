@@ -58,6 +58,15 @@ static bool store_takes_writes(struct sim *s)
         return true;
 }
 
+/* Such a master would rightly not be replaced. */
+static bool is_spared(const struct sim *s, const struct machine *m, size_t service)
+{
+        struct node_service_view v;
+
+        node_service_view(m->engine.node, service, machine_clock(s, m), &v);
+        return v.paused || v.is_kept || v.has_respite;
+}
+
 static bool service_is_whole(struct sim *s, size_t service)
 {
         node_id master = s->accepting[service];
@@ -66,6 +75,10 @@ static bool service_is_whole(struct sim *s, size_t service)
                 return wait_for(s, "service %s has no master", s->services[service].name);
         if (s->now < s->accepting_since[service] + SETTLED_FOR)
                 return wait_for(s, "the master of %s is new", s->services[service].name);
+        for (unsigned i = 1; i <= s->plan.n_candidates; i++)
+                if (is_alive(s, i) && is_spared(s, &s->machines[i], service))
+                        return wait_for(s, "%s is paused, or its master kept",
+                                        s->services[service].name);
         for (unsigned i = 1; s->plan.has_database && i <= s->plan.n_candidates; i++) {
                 const struct database *d = &s->machines[i].hands[service].database;
 

@@ -10,6 +10,8 @@
 #include "tests/sim/sim.h"
 
 #define TIDY_EVERY (2 * USEC_PER_SEC)
+/* A node that becomes the master this soon after it has announced a restart takes a respite. */
+#define ANNOUNCED_FOR (5 * USEC_PER_SEC)
 
 enum { ORDER_TYPES_MAX = 32 }; /* more than there are, so that a new one is drawn too */
 
@@ -237,6 +239,24 @@ static bool has_key(const struct machine *m, enum service_key key, const char *n
         return store_get(node_store(m->engine.node), path, &found) == STORE_OK;
 }
 
+/*
+ * A forced failover has made @m the master in the record of synchronous replication, and broke off
+ * before it served. Its data have diverged from the last master's, and nobody can know that it has
+ * acknowledged nothing. So only the operator can choose between the two.
+ */
+static bool must_force_again(const struct sim *s, const struct machine *m, size_t service,
+                             const struct node_service_view *v)
+{
+        const struct database *own = &m->hands[service].database;
+        const struct database *last =
+                &s->machines[s->accepted_last[service]].hands[service].database;
+
+        return s->faults_stopped && s->plan.accepts_loss && !s->plan.pauses_machines &&
+               v->lease == FAILOVER_LEASE_FREE && v->sync.master == m->node &&
+               v->sync.epoch > s->epoch_accepted[service] && own->timeline < last->timeline &&
+               !database_has_all(s, service, last, own);
+}
+
 /* operator.c ends the pauses. */
 static void tidy_service(struct sim *s, struct machine *m, size_t service)
 {
@@ -260,6 +280,10 @@ static void tidy_service(struct sim *s, struct machine *m, size_t service)
         } else if (v.order.type != FAILOVER_ORDER_NONE) {
                 order.type = NODE_ORDER_CANCEL;
                 give(s, m, "cancel", order);
+        } else if (must_force_again(s, m, service, &v)) {
+                order.type = NODE_ORDER_FAILOVER;
+                order.target = m->id;
+                give(s, m, "failover", order);
         }
 }
 
@@ -273,6 +297,9 @@ static void tidy(struct sim *s, struct machine *m)
 
 const char *orders_find_leftover(const struct sim *s)
 {
+        if (s->plan.has_orders &&
+            s->now < s->heal_at + usec_longer(s->plan.delay_tail, ANNOUNCED_FOR))
+                return "an order may still take effect";
         for (unsigned i = 1; s->plan.has_orders && i <= s->plan.n_candidates; i++) {
                 const struct machine *m = &s->machines[i];
 
@@ -284,8 +311,6 @@ const char *orders_find_leftover(const struct sim *s)
                         node_service_view(m->engine.node, k, machine_clock(s, m), &v);
                         if (v.is_removed)
                                 return "a service is removed";
-                        if (v.paused || v.is_kept || v.has_respite)
-                                return "a service is paused, or its master kept";
                         if (v.order.type != FAILOVER_ORDER_NONE ||
                             has_key(m, SERVICE_KEY_SCHEDULE, v.name))
                                 return "an order has not ended";

@@ -291,6 +291,8 @@ struct hands {
         struct node_hold hold;
         uint64_t epoch_seen; /* on the agent's disk: older steps are refused */
         uint64_t epoch_dead; /* what was let go of is never held again */
+        uint64_t epoch_lost; /* the engine let go of it without giving the lease back */
+        uint64_t epoch_forced; /* the engine let go of it for a forced failover */
         bool is_disowned; /* the service was removed, and serves on without a hold */
         bool letting_go;
         bool suspended; /* instead of letting go */
@@ -972,6 +974,7 @@ uint64_t check_digest(const uint8_t *bytes, size_t n, uint64_t digest);
 /* Whether a clock is off by more than the formulas of the lease assume. */
 bool check_clock_lies(const struct sim *s);
 /* The database on @m becomes a primary with what it has. */
+void check_let_go(const struct sim *s, struct machine *m, const struct node_effect *e);
 void check_promotion(struct sim *s, struct machine *m, size_t service);
 /* The engine of @m has its standby stop to receive. */
 void check_freeze(struct sim *s, struct machine *m, size_t service);
