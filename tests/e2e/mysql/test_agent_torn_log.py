@@ -6,7 +6,7 @@ import pytest
 
 from expect import wait_for
 from mysql.servers import POLL, has_told, on_mariadb
-from mysql.steps import insert, numbers_in
+from mysql.steps import insert, numbers_in, order
 
 # The deletion stands for the rollback of what could not be logged.
 ROLLED_BACK = ("BEGIN; INSERT INTO test.t VALUES (2); SAVEPOINT s; UPDATE test.t SET id = 22 WHERE id = 2; COMMIT;"
@@ -33,6 +33,9 @@ def go_on(master, standby):
     master.agent.hold(2)
     master.agent.run("promote", 2)
     insert(master, 3)
+    strict = {"id": 1, "number": 1, "standbys": [standby.name]}
+    order(master.agent, strict)
+    standby.agent.send({"type": "sync", "sync": strict})
     standby.agent.run("rejoin", 2, primary=master.member())
     wait_for("the same rows", lambda: numbers_in(standby) == numbers_in(master) == [1, 3], poll=POLL)
 
