@@ -96,7 +96,7 @@ struct database {
         int signals[CLOSE_KILL];
         /* Polled during a fast shutdown: whether to switch to an immediate one now; or NULL. */
         bool (*is_rest_needless)(struct agent *a);
-        /* Whether to skip the fast shutdown, because it could acknowledge commits that no standby has; or NULL. */
+        /* Whether to skip the fast shutdown, because it could damage the log or acknowledge too much; or NULL. */
         bool (*is_shutdown_unsafe)(const struct agent *a);
 
         /* --- Suspending (hold/hold.h) */

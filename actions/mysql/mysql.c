@@ -105,9 +105,15 @@ static bool leave_server(struct agent *a)
         return false;
 }
 
-/* A shutdown ends the wait for a standby, and may tell clients that they have committed. */
 static bool is_shutdown_unsafe(const struct agent *a)
 {
+        /*
+         * If MariaDB ends a commit that waits for space, it later writes that transaction again behind its
+         * first half, and no standby can read on. A kill leaves only a torn end, which binlog_trim() removes.
+         */
+        if (a->may_write && a->disk.state == DISK_REFUSES)
+                return true;
+        /* A shutdown ends the wait for a standby, and may tell clients that they have committed. */
         return a->may_write && !a->server->is_quiet &&
                (!a->sync.wanted.is_known || a->sync.wanted.number > 0 || a->sync.found.number > 0 ||
                 a->server->view.waits_for_standby);

@@ -108,14 +108,18 @@ const struct step_kind step_start = { .run = start_stages,
 
 /* --- demote */
 
+static bool can_quiet(struct agent *a, const struct step *s)
+{
+        return s->mode == CLOSE_FAST && !a->closing.active && a->watch.state == WATCH_ALIVE &&
+               !a->watch.stopped && !a->health.hung && server_role(a) == ROLE_PRIMARY;
+}
+
 /* Stops writes and lets the standbys catch up. If that fails or is skipped, the shutdown stops the writes. */
 static enum progress demote_quiet(struct agent *a, struct step *s)
 {
         enum progress progress;
 
-        if (s->fresh &&
-            (s->mode != CLOSE_FAST || a->closing.active || a->watch.state != WATCH_ALIVE ||
-             a->watch.stopped || a->health.hung || server_role(a) != ROLE_PRIMARY))
+        if (s->fresh && !can_quiet(a, s))
                 return STEP_NEXT;
         progress = stage_try(a, s, work_quiet);
         if (progress != STEP_NEXT)
@@ -147,7 +151,10 @@ static enum progress demote_close(struct agent *a, struct step *s)
 static enum progress demote_stages(struct agent *a, struct step *s)
 {
         STAGES(s) {
-                RUN(s, demote_quiet(a, s));
+                if (a->disk.state != DISK_REFUSES)
+                        RUN(s, demote_quiet(a, s));
+                else if (can_quiet(a, s)) /* no session may be ended: see is_shutdown_unsafe() */
+                        RUN(s, stage_try(a, s, work_await_sent));
                 RUN(s, demote_close(a, s));
         }
         return STEP_NEXT;

@@ -110,6 +110,14 @@ static int await_sent(struct work *w, MYSQL *m)
         return r;
 }
 
+int work_await_sent(struct work *w)
+{
+        _cleanup_(sql_closep) MYSQL *m = NULL;
+
+        TRY(sql_connect_here_within(w, ANSWER_SECONDS, &m));
+        return await_sent(w, m);
+}
+
 /* Waits until the target itself reports the transactions: what was sent can be lost with the connection. */
 static void await_received(struct work *w, MYSQL *there, const struct gtid_set *written)
 {

@@ -244,7 +244,8 @@ static void on_identity(MYSQL_RES *result, int error, const char *why, void *use
 static bool tells_of_purge(const struct dialect *d, const char *error)
 {
         return strstr(error, d->purged[0]) || strstr(error, d->purged[1]) ||
-               strstr(error, WORDS_OF(mysqld, "binlog truncated in the middle of event"));
+               strstr(error, WORDS_OF(mysqld, "binlog truncated in the middle of event")) ||
+               strstr(error, WORDS_OF(mysqld, "bogus data in log event"));
 }
 
 static void take_source(struct view *v, const struct dialect *d, MYSQL_RES *result, MYSQL_ROW row)

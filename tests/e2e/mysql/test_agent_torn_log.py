@@ -1,10 +1,13 @@
 """A full disk has cut the master's last transaction short in its binary log."""
 
+import contextlib
 import os
+from pathlib import Path
 
 import pytest
 
 from expect import wait_for
+from loopdisk import LoopDisk
 from mysql.servers import POLL, has_told, on_mariadb
 from mysql.steps import insert, numbers_in, order
 
@@ -66,3 +69,32 @@ def test_former_master_rejoins_after_the_tear_is_removed(w):
     a1.run("start", 1)
     assert has_told(a1, "removed an incomplete transaction")
     go_on(two, one)
+
+
+@on_mariadb
+@pytest.mark.long
+@pytest.mark.per_version
+def test_demotion_does_not_interrupt_a_commit_that_waits_for_space(w):
+    """The server would roll it back, and later write it into the log once more, behind its first half."""
+    one = w.nodes[0]
+    with contextlib.closing(LoopDisk(w.dir + "/disk", one.data, 300, one.user)) as disk:
+        _, a1, two, _ = w.pair()
+        one.sql("CREATE TABLE test.wide (words text)")
+        insert(one, 1)
+        log = Path(one.state, "server.log")
+        for path in Path(one.data).glob("ib*"):  # the lab's copies have holes, on which InnoDB would crash first
+            with path.open("ab") as file:
+                os.posix_fallocate(file.fileno(), 0, max(1, file.tell()))
+        disk.fill()
+        one.client("INSERT INTO test.wide VALUES (repeat('x', 5000))")
+        wait_for("the commit to wait", lambda: b"Disk is full writing" in log.read_bytes())
+        wait_for("the agent to notice", lambda: a1.status()["disk"] != "well")
+        a1.run("demote", 1, mode="fast")
+        assert b"Error writing file" not in log.read_bytes()
+        a1.let_go()
+        disk.empty()
+        a1.wait_status(disk="well")
+        server = two.server()
+        go_on(one, two)
+        assert two.server() == server
+        assert one.sql("SELECT count(*) FROM test.wide") == two.sql("SELECT count(*) FROM test.wide") == "0"
