@@ -165,7 +165,7 @@ static bool has_rejoining_node(const json_t *service)
 static bool should_fail_over(const json_t *status, const json_t *service)
 {
         return is_at(service, "mode", "automatic") && !bool_at(service, "paused") &&
-               has_text(service, "holder") &&
+               !bool_at(service, "master_kept") && has_text(service, "holder") &&
                (json_array_size(json_object_get(service, "nodes")) > 1 ||
                 json_array_size(json_object_get(status, "members")) == 2);
 }

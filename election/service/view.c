@@ -133,6 +133,14 @@ void service_foresee(const struct service_node *n, size_t service, struct instan
         struct failover_config config = service_judge(n, service);
 
         failover_foresee(&config, &view, voters, ret);
+        if (ret->successor != NODE_NOBODY &&
+            service_pause_is_indefinite(n, &n->services[service])) /* rule K3 */
+                *ret = (struct failover_prospect){
+                        .successor = NODE_NOBODY,
+                        .n_ready = ret->n_ready,
+                        .reason =
+                                "there is no automatic failover until the master confirms the resume",
+                };
 }
 
 const struct failover_report *service_recent_report(const struct service_node *n,

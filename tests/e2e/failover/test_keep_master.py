@@ -38,6 +38,7 @@ def test_kept_master_serves_alone_until_it_has_confirmed_the_resume(lab):
     hold_fault(2 * TTL)
     status = standby.ctl("status", check=False)
     assert "until the master confirms" in status and "still serves" in status and "A failover to" not in status
+    wait_for("the journal to agree", lambda: standby.log().rpartition("a failover is ")[2].startswith("not possible"))
     late = now()
     wait_for("a write", lambda: writer.last_ack() > late)
     assert not writer.errors(since)
