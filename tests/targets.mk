@@ -143,11 +143,11 @@ RUN_SUITE = $(PYTEST) --timeout 0 $(ONLY)
 $(SUITES):
 	$(Q)$(env.$@) $(RUN_SUITE) $(suite.$@)
 
-# Each version is built and tested on the Debian release that has it.
+# Each version is tested on the Debian release that has it. That of 18 has the newest compiler, which is tried too.
 e2e-agent-versions:
 	$(Q)for version in $(or $(VERSIONS),13 17 18); do \
-		MAKEFLAGS= tests/lib/postgres.sh $$version \
-			make WERROR=1 BUILD=build/postgres-$$version e2e-agent TESTS="$(TESTS)" || exit; \
+		[ $$version != 18 ] || tests/lib/postgres.sh 18 make WERROR=1 BUILD=build/postgres-18 all || exit; \
+		tests/lib/postgres.sh $$version $(RUN_SUITE) $(suite.e2e-agent) || exit; \
 	done
 
 e2e-agent-mysql-versions:

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from agents import BIN
+from agents import BIN, VERSION
 from expect import LIMIT, now, wait_for
 from postgres.situations import copies, follows, programs_with
 
@@ -19,11 +19,14 @@ def write_wal(node, segments):
 def spread_checkpoint(w, node):
     """Its redo point is many WAL files before its record."""
     node.sql("CREATE TABLE dirty AS SELECT generate_series(1, 100000)")
+    is_spreading = "SELECT 1 FROM pg_stat_activity WHERE wait_event = 'CheckpointWriteDelay'"
+    if VERSION < 14:  # it has no such event, but counts the pages as it goes
+        is_spreading = "SELECT 1 FROM pg_stat_bgwriter WHERE buffers_checkpoint > " + node.sql(
+            "SELECT buffers_checkpoint FROM pg_stat_bgwriter")
     backup = node.inside(BIN + "/pg_basebackup", "-h", w.dir, "-p", str(node.port), "-c", "spread", "-X", "none",
                          "-Ft", "-D", "-")
     with subprocess.Popen(backup, cwd="/", stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as starter:
-        wait_for("the checkpoint", lambda: node.sql(
-            "SELECT 1 FROM pg_stat_activity WHERE wait_event = 'CheckpointWriteDelay'"))
+        wait_for("the checkpoint", lambda: node.sql(is_spreading))
         write_wal(node, 6)
         node.sql("ALTER SYSTEM SET checkpoint_completion_target = 0.001")
         node.sql("SELECT pg_reload_conf()")
