@@ -126,7 +126,7 @@ class Round:
         wait_for("the end of the pause", self.end_keeping, checks.LIMIT, checks.POLL)
 
     def end_keeping(self):
-        """A kept master that has rebooted cannot tell itself from a copy, so the manual has the operator vouch for it."""
+        """A kept master that has rebooted cannot tell itself from a copy, so the operator must vouch for it."""
         seen = service(self.master)
         for node, boot in self.boots.items():
             if seen.get("master_kept") and seen["holder"] == node.name and node.supervisor is not boot and \
