@@ -151,7 +151,7 @@ def test_postgresql_with_data_is_adopted_and_never_replaced(machines):
 def debian_13s_ansible(tmp_path_factory):
     """The same series, from PyPI. It has to be fetched before a lab cuts the network off."""
     home = tmp_path_factory.mktemp("ansible")
-    run("/usr/bin/python3", "-m", "venv", str(home))
+    run("/usr/bin/python3", "-m", "venv", str(home), timeout=300)
     run(str(home / "bin/pip"), "install", "-q", "--no-compile", "ansible-core==2.19.*", check=False, timeout=300)
     if not (home / "bin/ansible-playbook").exists():
         pytest.skip("needs ansible-core 2.19 from PyPI")
