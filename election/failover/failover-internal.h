@@ -342,8 +342,8 @@ bool target_is_fit(const struct failover *f, const struct failover_view *v, node
 bool target_find(const struct failover *f, const struct failover_view *v, node_id *ret,
                  char ret_why_not[static FAILOVER_REASON_SIZE]);
 /*
- * Whether @target, or anybody for NODE_NOBODY, is rejoining, has yet to report to this process, or streams and seems
- * far behind, as after a burst of writes that is newer than its report.
+ * Whether @target, or anybody for NODE_NOBODY, is rejoining, has yet to report to this process or to pass its first
+ * health checks, or streams and seems far behind, as after a burst of writes that is newer than its report.
  */
 bool target_may_get_fit(const struct failover *f, const struct failover_view *v, node_id target);
 

@@ -137,6 +137,12 @@ bool failover_would_switch(const struct failover_config *c, const struct failove
                                      : target_is_fit(&master, &ordered, target, ret_why_not);
 }
 
+/* A database that has failed a check comes with a reason. */
+static bool awaits_first_checks(const struct failover_report *r)
+{
+        return r->streaming && !r->healthy && r->reason[0] == '\0';
+}
+
 bool target_may_get_fit(const struct failover *f, const struct failover_view *v, node_id target)
 {
         for (unsigned i = 0; i < f->config.n_members; i++) {
@@ -144,11 +150,12 @@ bool target_may_get_fit(const struct failover *f, const struct failover_view *v,
                 const struct failover_report *r = &v->reports[node];
                 bool catches_up = r->streaming &&
                                   is_far_behind(f, &r->position, &own_report(f, v)->position);
+                bool is_arriving = (r->conditions & CONDITION_REJOINING) || awaits_first_checks(r);
 
                 if (target != NODE_NOBODY && target != node)
                         continue;
-                if (!r->known || (rank_is_fresh(&f->config, v, node) &&
-                                  (catches_up || (r->conditions & CONDITION_REJOINING))))
+                if (!r->known ||
+                    (rank_is_fresh(&f->config, v, node) && (catches_up || is_arriving)))
                         return true;
         }
         return false;

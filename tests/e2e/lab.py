@@ -313,7 +313,10 @@ class Node:
 
     def hears_of_rejoining(self, other):
         """A standby streams a moment before its master knows that it could take over."""
-        return any(node["node"] == other.name and node.get("reason") == "rejoining"
+        def is_on_its_way(node):
+            return node.get("reason") == "rejoining" or (node.get("healthy") is False and not node.get("reason"))
+
+        return any(node["node"] == other.name and is_on_its_way(node)
                    for service in (self.ctl_json("status") or {}).get("services", []) for node in service["nodes"])
 
     def has_address(self):

@@ -1841,6 +1841,27 @@ static void what_cannot_be_closed_is_tried_again_by_force(void **state)
         failover_free(w.f);
 }
 
+static void a_switchover_waits_for_the_first_health_checks_of_its_target(void **state)
+{
+        struct world w;
+
+        (void)state;
+        make_master(&w);
+        w.view.reports[2].healthy = false;
+        w.view.order = (struct failover_order){
+                .type = FAILOVER_ORDER_SWITCHOVER, .epoch = 20, .target = 2, .id = 9
+        };
+        look(&w);
+        assert_null(find(&w, FAILOVER_END_ORDER));
+        assert_null(find_step(&w, FAILOVER_STEP_CHECKPOINT));
+
+        w.view.reports[2] = standby(1, 5000);
+        pass(&w, USEC_PER_SEC);
+        end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 0);
+        assert_int_equal(failover_state(w.f), FAILOVER_SWITCHING);
+        failover_free(w.f);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -1932,6 +1953,7 @@ int main(void)
                 cmocka_unit_test(what_cannot_be_closed_is_tried_again_by_force),
                 cmocka_unit_test(database_whose_disk_hangs_is_killed_when_another_has_all_of_it),
                 cmocka_unit_test(full_disk_restarts_nothing_until_there_is_room),
+                cmocka_unit_test(a_switchover_waits_for_the_first_health_checks_of_its_target),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
