@@ -250,15 +250,31 @@ static void free_socket(const struct work *w)
                 (void)unlink(path); /* else the server complains */
 }
 
-/* A server that somebody else has just started may be in the middle of a write, so its log is left alone. */
+/*
+ * Unless the log is synced, InnoDB may have committed the torn transaction, and the tear is what gets the standbys
+ * cloned. A server that somebody else has just started may be in the middle of a write.
+ */
+static void trim_log(struct work *w, const struct options *o)
+{
+        int r;
+
+        if (o->dialect->family != FAMILY_MARIADB || !o->has_log || !o->syncs_log || lets_in(w))
+                return;
+        r = binlog_trim(w->settings->data_dir, o->log_index);
+        if (r > 0)
+                work_log("warning",
+                         "removed an incomplete transaction from the end of the binary log");
+        else if (r < 0 && r != -ENOENT && r != -ENODATA) /* a fresh clone has no log */
+                work_log("warning", "cannot check or repair the end of the binary log: %s",
+                         strerror(-r));
+}
+
 static int prepare_log(struct work *w)
 {
         struct options o;
 
-        if (options_read(w, &o) == 0 && o.dialect->family == FAMILY_MARIADB && o.has_log &&
-            !lets_in(w) && binlog_trim(w->settings->data_dir, o.log_index) > 0)
-                work_log("warning",
-                         "removed an incomplete transaction from the end of the binary log");
+        if (options_read(w, &o) == 0)
+                trim_log(w, &o);
         return log_name_check(w, &o);
 }
 

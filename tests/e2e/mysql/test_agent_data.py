@@ -130,6 +130,14 @@ def test_preflight_warns_of_an_encrypted_log_with_own_commands(w):
 
 
 @on_mariadb_long
+def test_preflight_warns_of_a_log_that_is_seldom_synced(w):
+    one = w.nodes[0]
+    assert "sync_binlog" not in str(ask(one, "preflight"))
+    one.configure("sync_binlog = 1000")
+    assert "sync_binlog = 1 is not in the option files" in str(ask(one, "preflight"))
+
+
+@on_mariadb_long
 def test_encrypted_log_reports_a_loss_only_if_there_may_be_one(w):
     keys = Path(w.dir, "keys")
     keys.write_text("1;%s\n" % ("5a" * 32))

@@ -31,7 +31,7 @@ def torn_pair(w, statements, event, n_bytes):
     return one, a1, two, a2
 
 
-def go_on(master, standby):
+def go_on(master, standby, rows=(1, 3)):
     master.agent.run("start", 2)
     master.agent.hold(2)
     master.agent.run("promote", 2)
@@ -40,7 +40,7 @@ def go_on(master, standby):
     order(master.agent, strict)
     standby.agent.send({"type": "sync", "sync": strict})
     standby.agent.run("rejoin", 2, primary=master.member())
-    wait_for("the same rows", lambda: numbers_in(standby) == numbers_in(master) == [1, 3], poll=POLL)
+    wait_for("the same rows", lambda: numbers_in(standby) == numbers_in(master) == list(rows), poll=POLL)
 
 
 @on_mariadb
@@ -60,6 +60,15 @@ def test_standby_is_cloned_if_the_torn_change_has_taken_effect(w):
     one, _, two, _ = torn_pair(w, "CREATE TABLE test.new (id int PRIMARY KEY)", "Query", 25)
     go_on(one, two)
     assert two.sql("SELECT count(*) FROM test.new") == "0"
+
+
+@on_mariadb
+@pytest.mark.long
+def test_standby_is_cloned_if_the_commit_may_have_outlived_its_log(w):
+    """After a power failure, InnoDB can have a commit of which the unsynced log has only a part."""
+    w.nodes[0].configure("sync_binlog = 1000")
+    one, _, two, _ = torn_pair(w, "INSERT INTO test.t VALUES (2)", "Xid", 7)
+    go_on(one, two, rows=(1, 2, 3))
 
 
 @on_mariadb

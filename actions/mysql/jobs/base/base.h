@@ -202,6 +202,7 @@ struct options {
         const struct dialect *dialect;
         bool has_log; /* the binary log */
         bool has_log_in_engine; /* not in files that we can read */
+        bool syncs_log; /* before each commit */
         bool has_server_id; /* one of its own */
         bool runs_events;
         bool has_general_log;

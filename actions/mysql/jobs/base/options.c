@@ -67,7 +67,7 @@ static void take_advised(const char *output, struct options *o)
 
         for (size_t i = 0; i < ADVISED_OPTIONS_MAX && advised[i].name; i++) {
                 find_value(output, advised[i].name, value);
-                if (strncmp(value, advised[i].value, strlen(advised[i].value)) != 0)
+                if (strcmp(value, advised[i].value) != 0)
                         o->advised[n++] = &advised[i];
         }
 }
@@ -156,6 +156,8 @@ static void take_logs(const struct work *w, const char *output, struct options *
         locate(w, value, "", o->log_base);
         find_index(w, output, "log-bin", o->log_index);
         find_index(w, output, "relay-log", o->relay_index);
+        find_value(output, "sync-binlog", value);
+        o->syncs_log = strcmp(value, "1") == 0;
         find_value(output, "binlog-storage-engine", value);
         o->has_log_in_engine = value[0] != '\0';
         find_value(output, "slave-parallel-mode", value);
