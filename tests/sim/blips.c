@@ -10,6 +10,8 @@
 #define LOOK_EVERY (20 * USEC_PER_MSEC)
 #define BLIP_MAX (20 * USEC_PER_SEC)
 #define RECONNECT_MAX (2 * USEC_PER_SEC)
+/* However fast a machine reboots, the members first wait for its old boot to stay silent (rule T1). */
+#define READMITTED_AFTER (4 * USEC_PER_SEC)
 
 enum { ONE_SEED_IN = 10 };
 
@@ -57,7 +59,7 @@ static usec_t strike(struct sim *s, node_id master)
                 return cut_all(s, master, length);
         if (other->id != master && sim_chance(s, 300)) {
                 machine_crash(s, other, length);
-                return length;
+                return usec_longer(length, READMITTED_AFTER);
         }
         for (node_id id = 1; id <= (node_id)s->plan.n_machines; id++)
                 sim_machine(s, id)->disk.stalled_until = s->now + length;

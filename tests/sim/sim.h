@@ -633,7 +633,7 @@ struct sim {
         /* all was at rest, and nothing but the loss of a master has happened since; 0: not so */
         usec_t calm_since;
         usec_t lost_at; /* that loss */
-        node_id restarted; /* whose engine or agent crashed at about that time; or nobody */
+        node_set restarted; /* who had no chance to catch up between a restart and that time */
         usec_t undisturbed_until; /* a blip of etcd must not even suspend the master */
         usec_t waited_until; /* when a candidate last waited for it to come back */
         bool over; /* at rest, or a violation */

@@ -76,15 +76,17 @@ bool successor_waits_for_last_master(const struct sim *s, size_t service)
  */
 static bool is_held_back_by_restart(const struct sim *s, size_t service)
 {
-        const struct machine *m = &s->machines[s->restarted];
-        struct failover_verdict verdicts[MEMBERS_MAX];
-        unsigned n = 0;
+        for (node_id id = 1; id <= (node_id)s->plan.n_candidates; id++) {
+                const struct machine *m = &s->machines[id];
+                struct failover_verdict verdicts[MEMBERS_MAX];
+                unsigned n = 0;
 
-        if (s->restarted <= s->plan.n_candidates && engine_is_listening(s, m))
-                n = node_why_not(m->engine.node, service, machine_clock(s, m), verdicts);
-        for (unsigned i = 0; i < n; i++)
-                if (strstr(verdicts[i].reason, "was restarted or restored since"))
-                        return true;
+                if (node_set_has(s->restarted, id) && engine_is_listening(s, m))
+                        n = node_why_not(m->engine.node, service, machine_clock(s, m), verdicts);
+                for (unsigned i = 0; i < n; i++)
+                        if (strstr(verdicts[i].reason, "was restarted or restored since"))
+                                return true;
+        }
         return false;
 }
 
@@ -137,7 +139,7 @@ static void disturb(struct sim *s, struct occurrence *o)
                 return;
         fault = faults[sim_between(s, 0, n - 1)];
         if (fault == FAULT_ENGINE_CRASH || fault == FAULT_AGENT_CRASH)
-                s->restarted = m->id;
+                s->restarted |= node_set_of(m->id);
         fault_strike(s, m, fault);
 }
 
@@ -168,6 +170,16 @@ static void lose(struct sim *s, struct occurrence *o)
         o->epoch = disturbed;
 }
 
+static bool is_unconfirmed(const struct sim *s, const struct machine *m, size_t service)
+{
+        struct node_service_view v;
+
+        if (!engine_is_listening(s, m))
+                return true;
+        node_service_view(m->engine.node, service, machine_clock(s, m), &v);
+        return v.reports[m->id].conditions & CONDITION_UNCONFIRMED;
+}
+
 /*
  * Of three candidates one has less than the others; and is on an older timeline, if the service moves
  * between these meanwhile.
@@ -180,6 +192,8 @@ static void hold_one_back(struct sim *s, size_t service, usec_t until)
         if (!s->plan.has_database || s->plan.n_candidates < 3 || master == NODE_NOBODY ||
             slow == master)
                 return;
+        if (is_unconfirmed(s, sim_machine(s, slow), service))
+                s->restarted |= node_set_of(slow);
         database_lag(s, sim_machine(s, slow), service, until - s->now);
         for (unsigned i = 1; i <= s->plan.n_candidates; i++)
                 if (i != master && i != slow && !(s->dead >> i & 1) && sim_chance(s, 500))
