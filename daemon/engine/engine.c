@@ -560,14 +560,24 @@ static void on_peers_event(void *userdata, const struct peers_event *event)
         }
 }
 
-/* With etcd, a peer can connect before we read that it has joined, and the core ignores strangers. */
+/*
+ * A peer can connect before our log says that it has joined, and the core ignores strangers. Raft's voters
+ * are left out: introducing the leader again would repeat all requests that wait for it.
+ */
+static bool needs_introduction(const struct engine *e, node_id id)
+{
+        const struct member *m = members_by_id(node_members(e->node), id);
+
+        return e->etcd || (m && m->incarnation == 0 && !member_votes(m));
+}
+
 static void follow_members(struct engine *e)
 {
         struct peers_status status;
 
         engine_members_follow(e);
-        for (unsigned id = 1; e->etcd && e->peers && id <= MEMBERS_MAX; id++)
-                if (peers_status(e->peers, (node_id)id, &status) && status.is_up)
+        for (unsigned id = 1; e->peers && id <= MEMBERS_MAX; id++)
+                if (needs_introduction(e, (node_id)id) && peers_status(e->peers, (node_id)id, &status) && status.is_up)
                         tell_seen(e, (node_id)id);
 }
 

@@ -125,9 +125,14 @@ void member_check(struct sim *s, const struct machine *m)
 
 void member_list_changed(struct sim *s, struct machine *m)
 {
+        const struct members *list = node_members(m->engine.node);
+
         m->known = *member_list(m);
-        if (s->plan.has_etcd) /* the engine then introduces its peers again */
+        if (s->plan.has_etcd) /* the engine then introduces its peers again; with Raft, only new ones */
                 memset(m->engine.met, 0, sizeof(m->engine.met));
+        for (const struct member *peer = list->list; peer < list->list + list->n; peer++)
+                if (peer->incarnation == 0 && !member_votes(peer))
+                        m->engine.met[machine_at(s, &peer->peer)->id] = 0;
         fault_aim(s, m, AIM_MEMBERS);
 }
 

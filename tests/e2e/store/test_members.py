@@ -106,6 +106,27 @@ def test_fourth_replaces_a_dead_third(lab):
     dead.wipe()
 
 
+@pytest.mark.long
+def test_leader_that_met_a_new_member_before_its_log_did_gives_it_a_vote(lab):
+    leader, late = lab.leader(), lab.follower()
+    other, = set(lab.stores) - {leader, late}
+    fourth = lab.another("n4", 14)
+    late.kill()
+    for store, hidden in (late, leader), (fourth, leader), (fourth, other):
+        run("ip", "-n", store.name, "route", "add", "blackhole", hidden.address)
+    lab.join(fourth, other)
+    late.start()
+    wait_for("the two to meet", lambda: "connected to " + late.name in fourth.log())
+
+    # It catches up, and then has the only log that can win an election.
+    other.kill()
+    run("ip", "-n", late.name, "route", "del", "blackhole", leader.address)
+    wait_for("a write", lambda: writes(late))
+    leader.kill()
+    other.start()
+    wait_for("n4 to vote", lambda: "n4" in voters(lab))
+
+
 def writes(store):
     with contextlib.suppress(OSError, http.client.HTTPException, AssertionError):
         put(store, "/probe", str(now()), timeout=3)
