@@ -7,7 +7,11 @@ from harness.selection import databases
 
 
 def faults(*tests):
-    return pytest.mark.parametrize("fault", tests, ids=[test.__name__[len("test_"):] for test in tests])
+    def parameter(test):
+        marks = [getattr(pytest.mark, m.name)(*m.args) for m in test.pytestmark if m.name in ("alerts", "needs")]
+        return pytest.param(test, id=test.__name__[len("test_"):], marks=marks)
+
+    return pytest.mark.parametrize("fault", [parameter(test) for test in tests])
 
 
 @databases("postgres", "mariadb")
