@@ -19,7 +19,8 @@ static void confirm(struct failover *f, const struct failover_view *v)
         struct failover_confirmation *c = &f->confirmation;
 
         if (own->database != FAILOVER_DATABASE_RUNNING && own->database != FAILOVER_DATABASE_HUNG) {
-                *c = (struct failover_confirmation){ .running_since = INSTANT_NEVER };
+                *c = (struct failover_confirmation){ .running_since = INSTANT_NEVER,
+                                                     .frozen = c->frozen };
                 return;
         }
         if (c->running_since.usec == INSTANT_NEVER.usec)
@@ -38,11 +39,32 @@ static void confirm(struct failover *f, const struct failover_view *v)
                 c->is_given = true;
 }
 
+/*
+ * A frozen standby acknowledges nothing, so it has lost nothing if it comes back at the same position. Otherwise a
+ * lease that was granted too late, and so has shut it down, would leave the service without a master.
+ */
+static void confirm_without_master(struct failover *f, const struct failover_view *v)
+{
+        const struct failover_report *own = own_report(f, v);
+        struct failover_confirmation *c = &f->confirmation;
+
+        if (v->lease == FAILOVER_LEASE_THEIRS || f->state == FAILOVER_PROMOTING || own->streaming)
+                c->frozen = (struct failover_position){ 0 };
+        else if (own->database != FAILOVER_DATABASE_RUNNING || !own->frozen)
+                return;
+        else if (c->is_given)
+                c->frozen = own->position;
+        else
+                c->is_given = position_says_how_far(&c->frozen) &&
+                              position_compare(&own->position, &c->frozen, NULL) == POSITION_SAME;
+}
+
 void quorum_look(struct failover *f, const struct failover_view *v)
 {
         unsigned before = f->sync.conditions;
 
         confirm(f, v);
+        confirm_without_master(f, v);
         f->sync.conditions = 0;
         if (sync_exists(&v->sync) && !f->confirmation.is_given)
                 f->sync.conditions |= CONDITION_UNCONFIRMED;

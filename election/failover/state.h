@@ -225,6 +225,7 @@ struct failover_confirmation {
         struct instant running_since; /* NEVER: it does not run */
         uint64_t epoch, goal; /* the first lsn that this master has reported since */
         bool is_given;
+        struct failover_position frozen; /* where it was frozen while confirmed; or unknown */
 };
 
 /* When is it this node's turn to ask for a free lease? See candidate.c. */

@@ -255,6 +255,45 @@ static void a_database_is_confirmed_when_it_has_reached_its_master(void **state)
         failover_free(w.f);
 }
 
+static bool is_confirmed_after_restart(struct world *w, uint64_t lsn)
+{
+        w->view.reports[1].database = FAILOVER_DATABASE_DOWN;
+        look(w);
+        w->view.reports[1].database = FAILOVER_DATABASE_RUNNING;
+        w->view.reports[1].position.lsn = lsn;
+        look(w);
+        return failover_sync_conditions(w->f) == 0;
+}
+
+static void a_frozen_standby_is_confirmed_if_it_restarts_with_all_that_it_had(void **state)
+{
+        struct world w = { .view = after_the_master() };
+
+        (void)state;
+        w.f = failover_new(&config, w.view.now);
+        look(&w);
+        assert_false(is_confirmed_after_restart(&w, 500)); /* it never was */
+
+        w.view.lease = FAILOVER_LEASE_THEIRS;
+        w.view.reports[1] = standby(3, 500);
+        w.view.reports[3] = primary(5, 500);
+        w.view.reports[3].state = FAILOVER_MASTER;
+        w.view.reports[3].heard = w.view.now;
+        look(&w);
+        w.view = after_the_master();
+        look(&w);
+        assert_false(is_confirmed_after_restart(&w, 499));
+        assert_true(is_confirmed_after_restart(&w, 500));
+
+        /* Under a master it may have acknowledged more. */
+        w.view.lease = FAILOVER_LEASE_THEIRS;
+        w.view.reports[1].database = FAILOVER_DATABASE_DOWN;
+        look(&w);
+        w.view.lease = FAILOVER_LEASE_FREE;
+        assert_false(is_confirmed_after_restart(&w, 500));
+        failover_free(w.f);
+}
+
 static void foreign_acknowledgements_count_before_they_are_recorded(void **state)
 {
         struct failover_view v = after_the_master();
@@ -689,6 +728,7 @@ int main(void)
                 cmocka_unit_test(a_standby_that_is_ahead_of_the_synchronous_one_wins),
                 cmocka_unit_test(a_standby_that_does_not_sync_vouches_for_nothing_after_a_restart),
                 cmocka_unit_test(a_database_is_confirmed_when_it_has_reached_its_master),
+                cmocka_unit_test(a_frozen_standby_is_confirmed_if_it_restarts_with_all_that_it_had),
                 cmocka_unit_test(foreign_acknowledgements_count_before_they_are_recorded),
                 cmocka_unit_test(a_flaw_counts_after_the_data_and_before_the_priority),
                 cmocka_unit_test(the_site_of_the_master_wins_among_equals),
