@@ -26,7 +26,7 @@ bool node_writes_to_etcd(const struct node *n, node_id id)
         if (id == n->config.self)
                 return n->etcd.state == NODE_ETCD_READY && !n->etcd.is_refused &&
                        !node_etcd_is_slow(n) && n->etcd.has_settled;
-        return p->writes_to_etcd && p->test_passed >= p->test_missed && node_shares_store(n, id);
+        return p->writes_to_etcd && p->test_missed == 0 && node_shares_store(n, id);
 }
 
 void node_etcd_peer_tell(struct node *n, node_id to)
@@ -51,7 +51,8 @@ void node_etcd_peer_tell(struct node *n, node_id to)
                                    (is_durable ? END_DURABLE : 0) |
                                    (node_writes_to_etcd(n, n->config.self) ? END_WRITES : 0) |
                                    (has_returned ? END_RETURNED : 0)));
-        buffer_put_u64(b, n->etcd.test);
+        /* One that was cut off has never heard of the test that it has missed. */
+        buffer_put_u64(b, n->etcd.test != 0 ? n->etcd.test : p->test_missed);
         buffer_put_u64(b, n->etcd.n_tests_passed >= p->test_number ? p->test_asked : 0);
         node_send_end(n);
 }
@@ -108,6 +109,8 @@ static void take_tests(struct node *n, struct node_presence *p, struct reader *r
         uint64_t asked = knows_tests ? reader_get_u64(r) : 0;
 
         p->test_passed = knows_tests ? reader_get_u64(r) : n->etcd.test;
+        if (!knows_tests || p->test_passed >= p->test_missed)
+                p->test_missed = 0;
         if (asked != 0 && asked != p->test_asked) {
                 p->test_asked = asked;
                 p->test_number = ++n->etcd.n_tests_asked;

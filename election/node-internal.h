@@ -108,7 +108,7 @@ struct node_presence {
         bool takes_pledges;
         uint64_t test_asked, test_number; /* its last test of us, and n_tests_asked with it */
         uint64_t test_passed; /* the last one of ours */
-        uint64_t test_missed; /* the last one of ours that it did not pass in time */
+        uint64_t test_missed; /* one of ours that it did not pass in time, nor since; or 0 */
         uint64_t place; /* with etcd: as in its last answer; 0: it has had none */
         struct etcd_mark log_end; /* with etcd, and on the way back from it */
         uint64_t version_shared; /* with etcd: its disk has our changes of keys up to this one */
