@@ -172,6 +172,16 @@ static void fail_to_replace(struct sim *s)
                  t->hub != NODE_NOBODY ? "reaches all that it takes" : "has foreseen one");
 }
 
+static uint64_t count_milestones(const struct sim *s, node_set set)
+{
+        uint64_t count = 0;
+
+        for (node_id id = 1; id <= (node_id)s->plan.n_nodes; id++)
+                if (node_set_has(set, id))
+                        count += milestones_last(&s->machines[id].disk.milestones).number;
+        return count;
+}
+
 /* Whether the time that the promise allows is over. */
 static bool is_overdue(struct sim *s)
 {
@@ -184,11 +194,19 @@ static bool is_overdue(struct sim *s)
         count_calm(t, flow);
         if (t->calm < progress_calm_needed(s))
                 return false;
-        if (!t->is_shaken || t->had_grace)
+        if (!t->is_shaken)
                 return true;
-        t->had_grace = true;
+        if (!t->had_grace) {
+                t->had_grace = true;
+                t->quiet_until = s->now + GRACE + 2 * s->plan.election_timeout;
+        } else if (!t->had_false_restart && count_milestones(s, t->group) != t->milestones) {
+                /* A milestone that was lost with a connection looks like a restart (rule D8). */
+                t->had_false_restart = true;
+                t->quiet_until = s->now + s->plan.ttl;
+        } else {
+                return true;
+        }
         t->calm = 0;
-        t->quiet_until = s->now + GRACE + 2 * s->plan.election_timeout;
         return false;
 }
 
@@ -286,6 +304,7 @@ static void kill_master(struct sim *s)
                              .is_protected = commits_are_protected(s, 0) };
         s->dead |= set_of(t->master, t->master);
         find_group(s);
+        t->milestones = count_milestones(s, t->group);
         ask_all(s);
         /* Who has not reached the leader or etcd until now has had an outage of its own. */
         t->is_shaken = !is_flawless(s);

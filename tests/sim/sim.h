@@ -435,6 +435,8 @@ struct trial {
         bool is_too_slow; /* the hub has warned of its links: only a calm promises anything */
         bool is_shaken; /* the group may have been without a quorum */
         bool had_grace;
+        bool had_false_restart;
+        uint64_t milestones; /* of the group, when the master died */
 };
 
 /* How far the story of disaster.c has come. */
