@@ -28,7 +28,7 @@ static const struct command {
         { SERVICE "switchover* at=*",      "switchover",  NOBODY,  "a switchover was scheduled", "" },
         { SERVICE "switchover*",           "switchover",  NOBODY,  "a switchover was requested", "" },
         { SERVICE "failover*",             "failover",    NAMED,   "a failover to ", " was requested" },
-        { SERVICE "cancel*",               "cancel",      NOBODY,  "the pending operation was cancelled", "" },
+        { SERVICE "cancel*",               "cancel",      NOBODY,  "a cancellation was requested", "" },
         { SERVICE "pause* master=*",       "pause",       NOBODY,  "the service was paused, and its master kept", "" },
         { SERVICE "pause*",                "pause",       NOBODY,  "the service was paused", "" },
         { SERVICE "resume* master=off*",   "resume",      NOBODY,  "the service was resumed, and its master declared off", "" },

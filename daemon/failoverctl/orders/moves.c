@@ -1,4 +1,4 @@
-/* switchover and failover. The result of such an order is a key with an index of its own. */
+/* switchover, failover and cancel. The result of a move is a key with an index of its own. */
 #include <string.h>
 
 #include "daemon/failoverctl/orders/orders.h"
@@ -258,4 +258,39 @@ enum ctl_exit ctl_failover(struct ctl *c)
                 return CTL_USAGE;
         }
         return move(c, "failover", describe_failover);
+}
+
+/* The master learns of a cancellation only through the store, and may have begun to shut down by then. */
+static bool goes_on_after_cancel(struct waiting *w)
+{
+        for (w->began = ctl_now(); waiting_elapsed(w) < RESULT_GRACE; ctl_pause(POLL_INTERVAL)) {
+                const json_t *service = waiting_fetch(w);
+                const json_t *master = ctl_node_in(service, text_at(service, "holder"));
+
+                if (integer_at(service, "epoch") > w->epoch || is_at(master, "state", "switching"))
+                        return true;
+        }
+        return false;
+}
+
+enum ctl_exit ctl_cancel(struct ctl *c)
+{
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+        struct waiting w = waiting_begin(c, MOVE_TIMEOUT);
+        const json_t *order = value_at(waiting_fetch(&w), "order");
+        bool is_moving = json_is_object(order);
+        char url[CTL_URL_SIZE];
+
+        w.epoch = integer_at(order, "epoch");
+        order_url(url, w.service, "cancel");
+        order_ask(c, CTL_POST, url, &a);
+        if (!order_was_accepted(&a))
+                return ctl_complain(c, &a);
+        if (is_moving && goes_on_after_cancel(&w))
+                return ctl_fail(
+                        c, CTL_NO,
+                        "too late: the master of %s is already changing; see \"failoverctl status\"",
+                        w.service);
+        order_print_done(c, &a, "no longer has a pending operation");
+        return CTL_YES;
 }

@@ -54,28 +54,27 @@ void order_url_by_options(char url[static CTL_URL_SIZE], const struct ctl *c, co
                 ctl_url_add(url, "force", "true");
 }
 
+void order_print_done(const struct ctl *c, const struct ctl_answer *a, const char *done)
+{
+        if (c->options.json)
+                ctl_print_json(a->body);
+        else
+                printf("%s %s%s%s\n", c->options.arguments[0], done,
+                       has_value(a->body, "text") ? ": " : "", text_at(a->body, "text"));
+}
+
 enum ctl_exit order_send(struct ctl *c, const char *verb, const char *done)
 {
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
         char url[CTL_URL_SIZE];
-        enum ctl_exit exit_status = CTL_YES;
-        struct ctl_answer a;
 
         order_url_by_options(url, c, verb);
         order_ask(c, CTL_POST, url, &a);
         if (!order_was_accepted(&a))
-                exit_status = ctl_complain(c, &a);
-        else if (done && c->options.json)
-                ctl_print_json(a.body);
-        else if (done)
-                printf("%s %s%s%s\n", c->options.arguments[0], done,
-                       has_value(a.body, "text") ? ": " : "", text_at(a.body, "text"));
-        ctl_answer_done(&a);
-        return exit_status;
-}
-
-enum ctl_exit ctl_cancel(struct ctl *c)
-{
-        return order_send(c, "cancel", "no longer has a pending operation");
+                return ctl_complain(c, &a);
+        if (done)
+                order_print_done(c, &a, done);
+        return CTL_YES;
 }
 
 /* Following. */

@@ -40,6 +40,7 @@ void order_ask(struct ctl *c, enum ctl_method method, const char *url, struct ct
 bool order_was_accepted(const struct ctl_answer *a);
 /* Complains if the order is not accepted. */
 enum ctl_exit order_post(struct ctl *c, const char *url);
+void order_print_done(const struct ctl *c, const struct ctl_answer *a, const char *done);
 /* Sends an order that is done at once. Without @done, only a failure is printed. */
 enum ctl_exit order_send(struct ctl *c, const char *verb, const char *done);
 /* Starts the clock for the service that the command line names. --timeout overrides @timeout. */

@@ -102,6 +102,20 @@ def test_a_switchover_serves_clients_while_its_target_replays(lab):
 
 
 @pytest.mark.long
+def test_cancel_says_when_it_comes_too_late(lab):
+    primary, standby = fit_pair(lab)
+    laggard = process(primary, "walwriter")  # the shutdown waits for it
+    kill_pids([laggard], signal.SIGSTOP)
+    in_background(primary, "switchover", SERVICE)
+    wait_for("the shutdown", lambda: "role=switching" in primary.log())
+    cancel = in_background(standby, "cancel", SERVICE)
+    said = cancel.communicate(timeout=LIMIT)[0]
+    kill_pids([laggard], signal.SIGCONT)
+    check(cancel.returncode == 1 and "too late" in said, said)
+    wait_for("the new master", standby.is_primary, poll=POLL)
+
+
+@pytest.mark.long
 def test_a_switchover_outlasts_its_order_and_ends_if_the_target_stops_gaining(lab):
     primary, standby = fit_pair(lab)
     replay = process(standby, "startup")
