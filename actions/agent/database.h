@@ -133,6 +133,7 @@ struct database {
         work_job *verify; /* compares the data of the standbys with the master's; or NULL */
         /* takes our traces out of a removed service's files: as the primary if order.has_primary; or NULL */
         work_job *disown;
+        work_job *disconnect_standbys; /* those that live come back by themselves; or NULL */
         work_job *name_unit; /* calls advice_name_unit() if there is one; or NULL */
 
         /* --- Proofs (report/report.h) */

@@ -220,6 +220,7 @@ const struct database mysql = {
         .passwords = &mysql_passwords,
         .preflight = work_preflight,
         .verify = work_verify,
+        .disconnect_standbys = work_disconnect_standbys,
 
         .lend = login_lend,
         .take_back = login_take_back,

@@ -273,6 +273,7 @@ const struct database postgres = {
         .preflight = work_preflight,
         .name_unit = work_name_unit,
         .disown = work_disown,
+        .disconnect_standbys = work_disconnect_standbys,
 
         .lend = lend,
         .take_back = take_back,

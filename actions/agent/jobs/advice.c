@@ -74,8 +74,12 @@ static int stop_server(struct work *w)
         pid_t pids[CLUSTER_PROCESSES_MAX];
         int n = dir ? cluster_processes(signs, dir, pids) : -ENOENT;
 
+        /* The shutdown would wait a minute for one that is cut off, with clients already turned away. */
+        if (n > 0 && w->database->disconnect_standbys)
+                (void)w->database->disconnect_standbys(w); /* or it takes that long */
         (void)signal(SIGHUP, SIG_IGN);
         (void)signal(SIGINT, SIG_IGN);
+        (void)signal(SIGTERM, SIG_IGN);
         (void)signal(SIGPIPE, SIG_IGN);
         (void)signal(SIGALRM, SIG_IGN); /* of failoverctl's --timeout */
         for (int i = 0; i < n; i++)

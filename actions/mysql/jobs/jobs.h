@@ -84,6 +84,7 @@ work_job work_flush; /* writes the dirty pages of a running master */
 work_job work_catch_up; /* waits until the target has little left to apply */
 work_job work_quiet; /* ends all writing, and waits until the standbys have everything */
 work_job work_await_sent; /* only waits, and leaves the clients alone */
+work_job work_disconnect_standbys;
 work_job work_freeze; /* receives nothing more */
 work_job work_follow; /* replicates from order.primary, if that has all that is here */
 work_job work_unfreeze; /* receives again, from the same one */

@@ -130,6 +130,14 @@ static void await_received(struct work *w, MYSQL *there, const struct gtid_set *
 
 /* --- A short end */
 
+int work_disconnect_standbys(struct work *w)
+{
+        _cleanup_(sql_closep) MYSQL *m = NULL;
+
+        TRY(sql_connect_here_within(w, ANSWER_SECONDS, &m));
+        return clients_end_standbys(w, m);
+}
+
 /* Standbys try to come back at once, and then each second: the shutdown begins in between. */
 static int turn_away(struct work *w, MYSQL *m)
 {

@@ -163,6 +163,7 @@ work_job work_archive; /* archives it */
 work_job work_starters;
 work_job work_return_to_starters; /* undoes that, and names the unit */
 work_job work_disown;
+work_job work_disconnect_standbys;
 work_job work_access; /* repairs pg_hba.conf and the members' privileges */
 work_job work_service_trial; /* whether a server would work with details->on_trial */
 work_job work_service_apply; /* puts own->service_files in force in the running server */

@@ -98,3 +98,13 @@ int work_disown(struct work *w)
                         "the server is not running; when it runs, repeat this command to drop unused replication slots");
         return work_return_to_starters(w);
 }
+
+int work_disconnect_standbys(struct work *w)
+{
+        _cleanup_(PQfinishp) PGconn *conn = NULL;
+        char answer[TEXT_SIZE];
+
+        TRY(work_connect_locally(w, NULL, NULL, &conn));
+        return work_ask(w, conn, "SELECT count(pg_terminate_backend(pid)) FROM pg_stat_replication",
+                        answer);
+}

@@ -122,12 +122,12 @@ static int edit_all(struct edit *e, const struct conf_mysql *m)
 
 /* --- Units */
 
-/* A terminal or a login that ends must not leave the database stopped. */
+/* A terminal or a login that ends, or timeout(1), must not leave the database stopped. */
 static enum ctl_exit restart_under(struct ctl *c, const char *unit, bool is_primary)
 {
         json_auto_t *lines = json_array();
         enum ctl_exit exit_status;
-        sighandler_t on_interrupt;
+        sighandler_t on_interrupt, on_termination;
 
         if (!manager_is_loaded(unit))
                 return ctl_fail(
@@ -137,6 +137,7 @@ static enum ctl_exit restart_under(struct ctl *c, const char *unit, bool is_prim
         (void)signal(SIGHUP, SIG_IGN);
         (void)signal(SIGPIPE, SIG_IGN);
         on_interrupt = signal(SIGINT, SIG_IGN);
+        on_termination = signal(SIGTERM, SIG_IGN);
         exit_status = ctl_run_agent_job(c, "stop", is_primary, lines);
         if (exit_status == CTL_YES && !manager_start(unit))
                 exit_status = ctl_fail(
@@ -144,6 +145,7 @@ static enum ctl_exit restart_under(struct ctl *c, const char *unit, bool is_prim
                         "the database is down, because its unit does not start; see \"journalctl -u %s\"",
                         unit);
         (void)signal(SIGINT, on_interrupt);
+        (void)signal(SIGTERM, on_termination);
         return exit_status;
 }
 

@@ -230,7 +230,7 @@ def test_removal_spares_a_server_with_a_masked_unit_outlasts_its_login_and_repor
 
     removal = remove_with_unit(lab, primary, bus, "kill -STOP %d; echo loaded" % server)
     wait_for("the order to shut down", lambda: is_pending(server, signal.SIGINT), poll=0.1)
-    for number in signal.SIGHUP, signal.SIGINT, signal.SIGPIPE:
+    for number in signal.SIGHUP, signal.SIGINT, signal.SIGPIPE, signal.SIGTERM:
         os.killpg(removal.pid, number)
     os.kill(server, signal.SIGCONT)
     assert "its unit does not start" in removal.communicate()[0]

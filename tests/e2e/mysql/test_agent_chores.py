@@ -270,3 +270,17 @@ def test_step_opens_a_server_that_was_closed_since_the_last_look(w, step):
         one.sql("SET GLOBAL read_only = ON")
         a1.run(step, epoch, seconds=15)
         assert one.sql("SELECT @@read_only") in ("0", "OFF")
+
+
+@on_both_long
+def test_the_stop_after_a_removal_waits_for_no_silent_standby(w):
+    one, a1, two, _ = w.pair()
+    one.sql("SET GLOBAL net_write_timeout = 3600; CREATE TABLE test.wide (words longtext)")
+    two.sql("STOP REPLICA IO_THREAD; START REPLICA IO_THREAD")
+    insert(one, 1)
+    w.caught_up(one, two)
+    a1.kill()
+    os.kill(two.server(), signal.SIGSTOP)
+    one.sql("INSERT INTO test.wide VALUES (repeat('x', 1000000));" * 40)  # more than the sockets hold
+    ask(one, "stop")
+    assert not one.processes()

@@ -12,7 +12,7 @@ import time
 
 import pytest
 
-from agents import BIN, VERSION
+from agents import BIN, VERSION, ask
 from expect import run, wait_for
 from postgres.situations import follows, programs_with
 
@@ -259,3 +259,13 @@ def test_hand_over_does_not_wait_for_shared_memory_to_be_freed_but_the_rejoin_do
     held.unlink()
     assert a1.done(number)["ok"]
     follows(w, two, one, 2)
+
+
+def test_the_stop_after_a_removal_waits_for_no_silent_standby(w):
+    one, agent, _ = w.primary()
+    one.sql("ALTER SYSTEM SET wal_sender_timeout = 0")
+    one.sql("SELECT pg_reload_conf()")
+    agent.kill()
+    with receiver_that_hangs(w, one):
+        ask(one, "stop")
+    assert not pathlib.Path(one.data, "postmaster.pid").exists()
