@@ -24,7 +24,8 @@ def rpms(build):
 
 @pytest.fixture(scope="module")
 def image_with_rpm(image):
-    return image.with_packages("rpm")
+    """The host's settings may make apt delete what the layer below has downloaded."""
+    return image.with_packages("rpm").after("apt-get install -y -q --download-only postgresql")
 
 
 @shared_lab
