@@ -181,8 +181,27 @@ const struct task_kind credentials_probe = {
         .on_done = take_logins,
 };
 
+static bool reaches_other_standbys(struct work *w)
+{
+        const struct settings *s = w->settings;
+        const struct member master = w->order.primary;
+        int r = 0;
+
+        for (size_t i = 0; r == 0 && i < s->n_members; i++) {
+                if (&s->members[i] == settings_self(s) ||
+                    strcmp(s->members[i].name, master.name) == 0)
+                        continue;
+                w->order.primary = s->members[i];
+                r = w->database->try_login(w);
+        }
+        w->order.primary = master;
+        w->error[0] = '\0';
+        w->is_server_full = false;
+        return r == 0;
+}
+
 /* A standby that does not stream is skipped: that is reported already, and its server may be down. */
-static int visit_standbys(struct work *w)
+static int visit_streaming(struct work *w)
 {
         const struct settings *s = w->settings;
         bool streams[MEMBERS_MAX] = { false };
@@ -203,6 +222,15 @@ static int visit_standbys(struct work *w)
                                : "none was streaming at the last probe, which repeats every 5 s");
         if (n_tried == 0)
                 w->proofs[PROOF_STANDBYS].state = PROOF_UNPROVED;
+        return 0;
+}
+
+/* A standby needs a login to the master to learn which others stream, so it asks only after a failure. */
+static int visit_standbys(struct work *w)
+{
+        if (!w->order.has_primary || !reaches_other_standbys(w))
+                return visit_streaming(w);
+        work_prove(w, PROOF_STANDBYS, 0, "this node can log in to the other standbys");
         return 0;
 }
 
