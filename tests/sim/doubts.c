@@ -95,13 +95,23 @@ static usec_t find_difference(struct sim *s, struct machine *standby)
         return s->now + NOTICED;
 }
 
+/* Its target may be promoted before anybody hears of a doubt. */
+static bool is_switching_over(const struct sim *s, const struct machine *master)
+{
+        struct node_service_view v;
+
+        node_service_view(master->engine.node, 0, machine_clock(s, master), &v);
+        return v.order.type != FAILOVER_ORDER_NONE;
+}
+
 bool doubts_start(struct sim *s)
 {
         node_id master = s->accepting[0], standby;
         usec_t dies_at;
 
         if (s->plan.sync.mode == SYNC_ASYNC || s->plan.seed % 4 != 0 || master == NODE_NOBODY ||
-            s->is_forced[0] || !commits_are_protected(s, 0))
+            s->is_forced[0] || !commits_are_protected(s, 0) ||
+            is_switching_over(s, sim_machine(s, master)))
                 return false;
         standby = (node_id)sim_between(s, 1, s->plan.n_candidates - 1);
         if (standby >= master)
