@@ -59,7 +59,7 @@ static usec_t strike(struct sim *s, node_id master)
                 return cut_all(s, master, length);
         if (other->id != master && sim_chance(s, 300)) {
                 machine_crash(s, other, length);
-                return usec_longer(length, READMITTED_AFTER);
+                return fault_length(s, usec_longer(length, READMITTED_AFTER));
         }
         for (node_id id = 1; id <= (node_id)s->plan.n_machines; id++)
                 sim_machine(s, id)->disk.stalled_until = s->now + length;
