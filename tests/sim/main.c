@@ -334,15 +334,19 @@ static bool must_happen(const struct arguments *a, size_t i)
         if (offset >= offsetof(struct tally, retransmissions))
                 return a->network;
         if (offset == offsetof(struct tally, takeovers_refused))
-                return a->sync && !a->network;
+                return a->sync && !a->network && !a->twin && !a->disaster;
         if (offset >= offsetof(struct tally, commits_protected))
                 return a->sync;
         if (offset >= offsetof(struct tally, machine_pauses))
                 return a->fence;
-        if (offset >= offsetof(struct tally, etcd_outages))
+        if (offset == offsetof(struct tally, etcd_relistings) && a->sync)
+                return false;
+        if (offset >= offsetof(struct tally, etcd_tamperings))
+                return a->etcd && a->changes == 0;
+        if (offset == offsetof(struct tally, etcd_outages))
                 return a->etcd;
         return !a->sync && !a->fence && !a->etcd && !a->network && !a->disaster && !a->orders &&
-               counts[i].must_happen;
+               !a->twin && a->changes == 0 && counts[i].must_happen;
 }
 
 /* A simulator that never sees a failover proves nothing. Returns whether all happened. */

@@ -4,7 +4,7 @@ SEEDS ?= 1-2000
 SECONDS ?= 60
 JOBS ?= $(shell nproc)
 
-.PHONY: sim sim-members sim-sync sim-fence sim-etcd sim-network sim-twin sim-orders sim-self-test mutants
+.PHONY: sim sim-members sim-sync sim-fence sim-etcd sim-network sim-twin sim-orders sim-all sim-self-test mutants
 
 $(BUILD)/sim: $(BUILD)/$(ROOM_sim)/main.o $(call archives,$(NEEDS_sim))
 	@echo "  LD   $@"
@@ -41,6 +41,16 @@ sim-twin: $(BUILD)/sim
 # Any order, on any node, at any time. MODES as above.
 sim-orders: $(BUILD)/sim
 	$(Q)$< --orders $(MODES) --seeds $(SEEDS) --seconds $(SECONDS) --jobs $(JOBS)
+
+# SEEDS in each of 32 combinations of the modes.
+sim-all: $(BUILD)/sim
+	$(Q)for mode in '' --fence --orders '--orders --fence' '--changes 100' '--network --seconds 10' \
+			'--twin --seconds 5' '--disaster --seconds 5'; do \
+		for more in '' --sync --etcd '--sync --etcd'; do \
+			echo "== sim $$mode $$more"; \
+			$< $$mode $$more --seeds $(SEEDS) --jobs $(JOBS) --keep-going --quiet || failed=1; \
+		done; \
+	done; exit $${failed:-0}
 
 sim-self-test: $(BUILD)/sim
 	$(Q)$< --self-test --seeds 1-20 --seconds 20
