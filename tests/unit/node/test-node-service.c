@@ -243,11 +243,13 @@ static void order_that_the_master_refuses_does_not_stand_in_the_way_of_the_next(
         (void)state;
         start_databases(&b);
         b.machines[2].status.healthy = false;
+        memcpy(b.machines[2].status.reason, "no answer", sizeof("no answer"));
         say_status(&b, 2);
         (void)bench_order(&b, 1, NODE_ORDER_SWITCHOVER, 2);
         bench_wait(&b, BENCH_RENEW);
         assert_non_null(strstr(system_value(&b, "/_failoverd/result/service0"), "not healthy"));
         assert_string_equal(system_value(&b, "/_failoverd/order/service0"), "");
+        b.machines[2].status.reason[0] = '\0';
         b.machines[2].status.healthy = true;
         say_status(&b, 2);
         (void)bench_order(&b, 1, NODE_ORDER_SWITCHOVER, 2);
