@@ -56,6 +56,10 @@ def pair(build, kernel, sandbox, failure):
         emulated = "db2" if failure in EMULATED else None
         ttl, demote_soft = 12, 2
 
+        def database(self, node):
+            """An agent is killed after five silent intervals, which is little time under emulation."""
+            return super().database(node).replace("{", "{ health_interval = 2s" if self.emulated else "{", 1)
+
     with contextlib.ExitStack() as stack:
         def make(options=""):
             lab = PairLab(build, kernel)
