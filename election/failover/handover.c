@@ -343,7 +343,10 @@ bool look_at_target(struct failover *f, const struct failover_view *v)
         }
         if (trouble)
                 return happen(f, v, MASTER_TIMED_OUT, trouble);
-        return f->plan.is_done && target_has_everything(f, v) && happen(f, v, MASTER_TARGET_READY, order_forces(v, f->handover.target) ? "a forced failover does not wait for its target" : "the target has all data");
+        return f->plan.is_done && target_has_everything(f, v) &&
+               happen(f, v, MASTER_TARGET_READY,
+                      order_forces(v, f->handover.target) ? "a forced failover does not wait for its target"
+                                                          : "the target has all data");
 }
 
 /* The database closes when its standbys have everything, so it may be the target that holds it up. */
