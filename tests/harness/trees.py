@@ -23,3 +23,8 @@ def copy_with_objects(names, build, target):
             target_name = "build/%so:" % rules[:-1]  # wherever it was built
             copy.write_text(re.sub(r"^\S+:", target_name, text), encoding="utf-8")
             shutil.copy2(os.path.join(build, rules[:-1] + "o"), copy.parent)
+
+
+def apply_patch(patch, tree):
+    """All of the context must match. With fuzz, an added line may land where it has no effect."""
+    run("patch", "--force", "--fuzz=0", "-p1", "-i", str(patch), cwd=tree)

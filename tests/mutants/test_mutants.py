@@ -3,12 +3,13 @@
 import os
 import re
 import shutil
+import signal
 import subprocess
 
 import pytest
 
 from expect import run
-from harness.trees import ROOT, copy_with_objects
+from harness.trees import ROOT, apply_patch, copy_with_objects
 
 pytestmark = [pytest.mark.busy, pytest.mark.needs("patch")]
 
@@ -40,7 +41,7 @@ def test_each_patch_still_applies_and_compiles(tmp_path):
     for folder in "election", "tests/sim":
         shutil.copytree(ROOT / folder, tmp_path / folder)
     for patch in PATCHES:
-        run("patch", "--force", "-p1", "-i", str(patch), cwd=tmp_path)
+        apply_patch(patch, tmp_path)
         for file in files_of(patch):
             run("cc", "-fsyntax-only", "-Werror=implicit-function-declaration", "-D_GNU_SOURCE", "-I.", file,
                 cwd=tmp_path)
@@ -52,7 +53,7 @@ def test_each_patch_still_applies_and_compiles(tmp_path):
 @pytest.mark.parametrize("patch", map(as_parameter, PATCHES))
 def test_simulator_finds(build, tmp_path, patch):
     copy_with_objects(["Makefile", "packaging", "election", "tests/sim"], build, tmp_path)
-    run("patch", "--force", "-p1", "-i", str(patch), cwd=tmp_path)
+    apply_patch(patch, tmp_path)
     run("make", "BUILD=build", "WERROR=", "build/sim", cwd=tmp_path, timeout=None)
     said = subprocess.run(["build/sim", *options_for(patch), "--seeds", "1-" + SEEDS, "--jobs", JOBS, "--quiet"],
                           cwd=tmp_path, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace",
@@ -60,4 +61,5 @@ def test_simulator_finds(build, tmp_path, patch):
     shutil.rmtree(tmp_path)
     violation = re.search(r"^seed \d+: .*", said, re.M)
     assert violation, "not found in %s seeds:\n%s" % (SEEDS, said[-2000:])
+    assert "ended by signal %d," % signal.SIGKILL not in violation[0], "the search ran out of CPU time or memory"
     print(violation[0])

@@ -12,7 +12,7 @@ import pytest
 
 from expect import run
 from harness import init
-from harness.trees import ROOT, copy_with_objects
+from harness.trees import ROOT, apply_patch, copy_with_objects
 
 pytestmark = pytest.mark.needs("patch")
 
@@ -29,9 +29,6 @@ class Mutant:
         self.program, self.test = head.groups()
         self.test_file = self.test.partition("::")[0]
         self.files = re.findall(r"^\+\+\+ b/(\S+)", text, re.M)
-
-    def apply(self, tree):
-        run("patch", "--force", "-p1", "-i", str(self.patch), cwd=tree)
 
     def as_parameter(self):
         about = pytest.mark.about(str(self.patch.relative_to(ROOT)), self.test_file, *self.files)
@@ -63,7 +60,7 @@ def build_copy(mutant, build, tree, is_patched=True):
     unit_tests = [os.path.dirname(mutant.test_file)] if mutant.test_file.endswith(".c") else []
     copy_with_objects(SOURCES + unit_tests, build, tree)
     if is_patched:
-        mutant.apply(tree)
+        apply_patch(mutant.patch, tree)
     run("make", "BUILD=build", "WERROR=", "build/" + mutant.program, cwd=tree, timeout=None)
     for pattern in "failover*", "e2e/*":
         for program in pathlib.Path(build).glob(pattern):
@@ -93,7 +90,7 @@ def test_each_patch_still_applies_and_compiles(tree):
     includes = run("pkg-config", "--cflags", "libpq", "libmariadb").split()
     for mutant in MUTANTS:
         run("cp", "--parents", *mutant.files, str(tree), cwd=ROOT)
-        mutant.apply(tree)
+        apply_patch(mutant.patch, tree)
         run("cc", "-fsyntax-only", "-Werror=implicit-function-declaration", "-D_GNU_SOURCE", "-I%s" % ROOT, *includes,
             *mutant.files, cwd=tree)
 
