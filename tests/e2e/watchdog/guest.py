@@ -173,6 +173,11 @@ class GuestLab(Emulation, Lab):
             self.watchdog = 'watchdog { mode = required device = "%s" timeout = %ds lateness = 500ms }\n' % (
                 device, self.timeout)
 
+    def database(self, node):
+        """A login takes seconds under emulation, so with the defaults the server or its agent would seem to hang."""
+        patient = "{ health_interval = 2s health_timeout = 20s"
+        return super().database(node).replace("{", patient if self.emulated else "{", 1)
+
     def allow_clients(self):
         """The guest's files are out of our reach, so each server edits its own."""
         for node in self.databases():

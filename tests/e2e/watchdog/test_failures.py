@@ -56,15 +56,12 @@ def pair(build, kernel, sandbox, failure):
         emulated = "db2" if failure in EMULATED else None
         ttl, demote_soft = 12, 2
 
-        def database(self, node):
-            """An agent is killed after five silent intervals, which is little time under emulation."""
-            return super().database(node).replace("{", "{ health_interval = 2s" if self.emulated else "{", 1)
-
     with contextlib.ExitStack() as stack:
         def make(options=""):
             lab = PairLab(build, kernel)
             lab.extra += options + "\n"
             stack.enter_context(lab).start()
+            stack.callback(lambda: print(lab.db2.log()))  # pytest shows it only with -s, or after a failure
             lab.make_pair()
             lab.make_master(lab.db2)
             return lab
