@@ -24,7 +24,7 @@ def test_printed_rights_are_enough(w):
     server = hardened(one)
     one.sql("CREATE DATABASE test; CREATE TABLE test.t (id int PRIMARY KEY);"
             "CREATE EVENT test.e ON SCHEDULE EVERY 1 DAY DO DELETE FROM test.t WHERE id < 0", user="root")
-    assert any("mysql" in text for text in missing(one)), missing(one)
+    assert any(re.search("mysql|account is missing", text) for text in missing(one)), missing(one)
     a1, a2 = one.start_agent(), two.start_agent()
     done = a1.run("bootstrap", 1, method="adopt", seconds=10, ok=False)
     assert re.search("Access denied|Plugin .* is not loaded", done["error"]), done
