@@ -1,5 +1,7 @@
 """A shell on the serial port of an emulated machine, which is the emulator's standard input and output."""
 
+import contextlib
+import pathlib
 import select
 
 from expect import Failure, check
@@ -9,6 +11,11 @@ PATIENCE = 600  # seconds; emulation is slow
 
 class SerialShell:
     qemu = None
+
+    def raise_priority(self, nice):
+        """The emulator runs a whole machine in one session, and the scheduler gives all sessions the same share."""
+        with contextlib.suppress(OSError):
+            pathlib.Path("/proc/%d/autogroup" % self.qemu.pid).write_text(str(nice))
 
     def read_until(self, mark):
         """Returns what the shell prints before @mark, and the rest of that line."""

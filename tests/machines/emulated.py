@@ -56,6 +56,7 @@ class Emulated(SerialShell):
              "-append", "root=/dev/vda rw console=ttyS1 net.ifnames=0 cryptomgr.notests mitigations=off norandmaps "
                         "tsc=reliable " + options],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0, start_new_session=True)
+        self.raise_priority(-10)
         self.read_until("ready")
 
     def run(self, *words, check=True, timeout=None):

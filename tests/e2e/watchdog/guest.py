@@ -1,7 +1,6 @@
 """A lab whose db2 is an emulated machine, with Linux 6.1, systemd, the shipped unit and a real watchdog driver. It runs
 this machine's programs from a read-only share. A reset ends the emulator."""
 
-import contextlib
 import pathlib
 import platform
 import shlex
@@ -100,9 +99,7 @@ class Guest(SerialShell, Node):
             # With the same addresses each time, the emulator translates a program only once.
             "-append", "console=ttyS1 quiet cryptomgr.notests mitigations=off norandmaps"),
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0, start_new_session=True)
-        # One session runs a whole machine here. If it stalls for the timeout, the reset is correct but fails the test.
-        with contextlib.suppress(OSError):
-            pathlib.Path("/proc/%d/autogroup" % self.qemu.pid).write_text("-5")
+        self.raise_priority(-5)  # if it stalls for the timeout, the reset is correct but fails the test
         threading.Thread(target=self.note_reset, daemon=True).start()
         self.read_until("ready")
         self.shell("systemctl start failoverd")
