@@ -35,7 +35,7 @@ TIMING = {
 NOT_EMULATED = {
     "execute a foreign program": ["daemon-executor-handler:*"],
     "hide itself in /proc": ["agent-database:*_closes_*_server", "agent-database:server_that_does_not_end_is_killed",
-                             "agent-database:server_that_fails_most_*"],
+                             "agent-database:server_that_fails_most_*", "agent-database:tasks_start_and_end_*"],
     "make a subreaper": ["daemon-snapshots:child_dies_with_the_engine_*", "failoverctl-guard:*"],
     "translate this part of netlink": ["netlink-gate:*", "netlink-routing:each_is_added_once_*", "system-listeners:*"],
 }
