@@ -33,7 +33,7 @@ def configure(lab, step):
 
 
 def ctl(machine, *words):
-    return machine.run("failoverctl", "--timeout", "%ds" % PATIENCE, *words, timeout=PATIENCE)
+    return machine.run("failoverctl", "--timeout", "%ds" % PATIENCE, *words, timeout=2 * PATIENCE)
 
 
 def fail_over(lab, service, old, new, server):
