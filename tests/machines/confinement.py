@@ -1,6 +1,5 @@
 """The databases under an enforcing AppArmor and SELinux. db1 is emulated, which is too slow for CI: make confinement"""
 
-import contextlib
 import re
 
 import pytest
@@ -11,16 +10,6 @@ from machines.pair import MARKS, POSTGRESQL, TUTORIAL, Pair, read_steps
 from serial_shell import PATIENCE
 
 pytestmark = [*MARKS, pytest.mark.needs("qemu-system-x86", "e2fsprogs")]
-
-
-@contextlib.contextmanager
-def pair(build, image):
-    with Pair(build, image) as lab:
-        try:
-            yield lab
-        except Exception:
-            lab.keep_logs("confinement")
-            raise
 
 
 def configure(lab, step):
@@ -83,7 +72,7 @@ def set_up_mysql(lab):
 
 def test_mysql_under_its_packages_apparmor_profile(build, apparmor_image, sandbox):
     server = "$(cat /run/mysqld/mysqld.sock.lock)"
-    with pair(build, apparmor_image) as lab:
+    with Pair(build, apparmor_image) as lab:
         set_up_mysql(lab)
         play_all_roles(lab, "shop", server, ["mysql", "-Ne"])
         assert lab.db1.run("sh", "-c", "cat /proc/%s/attr/current" % server) == "/usr/sbin/mysqld (enforce)"
@@ -110,7 +99,7 @@ def set_up_postgresql(lab):
 
 def test_postgresql_under_debians_selinux_policy(build, selinux_image, sandbox):
     server = "$(head -1 /var/lib/postgresql/%s/main/postmaster.pid)" % POSTGRESQL
-    with pair(build, selinux_image) as lab:
+    with Pair(build, selinux_image) as lab:
         set_up_postgresql(lab)
         assert lab.db1.run("getenforce") == "Enforcing"
         ctl(lab.db1, "wait", "quorum")

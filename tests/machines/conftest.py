@@ -62,11 +62,7 @@ def ttl():
 def pair(build, image, ttl):
     """Three machines on which the tutorial was followed, and clients that write all the time."""
     with Pair(build, image, ttl) as lab:
-        try:
-            lab.boot()
-            lab.install_by_the_tutorial()
-            lab.set_up_by_the_tutorial()
-        except BaseException:
-            lab.keep_logs("setup")
-            raise
+        lab.boot()
+        lab.install_by_the_tutorial()
+        lab.set_up_by_the_tutorial()
         yield lab

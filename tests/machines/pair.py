@@ -99,6 +99,13 @@ class Pair(Network):
         self.db1, self.db2, self.witness = self.machines.values()
         return self
 
+    def __exit__(self, kind, failure, traceback):
+        try:
+            if isinstance(failure, (Exception, pytest.fail.Exception)):  # the second is also a test's timeout
+                self.keep_logs(os.path.basename(self.folder))
+        finally:
+            self.close()
+
     def close(self):
         for client in self.clients:
             client.stop()
@@ -284,11 +291,13 @@ class Pair(Network):
         """What the machines know about a failure, by the clock of the clients' records."""
         logs = os.environ.get("FAILOVERD_LAB_LOGS")
         folder = logs and os.path.join(logs, test)
+        if folder:
+            os.makedirs(folder, exist_ok=True)
+            print("---- the whole journals are in " + folder)
         for machine in self.machines.values():
             said = machine.journal("-o", "short-monotonic")
             print("---- the journal of %s ends with\n%s" % (machine.name, "\n".join(said.split("\n")[-60:])))
             if folder:
-                os.makedirs(folder, exist_ok=True)
                 with open(os.path.join(folder, machine.name + ".log"), "w", encoding="utf-8") as file:
                     file.write(said)
                 for path in glob.glob(machine.root + "/var/log/postgresql/*.log") + glob.glob(

@@ -81,17 +81,13 @@ def test_build_dependencies_leave_my_cnf_to_mysql(image):
 @contextlib.contextmanager
 def booted(build, image):
     with Pair(build, image) as lab:
-        try:
-            # A clone cannot rename a folder of the image.
-            run("sh", "-ec", "cp -a mysql copy; rm -r mysql; mv copy mysql", cwd=lab.db2.root + "/var/lib")
-            run("systemctl", "--root", lab.witness.root, "mask", "mysql", "mariadb", check=False)
-            lab.boot()
-            for machine in lab.machines.values():
-                machine.copy(lab.package, "/tmp")
-            yield lab
-        except BaseException:
-            lab.keep_logs("packaged")
-            raise
+        # A clone cannot rename a folder of the image.
+        run("sh", "-ec", "cp -a mysql copy; rm -r mysql; mv copy mysql", cwd=lab.db2.root + "/var/lib")
+        run("systemctl", "--root", lab.witness.root, "mask", "mysql", "mariadb", check=False)
+        lab.boot()
+        for machine in lab.machines.values():
+            machine.copy(lab.package, "/tmp")
+        yield lab
 
 
 def test_mysql_by_the_tutorial_is_rotated_rebooted_upgraded_and_handed_back(build, mysql_image, sandbox):

@@ -18,12 +18,8 @@ pytestmark = MARKS
 @contextlib.contextmanager
 def booted(build, image, ttl):
     with RhelPair(build, image, ttl) as lab:
-        try:
-            lab.prepare()
-            yield lab
-        except BaseException:
-            lab.keep_logs("rhel")
-            raise
+        lab.prepare()
+        yield lab
 
 
 def state(machine, unit, name):
