@@ -73,19 +73,41 @@ bool node_etcd_is_starved(const struct node *n)
         return n->etcd.n_outrun >= OUTRUN_IN_A_ROW;
 }
 
-/* The pauses are short and far apart, so they cost no lease. A member that is starved too makes none. */
+static bool holds_a_lease(const struct node *n, node_id id)
+{
+        const struct store_lease *l;
+
+        for (size_t i = 0; (l = store_lease_at(n->store, i)) != NULL; i++)
+                if (l->state == STORE_LEASE_HELD && l->holder == id)
+                        return true;
+        return false;
+}
+
+/*
+ * The pauses are short and far apart, so they cost no lease. A member that is starved too makes none.
+ * But a holder cannot wait for its turn behind members that have no lease to lose.
+ */
+static bool owes_room(const struct node *n, node_id id)
+{
+        const struct node_etcd *e = &n->etcd;
+
+        if (holds_a_lease(n, id) && !holds_a_lease(n, e->room_for) &&
+            !holds_a_lease(n, n->config.self))
+                return true;
+        return !node_etcd_is_starved(n) &&
+               instant_reached(instant_after(e->room_until, poll_interval(n)), n->now);
+}
+
 void node_etcd_make_room(struct node *n, node_id id, bool is_starved)
 {
         struct node_etcd *e = &n->etcd;
-        usec_t length = poll_interval(n);
 
         if (!is_starved && id == e->room_for)
                 e->room_until = instant_earlier(e->room_until, n->now);
-        if (!is_starved || node_etcd_is_starved(n) ||
-            !instant_reached(instant_after(e->room_until, length), n->now))
+        if (!is_starved || !owes_room(n, id))
                 return;
         e->room_for = id;
-        e->room_until = instant_after(n->now, length);
+        e->room_until = instant_after(n->now, poll_interval(n));
 }
 
 static void set_state(struct node *n, enum node_etcd_state state)
@@ -365,6 +387,8 @@ void node_etcd_answered(struct node *n, const struct etcd_answer *answer)
                 take_own_batch(n, answer->revision);
         else if (e->state == NODE_ETCD_LOADING)
                 e->poll_at = n->now; /* on a new connection, only a full reading counts */
+        if (node_etcd_is_starved(n) && holds_a_lease(n, n->config.self))
+                e->room_until = instant_earlier(e->room_until, n->now);
         if (node_etcd_is_starved(n))
                 node_etcd_peers_tell(n);
         if (e->state == NODE_ETCD_READY && e->has_settled)

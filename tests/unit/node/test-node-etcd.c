@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "tests/lib/node-rig.h"
+#include "tests/lib/etcd-rig.h"
 
 /* Only node 1 runs. */
 static void start_with_etcd(struct bench *b)
@@ -123,6 +123,42 @@ static void member_with_a_slow_etcd_is_no_successor(void **state)
         bench_done(&b);
 }
 
+static const struct store_key_command key = { .action = STORE_SET, .path = "/k", .value = "v" };
+
+/* Node 2 writes before each transaction of @node, until that asks for room. */
+static void outrun(struct etcd_bench *e, node_id node)
+{
+        for (int i = 0; i < 10 && !node_etcd_is_starved(e->b.machines[node].node); i++) {
+                e->members[node].link = ETCD_BENCH_HANGS;
+                (void)bench_write(&e->b, node, &key);
+                (void)bench_write(&e->b, 2, &key);
+                etcd_bench_wait(e, 20 * USEC_PER_MSEC);
+                e->members[node].link = ETCD_BENCH_WORKS;
+                etcd_bench_wait(e, 10 * USEC_PER_MSEC);
+        }
+        e->members[node].link = ETCD_BENCH_HANGS;
+        etcd_bench_wait(e, 20 * USEC_PER_MSEC);
+        assert_true(node_etcd_is_starved(e->b.machines[node].node));
+}
+
+static void holder_gets_room_right_after_another_member(void **state)
+{
+        struct etcd_bench *e = *state;
+        uint64_t request;
+
+        etcd_bench_start(e, 3, SYNC_ASYNC);
+        outrun(e, 3);
+        e->members[3].link = ETCD_BENCH_WORKS;
+        etcd_bench_wait(e, 50 * USEC_PER_MSEC);
+        outrun(e, 1);
+        request = bench_write(&e->b, 2, &key);
+        etcd_bench_wait(e, 100 * USEC_PER_MSEC);
+        assert_null(bench_answer(&e->b, request));
+        e->members[1].link = ETCD_BENCH_WORKS;
+        etcd_bench_wait(e, 100 * USEC_PER_MSEC);
+        assert_non_null(bench_answer(&e->b, request));
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -130,6 +166,8 @@ int main(void)
                 cmocka_unit_test(entry_lost_in_a_crash_is_no_change_of_the_store),
                 cmocka_unit_test(removed_member_leaves_a_shorter_log_alone),
                 cmocka_unit_test(member_with_a_slow_etcd_is_no_successor),
+                cmocka_unit_test_setup_teardown(holder_gets_room_right_after_another_member,
+                                                etcd_bench_setup, etcd_bench_teardown),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
