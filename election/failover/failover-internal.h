@@ -243,6 +243,9 @@ enum sync_claim {
         CLAIM_VOID, /* commits may have been acknowledged since this node was found to have all */
 };
 void sync_campaign(struct failover *f, const struct failover_view *v);
+/* An adopted database may have commits that no standby has: the record must say so before the first lease can expire. */
+bool sync_lacks_nomination(const struct failover *f, const struct failover_view *v);
+void sync_nominate(struct failover *f, const struct failover_view *v);
 /* The lease is ours: the record has to name this node before its database opens. */
 enum sync_claim sync_claim(struct failover *f, const struct failover_view *v);
 void sync_look(struct failover *f, const struct failover_view *v);

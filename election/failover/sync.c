@@ -42,7 +42,7 @@ static void write_record(struct failover *f, const struct failover_view *v, stru
 {
         struct failover_sync *s = &f->sync;
 
-        assert(v->lease == FAILOVER_LEASE_OURS); /* only a master writes it */
+        assert(v->lease == FAILOVER_LEASE_OURS || sync_is_nomination(&next));
         if (s->written_over != v->sync.order.id ||
             instant_reached(instant_after(s->written_at, WRITE_RETRY), v->now)) {
                 next.order.id = v->sync.order.id;
@@ -141,14 +141,30 @@ static bool is_off(const struct failover *f, const struct failover_view *v)
                (!sync_exists(&v->sync) && f->config.options.sync.mode == SYNC_ASYNC);
 }
 
+bool sync_lacks_nomination(const struct failover *f, const struct failover_view *v)
+{
+        return v->lease == FAILOVER_LEASE_UNUSED && f->first.how != FAILOVER_BOOTSTRAP_INITDB &&
+               !is_off(f, v) && !(sync_is_nomination(&v->sync) && v->sync.master == f->config.self);
+}
+
+void sync_nominate(struct failover *f, const struct failover_view *v)
+{
+        struct sync_record r = alone(f, v);
+
+        r.epoch = 0;
+        write_record(f, v, r);
+}
+
 enum sync_claim sync_claim(struct failover *f, const struct failover_view *v)
 {
+        bool inherits = sync_exists(&v->sync) && !sync_is_nomination(&v->sync);
+
         if (is_off(f, v) || v->sync.epoch == v->epoch)
                 return CLAIM_RECORDED;
-        if (sync_exists(&v->sync) && !v->is_in_turn)
+        if (inherits && !v->is_in_turn)
                 return CLAIM_VOID;
         f->sync.new_epoch = v->epoch;
-        write_record(f, v, claimed(f, v, sync_exists(&v->sync) ? v->sync : alone(f, v)));
+        write_record(f, v, claimed(f, v, inherits ? v->sync : alone(f, v)));
         return CLAIM_PENDING;
 }
 

@@ -86,6 +86,12 @@ static inline bool sync_exists(const struct sync_record *r)
         return r->order.id != 0;
 }
 
+/* It only keeps the standbys from succeeding a first master that has yet to claim it. No database is told. */
+static inline bool sync_is_nomination(const struct sync_record *r)
+{
+        return r->master != NODE_NOBODY && r->epoch == 0;
+}
+
 /* The same version, with a master whose commits wait for nobody. */
 static inline struct sync_record sync_alone(struct sync_record r)
 {

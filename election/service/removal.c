@@ -178,6 +178,15 @@ static bool guards_last_master(const struct service_node *n, const struct node_s
                l->state != STORE_LEASE_FREE;
 }
 
+/* Such a record belongs to the return of the service. */
+static bool is_nominated(const struct service_node *n, const struct node_service *s)
+{
+        struct sync_record r;
+
+        return service_sync_parse(service_key_get(n, SERVICE_KEY_SYNC, s->config.name).text, &r) &&
+               sync_is_nomination(&r);
+}
+
 /* The lease then expires, and a service of the same name starts without these. */
 static void delete_keys(struct service_node *n, struct node_service *s)
 {
@@ -190,6 +199,8 @@ static void delete_keys(struct service_node *n, struct node_service *s)
         for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
                 uint64_t version = service_key_get(n, keys[i], s->config.name).version;
 
+                if (keys[i] == SERVICE_KEY_SYNC && is_nominated(n, s))
+                        continue;
                 if (version != 0 && !guards_last_master(n, s, keys[i]))
                         service_key_write(n, s, keys[i],
                                           (struct service_write){ .action = SERVICE_DELETE,

@@ -8,7 +8,8 @@
 
 static bool flips(const struct sync_record *before, const struct sync_record *after)
 {
-        return !sync_exists(before) || (before->copies == 0) != (after->copies == 0);
+        return !sync_exists(before) || sync_is_nomination(before) ||
+               (before->copies == 0) != (after->copies == 0);
 }
 
 void service_sync_write(struct service_node *n, const struct node_service *s,
@@ -75,8 +76,8 @@ void service_sync_read(struct service_node *n, size_t service)
                 return;
         s->sync_order_at = INSTANT_NEVER;
         /* What a start finds in the store is no news. */
-        if (n->current && now->master == n->config.self && flips(&before, now) &&
-            (sync_exists(&before) || now->copies == 0))
+        if (n->current && now->master == n->config.self && !sync_is_nomination(now) &&
+            flips(&before, now) && (sync_exists(&before) || now->copies == 0))
                 tell_span(n, service, &before);
 }
 
@@ -84,7 +85,7 @@ void service_sync_order(struct service_node *n, size_t service)
 {
         struct node_service *s = &n->services[service];
 
-        if (s->status.sync.id == s->view.sync.order.id ||
+        if (s->status.sync.id == s->view.sync.order.id || sync_is_nomination(&s->view.sync) ||
             !instant_reached(s->sync_order_at, n->now))
                 return;
         s->sync_order_at = instant_after(n->now, ORDER_RETRY);

@@ -93,6 +93,34 @@ static void what_was_never_acknowledged_is_no_loss(void **state)
         assert_false(best(&v).eligible);
 }
 
+static void no_standby_succeeds_an_adopted_master_that_dies_at_its_grant(void **state)
+{
+        const struct failover_event adopt = { .type = FAILOVER_EVENT_BOOTSTRAP,
+                                              .bootstrap = FAILOVER_BOOTSTRAP_ADOPT };
+        struct world w = { .view = { .now = { USEC_PER_SEC }, .lease = FAILOVER_LEASE_UNUSED } };
+        struct failover_view later = after_the_master();
+
+        (void)state;
+        w.view.reports[1] = primary(0, 500);
+        w.f = failover_new(&config, w.view.now);
+        failover_step(w.f, &adopt, &w.view, &w.effects);
+        end_step(&w, FAILOVER_STEP_BOOTSTRAP, true, 500);
+        assert_int_equal(failover_state(w.f), FAILOVER_STANDBY);
+        w.view.now.usec += USEC_PER_SEC; /* the first write is lost */
+        assert_true(writes(&w));
+        assert_false(writes(&w));
+        assert_int_equal(failover_state(w.f), FAILOVER_CAMPAIGNING);
+
+        later.holder = 1;
+        later.recorded = later.reports[2].position;
+        later.reports[1].database = FAILOVER_DATABASE_DOWN;
+        later.sync = (struct sync_record){ 0 };
+        assert_true(best(&later).eligible);
+        later.sync = w.view.sync;
+        assert_false(best(&later).eligible);
+        failover_free(w.f);
+}
+
 static void only_a_final_position_vouches(void **state)
 {
         struct failover_view v = after_the_master();
@@ -709,6 +737,7 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(what_was_never_acknowledged_is_no_loss),
+                cmocka_unit_test(no_standby_succeeds_an_adopted_master_that_dies_at_its_grant),
                 cmocka_unit_test(a_leaving_standby_stays_until_the_master_does_without_it),
                 cmocka_unit_test(a_standby_restarts_when_commits_no_longer_wait_for_it),
                 cmocka_unit_test(a_restart_does_not_wait_in_vain),
