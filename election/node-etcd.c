@@ -527,6 +527,23 @@ static bool may_repair(const struct node *n)
                !node_is_kept_out(n) && node_etcd_awaited(n) == 0;
 }
 
+/* A renewal that another member has relayed does not say whether the holder is starved. */
+static struct instant last_known_well(const struct node *n, const struct store_lease *l)
+{
+        const struct node_receipt *r = &n->receipts[l->renewed % NODE_NOTES_MAX];
+
+        return instant_later(n->contact.heard[l->holder],
+                             r->index == l->renewed ? r->at : n->started);
+}
+
+static struct instant end_of_room(const struct node *n, const struct store_lease *l,
+                                  struct instant since)
+{
+        return instant_reached(instant_after(since, l->ttl / 3), n->now)
+                       ? instant_after(since, l->ttl / 2)
+                       : INSTANT_NEVER;
+}
+
 /*
  * Of two writers, the one that is nearer to etcd wins every compare-and-swap. A holder whose
  * renewals fail to arrive therefore gets etcd to itself for a while, well before its lease ends.
@@ -541,8 +558,8 @@ static struct instant leave_room(const struct node *n, struct instant due)
                         continue;
                 if (l->holder == n->config.self)
                         return due;
-                if (instant_reached(instant_after(l->noted, l->ttl / 3), n->now))
-                        until = instant_later(until, instant_after(l->noted, l->ttl / 2));
+                until = instant_later(until, end_of_room(n, l, l->noted));
+                until = instant_later(until, end_of_room(n, l, last_known_well(n, l)));
         }
         return until;
 }
