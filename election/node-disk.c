@@ -40,6 +40,7 @@ void node_disk_passed(struct node *n, const struct milestone *m)
         if (m->number <= own->last.number)
                 return;
         own->last = *m;
+        n->memo.has_news = true; /* its tally counts only together with the last milestone */
         for (unsigned i = 0; i < list->n; i++) {
                 struct buffer *b;
 

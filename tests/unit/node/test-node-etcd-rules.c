@@ -100,6 +100,23 @@ static void nothing_expires_while_the_tally_is_in_the_memo(void **state)
         assert_true(bench_view(&e->b, 2).holds);
 }
 
+/* Rule E10: the next process takes the tally over only if the memo names the last milestone. */
+static void memo_follows_a_milestone_at_once(void **state)
+{
+        struct etcd_bench *e = *state;
+        const struct node *n;
+
+        etcd_bench_start(e, 2, SYNC_ASYNC);
+        etcd_bench_fail(e);
+        n = e->b.machines[2].node;
+        assert_false(n->memo.is_writing);
+        bench_feed(&e->b, 2,
+                   (struct node_event){ .type = NODE_PERSISTED,
+                                        .generation = n->writes.generation,
+                                        .milestone.number = n->disks[2].last.number + 1 });
+        assert_true(n->memo.is_writing);
+}
+
 /* An entry does not show who has written it, so node 2 can stand in for a process that is not on the bench. */
 static void let_arrive(struct etcd_bench *e, const struct store_command *command)
 {
@@ -177,6 +194,7 @@ int main(void)
                 TEST(etcd_stays_empty_until_a_majority_has_left_raft),
                 TEST(master_with_another_store_gets_no_confirmation),
                 TEST(nothing_expires_while_the_tally_is_in_the_memo),
+                TEST(memo_follows_a_milestone_at_once),
                 TEST(late_release_by_an_earlier_process_gives_no_second_master),
                 TEST(empty_etcd_is_filled_only_when_all_members_use_it),
                 TEST(copy_keeps_out_when_it_sees_the_renewals_of_its_original),
