@@ -116,6 +116,11 @@ void node_foresee(const struct node *n, size_t service, struct instant now,
 
                 if (!n->config.has_etcd && is_open(&p, id))
                         p.obstacle[0] = '\0';
+                /* Its reports may be passed on, but not whether it can write to etcd. */
+                if (n->config.has_etcd && id != n->config.self && !node_hears(n, id))
+                        (void)blocked(&p,
+                                      "%s does not hear %s, so cannot tell whether it reaches etcd",
+                                      n->names[n->config.self], n->names[id]);
                 for (unsigned k = 0; k < c->failover.n_members; k++)
                         if (!gets_reports(&p, id, c->failover.members[k]))
                                 judged.unheard[id] |= node_set_of(c->failover.members[k]);
