@@ -294,6 +294,15 @@ static void ask_all(struct sim *s)
         }
 }
 
+/* Rule P1 forbids such a standby to take over, and it may be the only one with the last commits. */
+static bool has_pledged_standby(const struct sim *s)
+{
+        for (node_id id = 1; id <= (node_id)s->plan.n_candidates; id++)
+                if (id != s->accepting[0] && strstr(s->machines[id].disk.memo, "pledge "))
+                        return s->now < s->etcd.down_until; /* otherwise it must be released */
+        return false;
+}
+
 static void kill_master(struct sim *s)
 {
         struct trial *t = &s->trial;
@@ -301,7 +310,8 @@ static void kill_master(struct sim *s)
         *t = (struct trial){ .master = s->accepting[0],
                              .since = s->now,
                              .quiet_until = s->now + s->plan.ttl,
-                             .is_protected = commits_are_protected(s, 0) };
+                             .is_protected = commits_are_protected(s, 0) &&
+                                             !has_pledged_standby(s) };
         s->dead |= set_of(t->master, t->master);
         find_group(s);
         t->milestones = count_milestones(s, t->group);
