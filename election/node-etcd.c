@@ -13,6 +13,7 @@
 #define POLL_INTERVAL_MAX USEC_PER_SEC
 #define REFUSAL_PAUSE USEC_PER_SEC
 #define SLOW_MIN (200 * USEC_PER_MSEC)
+#define RESTART_TIME (500 * USEC_PER_MSEC) /* of an engine, until it writes again */
 #define PROOF_INTERVAL (60 * USEC_PER_SEC) /* a member with nothing to write tests its rights */
 #define ABSENCE (PROOF_INTERVAL * 3 / 2)
 
@@ -73,41 +74,58 @@ bool node_etcd_is_starved(const struct node *n)
         return n->etcd.n_outrun >= OUTRUN_IN_A_ROW;
 }
 
-static bool holds_a_lease(const struct node *n, node_id id)
+/* One of the leases that the member @id holds, or NULL. */
+static const struct store_lease *lease_of(const struct node *n, node_id id)
 {
         const struct store_lease *l;
 
         for (size_t i = 0; (l = store_lease_at(n->store, i)) != NULL; i++)
                 if (l->state == STORE_LEASE_HELD && l->holder == id)
-                        return true;
-        return false;
+                        break;
+        return l;
 }
 
 /*
  * The pauses are short and far apart, so they cost no lease. A member that is starved too makes none.
- * But a holder cannot wait for its turn behind members that have no lease to lose.
+ * But a holder cannot wait for its turn behind members that have no lease to lose. Their pause must
+ * also last until that of the members that do not hear the holder: see leave_room().
  */
-static bool owes_room(const struct node *n, node_id id)
+static usec_t room_owed(const struct node *n, node_id id)
 {
         const struct node_etcd *e = &n->etcd;
+        const struct store_lease *l = lease_of(n, id);
 
-        if (holds_a_lease(n, id) && !holds_a_lease(n, e->room_for) &&
-            !holds_a_lease(n, n->config.self))
-                return true;
-        return !node_etcd_is_starved(n) &&
-               instant_reached(instant_after(e->room_until, poll_interval(n)), n->now);
+        if (l && !lease_of(n, e->room_for) && !lease_of(n, n->config.self))
+                return usec_shorter(shortest_ttl(n), l->ttl) / 2;
+        if (node_etcd_is_starved(n) ||
+            !instant_reached(instant_after(e->room_until, poll_interval(n)), n->now))
+                return 0;
+        return poll_interval(n);
 }
 
 void node_etcd_make_room(struct node *n, node_id id, bool is_starved)
 {
         struct node_etcd *e = &n->etcd;
+        usec_t room = is_starved ? room_owed(n, id) : 0;
 
-        if (!is_starved && id == e->room_for)
+        if (!is_starved && id == e->room_for) {
+                e->room_for = NODE_NOBODY;
                 e->room_until = instant_earlier(e->room_until, n->now);
-        if (!is_starved || !owes_room(n, id))
+        }
+        if (room == 0)
                 return;
         e->room_for = id;
-        e->room_until = instant_after(n->now, poll_interval(n));
+        e->room_until = instant_after(n->now, room);
+}
+
+/* Since the pause began, we may have got a lease, or be starved ourselves. */
+static void shorten_room(struct node *n)
+{
+        usec_t left = node_etcd_is_starved(n) ? 0 : poll_interval(n);
+
+        if (lease_of(n, n->config.self))
+                n->etcd.room_until = instant_earlier(n->etcd.room_until,
+                                                     instant_after(n->now, left));
 }
 
 static void set_state(struct node *n, enum node_etcd_state state)
@@ -387,8 +405,7 @@ void node_etcd_answered(struct node *n, const struct etcd_answer *answer)
                 take_own_batch(n, answer->revision);
         else if (e->state == NODE_ETCD_LOADING)
                 e->poll_at = n->now; /* on a new connection, only a full reading counts */
-        if (node_etcd_is_starved(n) && holds_a_lease(n, n->config.self))
-                e->room_until = instant_earlier(e->room_until, n->now);
+        shorten_room(n);
         if (node_etcd_is_starved(n))
                 node_etcd_peers_tell(n);
         if (e->state == NODE_ETCD_READY && e->has_settled)
@@ -536,11 +553,27 @@ static struct instant last_known_well(const struct node *n, const struct store_l
                              r->index == l->renewed ? r->at : n->started);
 }
 
+/* The room outlasts a restart of the holder's engine, which would otherwise use it up. */
 static struct instant end_of_room(const struct node *n, const struct store_lease *l,
                                   struct instant since)
 {
         return instant_reached(instant_after(since, l->ttl / 3), n->now)
-                       ? instant_after(since, l->ttl / 2)
+                       ? instant_after(since, l->ttl / 2 + usec_shorter(l->ttl / 6, RESTART_TIME))
+                       : INSTANT_NEVER;
+}
+
+/* Our own lease @l allows a pause for a third of the time from a renewal to a demotion. */
+static struct instant end_of_patience(const struct node *n, const struct store_lease *l)
+{
+        size_t service = service_find(n->services, l->service);
+        const struct lease_chain *chain;
+        struct node_service_view v;
+
+        if (service == n->config.n_services)
+                return INSTANT_NEVER;
+        service_view(n->services, service, n->now, &v);
+        chain = &service_config(n->services, service)->chain;
+        return v.holds ? instant_before(v.valid_until, chain->holder_valid - chain->demote / 3)
                        : INSTANT_NEVER;
 }
 
@@ -551,17 +584,19 @@ static struct instant end_of_room(const struct node *n, const struct store_lease
 static struct instant leave_room(const struct node *n, struct instant due)
 {
         const struct store_lease *l;
-        struct instant until = due;
+        struct instant until = INSTANT_NEVER;
 
         for (size_t i = 0; (l = store_lease_at(n->store, i)) != NULL; i++) {
-                if (l->state != STORE_LEASE_HELD)
+                if (l->state != STORE_LEASE_HELD || l->holder == n->config.self)
                         continue;
-                if (l->holder == n->config.self)
-                        return due;
                 until = instant_later(until, end_of_room(n, l, l->noted));
                 until = instant_later(until, end_of_room(n, l, last_known_well(n, l)));
         }
-        return until;
+        for (size_t i = 0; (l = store_lease_at(n->store, i)) != NULL; i++)
+                if (l->state == STORE_LEASE_HELD && l->holder == n->config.self &&
+                    !instant_reached(until, n->now))
+                        until = instant_earlier(until, end_of_patience(n, l));
+        return instant_later(due, until);
 }
 
 /* Rule E6. A member that cannot read the log in etcd overwrites it, so that the others notice. */

@@ -80,7 +80,9 @@ def test_any_order_at_any_time(build, options):
 @pytest.mark.long
 @pytest.mark.parametrize("options", ["7000014", "7000151", "7000199", "7000200", "7000558", "7000833",
                                      "7100005 --etcd", "7100184 --etcd", "7100210 --etcd",
-                                     "9000206 --sync --etcd", "9000307 --sync", "9100202 --sync --etcd"])
+                                     "9000206 --sync --etcd", "9000307 --sync", "9100202 --sync --etcd",
+                                     "9100018 --etcd", "9104036 --etcd", "9100856 --sync --etcd",
+                                     "9101415 --sync --etcd", "9104183 --sync --etcd", "9104385 --sync --etcd"])
 def test_seed_that_once_made_no_progress(build, options):
     simulate(build + "/sim", "--network", "--seed", *options.split(), "--seconds", "10")
 

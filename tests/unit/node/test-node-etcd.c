@@ -141,14 +141,13 @@ static void outrun(struct etcd_bench *e, node_id node)
         assert_true(node_etcd_is_starved(e->b.machines[node].node));
 }
 
-static void holder_gets_room_right_after_another_member(void **state)
+static void assert_holder_gets_room_after(struct etcd_bench *e, node_id first)
 {
-        struct etcd_bench *e = *state;
         uint64_t request;
 
         etcd_bench_start(e, 3, SYNC_ASYNC);
-        outrun(e, 3);
-        e->members[3].link = ETCD_BENCH_WORKS;
+        outrun(e, first);
+        e->members[first].link = ETCD_BENCH_WORKS;
         etcd_bench_wait(e, 50 * USEC_PER_MSEC);
         outrun(e, 1);
         request = bench_write(&e->b, 2, &key);
@@ -159,6 +158,84 @@ static void holder_gets_room_right_after_another_member(void **state)
         assert_non_null(bench_answer(&e->b, request));
 }
 
+static void holder_gets_room_right_after_another_member(void **state)
+{
+        assert_holder_gets_room_after(*state, 3);
+}
+
+static void holder_gets_room_twice_in_a_row(void **state)
+{
+        assert_holder_gets_room_after(*state, 1);
+}
+
+/* Node 1 writes all the time. Node 2 cannot ask for room, and its transactions take 200 ms. */
+static void holders_that_are_cut_off_from_each_other_keep_their_leases(void **state)
+{
+        struct etcd_bench *e = *state;
+        struct node_service_view second;
+
+        bench_start(&e->b,
+                    &(struct bench_setup){ .n_nodes = 2, .n_candidates = 2, .n_services = 2 });
+        etcd_bench_restart(e, 1);
+        etcd_bench_restart(e, 2);
+        etcd_bench_wait(e, 4 * BENCH_TTL);
+        (void)bench_order(&e->b, 1, NODE_ORDER_SWITCHOVER, 2);
+        etcd_bench_wait(e, BENCH_TTL);
+        bench_isolate(&e->b, 2, true);
+        for (int i = 0; i < 50; i++) {
+                const struct node *near = e->b.machines[1].node;
+
+                e->members[2].link = ETCD_BENCH_HANGS;
+                (void)bench_write(&e->b, 1, &key);
+                etcd_bench_wait(e, 190 * USEC_PER_MSEC);
+                e->members[2].link = ETCD_BENCH_WORKS;
+                etcd_bench_wait(e, 10 * USEC_PER_MSEC);
+                node_service_view(near, 1, near->now, &second);
+                assert_true(second.holds);
+                assert_true(bench_view(&e->b, 2).holds);
+        }
+}
+
+/* A member that does not hear the holder pauses only a third of the TTL after its last renewal. */
+static void room_for_a_holder_lasts_until_all_can_have_joined_in(void **state)
+{
+        struct etcd_bench *e = *state;
+        uint64_t revision;
+
+        etcd_bench_start(e, 3, SYNC_ASYNC);
+        outrun(e, 1);
+        revision = e->keys.revision;
+        (void)bench_write(&e->b, 2, &key);
+        etcd_bench_wait(e, BENCH_TTL * 2 / 5);
+        assert_int_equal(e->keys.revision, revision);
+        etcd_bench_wait(e, BENCH_TTL / 5);
+        assert_true(e->keys.revision > revision);
+}
+
+static node_id foreseen_at(const struct etcd_bench *e, node_id node)
+{
+        const struct node *n = e->b.machines[node].node;
+        struct failover_prospect prospect;
+
+        node_foresee(n, 0, n->now, &(struct failover_voters){ 0 }, &prospect);
+        return prospect.successor;
+}
+
+/* The master passes the reports of node 2 on, but they do not say that it has lost etcd. */
+static void no_failover_is_promised_on_an_old_word_about_etcd(void **state)
+{
+        struct etcd_bench *e = *state;
+
+        etcd_bench_start(e, 3, SYNC_ASYNC);
+        assert_int_equal(foreseen_at(e, 3), 2);
+        e->b.cut[2][3] = e->b.cut[3][2] = true;
+        e->members[2].link = ETCD_BENCH_DOWN;
+        etcd_bench_wait(e, 3 * BENCH_TTL);
+        assert_int_equal(foreseen_at(e, 3), 3);
+}
+
+#define ETCD_TEST(f) cmocka_unit_test_setup_teardown(f, etcd_bench_setup, etcd_bench_teardown)
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -166,8 +243,11 @@ int main(void)
                 cmocka_unit_test(entry_lost_in_a_crash_is_no_change_of_the_store),
                 cmocka_unit_test(removed_member_leaves_a_shorter_log_alone),
                 cmocka_unit_test(member_with_a_slow_etcd_is_no_successor),
-                cmocka_unit_test_setup_teardown(holder_gets_room_right_after_another_member,
-                                                etcd_bench_setup, etcd_bench_teardown),
+                ETCD_TEST(holder_gets_room_right_after_another_member),
+                ETCD_TEST(holder_gets_room_twice_in_a_row),
+                ETCD_TEST(holders_that_are_cut_off_from_each_other_keep_their_leases),
+                ETCD_TEST(room_for_a_holder_lasts_until_all_can_have_joined_in),
+                ETCD_TEST(no_failover_is_promised_on_an_old_word_about_etcd),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
