@@ -117,8 +117,8 @@ void renewals_check_appended(struct sim *s, struct machine *m, const struct raft
 
 /* Stalled disks. */
 
-/* Returns whether @m is master with at least half a TTL left. */
-static bool renews(const struct sim *s, const struct machine *m, size_t service,
+/* Returns whether @m is master with more than @left of its lease. */
+static bool renews(const struct sim *s, const struct machine *m, size_t service, usec_t left,
                    bool *ret_is_master)
 {
         struct node_service_view v = { 0 };
@@ -126,8 +126,7 @@ static bool renews(const struct sim *s, const struct machine *m, size_t service,
         if (engine_is_listening(s, m))
                 node_service_view(m->engine.node, service, machine_clock(s, m), &v);
         *ret_is_master = v.state == FAILOVER_MASTER;
-        return *ret_is_master &&
-               instant_until(v.valid_until, machine_clock(s, m)) > s->plan.ttl / 2;
+        return *ret_is_master && instant_until(v.valid_until, machine_clock(s, m)) > left;
 }
 
 /* @number: the end of the stall. A master may still hand over, for a command given earlier. */
@@ -135,7 +134,7 @@ static void look(struct sim *s, struct occurrence *o)
 {
         bool is_master;
 
-        if (!renews(s, o->machine, o->service, &is_master)) {
+        if (!renews(s, o->machine, o->service, s->plan.ttl / 2, &is_master)) {
                 if (is_master)
                         sim_fail(s, "%s cannot renew its lease while the disks stall",
                                  sim_node_name(s, o->machine->id));
@@ -162,7 +161,9 @@ usec_t renewals_stall_disks(struct sim *s)
         struct occurrence *o;
         bool is_master;
 
-        if (s->has_stalled || !all_are_current(s) || !renews(s, m, service, &is_master) ||
+        /* After the faults, the lease may be so old that the next renewal would come too late. */
+        if (s->has_stalled || !all_are_current(s) ||
+            !renews(s, m, service, s->plan.ttl / 2 + 2 * s->plan.renew, &is_master) ||
             !sim_chance(s, 300))
                 return 0;
         /* A member that has just started may not have announced itself yet. */
