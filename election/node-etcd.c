@@ -378,7 +378,9 @@ void node_etcd_answered(struct node *n, const struct etcd_answer *answer)
         bool has_written = e->transaction.success.n > 0;
 
         e->is_asking = false;
-        if (has_written && answer->outcome == ETCD_CONFLICT)
+        /* Rule E6 can keep a holder from even trying for as long as the others write. */
+        if (answer->outcome == ETCD_CONFLICT &&
+            (has_written || (e->pending.n > 0 && lease_of(n, n->config.self))))
                 e->n_outrun++;
         else if (has_written || e->pending.n == 0)
                 e->n_outrun = 0;
