@@ -67,6 +67,14 @@ static struct node_promise *find_unused(struct node *n)
         return NULL;
 }
 
+/* Whether the log has something else in the place of that grant, after a fork in etcd (rule E5). */
+static bool is_lost(const struct node *n, const struct store_renewal *renewal)
+{
+        const struct store_lease *l = store_lease(n->store, renewal->service);
+
+        return l && l->epoch < renewal->epoch && renewal->epoch <= n->index_applied;
+}
+
 /* Returns NULL if a later epoch is known, or if the table is full. */
 static struct node_promise *find_or_add(struct node *n, const char *service, uint64_t epoch)
 {
@@ -80,7 +88,7 @@ static struct node_promise *find_or_add(struct node *n, const char *service, uin
                 memcpy(p->renewal.service, service, strlen(service) + 1);
         }
         /* Only a committed grant is ever named, so the earlier epoch is over. Its position stays. */
-        if (epoch > p->renewal.epoch) {
+        if (epoch > p->renewal.epoch || is_lost(n, &p->renewal)) {
                 p->renewal.epoch = epoch;
                 p->renewal.sequence = 0;
                 p->noted = p->withheld_until = INSTANT_NEVER;
@@ -142,13 +150,16 @@ static void note(struct node *n, struct node_promise *p, const struct store_rene
                                                            .epoch = renewal->epoch });
 }
 
-/* Rule E7: with etcd, a confirmation also says that we know of no later grant. */
+/*
+ * Rule E7: with etcd, a confirmation also says that we know of no later grant. One of our own, which
+ * the log has lost, counts for as long as we can act on it.
+ */
 static bool knows_as_last(const struct node *n, const struct store_renewal *renewal)
 {
         size_t service = service_find(n->services, renewal->service);
 
         return renewal->epoch <= n->index_applied && n->index_applied == raft_index_last(n->raft) &&
-               (service == n->config.n_services ||
+               (service == n->config.n_services || service_lease_is_spent(n->services, service) ||
                 service_lease_epoch(n->services, service) <= renewal->epoch);
 }
 
@@ -295,6 +306,18 @@ void node_promise_assume_all(struct node *n)
                 store_lease_note(n->store, l->service, l->epoch, n->now);
 }
 
+/* An entry can be applied long after it was sent, such as at the end of an outage of the store. */
+static bool is_ahead_of_log(const struct node_promise *p, const struct store_lease *l)
+{
+        struct failover_position direct, logged;
+
+        if (p->index_unlogged < l->epoch || /* it may be an earlier master's */
+            !position_recall(p->renewal.position, p->renewal.n_position, &direct))
+                return false;
+        return !position_recall(l->position, l->n_position, &logged) ||
+               position_order(&direct, &logged) > 0;
+}
+
 /* If only the log brings renewals any more, the position of the last direct one is outdated. */
 static void forget_old_position(struct node *n, const char *service)
 {
@@ -302,6 +325,8 @@ static void forget_old_position(struct node *n, const char *service)
         struct node_promise *p = find(n, service);
 
         if (!p || n->index_applied <= p->index_unlogged) /* a start applies old entries */
+                return;
+        if (is_ahead_of_log(p, l))
                 return;
         p->is_unlogged = false;
         if (instant_reached(instant_after(p->noted, l->ttl), l->noted))

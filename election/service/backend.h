@@ -145,6 +145,8 @@ bool service_lease_is_confirmable(const struct service_node *n, size_t service);
 void service_lease_confirmed(struct service_node *n, size_t service, struct instant stamped);
 /* The epoch that this process holds or held last, or 0. */
 uint64_t service_lease_epoch(const struct service_node *n, size_t service);
+/* Whether this node has given that epoch up, and its last deadline has passed. */
+bool service_lease_is_spent(const struct service_node *n, size_t service);
 /* Whether this process holds a lease, or is suspended under one. */
 bool service_lease_holds_any(const struct service_node *n);
 /* Whether @l is held in this node's name, and nothing proves that this machine is its holder. */

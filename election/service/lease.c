@@ -403,6 +403,13 @@ uint64_t service_lease_epoch(const struct service_node *n, size_t service)
         return n->services[service].holder.epoch;
 }
 
+bool service_lease_is_spent(const struct service_node *n, size_t service)
+{
+        const struct node_holder *h = &n->services[service].holder;
+
+        return h->over && instant_reached(instant_later(h->valid_until, h->close_by), n->now);
+}
+
 /* Members of earlier versions, which need not have this service, could not read more. */
 static void put_position(const struct failover_position *p, struct store_renewal *ret)
 {

@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -32,6 +33,53 @@ static void member_does_not_continue_a_log_that_another_has_more_of(void **state
         e->members[2].link = ETCD_BENCH_WORKS;
         write_key(e, 2);
         assert_int_equal(e->keys.revision, backup.revision);
+}
+
+/* Node 2 remembers a later grant from a log that etcd has lost, and that node 1 has outgrown. */
+static void grant_in_a_lost_log_does_not_end_confirmations(void **state)
+{
+        struct etcd_bench *e = *state;
+        struct node *standby;
+        struct store_renewal lost;
+
+        etcd_bench_start(e, 2, SYNC_ASYNC);
+        standby = e->b.machines[2].node;
+        lost = standby->promises.list[0].renewal;
+        lost.epoch = standby->index_applied + 1;
+        node_promise_recall(standby, &lost, lost.epoch);
+        write_key(e, 1);
+        etcd_bench_fail(e);
+        etcd_bench_wait(e, BENCH_TTL);
+        assert_true(bench_view(&e->b, 1).holds);
+}
+
+/* Node 2 reads a renewal from before the outage only after the master's death. max_loss needs the later position. */
+static void late_entry_does_not_replace_a_newer_position(void **state)
+{
+        struct etcd_bench *e = *state;
+        struct failover_position *position = &e->b.machines[1].status.position, known;
+
+        etcd_bench_start(e, 2, SYNC_SYNC);
+        e->members[1].link = ETCD_BENCH_HANGS;
+        position->lsn++;
+        e->members[2].link = ETCD_BENCH_DOWN;
+        etcd_bench_wait(e, BENCH_TTL);
+        e->members[1].link = ETCD_BENCH_WORKS;
+        etcd_bench_wait(e, 10 * USEC_PER_MSEC); /* the transaction with the renewals begins */
+        e->members[1].link = ETCD_BENCH_HANGS;
+        position->lsn += 1000;
+        etcd_bench_wait(e, BENCH_TTL);
+        bench_isolate(&e->b, 1, true);
+        e->members[1].link = ETCD_BENCH_WORKS;
+        etcd_bench_wait(e, 10 * USEC_PER_MSEC);
+        e->members[1].link = ETCD_BENCH_DOWN;
+        etcd_bench_wait(e, BENCH_TTL);
+        e->members[2].link = ETCD_BENCH_WORKS;
+        etcd_bench_wait(e, BENCH_TTL * 2 / 3);
+        assert_true(service_lease_position(e->b.machines[2].node->services, bench_lease(&e->b, 2),
+                                           &known));
+        assert_int_equal(known.lsn, position->lsn);
+        assert_non_null(strstr(e->members[2].memo, "position "));
 }
 
 static void start_with_raft(struct etcd_bench *e)
@@ -190,6 +238,8 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 TEST(member_does_not_continue_a_log_that_another_has_more_of),
+                TEST(grant_in_a_lost_log_does_not_end_confirmations),
+                TEST(late_entry_does_not_replace_a_newer_position),
                 TEST(etcd_is_not_asked_before_the_move_is_on_disk),
                 TEST(etcd_stays_empty_until_a_majority_has_left_raft),
                 TEST(master_with_another_store_gets_no_confirmation),
