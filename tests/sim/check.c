@@ -392,13 +392,16 @@ static unsigned n_full(struct sim *s, const struct machine *m)
 
         for (unsigned i = 0; i < members->n_voters; i++) {
                 const struct machine *voter = member_machine(s, m, members->voters[i]);
-                usec_t since;
+                usec_t since, measured;
 
                 if (!voter || voter->engine.full_since == 0)
                         continue;
                 /* The leader's append and its answer must have crossed the link. */
                 since = usec_longer(voter->engine.full_since, m->engine.led_since);
-                n += s->now > since + known_after + 2 * wire_round_trip(s, m->id, voter->id);
+                /* If none comes, it waits three round trips more, as slow as it has lately found them. */
+                measured = node_link_view(m->engine.node, m->node, voter->node).slow_trip;
+                since += usec_longer(2 * wire_round_trip(s, m->id, voter->id), 3 * measured);
+                n += s->now > since + known_after;
         }
         return n;
 }
