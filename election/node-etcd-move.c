@@ -95,6 +95,7 @@ void node_etcd_depart(struct node *n)
                                                 .now = n->now,
                                                 .term = etcd_term_after(term, n->config.self, 0) });
         e->departure = n->writes.generation;
+        e->proof_at = n->now;
 }
 
 bool node_etcd_all_have_moved(const struct node *n)

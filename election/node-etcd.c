@@ -378,9 +378,7 @@ void node_etcd_answered(struct node *n, const struct etcd_answer *answer)
         bool has_written = e->transaction.success.n > 0;
 
         e->is_asking = false;
-        /* Rule E6 can keep a holder from even trying for as long as the others write. */
-        if (answer->outcome == ETCD_CONFLICT &&
-            (has_written || (e->pending.n > 0 && lease_of(n, n->config.self))))
+        if (answer->outcome == ETCD_CONFLICT && (has_written || e->is_held_back))
                 e->n_outrun++;
         else if (has_written || e->pending.n == 0)
                 e->n_outrun = 0;
@@ -467,6 +465,8 @@ static void make_batch(struct node *n)
 {
         struct node_etcd *e = &n->etcd;
         struct etcd_mark end = node_log_end(n);
+        /* Only an entry of a later term ends a recorded change of the store (rule E8). */
+        bool needs_term = e->needs_term || !node_etcd_was_last_store(n);
         struct buffer list = { 0 };
 
         e->n_sent = e->pending.n;
@@ -475,9 +475,9 @@ static void make_batch(struct node *n)
                 etcd_entry_put(&list, RAFT_ENTRY_MEMBERS, e->change.bytes, e->change.n);
         if (list.n == 0)
                 etcd_entry_put(&list, RAFT_ENTRY_NOOP, NULL, 0);
-        e->next.term = e->needs_term ? etcd_term_after(raft_term(n->raft), n->config.self,
-                                                       random_next(&e->random))
-                                     : end.term;
+        e->next.term = needs_term ? etcd_term_after(raft_term(n->raft), n->config.self,
+                                                    random_next(&e->random))
+                                  : end.term;
         e->next.index = etcd_batch_encode(end, e->next.term, reader_of(list.bytes, list.n),
                                           &e->batch);
         buffer_done(&list);
@@ -641,6 +641,8 @@ void node_etcd_look(struct node *n)
         begin_transaction(n);
         if (instant_reached(write_due(n), n->now))
                 add_writes(n);
+        e->is_held_back = e->state == NODE_ETCD_READY && node_etcd_peer_is_ahead(n) &&
+                          (e->pending.n > 0 || instant_reached(e->proof_at, n->now));
         e->is_asking = true;
         e->asked_at = n->now;
         e->n_tests_begun = e->n_tests_asked;

@@ -320,6 +320,7 @@ struct node_etcd {
 
         /* The last transaction, and what it points to. */
         bool is_asking;
+        bool is_held_back; /* it only reads, as another member has written first (rule E6) */
         struct instant asked_at;
         bool is_applying; /* its batch, which was stored */
         struct etcd_transaction transaction;

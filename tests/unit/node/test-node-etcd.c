@@ -212,6 +212,22 @@ static void room_for_a_holder_lasts_until_all_can_have_joined_in(void **state)
         assert_true(e->keys.revision > revision);
 }
 
+/* Node 2 hears of a longer log while its first write after a move is under way, and records the move again. */
+static void move_that_is_recorded_again_comes_to_an_end(void **state)
+{
+        struct etcd_bench *e = *state;
+        struct node *n;
+
+        etcd_bench_start(e, 2, SYNC_ASYNC);
+        n = e->b.machines[2].node;
+        n->etcd.has_settled = false;
+        n->presences[1].log_end.index++;
+        bench_feed(&e->b, 2, (struct node_event){ .type = NODE_TIMEOUT });
+        assert_false(node_etcd_was_last_store(n));
+        etcd_bench_wait(e, BENCH_TTL);
+        assert_true(node_etcd_was_last_store(n));
+}
+
 static node_id foreseen_at(const struct etcd_bench *e, node_id node)
 {
         const struct node *n = e->b.machines[node].node;
@@ -247,6 +263,7 @@ int main(void)
                 ETCD_TEST(holder_gets_room_twice_in_a_row),
                 ETCD_TEST(holders_that_are_cut_off_from_each_other_keep_their_leases),
                 ETCD_TEST(room_for_a_holder_lasts_until_all_can_have_joined_in),
+                ETCD_TEST(move_that_is_recorded_again_comes_to_an_end),
                 ETCD_TEST(no_failover_is_promised_on_an_old_word_about_etcd),
         };
 
