@@ -148,10 +148,12 @@ static bool is_at_rest(struct sim *s)
         return stores_are_equal(s);
 }
 
-/* A recovery may outlast the faults, and synchronous replication may let nobody else take over. */
+/* A recovery may outlast the faults, while there is no other node that may take over. */
 static bool only_master_recovers(struct sim *s)
 {
-        for (unsigned i = 1; s->plan.sync.mode != SYNC_ASYNC && i <= s->plan.n_candidates; i++) {
+        bool may_lack_successor = s->plan.sync.mode != SYNC_ASYNC || s->plan.n_candidates == 1;
+
+        for (unsigned i = 1; may_lack_successor && i <= s->plan.n_candidates; i++) {
                 const struct machine *m = sim_machine(s, (node_id)i);
 
                 for (size_t k = 0; k < s->plan.n_services && engine_is_listening(s, m); k++) {
