@@ -78,6 +78,33 @@ static bool has_quorum(const struct path *p, node_id leader)
         return count >= p->voters->quorum;
 }
 
+/*
+ * Any of the voters that reach the most candidates may lead: see node-leader.c. A candidate that the
+ * leader does not reach never learns that the lease is free.
+ */
+static node_set find_left_out(const struct path *p)
+{
+        const struct members *all = &p->n->members;
+        unsigned fewest = MEMBERS_MAX;
+        node_set set = 0;
+
+        for (node_id leader = 1; leader <= (node_id)MEMBERS_MAX; leader++) {
+                node_set missed = 0;
+
+                if (!can_vote(p, leader) || !has_quorum(p, leader))
+                        continue;
+                for (const struct member *m = all->list; m < all->list + all->n; m++)
+                        if (m->kind == MEMBER_FULL && m->id != p->master &&
+                            !node_link_works(p->n, leader, m->id))
+                                missed |= node_set_of(m->id);
+                if (node_set_count(missed) > fewest)
+                        continue;
+                set = node_set_count(missed) < fewest ? missed : set | missed;
+                fewest = node_set_count(missed);
+        }
+        return set;
+}
+
 /* The standby itself is tried first, so that the obstacle is one of its own. */
 static bool is_open(const struct path *p, node_id standby)
 {
@@ -109,7 +136,11 @@ void node_foresee(const struct node *n, size_t service, struct instant now,
         const struct node_service_config *c = service_config(n->services, service);
         const struct store_lease *l = store_lease(n->store, c->name);
         struct failover_voters judged = *voters;
+        char unused[FAILOVER_REASON_SIZE] = "";
+        node_set left_out = 0;
 
+        if (l && !n->config.has_etcd)
+                left_out = find_left_out(&(struct path){ n, voters, l->holder, c->ttl, unused });
         for (unsigned i = 0; l && i < c->failover.n_members; i++) {
                 node_id id = c->failover.members[i];
                 const struct path p = { n, voters, l->holder, c->ttl, judged.obstacles[id] };
@@ -121,6 +152,7 @@ void node_foresee(const struct node *n, size_t service, struct instant now,
                         (void)blocked(&p,
                                       "%s does not hear %s, so cannot tell whether it reaches etcd",
                                       n->names[n->config.self], n->names[id]);
+                judged.unheard[id] |= left_out;
                 for (unsigned k = 0; k < c->failover.n_members; k++)
                         if (!gets_reports(&p, id, c->failover.members[k]))
                                 judged.unheard[id] |= node_set_of(c->failover.members[k]);
