@@ -428,6 +428,7 @@ struct failover_intruder {
         bool suspected;
         bool certain;
         struct instant since, last; /* it was first said, and last */
+        uint64_t last_wall; /* by the sender's clock */
 };
 
 /*
@@ -552,7 +553,7 @@ struct failover_voters {
         unsigned quorum;
         /* By node: why it could not reach a quorum in time without the master; or empty. */
         char obstacles[MEMBERS_MAX + 1][FAILOVER_REASON_SIZE];
-        node_set unheard[MEMBERS_MAX + 1]; /* by node: whose reports it would no longer get */
+        node_set unheard[MEMBERS_MAX + 1]; /* by node: whose frozen positions it would not get */
 };
 
 struct failover_prospect {

@@ -63,6 +63,13 @@ static usec_t confirmed_after(const struct failover_config *c, const struct fail
         return usec_longer(least, was_master ? STALE_MAX : CONFIRMED_AFTER);
 }
 
+/* A report that a later one has overtaken repeats nothing. */
+static bool is_repeated(const struct failover_intruder *i, const struct failover_config *c,
+                        const struct failover_report *r)
+{
+        return r->wall >= i->last_wall && instant_until(r->heard, i->last) <= silence_max(c, r);
+}
+
 bool failover_intruder_look(struct failover_intruder *i, const struct failover_config *c,
                             const struct failover_view *v, node_id node, bool is_self)
 {
@@ -73,8 +80,9 @@ bool failover_intruder_look(struct failover_intruder *i, const struct failover_c
                 i->certain = i->suspected = false;
                 return was_certain;
         }
-        if (!i->suspected || (!i->certain && instant_until(r->heard, i->last) > silence_max(c, r)))
+        if (!i->suspected || (!i->certain && !is_repeated(i, c, r)))
                 i->since = r->heard;
+        i->last_wall = r->wall;
         i->last = r->heard;
         i->suspected = true;
         i->is_unrelated = is_unrelated(v, r) && (!was_certain || was_unrelated);

@@ -1770,6 +1770,8 @@ static void old_reports_that_come_in_bursts_raise_no_alarm(void **state)
         w.view.epoch = 7;
         w.view.reports[3] = primary(6, 5000);
         w.view.reports[3].writable = true;
+        for (w.view.reports[3].wall = 5; w.view.reports[3].wall > 0; w.view.reports[3].wall--)
+                assert_false(alarm_changes(&i, &w, 3, 500 * USEC_PER_MSEC)); /* overtaken ones */
         for (int burst = 0; burst < 4; burst++) {
                 assert_false(alarm_changes(&i, &w, 3, 1100 * USEC_PER_MSEC));
                 assert_false(alarm_changes(&i, &w, 3, USEC_PER_MSEC));
