@@ -257,6 +257,14 @@ static bool must_force_again(const struct sim *s, const struct machine *m, size_
                !database_has_all(s, service, last, own);
 }
 
+/* @m was to lead a standby cluster, and its bootstrap broke off when the others were listed as stale. */
+static bool is_left_without_lease(const struct sim *s, const struct machine *m,
+                                  const struct node_service_view *v)
+{
+        return s->faults_stopped && v->lease == FAILOVER_LEASE_FREE &&
+               node_set_has(v->stale, v->holder) && !node_set_has(v->stale, m->node);
+}
+
 /* operator.c ends the pauses. */
 static void tidy_service(struct sim *s, struct machine *m, size_t service)
 {
@@ -274,13 +282,13 @@ static void tidy_service(struct sim *s, struct machine *m, size_t service)
                 if (order.master_is_off)
                         pull_plugs(s, m, service);
                 give(s, m, "bootstrap --adopt", order);
-        } else if (v.follows) {
+        } else if (v.follows && !is_left_without_lease(s, m, &v)) {
                 order.type = NODE_ORDER_PROMOTE;
                 give(s, m, "promote", order);
         } else if (v.order.type != FAILOVER_ORDER_NONE) {
                 order.type = NODE_ORDER_CANCEL;
                 give(s, m, "cancel", order);
-        } else if (must_force_again(s, m, service, &v)) {
+        } else if (must_force_again(s, m, service, &v) || is_left_without_lease(s, m, &v)) {
                 order.type = NODE_ORDER_FAILOVER;
                 order.target = m->id;
                 give(s, m, "failover", order);
