@@ -198,6 +198,7 @@ static void attach(struct sim *s)
                 client_order(s, m, NODE_ORDER_PAUSE, 0, NODE_NOBODY);
         else if (!v.follows && s->now >= s->disaster.attached_at + SHAKEN_FOR) {
                 s->disaster.attached_at = s->now;
+                s->acknowledged[0].lsn = 0; /* the operator gives up what the other site lacks */
                 client_bootstrap(s, m, 0, FAILOVER_BOOTSTRAP_FOLLOW_ADOPT);
         }
 }
