@@ -210,6 +210,19 @@ static bool is_overdue(struct sim *s)
         return false;
 }
 
+/* Under heavy loss, the measured round trips wander, and may pass the limit only after the death. */
+static bool has_become_too_slow(const struct sim *s)
+{
+        const struct trial *t = &s->trial;
+        const struct machine *hub = &s->machines[t->hub];
+
+        for (node_id id = 1; !s->plan.has_etcd && id <= (node_id)s->plan.n_nodes; id++)
+                if (node_set_has(t->group, id) && !is_linked(s, t->hub, id, GRADE_SOUND) &&
+                    node_link_view(hub->engine.node, t->hub, id).slow_trip > s->plan.ttl / 5)
+                        return true;
+        return false;
+}
+
 static void await_successor(struct sim *s, struct occurrence *o)
 {
         struct trial *t = &s->trial;
@@ -224,6 +237,8 @@ static void await_successor(struct sim *s, struct occurrence *o)
                 s->over = true;
                 return;
         }
+        if (took > TAKEOVER_MAX && has_become_too_slow(s))
+                is_due = false;
         if (took < FAILOVER_RETURN_WAIT + s->plan.ttl && successor_waits_for_last_master(s, 0) &&
             t->prophet == NODE_NOBODY)
                 t->calm = 0;
