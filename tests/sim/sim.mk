@@ -45,7 +45,7 @@ sim-orders: $(BUILD)/sim
 # SEEDS in each of 32 combinations of the modes.
 sim-all: $(BUILD)/sim
 	$(Q)for mode in '' --fence --orders '--orders --fence' '--changes 100' '--network --seconds 10' \
-			'--twin --seconds 5' '--disaster --seconds 5'; do \
+			'--network --fence --seconds 10' '--twin --seconds 5' '--disaster --seconds 5'; do \
 		for more in '' --sync --etcd '--sync --etcd'; do \
 			echo "== sim $$mode $$more"; \
 			$< $$mode $$more --seeds $(SEEDS) --jobs $(JOBS) --keep-going --quiet || failed=1; \
