@@ -78,37 +78,61 @@ static bool has_quorum(const struct path *p, node_id leader)
         return count >= p->voters->quorum;
 }
 
-/*
- * Any of the voters that reach the most candidates may lead: see node-leader.c. A candidate that the
- * leader does not reach never learns that the lease is free.
- */
-static node_set find_left_out(const struct path *p)
+static bool can_lead(const struct path *p, node_id id)
+{
+        return can_vote(p, id) && has_quorum(p, id);
+}
+
+static node_set candidates_missed_by(const struct path *p, node_id leader)
 {
         const struct members *all = &p->n->members;
-        unsigned fewest = MEMBERS_MAX;
+        node_set missed = 0;
+
+        for (const struct member *m = all->list; m < all->list + all->n; m++)
+                if (m->kind == MEMBER_FULL && m->id != p->master &&
+                    !node_link_works(p->n, leader, m->id))
+                        missed |= node_set_of(m->id);
+        return missed;
+}
+
+/* See node-leader.c. It can hand over only to a voter that it reaches. */
+static bool would_give_way(const struct path *p, node_id leader)
+{
+        unsigned n_missed = node_set_count(candidates_missed_by(p, leader));
+
+        for (node_id id = 1; id <= (node_id)MEMBERS_MAX; id++)
+                if (can_lead(p, id) && node_link_works(p->n, leader, id) &&
+                    node_set_count(candidates_missed_by(p, id)) < n_missed)
+                        return true;
+        return false;
+}
+
+/* Unlike can_lead(), this counts voters that we cannot vouch for, such as those that we do not hear. */
+static bool might_be_elected(const struct path *p, node_id id)
+{
+        const struct raft_members *m = raft_members(p->n->raft);
+        unsigned count = 0;
+
+        for (unsigned i = 0; i < m->n_voters; i++)
+                count += m->voters[i] != p->master && node_link_works(p->n, id, m->voters[i]);
+        return id != p->master && raft_is_voter(m, id) && count >= p->voters->quorum;
+}
+
+/* A candidate that the next leader does not reach never learns that the lease is free. */
+static node_set find_left_out(const struct path *p)
+{
         node_set set = 0;
 
-        for (node_id leader = 1; leader <= (node_id)MEMBERS_MAX; leader++) {
-                node_set missed = 0;
-
-                if (!can_vote(p, leader) || !has_quorum(p, leader))
-                        continue;
-                for (const struct member *m = all->list; m < all->list + all->n; m++)
-                        if (m->kind == MEMBER_FULL && m->id != p->master &&
-                            !node_link_works(p->n, leader, m->id))
-                                missed |= node_set_of(m->id);
-                if (node_set_count(missed) > fewest)
-                        continue;
-                set = node_set_count(missed) < fewest ? missed : set | missed;
-                fewest = node_set_count(missed);
-        }
+        for (node_id id = 1; id <= (node_id)MEMBERS_MAX; id++)
+                if (might_be_elected(p, id) && !would_give_way(p, id))
+                        set |= candidates_missed_by(p, id);
         return set;
 }
 
 /* The standby itself is tried first, so that the obstacle is one of its own. */
 static bool is_open(const struct path *p, node_id standby)
 {
-        if (can_vote(p, standby) && has_quorum(p, standby))
+        if (can_lead(p, standby))
                 return true;
         for (unsigned id = 1; id <= MEMBERS_MAX; id++)
                 if (can_vote(p, (node_id)id) && is_linked(p, standby, (node_id)id) &&
