@@ -176,7 +176,9 @@ void node_foresee(const struct node *n, size_t service, struct instant now,
                         (void)blocked(&p,
                                       "%s does not hear %s, so cannot tell whether it reaches etcd",
                                       n->names[n->config.self], n->names[id]);
-                judged.unheard[id] |= left_out;
+                if (node_set_has(left_out, id))
+                        (void)blocked(&p, "the next leader may not reach %s; repair its links",
+                                      n->names[id]);
                 for (unsigned k = 0; k < c->failover.n_members; k++)
                         if (!gets_reports(&p, id, c->failover.members[k]))
                                 judged.unheard[id] |= node_set_of(c->failover.members[k]);

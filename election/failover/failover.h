@@ -553,7 +553,7 @@ struct failover_voters {
         unsigned quorum;
         /* By node: why it could not reach a quorum in time without the master; or empty. */
         char obstacles[MEMBERS_MAX + 1][FAILOVER_REASON_SIZE];
-        node_set unheard[MEMBERS_MAX + 1]; /* by node: whose frozen positions it would not get */
+        node_set unheard[MEMBERS_MAX + 1]; /* by node: whose reports it would no longer get */
 };
 
 struct failover_prospect {

@@ -87,7 +87,7 @@ static const char *why_out_of_reach(const struct failover_view *v,
         if (v->may_acquire_at[other].usec == INSTANT_FOREVER.usec)
                 return "that node cannot write to etcd, or only too slowly";
         if (node_set_has(voters->unheard[standby], other))
-                return "a link of that node does not work; repair it";
+                return "the link between them does not work; repair it";
         return NULL;
 }
 

@@ -199,7 +199,7 @@ static void no_failover_is_foreseen_that_needs_a_standby_out_of_reach(void **sta
         v.lease = FAILOVER_LEASE_THEIRS;
         assert_foreseen(&v, &whole, "db1 would take over");
         assert_foreseen(&v, &cut_off, NEEDS_DB2 "no path");
-        assert_foreseen(&v, &apart, NEEDS_DB2 "a link of that node does not work; repair it");
+        assert_foreseen(&v, &apart, NEEDS_DB2 "the link between them does not work; repair it");
         v.may_acquire_at[2] = INSTANT_FOREVER;
         assert_foreseen(&v, &whole, NEEDS_DB2 "that node cannot write to etcd, or only too slowly");
         v.sync.copies = 2;
