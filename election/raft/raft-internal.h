@@ -162,7 +162,7 @@ struct raft {
 
         /* Not a leader. */
         struct instant election_deadline;
-        bool has_given_way; /* to another pre-candidate, since there last was a leader */
+        bool has_given_way; /* to another pre-candidate, since the last leader or campaign */
         unsigned n_doublings; /* of our timer as a candidate, since there last was a leader */
         struct instant contact; /* last valid append of the leader, plus its pause */
         struct raft_acknowledgement ack;

@@ -54,6 +54,7 @@ void raft_campaign(struct raft *r, bool by_order)
         r->pre_votes_due = false;
         r->votes_due = true;
         r->by_order = by_order;
+        r->has_given_way = false; /* or a split vote would repeat itself */
         set_ask_deadline(r);
         raft_reset_election_timer(r);
         raft_note_peer(r, RAFT_NOTE_ELECTION_STARTED, NODE_NOBODY);
