@@ -83,11 +83,8 @@ static void replace_data(struct sim *s, struct occurrence *o)
 /* A clone or a backup, begun now. The standby acknowledges commits until that takes its place. */
 static usec_t copy_standby(struct sim *s, struct machine *standby)
 {
-        /* A copy can be told from the original only once a renewal has recorded a later position. */
-        usec_t replaced_at = s->now + NOTICED + s->plan.renew;
-
-        sim_plan_at(s, replaced_at, replace_data, standby)->number = database_of(standby)->lsn;
-        return replaced_at + sim_between(s, 0, 2 * s->plan.ttl);
+        sim_plan_at(s, s->now + NOTICED, replace_data, standby)->number = database_of(standby)->lsn;
+        return s->now + NOTICED + sim_between(s, 0, 2 * s->plan.ttl);
 }
 
 static usec_t find_difference(struct sim *s, struct machine *standby)
