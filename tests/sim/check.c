@@ -400,7 +400,8 @@ static unsigned n_full(struct sim *s, const struct machine *m)
                 since = usec_longer(voter->engine.full_since, m->engine.led_since);
                 /* If none comes, it waits three round trips more, as slow as it has lately found them. */
                 measured = node_link_view(m->engine.node, m->node, voter->node).slow_trip;
-                since += usec_longer(2 * wire_round_trip(s, m->id, voter->id), 3 * measured);
+                since += usec_longer(2 * wire_round_trip(s, m->id, voter->id),
+                                     usec_shorter(3 * measured, 10 * s->plan.election_timeout));
                 n += s->now > since + known_after;
         }
         return n;
