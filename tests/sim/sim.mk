@@ -42,7 +42,7 @@ sim-twin: $(BUILD)/sim
 sim-orders: $(BUILD)/sim
 	$(Q)$< --orders $(MODES) --seeds $(SEEDS) --seconds $(SECONDS) --jobs $(JOBS)
 
-# SEEDS in each of 32 combinations of the modes.
+# SEEDS in each combination of the modes.
 sim-all: $(BUILD)/sim
 	$(Q)for mode in '' --fence --orders '--orders --fence' '--changes 100' '--network --seconds 10' \
 			'--network --fence --seconds 10' '--twin --seconds 5' '--disaster --seconds 5'; do \
