@@ -9,6 +9,7 @@
 #define SETTLE (1500 * USEC_PER_MSEC)
 #define LOOK_INTERVAL (100 * USEC_PER_MSEC)
 #define GAIN_MIN (15 * USEC_PER_MSEC)
+#define TRIP_UNKNOWN (60 * USEC_PER_SEC) /* no measured one is longer */
 
 enum { GAIN_PART = 3 }; /* of the time that a write takes */
 
@@ -43,6 +44,14 @@ static usec_t quorum_trip(const usec_t *trips, unsigned n, unsigned quorum)
         return best;
 }
 
+/* A member that has just started has measured no link yet, however far away it is. */
+static usec_t trip_between(const struct node *n, node_id a, node_id b)
+{
+        usec_t trip = node_link_view(n, a, b).round_trip;
+
+        return trip == 0 && a != b ? TRIP_UNKNOWN : trip;
+}
+
 /* A member that has just fallen silent counts for nobody's delay, whatever its links still say. */
 static struct merit merit_of(const struct node *n, node_id leader)
 {
@@ -51,7 +60,7 @@ static struct merit merit_of(const struct node *n, node_id leader)
         unsigned n_trips = 0;
 
         for (const struct member *m = n->members.list; m < n->members.list + n->members.n; m++) {
-                usec_t trip = node_link_view(n, leader, m->id).round_trip;
+                usec_t trip = trip_between(n, leader, m->id);
 
                 if (!member_votes(m) || !node_link_works(n, leader, m->id))
                         continue;

@@ -12,6 +12,9 @@
 #include "tests/lib/node-rig.h"
 
 #define NOTICED (12 * USEC_PER_SEC) /* two probes */
+#define ONE_WAY (20 * USEC_PER_MSEC)
+
+enum { MILESTONE_BYTES = 17 }; /* the kind of an extension follows */
 
 static int start(void **state)
 {
@@ -122,6 +125,71 @@ static void hub_of_a_star_is_elected_although_its_log_is_behind(void **state)
         assert_int_equal(bench_view(b, 2).state, FAILOVER_MASTER);
 }
 
+/* Messages that are under way on links with a long round trip. */
+struct distance {
+        struct buffer letters;
+        node_set unmeasured; /* these talk, but their announcements to each other are lost */
+};
+
+static bool takes_time(struct bench *b, node_id from, node_id to, const uint8_t *bytes, size_t n)
+{
+        struct distance *d = b->catcher;
+
+        if (node_set_has(d->unmeasured, from) && node_set_has(d->unmeasured, to) &&
+            n > MILESTONE_BYTES && bytes[0] == NODE_MESSAGE_MILESTONE &&
+            bytes[MILESTONE_BYTES] == NODE_EXTENSION_PRESENCE)
+                return true;
+        buffer_put_u8(&d->letters, from);
+        buffer_put_u8(&d->letters, to);
+        buffer_put_blob(&d->letters, bytes, n);
+        return true;
+}
+
+static void wait_at_a_distance(struct bench *b, struct distance *d, usec_t length)
+{
+        b->catches = takes_time;
+        b->catcher = d;
+        for (usec_t waited = 0; waited < length; waited += ONE_WAY) {
+                struct buffer letters = d->letters;
+
+                d->letters = (struct buffer){ 0 };
+                bench_wait(b, ONE_WAY);
+                for (struct reader r = reader_of(letters.bytes, letters.n); r.n > 0;) {
+                        node_id from = reader_get_u8(&r), to = reader_get_u8(&r);
+                        size_t n;
+                        const uint8_t *bytes = reader_get_blob(&r, &n);
+
+                        bench_message(b, from, to, bytes, n);
+                }
+                buffer_done(&letters);
+                bench_forget(b);
+        }
+}
+
+static void link_without_a_measurement_does_not_count_as_short(void **state)
+{
+        struct bench *b = *state;
+        struct distance d = { 0 };
+        node_id leader, restarted, third;
+        uint64_t term;
+
+        wait_at_a_distance(b, &d, NOTICED);
+        leader = raft_leader(b->machines[1].node->raft);
+        term = raft_term(b->machines[1].node->raft);
+        restarted = leader == 3 ? 2 : 3;
+        third = leader == 1 ? 2 : 1;
+
+        d.unmeasured = node_set_of(restarted) | node_set_of(third);
+        bench_stop(b, restarted);
+        bench_run(b, restarted, false);
+        node_presence_restarted(b->machines[third].node, restarted);
+        wait_at_a_distance(b, &d, NOTICED);
+        buffer_done(&d.letters);
+        assert_true(node_link_works(b->machines[leader].node, third, restarted));
+        assert_int_equal(node_link_view(b->machines[leader].node, third, restarted).round_trip, 0);
+        assert_int_equal(raft_term(b->machines[leader].node->raft), term);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, start, stop)
 
 int main(void)
@@ -130,6 +198,7 @@ int main(void)
                 TEST(link_that_works_one_way_is_down_and_bars_a_failover),
                 TEST(link_that_drops_large_packets_bars_a_failover),
                 TEST(member_that_reaches_everybody_gets_the_lead),
+                TEST(link_without_a_measurement_does_not_count_as_short),
                 cmocka_unit_test_teardown(hub_of_a_star_is_elected_although_its_log_is_behind,
                                           stop),
         };
