@@ -380,6 +380,7 @@ static void ask_of(struct sim *s, struct machine *m, enum ask what)
 static void ask(struct sim *s, struct occurrence *o)
 {
         struct machine *m = sim_machine(s, (node_id)sim_between(s, 1, s->plan.n_machines));
+        bool may_write = s->only_writer == NODE_NOBODY || s->only_writer == m->id;
         usec_t every = s->plan.request_every;
 
         look_for_unanswered(s);
@@ -390,9 +391,9 @@ static void ask(struct sim *s, struct occurrence *o)
                 return;
         }
         ask_of(s, m,
-               sim_chance(s, 600)   ? ASK_WRITE
-               : sim_chance(s, 800) ? ASK_READ
-                                    : ASK_READ_LOCALLY);
+               sim_chance(s, 600) && may_write ? ASK_WRITE
+               : sim_chance(s, 800)            ? ASK_READ
+                                               : ASK_READ_LOCALLY);
         queue_plan_again(&s->queue, o, s->now + 1 + sim_about(s, every));
 }
 

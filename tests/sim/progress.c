@@ -500,6 +500,9 @@ static void begin(struct sim *s, struct occurrence *o)
         if (s->over)
                 return;
         STORY(s, NULL, "the trial of progress begins");
+        /* With etcd, the API serves one key: the lock of a drill, which runs on one member. */
+        if (s->plan.has_etcd)
+                s->only_writer = (node_id)(1 + s->plan.seed % s->plan.n_nodes);
         terrain_spoil(s, FOR_GOOD);
         set_demands(s, NODE_NOBODY);
         loss_hold_back(s);

@@ -687,6 +687,7 @@ struct sim {
         usec_t healed_at;
         usec_t heal_at; /* the faults stop */
         usec_t clients_rest_until;
+        node_id only_writer; /* if it is somebody, the clients of all other members only read */
         uint16_t wrote_since; /* members through which a write went since then; bit by node */
         usec_t ordered_at[MEMBERS_MAX + 1][SIM_SERVICES_MAX];
 
