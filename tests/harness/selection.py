@@ -13,8 +13,10 @@ from xdist.scheduler import LoadScopeScheduling
 GROUPS = ("postgres", "mariadb", "mysql", "redis", "sanitized", "valgrind")
 # These start first, or one worker would still be busy with them when the others have finished.
 SLOWEST = ("tests/machines/", "tests/e2e/mysql/test_debians.py", "tests/package/", "tests/docs/", "tests/lint/",
-           "tests/sim/", "tests/mutants/", "tests/e2e/watchdog/", "tests/e2e/failover/test_faults.py",
+           "tests/sim/", "tests/mutants/test_mutants.py", "tests/e2e/watchdog/", "tests/e2e/failover/test_faults.py",
            "tests/e2e/etcd/")
+# These share no lab, so any worker can take each of them. They come late, and fill the gaps at the end of a run.
+INDEPENDENT = ("tests/mutants/test_programs.py",)
 BUSY_LIMIT = 1800  # seconds
 PACKAGES = {"postgres": ["postgresql-common"], "mariadb": ["mariadb-server", "mariadb-backup"], "mysql": [],
             "redis": ["redis-server"]}
@@ -72,6 +74,8 @@ def skip_if_not_built(program):
 
 def group_of(nodeid):
     path, _, name = nodeid.partition("::")
+    if path in INDEPENDENT:
+        return nodeid
     parameters = re.split(r"[\[\]-]", name)[1:]
     return " ".join([path, *(group for group in GROUPS if group in parameters)])
 
