@@ -156,6 +156,8 @@ static bool fit(const struct failover_config *c, const struct failover_view *v,
 static bool has_all_commits(const struct failover_config *c, const struct failover_view *v,
                             struct failover_verdict *ret)
 {
+        if (v->follows) /* a record is then about the data that the operator has given up */
+                return true;
         return !c->has_database || !sync_exists(&v->sync) || order_forces(v, ret->node) || v->reserved_for == ret->node ||
                quorum_admits(c, v, ret->node, ret->reason);
 }

@@ -90,6 +90,10 @@ def test_seed_that_once_made_no_progress(build, options):
     simulate(build + "/sim", "--network", "--seed", *options.split(), "--seconds", "10")
 
 
+def test_seed_that_once_left_a_standby_cluster_without_a_leader(build):
+    simulate(build + "/sim", "--orders", "--fence", "--sync", "--seed", "9800063")
+
+
 def test_members_come_and_go(build):
     simulate(build + "/sim", "--seeds", "100001-100100", "--seconds", "60", "--changes", "500")
 

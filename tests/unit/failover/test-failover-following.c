@@ -178,6 +178,28 @@ static void the_promotion_waits_for_the_record_of_synchronous_replication(void *
         failover_free(w.f);
 }
 
+/* The first leader has failed before it could delete the record. */
+static void the_record_from_before_the_attachment_bars_no_leader(void **state)
+{
+        struct world w = {
+                .view = { .now = { USEC_PER_SEC },
+                          .lease = FAILOVER_LEASE_FREE,
+                          .holder = 1,
+                          .epoch = EPOCH,
+                          .sync = { .order.id = 1, .epoch = 1, .master = 2, .members = 1 << 2 } }
+        };
+        struct failover_verdict verdicts[MEMBERS_MAX];
+
+        (void)state;
+        w.view.reports[1] = standby(NODE_NOBODY, 500);
+        (void)failover_rank(&config, &w.view, verdicts);
+        assert_false(verdicts[0].eligible);
+        w.view.follows = true;
+        (void)failover_rank(&config, &w.view, verdicts);
+        assert_true(verdicts[0].eligible);
+        assert_int_equal(verdicts[0].node, 1);
+}
+
 static void a_living_upstream_or_a_better_node_bars_the_promotion(void **state)
 {
         char why[FAILOVER_REASON_SIZE];
@@ -206,6 +228,7 @@ int main(void)
                 cmocka_unit_test(a_crashed_leader_is_started_as_a_standby),
                 cmocka_unit_test(a_leader_that_was_promoted_by_hand_is_shut_down),
                 cmocka_unit_test(the_promotion_waits_for_the_record_of_synchronous_replication),
+                cmocka_unit_test(the_record_from_before_the_attachment_bars_no_leader),
                 cmocka_unit_test(a_living_upstream_or_a_better_node_bars_the_promotion),
         };
 
