@@ -238,6 +238,7 @@ struct node_space {
         bool is_full; /* our disk */
         struct instant hand_over_at; /* not before, if we lead */
         uint64_t n_handed_over; /* how often we tried */
+        uint64_t term_handed_over; /* of the last attempt */
         struct node_room others[MEMBERS_MAX + 1]; /* by id */
 };
 
@@ -717,8 +718,11 @@ bool node_space_allows(const struct node *n, const uint8_t *bytes, size_t size);
 void node_space_look(struct node *n);
 /* Whether the member @id answers us and can write. */
 bool node_space_may_lead(const struct node *n, node_id id);
-/* If we lead, asks @next, or any member that may, to lead instead. They limit their own rate. */
-void node_space_hand_over_to(struct node *n, node_id next);
+/*
+ * If we lead, asks @next, or any member that may, to lead instead. They limit their own rate, but
+ * an urgent request does not wait because of an attempt in an earlier term.
+ */
+void node_space_hand_over_to(struct node *n, node_id next, bool is_urgent);
 void node_space_hand_over(struct node *n);
 
 /* node-resign.c */

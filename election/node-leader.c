@@ -112,5 +112,5 @@ void node_leader_look(struct node *n)
                 s->outdone_since = n->now;
         if (best != n->config.self &&
             (most.reach == own.reach || instant_until(n->now, s->outdone_since) >= SETTLE))
-                node_space_hand_over_to(n, best);
+                node_space_hand_over_to(n, best, most.reach > own.reach);
 }

@@ -85,12 +85,15 @@ static node_id next_to_lead(const struct node *n)
         return n_fit == 0 ? NODE_NOBODY : fit[n->space.n_handed_over % n_fit];
 }
 
-void node_space_hand_over_to(struct node *n, node_id next)
+void node_space_hand_over_to(struct node *n, node_id next, bool is_urgent)
 {
-        if (!raft_is_ready(n->raft) || !instant_reached(n->space.hand_over_at, n->now) ||
-            next == NODE_NOBODY)
+        bool is_due = instant_reached(n->space.hand_over_at, n->now) ||
+                      (is_urgent && n->space.term_handed_over != raft_term(n->raft));
+
+        if (!raft_is_ready(n->raft) || !is_due || next == NODE_NOBODY)
                 return;
         n->space.n_handed_over++;
+        n->space.term_handed_over = raft_term(n->raft);
         n->space.hand_over_at = instant_after(n->now, HAND_OVER_AGAIN_AFTER);
         node_feed_raft(n, &(struct raft_event){
                                   .type = RAFT_EVENT_TRANSFER, .now = n->now, .target = next });
@@ -98,7 +101,7 @@ void node_space_hand_over_to(struct node *n, node_id next)
 
 void node_space_hand_over(struct node *n)
 {
-        node_space_hand_over_to(n, next_to_lead(n));
+        node_space_hand_over_to(n, next_to_lead(n), false);
 }
 
 void node_space_look(struct node *n)

@@ -85,7 +85,7 @@ def test_any_order_at_any_time(build, options):
                                      "9101415 --sync --etcd", "9104183 --sync --etcd", "9104385 --sync --etcd",
                                      "9107402 --sync --etcd", "9108111 --sync --etcd", "9110734 --etcd",
                                      "9300337 --sync", "9500476 --sync --fence", "9400564 --sync --fence",
-                                     "9700076 --sync"])
+                                     "9700076 --sync", "9900315"])
 def test_seed_that_once_made_no_progress(build, options):
     simulate(build + "/sim", "--network", "--seed", *options.split(), "--seconds", "10")
 

@@ -103,6 +103,30 @@ static void member_that_reaches_everybody_gets_the_lead(void **state)
         assert_int_equal(bench_view(b, 1).epoch, epoch);
 }
 
+static void await_leader(struct bench *b, node_id id, usec_t limit)
+{
+        for (usec_t waited = 0; !node_is_leader(b->machines[id].node); waited += BENCH_HEARTBEAT) {
+                assert_true(waited < limit);
+                bench_wait(b, BENCH_HEARTBEAT);
+        }
+}
+
+static void leader_that_is_elected_again_gives_way_before_the_lease_ends(void **state)
+{
+        struct bench *b = *state;
+
+        b->cut[1][2] = b->cut[2][1] = true;
+        await_leader(b, 3, NOTICED);
+
+        bench_stop(b, 3);
+        bench_wait(b, 2 * BENCH_ELECTION);
+        b->cut[1][3] = true;
+        bench_run(b, 3, false);
+        await_leader(b, 2, USEC_PER_SEC);
+        b->cut[1][3] = false;
+        await_leader(b, 3, BENCH_TTL);
+}
+
 static void hub_of_a_star_is_elected_although_its_log_is_behind(void **state)
 {
         struct bench *b = must_alloc(1, sizeof(*b));
@@ -198,6 +222,7 @@ int main(void)
                 TEST(link_that_works_one_way_is_down_and_bars_a_failover),
                 TEST(link_that_drops_large_packets_bars_a_failover),
                 TEST(member_that_reaches_everybody_gets_the_lead),
+                TEST(leader_that_is_elected_again_gives_way_before_the_lease_ends),
                 TEST(link_without_a_measurement_does_not_count_as_short),
                 cmocka_unit_test_teardown(hub_of_a_star_is_elected_although_its_log_is_behind,
                                           stop),
