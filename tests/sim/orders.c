@@ -239,10 +239,21 @@ static bool has_key(const struct machine *m, enum service_key key, const char *n
         return store_get(node_store(m->engine.node), path, &found) == STORE_OK;
 }
 
+static bool has_any_diverged(const struct sim *s, size_t service, const struct database *from)
+{
+        for (unsigned i = 1; i <= s->plan.n_candidates; i++) {
+                const struct database *d = &s->machines[i].hands[service].database;
+
+                if (d->exists && !database_has_all(s, service, from, d))
+                        return true;
+        }
+        return false;
+}
+
 /*
  * A forced failover has made @m the master in the record of synchronous replication, and broke off
- * before it served. Its data have diverged from the last master's, and nobody can know that it has
- * acknowledged nothing. So only the operator can choose between the two.
+ * before it served. Some node's data have diverged from the last master's, and nobody can know that
+ * @m has acknowledged none of them. So only the operator can choose.
  */
 static bool must_force_again(const struct sim *s, const struct machine *m, size_t service,
                              const struct node_service_view *v)
@@ -254,7 +265,7 @@ static bool must_force_again(const struct sim *s, const struct machine *m, size_
         return s->faults_stopped && s->plan.accepts_loss && !s->plan.pauses_machines &&
                v->lease == FAILOVER_LEASE_FREE && v->sync.master == m->node &&
                v->sync.epoch > s->epoch_accepted[service] && own->timeline < last->timeline &&
-               !database_has_all(s, service, last, own);
+               has_any_diverged(s, service, last);
 }
 
 /* @m was to lead a standby cluster, and its bootstrap broke off when the others were listed as stale. */

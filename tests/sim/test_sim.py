@@ -90,8 +90,9 @@ def test_seed_that_once_made_no_progress(build, options):
     simulate(build + "/sim", "--network", "--seed", *options.split(), "--seconds", "10")
 
 
-def test_seed_that_once_left_a_standby_cluster_without_a_leader(build):
-    simulate(build + "/sim", "--orders", "--fence", "--sync", "--seed", "9800063")
+@pytest.mark.parametrize("options", ["9800063 --fence", "9900342"])
+def test_seed_in_which_orders_once_left_no_master(build, options):
+    simulate(build + "/sim", "--orders", "--sync", "--seed", *options.split())
 
 
 def test_members_come_and_go(build):
