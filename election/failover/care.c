@@ -331,7 +331,9 @@ static void look_whether_ahead(struct failover *f, const struct failover_view *v
                 f->stream.sampled_at = INSTANT_NEVER;
                 return;
         }
-        if (f->stream.sampled_at.usec != INSTANT_NEVER.usec) {
+        /* If the position has gone back, a clone has replaced the data of the sample. */
+        if (f->stream.sampled_at.usec != INSTANT_NEVER.usec &&
+            position_compare(&own->position, &f->stream.sample, NULL) != POSITION_BEHIND) {
                 struct instant then = instant_after(f->stream.sampled_at, f->config.ttl + record_age);
                 bool has_less = position_compare(&v->recorded, &f->stream.sample, NULL) == POSITION_BEHIND;
 

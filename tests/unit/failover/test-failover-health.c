@@ -345,6 +345,24 @@ static void standby_is_not_ahead_of_a_master_that_is_looked_at_seldom(void **sta
         failover_free(w.f);
 }
 
+/* An agent may replace the data without stopping the server. */
+static void standby_is_not_ahead_by_data_that_a_clone_has_replaced(void **state)
+{
+        struct world w;
+
+        (void)state;
+        begin_standby(&w, true);
+        w.view.reports[1].position.lsn += 100;
+        pass(&w, SECONDS(1));
+        w.view.reports[1].position = w.view.recorded;
+        for (unsigned i = 0; i < 60; i++) {
+                w.view.recorded_at = w.view.now;
+                pass(&w, SECONDS(1));
+                assert_false(failover_is_ahead(w.f));
+        }
+        failover_free(w.f);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -360,6 +378,7 @@ int main(void)
                 cmocka_unit_test(each_attempt_waits_longer),
                 cmocka_unit_test(standby_is_ahead_only_of_a_master_that_is_looked_at),
                 cmocka_unit_test(standby_is_not_ahead_of_a_master_that_is_looked_at_seldom),
+                cmocka_unit_test(standby_is_not_ahead_by_data_that_a_clone_has_replaced),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
