@@ -185,7 +185,7 @@ other_versions() {
 run_tests() {
         # These only compute, and get the CPU time that the other phases leave.
         phase busy "$cores" busy env --default-signal=INT chrt --idle 0 prlimit --cpu=1800 >"$results/busy.txt" &
-        phase timing 0 timing # first, because it leaves the most
+        phase timing 0 timing # first, because it leaves the busy tests a whole core
         phase labs "$labs" 'not busy and not unit and not timing'
         phase units "$((cores ? cores + 1 : 0))" 'unit and not timing' # some wait for timers
         [ "$tier" != release ] || other_versions
