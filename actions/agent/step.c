@@ -195,7 +195,7 @@ static const char *make_room(struct agent *a, const struct step *s)
         if (step_specs[s->type].needs_hold && !hold_covers(a, s->epoch, 0))
                 return "this node's lease is missing or has expired";
         if (a->closing.active && !a->closing.renews && a->watch.state != WATCH_NONE && s->type != FAILOVER_STEP_DEMOTE)
-                return a->watch.stuck ? "processes of the previous server are still stuck in disk I/O"
+                return a->watch.stuck ? "processes of the previous server still wait for the disk or the CPU"
                                       : "the database is being shut down";
         /* On a disk that takes no writes a server ends again, or never gets so far. */
         if (a->disk.state != DISK_WELL && a->watch.state == WATCH_NONE && step_specs[s->type].starts_server)

@@ -55,15 +55,15 @@ static void gone(struct agent *a)
 }
 
 /*
- * What is left of the server was killed, and its disk keeps it in the kernel: it will never act again, which is all
- * that others wait for. It is gone only when the disk goes on, and nothing starts here before that.
+ * What is left of the server was killed, but waits for its disk or for a busy CPU. It will never act again, which is
+ * all that others wait for. Nothing starts here until it is gone.
  */
 static void report_stuck(struct agent *a)
 {
         a->may_write = false;
         a->promoting = false;
         agent_log(a, "error",
-                  "the server was killed; its processes are stuck in disk I/O, but can no longer write");
+                  "the server was killed; its processes wait for the disk or the CPU, but can no longer write");
         status_send(a, false);
         step_poll(a);
 }

@@ -66,6 +66,16 @@ def processes_in(directory, programs=None):
     return found
 
 
+def can_act(pid):
+    """A process with SIGKILL pending never returns to its own code."""
+    try:
+        with open("/proc/%d/status" % pid) as f:
+            masks = [int(line.split()[1], 16) for line in f if line.startswith(("SigPnd:", "ShdPnd:"))]
+    except OSError:
+        return False
+    return not any(mask & 1 << signal.SIGKILL - 1 for mask in masks)
+
+
 class Agent:
     """One agent process and what it has said."""
 
@@ -244,6 +254,11 @@ class Node:
 
     def processes(self):
         return processes_in(os.path.dirname(self.data))
+
+    def assert_closed(self):
+        """The agent does not wait for a killed process to get the CPU time that it needs to end."""
+        assert not list(filter(can_act, self.processes())), "somebody may still write"
+        wait_for("the end of the killed processes", lambda: not self.processes())
 
 
 def ask(node, word, **hello):

@@ -42,7 +42,8 @@ def test_read_only_that_does_not_return_is_not_trusted(w):
     wait_for("the statement", lambda: "SET GLOBAL read_only" in (node.sql("SHOW PROCESSLIST", ok=False) or ""))
     os.kill(server, signal.SIGSTOP)
     done = agent.done(number)
-    assert done["ok"] and done["lsn"] == 0 and not node.processes(), done
+    node.assert_closed()
+    assert done["ok"] and done["lsn"] == 0, done
     assert has_told(agent, "has not confirmed read_only")
 
 

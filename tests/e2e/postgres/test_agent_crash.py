@@ -21,7 +21,7 @@ def test_crash_is_told_at_once_and_repaired_in_place(w):
         "state = 'active' AND pid <> pg_backend_pid()") == "1")
     os.kill(node.postmaster(), signal.SIGKILL)
     agent.wait_status(state="crashed", writable=False)
-    assert not node.processes(), "somebody may still write"
+    node.assert_closed()
     busy.wait(LIMIT)
     agent.run("restart", 1)
     agent.wait_status(state="running", role="primary", writable=True)
@@ -72,7 +72,7 @@ def test_stopped_postmaster_is_hung_and_can_be_killed(w):
     status = agent.wait_status(state="hung", healthy=False, writable=True)
     assert status["reason"], status
     agent.run("demote", 1, mode="kill")
-    assert not node.processes()
+    node.assert_closed()
     agent.wait_status(state="crashed", writable=False)
 
 
@@ -155,7 +155,7 @@ def test_crash_without_an_agent_leaves_nothing_alive(w):
     wait_for("only the orphan", lambda: node.processes() == [orphan])
     agent = node.start_agent()
     agent.wait_status(state="crashed", writable=False)
-    assert not node.processes()
+    node.assert_closed()
 
 
 def test_second_agent_takes_over_from_a_stopped_one(w):

@@ -100,7 +100,7 @@ def test_killed_server_is_closed_though_its_disk_keeps_it(w):
         status = agent.wait_status(state="crashed", writable=False, role="none")
         assert status["lsn"] > 0, status
         done = agent.run("start", 1, ok=False)
-        assert "still stuck in disk I/O" in done["error"], done
+        assert "still wait for the disk" in done["error"], done
         disk.thaw()
         assert client.rest() == "", "a killed server has acknowledged a commit"
         wait_for("the end of the processes", lambda: not node.processes())
@@ -148,7 +148,7 @@ def test_full_disk_is_told_and_nothing_is_started_on_it(w):
         for step in "restart", "promote", "start":
             done = agent.run(step, 1, ok=False)
             assert "the disk of the data directory" in done["error"], done
-        assert not node.processes()
+        node.assert_closed()
         assert os.path.getsize(node.state + "/postmaster.log") == logged, "a server was started"
         disk.empty()
         agent.wait_status(state="crashed", disk="well")

@@ -102,7 +102,7 @@ def test_demotion_interrupts_a_step(w):
     a2.run("demote", 2, mode="immediate")
     a2.done(number)
     assert not a2.done(other)["ok"]
-    assert not two.processes()
+    two.assert_closed()
 
 
 def test_freeze_takes_the_place_of_a_rejoin_that_has_not_closed_the_server(w):

@@ -125,7 +125,8 @@ def test_a_suspended_server_runs_again_only_under_a_valid_hold(w):
 
     suspend(agent)
     agent.run("demote", 1, mode="fast")
-    assert node.postmaster() == pids[0] and not node.processes(), "it has run again, and removed its pid file"
+    node.assert_closed()
+    assert node.postmaster() == pids[0], "it has run again, and removed its pid file"
 
 
 def test_a_promotion_with_an_outdated_order_follows_the_newer_one(w):
