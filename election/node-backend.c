@@ -175,6 +175,18 @@ struct service_value backend_get(const struct node *n, const char *path)
         return (struct service_value){ .text = view.value, .version = view.modified };
 }
 
+void backend_visit(const struct node *n, const char *path,
+                   void (*visit)(const char *value, void *userdata), void *userdata)
+{
+        const struct store_node *directory;
+
+        if (store_get(n->store, path, &directory) != STORE_OK)
+                return;
+        for (const struct store_node *c = store_node_first(directory); c; c = store_node_next(c))
+                if (!store_node_view(c).directory)
+                        visit(store_node_view(c).value, userdata);
+}
+
 void backend_write(struct node *n, const struct service_write *write)
 {
         static const enum store_key_action actions[] = {

@@ -91,6 +91,9 @@ void backend_release(struct node *n, const struct store_lease *lease, node_id re
                      const struct store_renewal *last);
 
 struct service_value backend_get(const struct node *n, const char *path);
+/* Calls @visit with the value of each key in @directory. */
+void backend_visit(const struct node *n, const char *directory,
+                   void (*visit)(const char *value, void *userdata), void *userdata);
 /* Takes effect at most once. The services see the result only by backend_get(). */
 void backend_write(struct node *n, const struct service_write *write);
 /* Deletes the keys in @directory, except for the @n_kept that were created last. */

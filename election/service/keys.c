@@ -29,6 +29,7 @@ void service_key_path(enum service_key key, const char *service,
                 [SERVICE_KEY_SYNC] = "sync",
                 [SERVICE_KEY_FENCING] = "fencing",
                 [SERVICE_KEY_HISTORY] = "history",
+                [SERVICE_KEY_LAST_MASTER] = "last-master",
                 [SERVICE_KEY_MAINTENANCE] = "maintenance",
                 [SERVICE_KEY_RESTARTING] = "restarting",
         };

@@ -17,6 +17,7 @@
  *      fencing/SERVICE         EPOCH NODE END SUCCESSOR_EPOCH TURN FAILURES
  *                                                              struct fencing_record
  *      history/SERVICE/NUMBER  EPOCH NODE WALL TOOK TEXT       a change of master; times in microseconds
+ *      last-master/SERVICE     NODE                            the last one in the history, once that has been empty
  *      maintenance/NODE        1                               that member takes no service
  *      restarting/NODE         1|STAMP                         with a TTL: failoverd restarts there; STAMP asks for a respite
  *
@@ -57,6 +58,7 @@ enum service_key {
         SERVICE_KEY_SYNC,
         SERVICE_KEY_FENCING,
         SERVICE_KEY_HISTORY, /* a directory */
+        SERVICE_KEY_LAST_MASTER,
         SERVICE_KEY_MAINTENANCE, /* these two are named after a member */
         SERVICE_KEY_RESTARTING,
 };

@@ -1,6 +1,6 @@
 /*
- * What people want of a service, what became of it, and the history of its masters: keys of the store
- * under the system's directory, which the master reads.
+ * What people want of a service, and what became of it: keys of the store under the system's
+ * directory, which the master reads.
  */
 #include <assert.h>
 #include <inttypes.h>
@@ -217,19 +217,6 @@ void service_order_ended(struct service_node *n, struct node_service *s, const s
         write_end(n, s);
         if (!f->ok)
                 record_setback(n, s, &f->order, f->text);
-}
-
-void service_order_history(struct service_node *n, const struct node_service *s,
-                           const struct failover_effect *f)
-{
-        struct service_change change = { .epoch = s->view.epoch, .wall = n->wall, .took = f->took,
-                                         .cause = f->cause, .account = f->account };
-        char value[SERVICE_KEY_VALUE_SIZE];
-
-        (void)snprintf(change.node, sizeof(change.node), "%s", service_member_name(n, n->config.self));
-        memcpy(change.text, f->text, sizeof(change.text));
-        service_change_print(&change, value);
-        write_system(n, s, SERVICE_KEY_HISTORY, SERVICE_APPEND, value, HISTORY_TTL);
 }
 
 /* Orders that come. */

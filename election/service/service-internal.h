@@ -72,6 +72,12 @@ struct node_deferred {
         struct instant ended_written_at;
 };
 
+/* See changes.c. */
+struct node_changes {
+        char pending[SERVICE_KEY_VALUE_SIZE]; /* written, but not yet seen in the store; or empty */
+        struct instant check_at;
+};
+
 /* What this process knows of the key kept/SERVICE; see pause.c. */
 struct node_pause {
         bool is_ordered; /* the service is paused with --keep-master */
@@ -152,6 +158,7 @@ struct node_service {
         struct failover_findings findings;
         struct instant sync_order_at; /* the database is told again then, unless it has answered */
         struct node_deferred deferred;
+        struct node_changes changes;
         struct instant stale_retry_at; /* this node asks again then to be taken off that list */
         struct {
                 bool is_told; /* by the database here, and not in the store yet */
@@ -414,10 +421,12 @@ void service_order_restarted(struct service_node *n, struct node_service *s,
 /* What became of the order that stands in the view. */
 void service_order_ended(struct service_node *n, struct node_service *s,
                          const struct failover_effect *f);
-/* There is another master. */
 void service_order_follows(struct service_node *n, const struct node_service *s, bool follows);
-void service_order_history(struct service_node *n, const struct node_service *s,
-                           const struct failover_effect *f);
+
+/* changes.c */
+void service_changes_add(struct service_node *n, struct node_service *s,
+                         const struct failover_effect *f);
+void service_changes_look(struct service_node *n, struct node_service *s);
 
 /* deposed.c */
 void service_deposed_read(const struct service_node *n, struct node_service *s);

@@ -254,7 +254,7 @@ static bool carry_out(struct service_node *n, size_t service, const struct failo
                 service_order_restarted(n, s, f);
                 return false;
         case FAILOVER_HISTORY:
-                service_order_history(n, s, f);
+                service_changes_add(n, s, f);
                 note_text(n, service, f);
                 return false;
         case FAILOVER_SERVED:
@@ -341,6 +341,7 @@ void service_look(struct service_node *n)
                         service_deposed_look(n, s);
                         service_order_look(n, i);
                         look(n, i);
+                        service_changes_look(n, s);
                 }
                 if (instant_reached(s->report_at, n->now))
                         send_report(n, i);

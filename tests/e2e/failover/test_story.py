@@ -87,6 +87,28 @@ def test_loss_stays_unknown_when_the_old_master_is_replaced(lab):
     assert "NOT KNOWN" not in new.ctl("status", check=False) and "NOT KNOWN" in new.ctl("history")
 
 
+@pytest.mark.long_lease
+@pytest.mark.spoils_lab
+@databases("postgres")
+def test_loss_is_told_although_the_engine_dies_after_the_promotion(lab):
+    """The next engine finds a primary, as after any restart on a master."""
+    old, new = fit_pair(lab)
+    writer, journal, (engine,) = lab.write_on(old, unused_numbers()), Journal(new), new.processes("engine")
+    cut_replication(new)
+    wait_for_writes(writer, 0.5)
+    old.die()
+    firewall(new)
+    wait_for("the promotion to begin", lambda: "promote begins" in journal.text(), poll=0.001)
+    os.kill(engine, signal.SIGSTOP)
+    wait_for("the promotion", new.is_primary)
+    kill_pids([engine])
+    assert lab.missing(writer.acks())
+    equal(change_to(new)["loss"]["answer"], "unknown")
+    told_everywhere(new, "It is NOT KNOWN whether commits of %s were lost" % old.name)
+    old.boot()
+    wait_for("the count of the loss", lambda: change_to(new)["loss"]["answer"] == "lost", poll=0.2)
+
+
 @everywhere
 def test_comparison_turns_unknown_into_none(lab):
     old, new = fit_pair(lab)

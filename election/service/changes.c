@@ -1,0 +1,98 @@
+/*
+ * The history's changes of master. The new master writes one after its promotion, but its engine can end first, and the
+ * store can lose the write. That would also hide what a failover has lost. So the master checks that the history names it.
+ */
+#include <string.h>
+
+#include "election/base/words.h"
+#include "election/service/service-internal.h"
+
+#define CHECK_INTERVAL (60 * USEC_PER_SEC)
+
+struct findings {
+        const char *wanted;
+        bool has_wanted;
+        struct service_change latest; /* its epoch is 0 if the history is empty */
+};
+
+static void examine(const char *value, void *userdata)
+{
+        struct findings *found = userdata;
+        struct service_change change;
+
+        found->has_wanted |= strcmp(value, found->wanted) == 0;
+        if (service_change_parse(value, &change) && change.epoch >= found->latest.epoch)
+                found->latest = change;
+}
+
+/* A second write adds a second entry, so the first must have had its time to take effect. */
+static void wait_for_write(const struct service_node *n, struct node_service *s)
+{
+        s->changes.check_at = instant_after(n->now, 2 * n->config.request_timeout);
+}
+
+static void write_pending(struct service_node *n, struct node_service *s)
+{
+        service_key_write(n, s, SERVICE_KEY_HISTORY,
+                          (struct service_write){ .action = SERVICE_APPEND,
+                                                  .value = s->changes.pending,
+                                                  .ttl = HISTORY_TTL });
+        wait_for_write(n, s);
+}
+
+void service_changes_add(struct service_node *n, struct node_service *s,
+                         const struct failover_effect *f)
+{
+        struct service_change change = { .epoch = s->view.epoch,
+                                         .wall = n->wall,
+                                         .took = f->took,
+                                         .cause = f->cause,
+                                         .account = f->account };
+
+        words_print(change.node, sizeof(change.node), "%s", service_member_name(n, n->config.self));
+        words_print(change.text, sizeof(change.text), "%s", f->text);
+        service_change_print(&change, s->changes.pending);
+        write_pending(n, s);
+}
+
+/*
+ * Changes expire, so an empty history cannot tell a master of long standing from one whose change is missing. Once it
+ * has been empty, a key without a TTL names the last master that it had.
+ */
+static void check_last_master(struct service_node *n, struct node_service *s,
+                              const struct service_change *latest)
+{
+        const char *self = service_member_name(n, n->config.self);
+        const char *named = service_key_get(n, SERVICE_KEY_LAST_MASTER, s->config.name).text;
+        const char *last = latest->epoch != 0 ? latest->node : named;
+
+        if (last && strcmp(last, self) != 0 && latest->epoch < s->view.epoch)
+                service_changes_add(n, s,
+                                    &(struct failover_effect){ .cause = FAILOVER_CAUSE_UNKNOWN,
+                                                               .text = CHANGE_AFTER_RESTART });
+        else if (!last || (named && strcmp(named, self) != 0))
+                service_key_write(n, s, SERVICE_KEY_LAST_MASTER,
+                                  (struct service_write){ .action = SERVICE_PUT, .value = self });
+}
+
+void service_changes_look(struct service_node *n, struct node_service *s)
+{
+        struct findings found = { .wanted = s->changes.pending };
+        char path[SERVICE_KEY_PATH_SIZE];
+
+        if (failover_state(s->failover) != FAILOVER_MASTER)
+                return;
+        if (backend_state(n->node) != SERVICE_STORE_REACHABLE)
+                wait_for_write(n, s);
+        if (!instant_reached(s->changes.check_at, n->now))
+                return;
+        s->changes.check_at = instant_after(n->now, CHECK_INTERVAL);
+        service_key_path(SERVICE_KEY_HISTORY, s->config.name, path);
+        backend_visit(n->node, path, examine, &found);
+        if (found.has_wanted)
+                s->changes.pending[0] = '\0';
+        if (s->changes.pending[0])
+                write_pending(n, s);
+        else
+                check_last_master(n, s, &found.latest);
+}
