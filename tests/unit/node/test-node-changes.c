@@ -50,11 +50,11 @@ static void wait_long(struct bench *b)
 static void expire_history(struct bench *b)
 {
         while (first_change(b)) {
-                (void)bench_write(b, LEADER,
-                                  &(struct store_key_command){
-                                          .action = STORE_DELETE,
-                                          .path = store_node_view(first_change(b)).path,
-                                          .system = true });
+                (void)bench_write(
+                        b, LEADER,
+                        &(struct store_key_command){ .action = STORE_DELETE,
+                                                     .path = store_node_view(first_change(b)).path,
+                                                     .system = true });
                 bench_wait(b, BENCH_HEARTBEAT);
         }
 }
