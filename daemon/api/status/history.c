@@ -40,10 +40,14 @@ static json_t *change_json(const char *value)
                          "account", account_json(&change.account));
 }
 
-static int compare_created(const void *a, const void *b)
+/* The entry of a master that was cut off can arrive after its successor's. Each begins with its epoch. */
+static int compare_changes(const void *a, const void *b)
 {
         const struct store_view *x = a, *y = b;
+        uint64_t x_epoch = strtoull(x->value, NULL, 10), y_epoch = strtoull(y->value, NULL, 10);
 
+        if (x_epoch != y_epoch)
+                return x_epoch > y_epoch ? 1 : -1;
         return (x->created > y->created) - (x->created < y->created);
 }
 
@@ -85,17 +89,18 @@ static json_t *changes_json(struct api *a, const char *service, uint64_t since, 
         struct store_view *views = NULL;
         size_t n = 0, n_max = 0;
         uint64_t steps_since = 0;
+        bool is_wanted = false;
 
         for (const struct store_node *c = first_change(a, service); c; c = store_node_next(c)) {
                 MUST_GROW(views, n, n_max);
-                views[n++] = store_node_view(c);
+                views[n] = store_node_view(c);
+                n += !views[n].directory;
         }
         if (n > 0)
-                qsort(views, n, sizeof(*views), compare_created);
+                qsort(views, n, sizeof(*views), compare_changes);
         *ret_n = 0;
         for (size_t i = 0; i < n; i++) {
-                bool is_wanted = views[i].created >= since;
-
+                is_wanted |= views[i].created >= since;
                 if ((is_wanted || n - i <= HISTORY_KIND_MAX) &&
                     json_array_append_new(list, change_json(views[i].value)) == 0)
                         *ret_n += is_wanted;
