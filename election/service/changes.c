@@ -9,7 +9,7 @@
 
 #define CHECK_INTERVAL (60 * USEC_PER_SEC)
 
-struct findings {
+struct search {
         const char *wanted;
         bool has_wanted;
         struct service_change latest; /* its epoch is 0 if the history is empty */
@@ -17,7 +17,7 @@ struct findings {
 
 static void examine(const char *value, void *userdata)
 {
-        struct findings *found = userdata;
+        struct search *found = userdata;
         struct service_change change;
 
         found->has_wanted |= strcmp(value, found->wanted) == 0;
@@ -26,7 +26,7 @@ static void examine(const char *value, void *userdata)
 }
 
 /* A second write adds a second entry, so the first must have had its time to take effect. */
-static void wait_for_write(const struct service_node *n, struct node_service *s)
+static void postpone_check(const struct service_node *n, struct node_service *s)
 {
         s->changes.check_at = instant_after(n->now, 2 * n->config.request_timeout);
 }
@@ -37,7 +37,7 @@ static void write_pending(struct service_node *n, struct node_service *s)
                           (struct service_write){ .action = SERVICE_APPEND,
                                                   .value = s->changes.pending,
                                                   .ttl = HISTORY_TTL });
-        wait_for_write(n, s);
+        postpone_check(n, s);
 }
 
 void service_changes_add(struct service_node *n, struct node_service *s,
@@ -77,13 +77,13 @@ static void check_last_master(struct service_node *n, struct node_service *s,
 
 void service_changes_look(struct service_node *n, struct node_service *s)
 {
-        struct findings found = { .wanted = s->changes.pending };
+        struct search found = { .wanted = s->changes.pending };
         char path[SERVICE_KEY_PATH_SIZE];
 
         if (failover_state(s->failover) != FAILOVER_MASTER)
                 return;
         if (backend_state(n->node) != SERVICE_STORE_REACHABLE)
-                wait_for_write(n, s);
+                postpone_check(n, s);
         if (!instant_reached(s->changes.check_at, n->now))
                 return;
         s->changes.check_at = instant_after(n->now, CHECK_INTERVAL);
