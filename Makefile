@@ -105,6 +105,7 @@ $(BUILD)/unit/test-%: $$(call unit_object,$$*) $$(call archives,testlib $$(NEEDS
 	@mkdir -p $(@D)
 	@echo "  LD   $@"
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -Wl,--wrap=_cmocka_run_group_tests -o $@ $^ $(call pkg_libs,cmocka $(PKG_CONFIG_LIBS)) -lpthread -lm
+$(BUILD)/unit/test-daemon-api-history: override LDFLAGS += -Wl,--wrap=api_store
 
 # Debian's own Python has the packages that tests import. TESTS="a b" selects tests by parts of their names.
 PYTHON ?= /usr/bin/python3
