@@ -3,6 +3,7 @@
 import os
 import shutil
 import signal
+from pathlib import Path
 
 import pytest
 
@@ -93,17 +94,21 @@ def test_loss_stays_unknown_when_the_old_master_is_replaced(lab):
 def test_loss_is_told_although_the_engine_dies_after_the_promotion(lab):
     """The next engine finds a primary, as after any restart on a master."""
     old, new = fit_pair(lab)
-    writer, journal, (engine,) = lab.write_on(old, unused_numbers()), Journal(new), new.processes("engine")
+    writer, (engine,) = lab.write_on(old, unused_numbers()), new.processes("engine")
+    gate = Path(new.sql("SHOW data_directory"), "gate")  # holds the promotion for as long as it exists
+    new.sql("ALTER SYSTEM SET recovery_end_command = 'touch gate; while test -e gate; do sleep 0.01; done'")
+    new.sql("SELECT pg_reload_conf()")
     cut_replication(new)
     wait_for_writes(writer, 0.5)
     old.die()
     firewall(new)
-    wait_for("the promotion to begin", lambda: "promote begins" in journal.text(), poll=0.001)
+    wait_for("the end of recovery", gate.exists)
     os.kill(engine, signal.SIGSTOP)
+    gate.unlink()
     wait_for("the promotion", new.is_primary)
     kill_pids([engine])
     assert lab.missing(writer.acks())
-    equal(change_to(new)["loss"]["answer"], "unknown")
+    equal((change_to(new)["cause"], change_to(new)["loss"]["answer"]), ("unknown", "unknown"))
     told_everywhere(new, "It is NOT KNOWN whether commits of %s were lost" % old.name)
     old.boot()
     wait_for("the count of the loss", lambda: change_to(new)["loss"]["answer"] == "lost", poll=0.2)
