@@ -44,14 +44,16 @@ static bool has_other_cause(const struct absence *a, const json_t *service, bool
                 if (!has_text(p, "node") || is_at(p, "node", a->name) ||
                     problem_severity(p) == PROBLEM_NOTICE)
                         continue;
-                if (says_member_is_away(p) || problem_is(p, PROBLEM_LINK) ||
+                if (says_member_is_away(p) ||
                     (!has_text(p, "service") && problem_severity(p) == PROBLEM_CRITICAL))
                         return true;
                 if (!lacks_votes && is_at(p, "service", text_at(service, "name")) &&
                     !is_at(p, "node", text_at(service, "holder")))
                         return true;
         }
-        return bool_at(service, "replication.foreign_acks");
+        /* Its own links do not count, because it reaches the others one by one when it returns. */
+        return problems_link_is_broken_without(a->status, a->name) ||
+               bool_at(service, "replication.foreign_acks");
 }
 
 /* A daemon that has just started has yet to ask its agent, and to renew the lease that it adopts. */

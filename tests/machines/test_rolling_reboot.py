@@ -36,7 +36,8 @@ def no_alarm_on(machines):
         alarms = set()
         while True:
             status = json.loads(machine.run("failoverctl", "-o", "json", "status", check=False))
-            alarms |= {p["text"] for p in status["problem_details"] if p["severity"] == "critical"}
+            if any(p["severity"] == "critical" for p in status["problem_details"]):
+                alarms.add("; ".join(p["text"] for p in status["problem_details"]))  # the others may explain it
             if is_over.wait(0.1):
                 return alarms
 

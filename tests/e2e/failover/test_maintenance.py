@@ -6,7 +6,7 @@ from expect import now, wait_for
 from harness.selection import databases
 from lab import SERVICE
 from observer import Watch
-from pairlab import exit_of, firewall, fit_pair, reported
+from pairlab import cut, exit_of, firewall, fit_pair, reported
 from synclab import configure, get
 
 pytestmark = [databases("postgres", long=["mariadb"]), pytest.mark.long_lease]
@@ -47,6 +47,17 @@ def test_maintenance_outlasts_a_power_failure(lab):
     assert fit_pair(lab) == (standby, primary)
     watch.settle(1, since)
     watch.nothing_missing()
+
+
+def test_node_that_is_partly_back_raises_no_alarm(lab):
+    """After its reboot, a node reaches one member before the other."""
+    primary, standby = fit_pair(lab)
+    standby.ctl("maintenance", "begin")
+    cut(standby, lab.witness)
+    found = wait_for("the link in the status", lambda: "link" in (found := severities(primary)) and found, poll=0.2)
+    firewall(standby)
+    standby.ctl("maintenance", "end")
+    assert found["cannot_fail_over"] == "notice"
 
 
 @pytest.mark.long

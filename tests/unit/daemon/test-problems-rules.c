@@ -47,6 +47,8 @@ static const char healthy[] =
 #define DEVICE(result) "'fence': {'state': 'passed', 'tests': [{'by': 'b', 'result': '" result "'}]}"
 #define MEMBER(name, keys) "'members': [{'name': '" name "', 'connected': true, " keys "}]"
 #define AWAY(name, why) "'members': [{'name': '" name "', '" why "': true}]"
+#define CUT(one, other) "'links': [{'between': ['a', 'b'], 'state': 'up'}, {'between': ['a', 'w'], 'state': 'up'}," \
+                        " {'between': ['" one "', '" other "'], 'state': 'down'}]"
 #define ETCD(keys) "'etcd': {'state': 'ready', 'quota': 100, " keys "}"
 #define FENCING(keys) "'can_failover': {'successor': 'b'}, 'fencing': {'policy': 'unverified', " keys "}"
 
@@ -299,6 +301,10 @@ static const struct example {
         { "member_unreachable@a? node_silent@a! maintenance@a", .status = AWAY("a", "maintenance"), .master = "'known': false" },
         { "member_unreachable@w? cannot_fail_over? maintenance@w", .status = AWAY("w", "maintenance"), .service = "'can_failover': {'possible': false}" },
         { "member_unreachable@w? node_silent@b cannot_fail_over! maintenance@w", .status = AWAY("w", "maintenance"), .service = NO_STANDBY, .standby = "'known': false" },
+        { "member_unreachable@b? link@w cannot_fail_over? maintenance@b", .status = AWAY("b", "maintenance") ", " CUT("b", "w"), .service = NO_STANDBY },
+        { "member_unreachable@b? link@b cannot_fail_over? maintenance@b", .status = AWAY("b", "maintenance") ", " CUT("w", "b"), .service = NO_STANDBY },
+        { "member_unreachable@b? link@w cannot_fail_over?", .status = AWAY("b", "restarting") ", " CUT("b", "w"), .service = NO_STANDBY },
+        { "member_unreachable@x? link@w cannot_fail_over! maintenance@x", .status = AWAY("x", "maintenance") ", " CUT("b", "w"), .service = "'can_failover': {'possible': false}" },
         { "no_quorum@a? maintenance@w", .status = "'raft': {'leader': null, 'leaderless_since_ms': 4000}", .witness = "'maintenance': true" },
         { "no_quorum@a! maintenance@w", .status = "'raft': {'leader': null, 'leaderless_since_ms': 3000}", .witness = "'maintenance': true" },
 
