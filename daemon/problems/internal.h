@@ -24,7 +24,7 @@ void problem_escalate(json_t *problem);
 
 void problems_of_cluster(json_t *list, const json_t *status);
 void problems_of_links(json_t *list, const json_t *status);
-/* Whether a link is broken that the member @name is no end of. */
+/* Whether a link between two members other than @name is broken. */
 bool problems_link_is_broken_without(const json_t *status, const char *name);
 void problems_of_etcd(const struct subject *s, const json_t *etcd);
 void problems_of_members_store(const struct subject *s, const char *here, const json_t *member);
