@@ -1,4 +1,4 @@
-"""The versions of formats: in files, on the wire, and in the table of CONTRIBUTING.md."""
+"""The versions of formats: in files, on the wire, and in the table of docs/design/formats.md."""
 
 import base64
 import os
@@ -69,8 +69,8 @@ def version_of_token(token):
 
 
 def documented():
-    """{who writes it: {format: version}} by CONTRIBUTING.md; the last one is "today"."""
-    with open(os.path.join(ROOT, "CONTRIBUTING.md"), encoding="utf-8") as file:
+    """{who writes it: {format: version}} by the documentation; the last one is "today"."""
+    with open(os.path.join(ROOT, "docs/design/formats.md"), encoding="utf-8") as file:
         rows = re.findall(r"^\| `?([0-9a-f]{7,8}|today)`? \|((?: \d+ \|){6})$", file.read(), re.M)
     return {writer: dict(zip(FORMATS, map(int, versions.replace("|", " ").split())))
             for writer, versions in rows}

@@ -1,7 +1,7 @@
 """What earlier programs have stored opens, with all that was in it.
 
 For each fixture in tests/fixtures, three members go on with its data, and answer as the programs did that wrote it.
-The table of formats in CONTRIBUTING.md is compared with those files, and with what is written today."""
+The versions in docs/design/formats.md are compared with those files, and with what is written today."""
 
 import glob
 import json
