@@ -205,7 +205,7 @@ help:
 	@echo 'make bench-large the same with a large, busy database (root, some hours)'
 	@echo
 	@echo 'Variables: V=1 prints commands; SAN=1, CC=clang, WERROR=1, BUILD=FOLDER'
-	@echo 'More: CONTRIBUTING.md (tests), docs/design/measurements.md (benchmarks)'
+	@echo 'More: CONTRIBUTING.md, tests/README.md, docs/design/measurements.md (benchmarks)'
 
 clean:
 	rm -rf $(BUILD)

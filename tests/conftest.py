@@ -1,4 +1,4 @@
-"""Loads the project's pytest plugins. CONTRIBUTING.md explains how to run and write tests."""
+"""Loads the project's pytest plugins. tests/README.md explains how to run and write tests."""
 
 import os
 

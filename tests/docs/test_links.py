@@ -9,7 +9,7 @@ import pytest
 pytestmark = pytest.mark.quick
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-PAGES = sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md")])
+PAGES = sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), ROOT / "tests/README.md"])
 SOURCES = ("actions", "conf", "daemon", "docs/examples", "election", "netlink", "packaging", "system")
 FOLDERS = "|".join({page.parent.name for page in ROOT.glob("docs/*/*.md")})
 

@@ -31,10 +31,9 @@ FOREIGN = {"--now", "--no-block", "--system", "--seconds", "--full",
 # Where nothing marks code, as in a message, these may follow "failoverctl" without being meant as a command.
 PROSE = {"itself", "on", "shows"}
 
-# Allowed on one page: the command that its reader adds, and the options of Ansible and pytest.
+# Allowed on one page: the command that its reader adds, and the options of Ansible.
 EXCEPTIONS = {"docs/design/extending.md": {"leader"},
-              "docs/operate/ansible.md": {"--check", "--diff", "--limit"},
-              "CONTRIBUTING.md": {"--collect-only", "--own-labs"}}
+              "docs/operate/ansible.md": {"--check", "--diff", "--limit"}}
 
 OPTION = re.compile(r"(?<![\w-])--[a-z][a-z0-9-]*[a-z0-9]")
 PROGRAM = re.compile(r"(?<!-u )(?:^|(?<=[\s\"'(`])|(?<=bin/)|(?<=build/))(failoverctl|failoverd) +(?=([^\n]*))", re.M)
