@@ -65,6 +65,7 @@ struct agent {
         struct closing closing;
         struct health health;
         struct test_commits commits;
+        struct crash_report crash;
         struct progress_line progress;
         struct disk disk;
         struct upgrade upgrade;

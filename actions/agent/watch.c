@@ -188,6 +188,9 @@ void watch_reap(struct agent *a)
         let_go(&a->watch);
         /* A server that closes properly removes its pid file before it ends. */
         a->watch.crashed = a->database->find(a, &p) == 0;
+        /* The file of a successor does not tell how this one has ended. */
+        if (a->watch.crashed && ended != 0 && (p.pid == ended || p.pid == 0))
+                crash_report_note(a);
         if (a->watch.crashed && adopt_successor(a, &p, ended))
                 return;
         a->watch.state = WATCH_REAPING;

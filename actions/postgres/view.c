@@ -360,6 +360,14 @@ static bool has_checkpointer(const struct agent *a)
         return n <= 0 || n == CLUSTER_PROCESSES_MAX; /* for all that we know */
 }
 
+/* A quick shutdown can remove the pid file before we have read it again. */
+static bool is_shutting_down(const struct agent *a)
+{
+        struct sighting p;
+
+        return a->database->find(a, &p) < 0 || p.pid != a->watch.pid || p.is_stopping;
+}
+
 /*
  * When one of its processes has crashed, the server ends all others and recovers, under the same postmaster, which
  * tells it to clients only. While it sets up a large shared memory anew, it does not even do that.
@@ -372,6 +380,8 @@ static void look_for_recovery(struct agent *a)
             a->watch.phase == PIDFILE_STOPPING || (!p->probe_busy && has_checkpointer(a)))
                 return;
         agent_log(a, "warning", "one of the server's processes has crashed: the server is recovering");
+        if (!is_shutting_down(a))
+                crash_report_note(a);
         a->server->view = (struct view){ 0 };
         a->server->speed = (struct replay_speed){ 0 };
         p->is_recovering = p->hurry = true;

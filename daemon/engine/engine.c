@@ -791,6 +791,7 @@ static void on_message(struct link *l, const char *type, json_t *message, void *
         else if (strcmp(type, "reload") == 0)
                 engine_reload(e, message_get_string(message, "path"));
         else if (hands_read_event(e->conf, type, message, &hands)) {
+                engine_crashes_heard(e, &hands.event);
                 engine_vitals_heard(e, &hands.event, message);
                 engine_fence_step_ended(e, &hands.event);
                 engine_feed(e, &hands.event);

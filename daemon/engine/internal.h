@@ -286,6 +286,10 @@ void engine_fence_look(struct engine *e);
 void engine_fence_step_begun(struct engine *e, const struct node_effect *effect);
 void engine_fence_step_ended(const struct engine *e, struct node_event *event);
 
+/* crashes.c */
+/* Of any event of the hands, before the node or the vitals get it. */
+void engine_crashes_heard(struct engine *e, const struct node_event *event);
+
 /* slots.c */
 void engine_slots_noted(struct engine *e, const struct node_note *note);
 

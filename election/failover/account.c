@@ -52,6 +52,13 @@ static enum failover_trigger trigger_of(const struct failover *f, const struct f
         return event == MASTER_DRAINED ? trigger_of_drain(f, v) : triggers[event];
 }
 
+/* In any other state, we may have killed it ourselves. */
+static bool has_crashed(const struct failover *f, const struct failover_report *own)
+{
+        return own->facts.crashed_at != 0 ||
+               (f->state == FAILOVER_MASTER && own->database == FAILOVER_DATABASE_CRASHED);
+}
+
 void account_moved(struct failover *f, const struct failover_view *v,
                    const struct master_rule *rule, const char *detail)
 {
@@ -63,10 +70,12 @@ void account_moved(struct failover *f, const struct failover_view *v,
         /* Trouble with closing is not the reason for it. */
         if (trigger == TRIGGER_UNKNOWN || (!is_acting(f) && rule->event != MASTER_LEASE_EARLIER))
                 return;
+        d->crashed |= has_crashed(f, own_report(f, v));
         if (trigger == TRIGGER_STEP)
                 detail = f->why;
         else if (rule->event == MASTER_RECOVERY_LONG)
-                detail = "it crashed, and was slow to recover";
+                detail = d->crashed ? "it crashed, and was slow to recover"
+                                    : "it was slow to start";
         else if (rule->event == MASTER_LEASE_EARLIER && f->state == FAILOVER_STANDBY)
                 detail = "failoverd or the machine had restarted";
         else if (trigger == TRIGGER_LEASE)

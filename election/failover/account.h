@@ -35,6 +35,7 @@ enum failover_trigger {
 
 struct failover_departure {
         enum failover_trigger trigger;
+        bool crashed; /* its database is known to have; a stop or a restart by hand is no crash */
         char detail[ACCOUNT_DETAIL_SIZE]; /* may be empty */
 };
 

@@ -72,8 +72,8 @@ static const char *database_trouble(const struct failover_report *own)
                 return "it crashed";
         case FAILOVER_DATABASE_DOWN:
                 return "it was stopped";
-        case FAILOVER_DATABASE_STOPPING: /* a crash looks the same until the last process has gone */
-                return "it crashed or was stopped";
+        case FAILOVER_DATABASE_STOPPING: /* also after a crash, until the last process has gone */
+                return own->facts.crashed_at != 0 ? "it crashed" : "it was stopping";
         case FAILOVER_DATABASE_ABSENT:
                 return "its data directory is gone";
         case FAILOVER_DATABASE_FOREIGN:

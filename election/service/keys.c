@@ -9,6 +9,7 @@
 #include "election/base/words.h"
 
 #define ACCOUNT_MARK " [from="
+#define CRASH_MARK " crashed"
 
 void service_key_path(enum service_key key, const char *service,
                       char ret[static SERVICE_KEY_PATH_SIZE])
@@ -184,13 +185,14 @@ static const char *parse_cause(const char *text, enum failover_cause *ret)
 
 static void print_account(const struct failover_account *a, char *ret, size_t size)
 {
-        words_print(
-                ret, size,
-                ACCOUNT_MARK "%s trigger=%s certainty=%s behind=%" PRIu64 " %s unseen=%" PRIu64
-                             "] %s",
-                name_is_valid(a->from) ? a->from : "?", failover_trigger_name(a->departure.trigger),
-                failover_certainty_name(a->certainty), a->behind,
-                a->counts_transactions ? "transactions" : "bytes", a->unseen, a->departure.detail);
+        words_print(ret, size,
+                    ACCOUNT_MARK "%s trigger=%s certainty=%s behind=%" PRIu64 " %s unseen=%" PRIu64
+                                 "%s] %s",
+                    name_is_valid(a->from) ? a->from : "?",
+                    failover_trigger_name(a->departure.trigger),
+                    failover_certainty_name(a->certainty), a->behind,
+                    a->counts_transactions ? "transactions" : "bytes", a->unseen,
+                    a->departure.crashed ? CRASH_MARK : "", a->departure.detail);
 }
 
 /* A name of a later version counts as no trigger, or as no certainty. */
@@ -211,6 +213,7 @@ static void parse_account(const char *text, struct failover_account *ret)
         for (enum failover_certainty c = 0; c < CERTAINTIES; c++)
                 if (strcmp(certainty, failover_certainty_name(c)) == 0)
                         a.certainty = c;
+        a.departure.crashed = memmem(text, (size_t)(end - text), CRASH_MARK, strlen(CRASH_MARK));
         a.counts_transactions = strcmp(unit, "transactions") == 0;
         words_print(a.departure.detail, sizeof(a.departure.detail), "%s",
                     end + 1 + strspn(end + 1, " "));

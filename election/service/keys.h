@@ -24,7 +24,9 @@
  * The TEXT of a change begins with "[CAUSE] ", unless it is one of the sentences that imply their cause. Earlier
  * versions write only those sentences, and show the prefix as part of the text. They do the same with its account:
  *
- *      TEXT [from=NODE trigger=NAME certainty=NAME behind=NUMBER bytes|transactions unseen=TIME] DETAIL
+ *      TEXT [from=NODE trigger=NAME certainty=NAME behind=NUMBER bytes|transactions unseen=TIME crashed] DETAIL
+ *
+ * The word "crashed" is there only after a crash of the database.
  */
 #pragma once
 

@@ -32,6 +32,7 @@ enum extension {
         EXTENSION_FINDING = 87, /* once for each */
         EXTENSION_TRIGGER = 96,
         EXTENSION_TRIGGER_DETAIL = 97,
+        EXTENSION_CRASHED = 98,
 };
 
 static void put_text(struct buffer *b, uint8_t tag, const char *text)
@@ -239,6 +240,7 @@ static void put_extensions(struct buffer *b, const struct failover_report *r)
         put_number(b, EXTENSION_YIELDED, r->yielded);
         put_number(b, EXTENSION_TRIGGER, r->departure.trigger);
         put_text(b, EXTENSION_TRIGGER_DETAIL, r->departure.detail);
+        put_number(b, EXTENSION_CRASHED, r->departure.crashed);
         put_number(b, EXTENSION_GATE, r->gate);
         put_number(b, EXTENSION_SUSPENDED, r->state == FAILOVER_SUSPENDED);
         put_number(b, EXTENSION_KEPT, r->is_kept);
@@ -292,6 +294,9 @@ static void get_extension(struct reader *r, struct failover_report *ret)
                 break;
         case EXTENSION_TRIGGER_DETAIL:
                 reader_get_string(r, ret->departure.detail, sizeof(ret->departure.detail));
+                break;
+        case EXTENSION_CRASHED:
+                ret->departure.crashed = get_number(r) != 0;
                 break;
         case EXTENSION_SUSPENDED:
                 if (get_number(r) != 0)

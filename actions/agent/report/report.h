@@ -53,6 +53,19 @@ void status_find(struct status *s, const char *code, const char *text);
 void status_find_as(struct status *s, const char *code, bool is_reason, const char *text);
 json_t *status_findings_json(const struct status *s);
 
+/* --- crash-report.c: That the master's database has crashed. */
+
+struct crash_report {
+        bool has_run; /* since the last crash; a start that fails is not another one */
+        usec_t wall; /* of a crash that the database has not got over; or 0 */
+        uint64_t epoch;
+};
+
+/* The server, or one of its processes, has died without a shutdown. */
+void crash_report_note(struct agent *a);
+/* Comes after the database has described itself in @s. */
+void crash_report_fill(struct agent *a, struct status *s);
+
 /* --- health.c */
 
 /*

@@ -146,6 +146,7 @@ static struct status status_now(struct agent *a)
                                a->password_warning);
         if (a->watch.stuck)
                 fill_stuck(a, &s);
+        crash_report_fill(a, &s);
         fill_listeners(a, &s);
         return s;
 }

@@ -18,12 +18,13 @@ static json_t *account_json(const struct failover_account *a)
 {
         if (!a->from[0])
                 return NULL;
-        return json_pack("{s:o, s:s, s:o, s:s, s:o, s:s, s:o}", "from", api_json_string(a->from),
-                         "trigger", failover_trigger_name(a->departure.trigger), "detail",
+        return json_pack("{s:o, s:s, s:o, s:s, s:o, s:s, s:o, s:b}", "from",
+                         api_json_string(a->from), "trigger",
+                         failover_trigger_name(a->departure.trigger), "detail",
                          api_json_string(a->departure.detail), "certainty",
                          failover_certainty_name(a->certainty), "behind", api_json_u64(a->behind),
                          "unit", a->counts_transactions ? "transactions" : "bytes", "unseen_ms",
-                         api_json_msec(a->unseen));
+                         api_json_msec(a->unseen), "crashed", a->departure.crashed);
 }
 
 /* NULL if the value is something else. */

@@ -37,6 +37,8 @@ const struct fact fact_table[] = {
         { FACT(group_id, NUMBER),       .tag = 92 },
         { FACT(working, FLAG),                     .is_news = false },
         { FACT(since_commit, DURATION),            .is_news = false },
+        { FACT(crashed_at, DURATION),              .is_news = true },
+        { FACT(crashed_epoch, NUMBER),             .is_news = false },
         { 0 },
 };
 /* clang-format on */

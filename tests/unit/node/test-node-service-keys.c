@@ -4,6 +4,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -122,6 +123,13 @@ static void an_account_follows_the_text_and_cannot_change_the_cause(void **state
         assert_int_equal(change.account.behind, 49);
         service_change_print(&change, value);
         assert_string_equal(value, text);
+
+        assert_false(change.account.departure.crashed);
+        change.account.departure.crashed = true;
+        service_change_print(&change, value);
+        assert_non_null(strstr(value, " unseen=3000 crashed] [x]"));
+        assert_true(service_change_parse(value, &change));
+        assert_true(change.account.departure.crashed);
 }
 
 static void what_is_no_such_value_is_refused(void **state)
