@@ -221,7 +221,7 @@ int errors_judge(struct cloud *c, struct call *call);
 
 /* The two things that the program does. Both speak on standard input and output, and return its exit status. */
 
-/* Works for the executor until that is gone; the messages are in docs/design/executor.md. */
+/* Works for the executor until that is gone; the messages are in docs/design/clouds.md. */
 int reconcile(struct cloud *c);
 
 /* Reads one hello, and prints findings for "failoverctl preflight". */

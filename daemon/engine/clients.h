@@ -1,7 +1,7 @@
 /*
  * A dead master cannot tell its clients that their connections are gone. So the master lists the
  * connections at its virtual IPs for the other members, and the next master has them reset.
- * Nothing waits for any of this. docs/design/executor.md has the reasons.
+ * Nothing waits for any of this. docs/design/addresses.md has the reasons.
  */
 #pragma once
 

@@ -9,7 +9,7 @@ struct elastic_events {
         void (*idle)(struct service *s); /* may_act is false now */
 };
 
-/* What the agent has said last; see docs/design/executor.md. */
+/* What the agent has said last; see docs/design/clouds.md. */
 struct elastic_status {
         uint64_t epoch;
         char state[16]; /* "held", "not held" or "unknown" */
