@@ -33,7 +33,7 @@ static const struct ctl_command daily[] = {
           "Exit status with NODE: 0 it could take over, 1 it could not." },
         { "history", "[SERVICE]", "list past changes of master and other events",
           0, 1, CTL_OPTION_AUDIT, false, true, ctl_history, "history orders",
-          "OUTAGE lasts from the last known commit to the first test commit behind the change. JSON always includes the audit lines." },
+          "OUTAGE is the time from the last known commit on the old master to the first test commit on the new one. With -o json, --audit is implied." },
         { "maintenance", "begin|end [NODE]", "keep all services away from this node, or end that",
           1, 2, CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_maintenance, "maintenance begin",
           "begin drains this node, and keeps it from taking over, even after a reboot. It is refused if the cluster "
