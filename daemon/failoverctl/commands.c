@@ -108,6 +108,7 @@ static const struct ctl_command checking[] = {
           "disk\tpercent free\n"
           "clock\tseconds of offset\n"
           "last-failover\tseconds since it happened\n"
+          "last-crash\tseconds since it happened\n"
           "drill\tseconds since the last one that passed\n"
           "A range is 10, 10:, ~:10, 10:20, or @10:20 to alert inside. -t is --timeout, 10 s by default.\n"
           "Exit status: 0 OK, 1 WARNING, 2 CRITICAL, 3 UNKNOWN, also for wrong usage." },

@@ -20,6 +20,7 @@ struct headline {
         const json_t *service; /* NULL: all of them */
         enum serving serving;
         bool lacks_history;
+        json_int_t n_losses, n_lost_transactions, n_doubts; /* that nobody has acknowledged */
         char title[PART_SIZE], text[PART_SIZE], loss[PART_SIZE];
 };
 
@@ -174,6 +175,49 @@ static void admit_blindness(struct headline *h, const json_t *blinding)
             lacks_quorum ? "has no quorum" : "has no current view of the cluster");
 }
 
+static bool is_of_today(const struct headline *h, const json_t *entry)
+{
+        return entry && has_value(h->status, "time_ms") && age_msec(h, entry) < DAY_MSEC;
+}
+
+/* Returns false unless the last crash is later than the last change of master. */
+static bool tell_crash(struct headline *h)
+{
+        const json_t *crash = problems_last_crash(h->service);
+        bool has_recovered = is_at(crash, "followed_by", "restart");
+
+        if (!is_of_today(h, crash))
+                return false;
+        if (has_value(crash, "followed_by") &&
+            (!has_recovered || h->serving != SERVED ||
+             integer_at(crash, "time_ms") < integer_at(h->service, "recent.change.time_ms")))
+                return false;
+        say(h->text, " The database on %s crashed", text_at(crash, "node"));
+        say_length(h->text, age_msec(h, crash));
+        say(h->text, " ago%s", has_recovered ? ", and recovered in place" : "");
+        if (has_value(crash, "outage_ms")) {
+                say(h->text, " after");
+                say_length(h->text, integer_at(crash, "outage_ms"));
+                say(h->text, " without a commit");
+        }
+        say(h->text, ".");
+        return true;
+}
+
+static void tell_outage(struct headline *h, const json_t *change, bool has_moved)
+{
+        bool has_crashed = bool_at(change, "crashed");
+
+        if (has_crashed)
+                say(h->text, ", after a crash on %s", text_at(change, "from"));
+        /* After a restart of the whole cluster, nobody has timed the outage. */
+        if (!has_moved || !has_value(change, "outage_ms"))
+                return;
+        say(h->text, has_crashed ? " and" : ", after");
+        say_length(h->text, integer_at(change, "outage_ms"));
+        say(h->text, bool_at(h->service, "database") ? " without a commit" : " without a master");
+}
+
 static void tell_change(struct headline *h)
 {
         const json_t *change = value_at(h->service, "recent.change");
@@ -181,8 +225,7 @@ static void tell_change(struct headline *h)
         bool has_moved = !is_at(change, "from", text_at(change, "node"));
 
         if ((!has_failed && !is_at(change, "kind", "switchover")) ||
-            !is_at(change, "node", text_at(h->service, "holder")) ||
-            !has_value(h->status, "time_ms") || age_msec(h, change) >= DAY_MSEC)
+            !is_at(change, "node", text_at(h->service, "holder")) || !is_of_today(h, change))
                 return;
         say(h->text, " It %s",
             !has_moved   ? "came back"
@@ -190,13 +233,7 @@ static void tell_change(struct headline *h)
                          : "switched over");
         say_length(h->text, age_msec(h, change));
         say(h->text, " ago");
-        /* After a restart of the whole cluster, nobody has timed the outage. */
-        if (has_moved && has_value(change, "outage_ms")) {
-                say(h->text, ", after");
-                say_length(h->text, integer_at(change, "outage_ms"));
-                say(h->text,
-                    bool_at(h->service, "database") ? " without a commit" : " without a master");
-        }
+        tell_outage(h, change, has_moved);
         say(h->text, ".");
         /* Beside an earlier loss, the full answer would read like a denial. */
         if (is_at(change, "loss.answer", "none"))
@@ -245,7 +282,9 @@ static bool tell_count(struct headline *h)
                 n += MIN(integer_at(entry, "transactions"), INT32_MAX);
                 is_exact &= bool_at(entry, "exact");
                 last = entry;
+                h->n_losses++;
         }
+        h->n_lost_transactions = n;
         if (!last)
                 return false;
         if (n == 0)
@@ -261,23 +300,25 @@ static bool tell_count(struct headline *h)
 
 static bool tell_doubt(struct headline *h)
 {
-        const json_t *doubts = value_at(h->service, "recent.doubts");
+        const json_t *entry, *last = NULL;
+        size_t i;
 
-        for (size_t i = json_array_size(doubts); i-- > 0;) {
-                const json_t *doubt = json_array_get(doubts, i);
-
-                if (!is_open(h, doubt))
+        json_array_foreach(value_at(h->service, "recent.doubts"), i, entry) {
+                if (!is_open(h, entry))
                         continue;
-                if (integer_at(doubt, "time_ms") <
-                    integer_at(h->service, "recent.change.time_ms")) {
-                        say(h->loss, " An earlier failover,");
-                        say_length(h->loss, age_msec(h, doubt));
-                        say(h->loss, " ago, is still in doubt.");
-                }
-                say(h->loss, " %s", text_at(doubt, "text"));
-                return true;
+                last = entry;
+                h->n_doubts++;
         }
-        return false;
+        if (!last)
+                return false;
+        if (integer_at(last, "time_ms") < integer_at(h->service, "recent.change.time_ms")) {
+                say(h->loss, " An earlier %s,",
+                    has_text(last, "kind") ? text_at(last, "kind") : "failover");
+                say_length(h->loss, age_msec(h, last));
+                say(h->loss, " ago, is still in doubt.");
+        }
+        say(h->loss, " %s", text_at(last, "text"));
+        return true;
 }
 
 static void tell_losses(struct headline *h)
@@ -319,10 +360,9 @@ static void judge_service(struct headline *h)
                 tell_takeover(h);
         tell_losses(h);
         h->lacks_history = bool_at(h->service, "database") && !has_value(h->service, "recent");
-        if (h->serving != SERVED)
-                return;
-        tell_change(h);
-        if (misses_standby(h->service))
+        if (!tell_crash(h) && h->serving == SERVED)
+                tell_change(h);
+        if (h->serving == SERVED && misses_standby(h->service))
                 say(h->text, " There is no standby now.");
 }
 
@@ -409,7 +449,9 @@ static const char *level_of(const struct headline *h)
         json_array_foreach(h->problems, i, p)
                 if (concerns(h, p) && problem_severity(p) == PROBLEM_CRITICAL)
                         return "warning";
-        return h->serving == SERVED && !h->loss[0] ? "ok" : "warning";
+        return h->serving == SERVED && !h->loss[0] && !problem_on(h, PROBLEM_REPEATED_CRASHES, "")
+                       ? "ok"
+                       : "warning";
 }
 
 static void attach(struct headline *h, json_t *object)
@@ -457,6 +499,11 @@ void problems_add_headlines(json_t *status, const json_t *problems)
                 if (json_array_size(services) == 1)
                         all = h;
                 attach(&h, service);
+                if (has_value(service, "recent"))
+                        (void)json_object_set_new(service, "unacknowledged",
+                                                  json_pack("{s:I, s:I, s:I}", "losses", h.n_losses,
+                                                            "transactions", h.n_lost_transactions,
+                                                            "doubts", h.n_doubts));
         }
         all.service = NULL;
         if (json_array_size(services) > 1) {

@@ -63,6 +63,11 @@ const char *proof_why_absent(const json_t *service);
 /* For an entry of a node's "proofs". */
 bool proof_is_old(const json_t *proof);
 
+/* crashes.c */
+/* A new value for "recent.crashes". */
+json_t *crashes_in(const json_t *history);
+void problems_of_crashes(const struct subject *s, const json_t *status, const json_t *service);
+
 /* entries.c */
 enum { LENGTH_SIZE = 32 };
 /* Milliseconds since 1970, or 0. */

@@ -75,6 +75,8 @@ const struct problem_kind problem_kinds[PROBLEM_CODES] = {
                                           "No node would take over if the master's machine died." },
         [PROBLEM_NODE_SILENT]         = { "node_silent",         BY_ROLE,  "check that failoverd is up there and has this service",
                                           "The node's last report is older than the TTL, so nothing is known about its database." },
+        [PROBLEM_REPEATED_CRASHES]    = { "repeated_crashes",    NOTICE,   "read the database's log on that node, and look for the OOM killer in the kernel's log",
+                                          "The master's database has crashed three times or more within the last hour. The plugin warns, and an alert fires." },
 
         [PROBLEM_DATABASE_ABSENT]     = { "database_absent",     BY_ROLE,  "clone it from the master",
                                           "The node has no database." },

@@ -46,6 +46,7 @@ enum problem_code {
         PROBLEM_PAUSED,
         PROBLEM_CANNOT_FAIL_OVER,
         PROBLEM_NODE_SILENT,
+        PROBLEM_REPEATED_CRASHES,
 
         PROBLEM_DATABASE_ABSENT,
         PROBLEM_DATABASE_DOWN,
@@ -154,6 +155,7 @@ enum problem_severity problem_severity(const json_t *problem);
  * The state is "served", "not_served" or "unknown", and the level, which chooses a color, "ok",
  * "warning" or "critical". The others are sentences, and text and loss can be
  * empty. Also sets "unreachable" in each node whose last report no longer proves anything.
+ * Each service with a history gets "unacknowledged", which counts the losses that its headline tells.
  */
 void problems_add_headlines(json_t *status, const json_t *problems);
 
@@ -161,6 +163,8 @@ void problems_add_headlines(json_t *status, const json_t *problems);
 #define PROBLEMS_ACKNOWLEDGED_KIND "acknowledged"
 /* A former master has found nothing that its successor lacks: { "mastership": EPOCH }. */
 #define PROBLEMS_COMPARED_KIND "compared"
+/* The master's database has crashed: { "epoch": EPOCH }. */
+#define PROBLEMS_CRASH_KIND "crash"
 
 /*
  * Adds to the entries of both lists what follows from the others: "summary", "label", "ordered_by",
@@ -174,6 +178,8 @@ const char *problems_label(const json_t *entry);
 
 /* A new value for a service's "recent" (see openapi.json), from its explained @history. */
 json_t *problems_recent(const json_t *history);
+/* The newest entry of the service's "recent.crashes", or NULL. */
+const json_t *problems_last_crash(const json_t *service);
 
 /* For a change of master in the history: a word such as "failover" or "switchover". */
 const char *problems_change_kind(const json_t *change);

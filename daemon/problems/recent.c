@@ -1,4 +1,4 @@
-/* What the history of a service says about its outages and its lost transactions. */
+/* What the history of a service says about its outages, its crashes and its lost transactions. */
 #include <sys/param.h>
 
 #include "daemon/problems/internal.h"
@@ -73,14 +73,14 @@ static json_t *last_move(const json_t *changes)
 
                 if (is_at(change, "cause", "restart") || is_at(change, "cause", "undone"))
                         continue;
-                return json_pack("{s:s, s:s, s:O*, s:I, s:o*, s:O*}", "kind",
-                                 problems_change_kind(change), "node", text_at(change, "node"),
-                                 "from",
-                                 i > 0 ? value_at(json_array_get(changes, i - 1), "node")
-                                       : value_at(change, "account.from"),
-                                 "time_ms", wall_msec_at(change, "at"), "outage_ms",
-                                 outage >= 0 ? json_integer(outage) : NULL, "loss",
-                                 value_at(change, "loss"));
+                return json_pack(
+                        "{s:s, s:s, s:O*, s:I, s:o*, s:O*, s:b}", "kind",
+                        problems_change_kind(change), "node", text_at(change, "node"), "from",
+                        i > 0 ? value_at(json_array_get(changes, i - 1), "node")
+                              : value_at(change, "account.from"),
+                        "time_ms", wall_msec_at(change, "at"), "outage_ms",
+                        outage >= 0 ? json_integer(outage) : NULL, "loss", value_at(change, "loss"),
+                        "crashed", bool_at(change, "account.crashed"));
         }
         return NULL;
 }
@@ -133,7 +133,8 @@ static json_t *doubts_in(const json_t *changes)
         json_array_foreach(changes, i, change)
                 if (is_at(change, "loss.answer", "unknown"))
                         (void)json_array_append_new(
-                                doubts, json_pack("{s:I, s:s, s:b, s:b}", "time_ms",
+                                doubts, json_pack("{s:s, s:I, s:s, s:b, s:b}", "kind",
+                                                  problems_change_kind(change), "time_ms",
                                                   wall_msec_at(change, "at"), "text",
                                                   text_at(change, "loss.text"), "acknowledged",
                                                   bool_at(change, "loss.acknowledged"), "lasting",
@@ -145,8 +146,8 @@ json_t *problems_recent(const json_t *history)
 {
         const json_t *changes = json_object_get(history, "history");
 
-        return json_pack("{s:o*, s:o, s:o, s:o}", "change", last_move(changes), "deposed",
+        return json_pack("{s:o*, s:o, s:o, s:o, s:o}", "change", last_move(changes), "deposed",
                          deposed_nodes(changes), "losses",
                          losses_in(json_object_get(history, "events")), "doubts",
-                         doubts_in(changes));
+                         doubts_in(changes), "crashes", crashes_in(history));
 }

@@ -292,6 +292,7 @@ void problems_of_service(json_t *list, const json_t *status, const json_t *servi
                 return;
         }
         judge_lease(&s, service);
+        problems_of_crashes(&s, status, service);
         judge_strays(&s, service, json_object_get(status, "members"));
         if (lacks_vote(raft, service)) {
                 problem_add(&here, PROBLEM_NOT_VOTING,

@@ -32,7 +32,7 @@ static const struct explanation {
         { "address",         "clients could not reach ", "",                 { 0 } },
         { "health",          "the service was unhealthy on ", "",            { 0 } },
         { "database",        "the database failed on ", "",                  { 0 } },
-        { "outside_restart", "the database on ", " had restarted after a crash, or by hand", { 0 } },
+        { "outside_restart", "the database on ", " was restarted outside failoverd", { 0 } },
         { "lease",           "", " could not renew its lease in time",       { 0 } },
         { "silence",         "", " stopped answering, and its lease expired", { 0 } },
         { "step",            "a change of role failed on ", "",              { 0 } },
@@ -142,7 +142,11 @@ static void explain_change(const json_t *changes, size_t at, const json_t *event
 
         if (!x)
                 return;
-        if (x->before)
+        if (is_at(change, "account.trigger", "outside_restart") &&
+            bool_at(change, "account.crashed"))
+                set_text(change, "summary", "the database on %s recovered from a crash",
+                         text_at(change, "account.from"));
+        else if (x->before)
                 set_text(change, "summary", "%s%s%s%s%s", x->before,
                          text_at(change, "account.from"), x->after, colon_before(detail), detail);
         command = command_behind(changes, at, x, events);

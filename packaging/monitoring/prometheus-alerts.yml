@@ -140,7 +140,7 @@ groups:
         expr: >-
           max by (cluster, service, node, code) (failoverd_problem{severity="critical",
           code!~"no_quorum|log_disk|database_disk|two_masters|fenced|no_master|cannot_fail_over|commits_blocked",
-          code!~"address|elastic_ip"}
+          code!~"address|elastic_ip|repeated_crashes"}
           and on (instance, cluster) failoverd_raft_has_leader == 1
           or failoverd_problem{code="removed"})
         for: 30s
@@ -166,6 +166,33 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Service {{ $labels.service }} has failed over; see failoverctl history"
+
+      - alert: FailoverdCrashed
+        expr: time() - max by (cluster, service) (failoverd_last_crash_timestamp_seconds) < 900
+        labels: {severity: warning}
+        annotations:
+          summary: "The master's database of {{ $labels.service }} has crashed; see failoverctl history"
+
+      - alert: FailoverdCrashesRepeat
+        expr: max by (cluster, service) (failoverd_problem{code="repeated_crashes"})
+        labels: {severity: critical}
+        annotations:
+          summary: "The master's database of {{ $labels.service }} has crashed three times or more within an hour"
+
+      # These two last until "failoverctl lost --acknowledge".
+      - alert: FailoverdCommitsLost
+        expr: max by (cluster, service) (failoverd_unacknowledged_losses) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Service {{ $labels.service }} has lost commits; see failoverctl lost"
+
+      # An old master that comes back at once settles the question before this fires.
+      - alert: FailoverdLossUnknown
+        expr: max by (cluster, service) (failoverd_unacknowledged_possible_losses) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Service {{ $labels.service }} may have lost commits; see failoverctl lost"
 
       - alert: FailoverdAddressMissing
         expr: >-

@@ -252,6 +252,17 @@ static void put_changes(const struct series *s)
                                        (double)tally_of(s)->n_changes[cause]);
 }
 
+static void put_crashes(const struct series *s)
+{
+        if (s->api->conf->services[s->index]->database)
+                series_put(s, (double)tally_of(s)->n_crashes);
+}
+
+static void put_last_crash(const struct series *s)
+{
+        series_put(s, series_read(problems_last_crash(s->service), "time_ms"));
+}
+
 static void put_change_times(const struct series *s)
 {
         exposition_put_histogram(s->out, s->labels, &tally_of(s)->changes);
@@ -375,6 +386,16 @@ const struct metric metrics_own[] = {
           "Time from the last known commit of one master to the first test commit on the next." },
         { "failoverd_last_failover_timestamp_seconds", OF_SERVICE, "last_failover.time_ms", NULL,
           "When the master last changed other than by a planned switchover." },
+        { "failoverd_crashes_total", OF_SERVICE, NULL, put_crashes,
+          "Crashes of the master's database, whether it then recovered in place or failed over." },
+        { "failoverd_last_crash_timestamp_seconds", OF_SERVICE, NULL, put_last_crash,
+          "When the master's database last crashed." },
+        { "failoverd_unacknowledged_losses", OF_SERVICE, "unacknowledged.losses", NULL,
+          "Reports of lost transactions that no operator has acknowledged." },
+        { "failoverd_unacknowledged_lost_transactions", OF_SERVICE, "unacknowledged.transactions", NULL,
+          "The transactions that those reports have counted." },
+        { "failoverd_unacknowledged_possible_losses", OF_SERVICE, "unacknowledged.doubts", NULL,
+          "Failovers and restarts that may have lost commits, and that no operator has acknowledged." },
         { "failoverd_database_disk_writable", OF_SERVICE, "disk_here.state=well", NULL,
           "1 if the disks of this node's database accept writes." },
         { "failoverd_database_disk_free_bytes", OF_SERVICE, "disk_here.free", NULL,

@@ -8,6 +8,7 @@
 
 #include "daemon/api/status/steps.h"
 #include "election/service/keys.h"
+#include "system/json.h"
 
 void tally_note(struct tally *t, const struct node_note *note, struct instant now)
 {
@@ -63,6 +64,21 @@ static void read_history(struct tally *t, struct store *store, const char *servi
                 take_change(t, &change, store_node_view(c).created);
                 if (change.epoch > t->epoch_read)
                         t->epoch_read = change.epoch;
+        }
+}
+
+void tally_count_crashes(struct tally *t, const json_t *crashes, int64_t started_msec)
+{
+        const json_t *crash;
+        size_t i;
+
+        json_array_foreach(crashes, i, crash) {
+                int64_t msec = integer_at(crash, "time_ms");
+
+                if (msec <= t->crash_msec || msec < started_msec)
+                        continue;
+                t->crash_msec = msec;
+                t->n_crashes++;
         }
 }
 

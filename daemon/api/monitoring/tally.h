@@ -1,6 +1,8 @@
 /* What has happened to a service since this engine started, counted for monitoring. */
 #pragma once
 
+#include <jansson.h>
+
 #include "daemon/api/monitoring/exposition.h"
 #include "daemon/api/monitoring/trail.h"
 #include "election/node.h"
@@ -26,6 +28,8 @@ struct tally {
         } pending;
         uint64_t failover_wall; /* of the last change that was not planned; 0: none is known */
         char failover_text[NAME_SIZE + FAILOVER_REASON_SIZE + 16];
+        uint64_t n_crashes;
+        int64_t crash_msec; /* since 1970: the newest that is counted */
         struct histogram steps[FAILOVER_STEPS];
         uint64_t n_steps_failed[FAILOVER_STEPS];
         uint64_t n_splits; /* times that there were, or may have been, two masters */
@@ -41,5 +45,7 @@ struct tally {
 void tally_note(struct tally *t, const struct node_note *note, struct instant now);
 /* Takes in what no note tells: the history, the clocks, the master's position. About once a second. */
 void tally_look(struct tally *t, const struct node *n, size_t service, struct instant now);
+/* Counts those of @crashes, a service's "recent.crashes", that are new since the engine has started. */
+void tally_count_crashes(struct tally *t, const json_t *crashes, int64_t started_msec);
 /* Needs at least one sample of @id. */
 int64_t tally_clock_offset_msec(const struct tally *t, node_id id);

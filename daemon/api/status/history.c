@@ -169,13 +169,13 @@ static void add_events(struct api *a, struct events_choice choice, json_t *list)
 
 /*
  * Sets the entries from the index @since on, and the summary. Parsing whole histories would hold up
- * the loop, so of the earlier events only the kinds are read that tell of a loss.
+ * the loop, so of the earlier events only the kinds are read that tell of a loss or a crash.
  */
 static void read_recent(struct api *a, const char *service, uint64_t since,
                         struct recent_history *ret)
 {
         static const char *const kinds[] = { "lost", PROBLEMS_COMPARED_KIND,
-                                             PROBLEMS_ACKNOWLEDGED_KIND };
+                                             PROBLEMS_ACKNOWLEDGED_KIND, PROBLEMS_CRASH_KIND };
         json_t *shown = api_events(a, (struct events_choice){ service, .since = since }),
                *events = json_array();
         size_t n;

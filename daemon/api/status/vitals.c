@@ -202,6 +202,8 @@ static void add_to_service(struct api *a, size_t index, json_t *status, struct i
         set(service, "last_failover", last_failover_json(tally));
         api_update_recent_history(a, conf->name, &a->histories[index]);
         set(service, "recent", json_incref(a->histories[index].summary));
+        tally_count_crashes(tally, json_object_get(a->histories[index].summary, "crashes"),
+                            json_integer_value(json_object_get(status, "started_ms")));
         set(service, "two_masters",
             splits_json(tally, engine_found_serving(a->engine, index), now));
         if (conf->database && agent)

@@ -56,6 +56,8 @@ static enum plugin_state state_of(const json_t *problem)
                 [PROBLEM_CRITICAL] = PLUGIN_CRITICAL,
         };
 
+        if (problem_is(problem, PROBLEM_REPEATED_CRASHES))
+                return PLUGIN_WARNING;
         return states[problem_severity(problem)];
 }
 
@@ -265,6 +267,12 @@ static void judge_two_masters(struct plugin *p, const json_t *service)
                 plugin_find(p, PLUGIN_OK, "no second master was seen");
 }
 
+/* A node that is away as planned has nothing to compare, and nobody needs to look into that. */
+static void report_unknown(struct plugin *p, const json_t *problem)
+{
+        report(p, problem_is_planned(problem) ? PLUGIN_OK : PLUGIN_UNKNOWN, problem);
+}
+
 static void judge_divergence(struct plugin *p, const json_t *service)
 {
         unsigned n = count_nodes_with(p, service, ONLY(PROBLEM_DIVERGED));
@@ -283,10 +291,10 @@ static void judge_divergence(struct plugin *p, const json_t *service)
                 if (divergence)
                         report(p, state, divergence);
                 else if (silence && bool_at(service, "database"))
-                        report(p, PLUGIN_UNKNOWN, silence);
+                        report_unknown(p, silence);
                 else if (down && has_value(node, "timeline") &&
                          integer_at(node, "timeline") < integer_at(master, "timeline"))
-                        report(p, PLUGIN_UNKNOWN, down);
+                        report_unknown(p, down);
         }
 }
 
@@ -368,6 +376,20 @@ static void judge_last_failover(struct plugin *p, const json_t *service)
                 plugin_find(p, PLUGIN_OK, "no failover in the history");
 }
 
+static void judge_last_crash(struct plugin *p, const json_t *service)
+{
+        const json_t *last = problems_last_crash(service);
+
+        if (!has_value(service, "recent.crashes"))
+                plugin_find(p, PLUGIN_UNKNOWN, "the member runs an older version");
+        else if (last)
+                plugin_find(p, plugin_measure(p, "age", age_of(p, last)),
+                            "the database on %s crashed %.0f s ago", text_at(last, "node"),
+                            age_of(p, last));
+        else
+                plugin_find(p, PLUGIN_OK, "no crash in the history");
+}
+
 static void judge_drill(struct plugin *p, const json_t *service)
 {
         const json_t *drills = json_object_get(service, "drills");
@@ -400,6 +422,7 @@ static const struct plugin_mode modes[] = {
         { "disk",          judge_own_disk, judge_database_disk, PLUGIN_OK,       RANGE_PERCENT, "10:",   "5:" },
         { "clock",         judge_clock,    NULL,                PLUGIN_OK,       RANGE_SECONDS, "1",     "10" },
         { "last-failover", NULL,           judge_last_failover, PLUGIN_UNKNOWN,  RANGE_SECONDS, "@0:1h", "" },
+        { "last-crash",    NULL,           judge_last_crash,    PLUGIN_UNKNOWN,  RANGE_SECONDS, "@0:1h", "" },
         { "drill",         NULL,           judge_drill,         PLUGIN_UNKNOWN,  RANGE_SECONDS, "2160h", "" },
 };
 /* clang-format on */
@@ -423,12 +446,33 @@ static void judge_if_informed(struct plugin *p, const json_t *service)
         p->service = NULL;
 }
 
+/* A loss is only a warning, so that an outage still changes the state, and is notified. */
+static void judge_headlines(struct plugin *p, const char *only)
+{
+        const json_t *subject = only ? ctl_service_in(p->status, only) : p->status, *service;
+        size_t i;
+
+        json_array_foreach(json_object_get(p->status, "services"), i, service) {
+                const char *loss = text_at(service, "headline.loss");
+
+                p->service = text_at(service, "name");
+                if (loss[0] && (!only || service == subject))
+                        plugin_find(p, PLUGIN_WARNING, "%.*s", (int)strlen(loss) - 1,
+                                    loss); /* without its full stop */
+        }
+        p->service = NULL;
+        if (has_value(p->status, "services.0"))
+                p->headline = json_incref(json_object_get(subject, "headline"));
+}
+
 void plugin_judge(struct plugin *p, const char *only)
 {
         const json_t *service;
         size_t i, n = 0;
 
         p->problems = ctl_problems(p->status);
+        if (plugin_tells_headline(p->mode))
+                judge_headlines(p, only);
         if (p->mode->judge_member)
                 p->mode->judge_member(p);
         json_array_foreach(json_object_get(p->status, "services"), i, service) {

@@ -99,25 +99,15 @@ static bool find_member(struct ctl *c, struct plugin *p)
         return is_found;
 }
 
-/* The modes for which silence is critical are about availability, so they say first whether clients are served. */
 static void judge(struct ctl *c, struct plugin *p, const struct ctl_answer *status)
 {
-        static const char *const parts[] = { "headline.title", "headline.loss", "headline.text" };
-        const char *only = c->options.n_arguments > 1 ? c->options.arguments[1] : NULL;
-        const json_t *subject = only ? ctl_service_in(status->body, only) : status->body;
-        json_auto_t *problems = NULL;
+        if (plugin_tells_headline(p->mode)) {
+                json_auto_t *problems = ctl_problems(status->body);
 
-        plugin_judge(p, only);
-        if (p->mode->without_quorum != PLUGIN_CRITICAL || !has_value(status->body, "services.0"))
-                return;
-        problems = ctl_problems(status->body);
-        ctl_fetch_recent(c, status);
-        problems_add_headlines(status->body, problems);
-        for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
-                if (i > 0 && has_text(subject, parts[i]))
-                        buffer_put_text(&p->headline, " ");
-                buffer_put_text(&p->headline, text_at(subject, parts[i]));
+                ctl_fetch_recent(c, status);
+                problems_add_headlines(status->body, problems);
         }
+        plugin_judge(p, c->options.n_arguments > 1 ? c->options.arguments[1] : NULL);
 }
 
 static void ask_and_judge(struct ctl *c, struct plugin *p, enum plugin_state when_late)

@@ -50,8 +50,8 @@ struct plugin {
         const json_t *status;
         json_t *problems; /* of @status, while it is judged */
         const char *service; /* that findings are about now, or NULL */
-        struct buffer findings[PLUGIN_STATES];
-        struct buffer headline; /* precedes the worst findings */
+        struct buffer findings[PLUGIN_STATES]; /* one in each line */
+        json_t *headline; /* of what was asked about, if the mode tells it; or NULL */
         struct buffer perfdata;
 };
 
@@ -66,7 +66,13 @@ struct plugin_mode {
 
 /* One after the other from @i = 0; NULL behind the last. */
 const struct plugin_mode *plugin_mode_at(size_t i);
-/* Lets the mode judge the status: of the service @only, or with NULL of all. */
+/* The modes for which silence is critical are about availability. */
+static inline bool plugin_tells_headline(const struct plugin_mode *mode)
+{
+        return mode->without_quorum == PLUGIN_CRITICAL;
+}
+
+/* Lets the mode judge the status, with its headlines: of the service @only, or with NULL of all. */
 void plugin_judge(struct plugin *p, const char *only);
 
 void plugin_find(struct plugin *p, enum plugin_state state, const char *format, ...)
@@ -79,6 +85,9 @@ enum plugin_state plugin_measure(struct plugin *p, const char *label, double val
 void plugin_record(struct plugin *p, const char *label, double value, const char *unit);
 
 const char *plugin_state_name(enum plugin_state state);
-/* The worst findings in one line with the performance data, and lesser ones below. Returns the worst state. */
+/*
+ * The first line has the worst findings, as far as they fit into a notification, and the performance
+ * data. Everything else follows below. Returns the worst state.
+ */
 enum plugin_state plugin_report(const struct plugin *p, bool as_json, FILE *file);
 void plugin_done(struct plugin *p);

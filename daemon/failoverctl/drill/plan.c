@@ -42,10 +42,11 @@ bool drill_is_well(struct drill *d, const json_t *status)
         if (!problems)
                 return drill_fail(d, "failoverd does not answer on %s", d->here);
         json_array_foreach(problems, i, problem) {
-                /* These two can last forever in a healthy cluster. */
+                /* These can last in a healthy cluster, and drills cause the last one. */
                 if (problem_severity(problem) == PROBLEM_NOTICE &&
                     (problem_is(problem, PROBLEM_EVIDENCE_UNPROVED) ||
-                     problem_is(problem, PROBLEM_DATABASE_NOTE)))
+                     problem_is(problem, PROBLEM_DATABASE_NOTE) ||
+                     problem_is(problem, PROBLEM_REPEATED_CRASHES)))
                         continue;
                 return drill_fail(d, "the cluster is not well: %s [%s]; see \"failoverctl status\"",
                                   text_at(problem, "text"), text_at(problem, "code"));

@@ -20,10 +20,11 @@ static bool hinders_master(const json_t *problem)
                problem_is(problem, PROBLEM_NOT_WRITABLE);
 }
 
-/* Some proofs never come, for example without clients. */
+/* Some proofs never come, for example without clients. Past crashes are nothing to wait for. */
 static bool hinders_well(const json_t *problem)
 {
-        return !problem_is(problem, PROBLEM_EVIDENCE_UNPROVED);
+        return !problem_is(problem, PROBLEM_EVIDENCE_UNPROVED) &&
+               !problem_is(problem, PROBLEM_REPEATED_CRASHES);
 }
 
 static const struct goal {

@@ -16,7 +16,7 @@ from monitoring.monitors import Nagios, Prometheus
 ROOT = Path(__file__).resolve().parents[3]
 STATES = ("OK", "WARNING", "CRITICAL", "UNKNOWN")
 MODES = {"cluster": "", "service": "", "can-failover": "", "lag": "orders -w 1s -c 2", "address": "", "two-masters": "",
-         "divergence": "", "disk": "", "clock": "", "last-failover": "-c @0:10min"}
+         "divergence": "", "disk": "", "clock": "", "last-crash": "", "last-failover": "-c @0:10min"}
 PERFDATA = r"[\w.-]+=-?[\d.]+(s|%|B|c)?(;[-@~:\d.]*){0,2}"
 
 

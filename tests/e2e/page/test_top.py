@@ -133,8 +133,9 @@ def test_the_headline_of_an_older_member_comes_from_its_history(build, members):
     own.status.update(services=[shop], time_ms=int(time.time() * 1000), raft={"leader": "db1"})
     own.history = {"service": "shop", "events": [
         {"kind": "lost", "at": time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime()), "details": {"transactions": 7}}]}
-    for command in ["status"], ["check", "service"]:
-        wait_for("the headline", lambda: "shop is served by db1. 7 transactions were LOST" in run(
-            os.path.join(build, "failoverctl"), "--endpoint", "127.0.0.1:%d" % own.server_port, *command), poll=0.2)
+    for command, start in (["status"], "shop is served by db1."), (["check", "service"], "FAILOVERD WARNING: shop:"):
+        wait_for("the headline", lambda: start + " 7 transactions were LOST" in run(
+            os.path.join(build, "failoverctl"), "--endpoint", "127.0.0.1:%d" % own.server_port, *command, check=False),
+            poll=0.2)
     with watch(build, own) as terminal:
         terminal.sees("shop is served by db1.", "7 transactions were LOST", without="All is well")

@@ -51,6 +51,7 @@ static const char healthy[] =
                         " {'between': ['" one "', '" other "'], 'state': 'down'}]"
 #define ETCD(keys) "'etcd': {'state': 'ready', 'quota': 100, " keys "}"
 #define FENCING(keys) "'can_failover': {'successor': 'b'}, 'fencing': {'policy': 'unverified', " keys "}"
+#define CRASHES(first) "'recent': {'crashes': [{'time_ms': " #first "}, {'time_ms': 0}, {'time_ms': 0, 'node': 'a'}]}"
 
 /* The keys to replace in each part. A problem is written CODE@NODE, with "!" if critical and "?" for a notice. */
 static const struct example {
@@ -61,6 +62,8 @@ static const struct example {
         { "no_quorum@a!",            .status = "'raft': {'leader': null}", .service = "'can_failover': {'possible': null}" },
         { "removed@a!",              .status = "'raft': {'leader': null, 'removed': true, 'deposed_by': 'b'}" },
         { "former_member@a?",        .status = "'raft': {'leader': 'a', 'current': true, 'former_members': ['10.0.0.9']}" },
+        { "repeated_crashes?",       .service = CRASHES(-3594999) },
+        { "",                        .service = CRASHES(-3595000) },
         { "deposed!",                .service = "'deposed': true" },
         { "removed@a!",              .status = "'raft': {'leader': null, 'removed': true}", .witness = "'connected': false", .standby = "'known': false" },
         { "",                        .status = ETCD("'size': 1, 'compacted': false") },
@@ -571,7 +574,8 @@ static void alerts_name_only_codes_that_exist(void **state)
 /* The others tell of the past, or of a member that cannot be asked. */
 static void alerts_about_the_present_select_from_the_list(void **state)
 {
-        static const char others[] = " Down FailedOver Stalls ConnectionsRefused RequestsRefused ";
+        static const char others[] =
+                " Down FailedOver Crashed CommitsLost LossUnknown Stalls ConnectionsRefused RequestsRefused ";
         char *rules = read_all("packaging/monitoring/prometheus-alerts.yml");
         unsigned n_found = 0;
 
@@ -698,6 +702,9 @@ static void texts_name_their_service_once_if_there_are_several(void **state)
 #define FAILED_OVER "'recent': {'change': {'kind': 'failover', 'node': 'a', 'from': 'b', 'time_ms': -10000, 'outage_ms': 3400, 'loss': {'answer': 'none', 'text': 'None.'}}}"
 #define DOUBT(keys) "'recent': {'doubts': [{'time_ms': 0, 'text': 'Not known.', " keys "}]}"
 #define LOST(keys) "'recent': {'losses': [{'time_ms': 0, " keys "}]}, 'replication': {'wanted': 0}"
+#define CRASH(moved_at, keys) "'recent': {'change': {'kind': 'switchover', 'node': 'a', 'from': 'b', 'time_ms': " #moved_at "}," \
+                              " 'crashes': [{'time_ms': 0, 'node': 'a'" keys "}]}"
+#define IN_PLACE ", 'followed_by': 'restart', 'outage_ms': 2100"
 #define THREE "'transactions': 3, 'exact': true"
 #define NO_QUORUM "'raft': {'leader': null}"
 
@@ -708,6 +715,13 @@ static const struct example headlines[] = {
         { "served|s is served by a.||It failed over 15 s ago, after 3.4 s without a commit. None.|All is well.", .service = FAILED_OVER },
         { "served|s is served by a.||It failed over 15 s ago, after 3.4 s without a commit. None. "
           "There is no standby now.|1 critical problem, 1 warning.", .service = FAILED_OVER ", " NO_STANDBY, .standby = "'age_ms': 9000, 'streaming': false" },
+        { "served|s is served by a.||The database on a crashed 5 s ago, and recovered in place after 2.1 s without a commit.|All", .service = CRASH(-9000, IN_PLACE) },
+        { "served|s is served by a.||It switched over 4 s ago.|All is well.", .service = CRASH(1000, IN_PLACE) },
+        { "served|s is served by a.|||All is well.", .service = CRASH(-9000, IN_PLACE), .status = "'time_ms': 86400000" },
+        { "not_served|s is NOT served: the database on a does not answer.||The database on a crashed 5 s ago.|", .service = CRASH(-9000, ""), .master = "'database': 'starting'" },
+        { "not_served|s is NOT served: the database on a does not answer.|||", .service = CRASH(-9000, IN_PLACE), .master = "'database': 'hung'" },
+        { "served|s is served by a.||It failed over 5 s ago, after a crash on b and 300 ms without a commit.",
+          .service = "'recent': {'change': {'kind': 'failover', 'node': 'a', 'from': 'b', 'time_ms': 0, 'outage_ms': 300, 'crashed': true}}" },
         { "served|s is served by a.|Not known. See \"failoverctl lost s\".||No other fault is known.", .service = DOUBT("'lasting': true"), .status = "'time_ms': 86400000" },
         { "served|s is served by a.|||All is well.", .service = DOUBT("'lasting': false"), .status = "'time_ms': 86400000" },
         { "served|s is served by a.|||All is well.", .service = DOUBT("'acknowledged': true") },

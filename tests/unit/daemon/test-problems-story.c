@@ -26,6 +26,10 @@
 #define LOST(last) EVENT("lost", "a", 30, "'mastership': 1, " COMMITS(3, last))
 #define COMPARED(node, mastership) EVENT("compared", node, 50, "'mastership': " #mastership)
 #define UNCOUNTED EVENT("lost", "a", 30, "'mastership': 1, 'incomplete': 'why'")
+#define CRASH(epoch, second) EVENT("crash", "a", second, "'epoch': " #epoch)
+#define RECOVERY(epoch, second) \
+        ", {'epoch': " #epoch ", 'node': 'a', 'cause': 'restart', 'at': " AT(second) ", 'account': {'from': 'a'," \
+        " 'trigger': 'outside_restart', 'certainty': 'same_node', 'crashed': true}}"
 #define COMMAND(name, node, index) \
         EVENT("order", node, 19, "'command': '" name "', 'node': '" node "', 'who': 'ann', 'words': 'said', 'index': " #index)
 
@@ -60,6 +64,8 @@ static const struct {
         const char *changes, *events;
 } stories[] = {
         { "the database's programs were upgraded on a", 1, PLANNED("upgrade"), COMMAND("drain", "a", 19) },
+        { "the database on a was restarted outside failoverd", 0, PLANNED("outside_restart"), "" },
+        { "the database on a recovered from a crash", 1, FIRST RECOVERY(1, 20), CRASH(1, 19) },
         { "a was drained; ordered by ann via a", 0, PLANNED("drain"), COMMAND("drain", "a", 19) },
         { "a was drained", 2, PLANNED("drain"), COMMAND("drain", "c", 19) "," COMMAND("drain", "a", 20) },
         { "said; unprotected since then", 0, PLANNED("stop"), COMMAND("shutdown", "a", 19) "," EVENT("unprotected", "b", 21, "") },
@@ -126,11 +132,27 @@ static void one_line_tells_cause_author_and_effect(void **state)
         }
 }
 
+/* The clock of the successor is behind, so its change seems to precede the second crash. */
+static void a_crash_is_followed_by_the_next_change(void **state)
+{
+        json_auto_t *history = explained(FIRST RECOVERY(1, 11)
+                                                 CHANGE(20, "a", "b", "database", "sync"),
+                                         CRASH(1, 10) "," CRASH(1, 21) "," CRASH(20, 30));
+        json_auto_t *recent = problems_recent(history);
+
+        (void)state;
+        assert_string_equal(text_at(recent, "crashes.0.followed_by"), "restart");
+        assert_string_equal(text_at(recent, "crashes.1.followed_by"), "failover");
+        assert_int_equal(integer_at(recent, "crashes.2.time_ms"), 30000);
+        assert_false(has_value(recent, "crashes.2.followed_by"));
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(only_certainty_or_a_comparison_rules_out_a_loss),
                 cmocka_unit_test(an_unknown_loss_comes_with_its_bound),
+                cmocka_unit_test(a_crash_is_followed_by_the_next_change),
                 cmocka_unit_test(one_line_tells_cause_author_and_effect),
         };
 

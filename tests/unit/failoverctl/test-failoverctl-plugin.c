@@ -67,13 +67,11 @@ static void any_range_is_printed_as_it_was_meant(void **state)
         assert_true(n_good > 10000);
 }
 
-/* Takes @service. */
-static void assert_report(const char *mode, json_t *service, const char *wanted)
+/* Takes @status. */
+static void assert_status(const char *mode, json_t *status, const char *wanted)
 {
-        json_t *status = json_pack("{s:{s:s, s:b}, s:[o]}", "raft", "leader", "a", "current", 1,
-                                   "services", service);
         struct plugin p = { .status = status };
-        char text[512] = "";
+        char text[1024] = "";
         FILE *file = fmemopen(text, sizeof(text), "w");
 
         for (size_t i = 0; !p.mode || strcmp(p.mode->name, mode) != 0; i++)
@@ -84,6 +82,15 @@ static void assert_report(const char *mode, json_t *service, const char *wanted)
         assert_string_equal(text, wanted);
         plugin_done(&p);
         json_decref(status);
+}
+
+/* Takes @service. */
+static void assert_report(const char *mode, json_t *service, const char *wanted)
+{
+        assert_status(mode,
+                      json_pack("{s:{s:s, s:b}, s:[o]}", "raft", "leader", "a", "current", 1,
+                                "services", service),
+                      wanted);
 }
 
 static void a_fenced_node_is_critical_and_its_words_stay_in_their_line(void **state)
@@ -196,6 +203,65 @@ static void only_a_drill_that_passed_last_is_well(void **state)
                 "OK: s: a drill (isolate) passed 0.0 days ago\n");
 }
 
+/* The @problems and the @headline are as the daemon would serve them. */
+static void assert_service(const char *mode, const char *problems, json_t *headline,
+                           const char *wanted)
+{
+        assert_status(mode,
+                      json_pack("{s:o, s:O*, s:[{s:s, s:b, s:o*, s:[{s:s}]}]}", "problems",
+                                json_loads(problems, 0, NULL), "headline", headline, "services",
+                                "name", "s", "database", 1, "headline", headline, "nodes", "node",
+                                "b"),
+                      wanted);
+}
+
+static json_t *served(const char *loss)
+{
+        return json_pack("{s:s, s:s, s:s, s:s}", "state", "served", "title", "s is served by a.",
+                         "loss", loss, "text", "It failed over.");
+}
+
+static void a_loss_is_the_reason_for_a_warning(void **state)
+{
+        (void)state;
+        assert_service("service", "[]", served("3 were LOST."),
+                       "FAILOVERD WARNING: s: 3 were LOST. s is served by a. | s_lease_left=0s;;\n"
+                       "It failed over.\n");
+}
+
+#define TEN "123456789 "
+#define NINETY TEN TEN TEN TEN TEN TEN TEN TEN TEN
+#define FAULT(text)                                                                                \
+        "{\"code\": \"x\", \"severity\": \"critical\", \"service\": \"s\", \"text\": \"" text "\"}"
+
+static void what_does_not_fit_into_the_first_line_follows_below(void **state)
+{
+        (void)state;
+        assert_service("service", "[" FAULT(NINETY "a") "," FAULT(NINETY "b") "]", served("LOST."),
+                       "FAILOVERD CRITICAL: s: " NINETY
+                       "a [x], and more. s is served by a. | s_lease_left=0s;;\n"
+                       "CRITICAL: s: " NINETY "b [x]\nWARNING: s: LOST\nIt failed over.\n");
+        assert_service("service", "[" FAULT(NINETY NINETY "a") "]", served(""),
+                       "FAILOVERD CRITICAL: s: " NINETY TEN TEN TEN TEN TEN TEN
+                       "... | s_lease_left=0s;;\n"
+                       "CRITICAL: s: " NINETY NINETY "a [x]\ns is served by a. It failed over.\n");
+}
+
+#define SILENCE(planned)                                                                                           \
+        "[{\"code\": \"node_silent\", \"service\": \"s\", \"node\": \"b\", \"text\": \"x\", \"planned\": " planned \
+        "}]"
+
+static void divergence_is_unknown_only_if_the_silence_is_not_planned(void **state)
+{
+        (void)state;
+        assert_service(
+                "divergence", SILENCE("true"), NULL,
+                "FAILOVERD OK: s: no standby is known to have diverged, s: x [node_silent] | s_diverged=0;;\n");
+        assert_service("divergence", SILENCE("false"), NULL,
+                       "FAILOVERD UNKNOWN: s: x [node_silent] | s_diverged=0;;\n"
+                       "OK: s: no standby is known to have diverged\n");
+}
+
 static void alerts_name_only_commands_that_exist(void **state)
 {
         FILE *rules = fopen("packaging/monitoring/prometheus-alerts.yml", "re");
@@ -223,6 +289,9 @@ int main(void)
                 cmocka_unit_test(a_standby_that_could_not_get_the_address_is_named_for_that),
                 cmocka_unit_test(a_gibibyte_is_enough_for_failoverd_unless_a_range_is_given),
                 cmocka_unit_test(only_a_drill_that_passed_last_is_well),
+                cmocka_unit_test(a_loss_is_the_reason_for_a_warning),
+                cmocka_unit_test(what_does_not_fit_into_the_first_line_follows_below),
+                cmocka_unit_test(divergence_is_unknown_only_if_the_silence_is_not_planned),
                 cmocka_unit_test(alerts_name_only_commands_that_exist),
         };
 

@@ -1,4 +1,4 @@
-// Switchover, pause and resume: their buttons, the confirmation, and the result.
+// Switchover, pause, resume, and the acknowledgement of a loss: their buttons, the confirmation, and the result.
 
 import { ask, servicePath } from "./api.js";
 import { h, redraw } from "./dom.js";
@@ -8,7 +8,8 @@ import { amount, capital, replayNote, unitOf } from "./format.js";
 const VERDICTS_POLL_MS = 1000;
 const RESULT_POLL_MS = 250;
 const RESULT_MAX_MS = 90000; // longer than a switchover may wait
-const LABELS = { switchover: "Switch over", pause: "Pause", resume: "Resume" };
+const RECORD_MAX_MS = 10000;
+const LABELS = { switchover: "Switch over", pause: "Pause", resume: "Resume", acknowledge: "Acknowledge loss" };
 
 let order = null; // while the dialog is open: { verb, name, master, verdicts, answers, target, isSent, outcome, error }
 
@@ -47,16 +48,20 @@ async function open(verb, service) {
   redraw();
 }
 
-// Why the switchover that the dialog offers cannot work, if that is known.
+// Why the command that the dialog offers cannot work, if that is known.
 function obstacleOf(service) {
+  if (order.verb === "acknowledge" && !order.isSent && !hasLoss(service)) return "nothing is left to acknowledge";
   if (order.verb !== "switchover" || order.isSent) return null;
   if (service.holder !== order.master) return `the master has changed to ${service.holder ?? "none"} meanwhile`;
   return order.answers?.[order.target]?.refusal;
 }
 
+const hasLoss = ({ unacknowledged: open }) => open?.losses > 0 || open?.doubts > 0;
+
 export function orderButtons(service) {
   const button = verb => h("button", { disabled: !isCurrent(), onclick: () => open(verb, service) }, `${LABELS[verb]}…`);
   return mayOperate() && h("div", { class: "orders" },
+    hasLoss(service) && button("acknowledge"),
     service.nodes.length > 1 && button("switchover"), button(service.paused ? "resume" : "pause"));
 }
 
@@ -80,12 +85,26 @@ async function pauseOrResume({ name, verb }) {
   return `Done: ${name} is ${verb}d.`;
 }
 
+// The member names the losses by their times, and writes to the history in the background.
+async function acknowledge({ name }) {
+  const { losses: times } = await ask(servicePath(name, "lost/acknowledge"), { method: "POST" });
+  const isOpen = entry => !entry.acknowledged && times.includes(entry.time_ms);
+  for (const end = Date.now() + RECORD_MAX_MS; Date.now() < end;) {
+    const { recent } = feed.view.status.services.find(service => service.name === name);
+    if (![...recent.losses, ...recent.doubts].some(isOpen)) return "Done: the history keeps what was or may have been lost.";
+    await new Promise(resolve => setTimeout(resolve, RESULT_POLL_MS));
+  }
+  throw new Error("the acknowledgement is not recorded yet, because it needs a quorum");
+}
+
+const ACTIONS = { switchover: switchOver, pause: pauseOrResume, resume: pauseOrResume, acknowledge };
+
 async function send(event) {
   event.preventDefault();
   const sent = Object.assign(order, { isSent: true });
   redraw();
   try {
-    sent.outcome = await (sent.verb === "switchover" ? switchOver(sent) : pauseOrResume(sent));
+    sent.outcome = await ACTIONS[sent.verb](sent);
   } catch (error) {
     const isFinal = error.isFinal || error.status < 500;
     sent.error = isFinal ? error.message : `${error.message}. The command may still take effect; see the history.`;
@@ -108,6 +127,10 @@ function target(service, { node: name, reason }) {
 const loss = text => h("p", {}, h("strong", {}, "Expected loss: none."), ` ${text}`);
 
 function explanation(service) {
+  if (order.verb === "acknowledge") {
+    return [h("p", { class: "lost" }, service.headline.loss),
+      h("p", {}, "This takes it out of the headline, the plugin and the alerts. It restores nothing, and the history keeps it.")];
+  }
   if (order.verb === "pause") return loss("Until you resume the service, no node takes over if its master fails.");
   if (order.verb === "resume") {
     return h("p", {}, "Failover and repairs start again. If the master has failed, a failover follows at once.");
@@ -127,7 +150,7 @@ export function orderDialog() {
   const hazard = !order.isSent && order.answers?.[order.target]?.hazard;
   const isReady = isCurrent() && !obstacle && (order.verb !== "switchover" || order.target);
   return h("form", { "data-key": "order", onsubmit: send },
-    h("h2", { id: "dialog-title" }, `${LABELS[order.verb]} ${order.name}${order.isSent ? "" : "?"}`),
+    h("h2", { id: "dialog-title" }, `${LABELS[order.verb]} ${order.verb === "acknowledge" ? "in " : ""}${order.name}${order.isSent ? "" : "?"}`),
     !order.isSent && explanation(service),
     obstacle && h("p", { class: "error obstacle", "aria-live": "polite" }, `Not possible: ${obstacle}.`),
     hazard && h("p", { class: "error", "aria-live": "polite" }, `Not advisable: ${hazard}.`),
