@@ -290,7 +290,9 @@ static void judge_database(const struct subject *s, const json_t *service, const
                         problem_add(s, PROBLEM_DATABASE_OUTDATED,
                                     "the database on %s runs outdated binaries and needs a restart",
                                     s->node),
-                        "run \"failoverctl restart %s\" on %s", s->service, s->node);
+                        "%srun \"failoverctl restart %s\" on %s",
+                        has_text(service, "holder") ? "" : "once the service has a master, ",
+                        s->service, s->node);
 }
 
 static bool is_of_other_group(const json_t *service, const json_t *node)

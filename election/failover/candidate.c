@@ -200,7 +200,7 @@ bool candidate_is_chosen(struct failover *f, const struct failover_view *v)
                 f->candidacy.since = v->now;
         }
         rank = own_rank(f, v, &eligible);
-        if (!eligible)
+        if (!eligible || f->restart.stage != RESTART_NONE)
                 return false;
         if (is_ordered(f, v))
                 return true;

@@ -294,7 +294,7 @@ static void drop_outdated(struct failover *f, const struct failover_view *v, boo
                 return;
         if ((f->repair.kind == FAILOVER_STEP_REJOIN && (ends || f->repair.peer != v->holder)) ||
             (f->repair.kind == FAILOVER_STEP_FREEZE && !ends) ||
-            (f->repair.kind == FAILOVER_STEP_CHECKPOINT && ends) ||
+            (f->repair.kind == FAILOVER_STEP_CHECKPOINT && ends && own_report(f, v)->healthy) ||
             (f->repair.kind == FAILOVER_STEP_START && !ends && care_master_serves(f, v) &&
              own_report(f, v)->database == FAILOVER_DATABASE_STARTING))
                 care_drop(f);

@@ -35,11 +35,16 @@ static const char *trouble_of(const struct failover_report *own)
         return "the state of the database here is not known yet";
 }
 
-/* Nobody misses a standby but when the master is lost. */
-static bool may_be_needed(const struct failover *f, const struct failover_view *v)
+static bool lacks_master(const struct failover *f, const struct failover_view *v)
 {
         return f->state != FAILOVER_MASTER && !v->paused &&
                (v->doubted || !care_master_serves(f, v));
+}
+
+/* An unhealthy database cannot take over (rank.c), and a restart may be what it needs. */
+static bool may_be_needed(const struct failover *f, const struct failover_view *v)
+{
+        return lacks_master(f, v) && own_report(f, v)->healthy;
 }
 
 const char *failover_restart_objection(const struct failover *f, const struct failover_view *v)
@@ -48,10 +53,11 @@ const char *failover_restart_objection(const struct failover *f, const struct fa
                 return "the service has never had a master: bootstrap it first";
         if (f->restart.stage != RESTART_NONE)
                 return "the database here is already being restarted";
-        if ((f->state != FAILOVER_MASTER && f->state != FAILOVER_STANDBY) ||
+        if ((f->state != FAILOVER_MASTER && f->state != FAILOVER_STANDBY &&
+             f->state != FAILOVER_CANDIDATE) ||
             failover_is_preparing(f))
                 return "this node is busy with a change of master";
-        if (f->repair.step != 0)
+        if (f->repair.step != 0 && f->repair.kind != FAILOVER_STEP_FREEZE)
                 return "the database here is being repaired or cloned; see failoverctl status";
         if (may_be_needed(f, v))
                 return NEEDED;
@@ -122,7 +128,7 @@ void restart_moved(struct failover *f, const struct failover_effect *moved)
 static void start(struct failover *f, const struct failover_view *v)
 {
         f->restart.stage = RESTART_STARTING;
-        if (v->lease == FAILOVER_LEASE_THEIRS)
+        if (v->lease == FAILOVER_LEASE_THEIRS && !lacks_master(f, v))
                 care_run(f, v, FAILOVER_STEP_REJOIN, FAILOVER_REJOIN_LIMIT, v->holder);
         else
                 care_run(f, v, FAILOVER_STEP_START, FAILOVER_CLONE_LIMIT, NODE_NOBODY);
@@ -158,6 +164,8 @@ void restart_begin(struct failover *f, const struct failover_view *v)
 
         if (!f->config.has_database || failover_restart_objection(f, v))
                 return; /* said to whoever ordered it */
+        if (f->repair.kind == FAILOVER_STEP_FREEZE) /* an unhealthy database may never answer */
+                care_drop(f);
         f->restart.stage = RESTART_PREPARING;
         if (f->state == FAILOVER_MASTER)
                 plan_start(f, v, steps, serves ? 2 : 0);

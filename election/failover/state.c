@@ -102,8 +102,8 @@ static void assert_operator(const struct failover *f)
 {
         /* Each change of state ends a restart, except the one that the restart makes itself. */
         if (f->restart.stage != RESTART_NONE)
-                assert(f->state == FAILOVER_STANDBY || f->state == FAILOVER_MASTER ||
-                       f->state == FAILOVER_RESTARTING);
+                assert(f->state == FAILOVER_STANDBY || f->state == FAILOVER_CANDIDATE ||
+                       f->state == FAILOVER_MASTER || f->state == FAILOVER_RESTARTING);
 
         assert(f->planned.condition == 0 || f->planned.condition == CONDITION_RESTART ||
                f->planned.condition == CONDITION_SWITCHOVER);
