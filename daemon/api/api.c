@@ -144,6 +144,7 @@ static void api_noted(struct api *a, const struct node_note *note)
         if (note->service < a->conf->n_services) {
                 tally_note(&a->tallies[note->service], note, clock_now());
                 api_record_steps(a, note);
+                api_record_rejoin(a, note);
         }
         if (note->type == NODE_NOTE_ROLE)
                 note_leader(a);

@@ -3,6 +3,7 @@
 
 #include "daemon/base/journal.h"
 #include "daemon/engine/internal.h"
+#include "election/base/words.h"
 #include "system/link.h"
 
 static void answer(struct engine *e, const char *error)
@@ -15,6 +16,30 @@ static void answer(struct engine *e, const char *error)
         (void)link_send(e->link, message); /* or the link ends us */
 }
 
+/* The mode decides what a failover can lose. Only root can order a reload. */
+static void record_replication(struct engine *e, const struct conf *next)
+{
+        static const char *const modes[] = {
+                [CONF_ASYNC] = "async", [CONF_SYNC] = "sync", [CONF_STRICT] = "strict"
+        };
+        char text[HISTORY_TEXT_SIZE];
+
+        for (size_t i = 0; i < e->conf->n_services; i++) {
+                const struct conf_service *old = e->conf->services[i];
+                const struct conf_service *new = conf_service_by_name(next, old->name);
+
+                if (!new || new->replication == old->replication ||
+                    !conf_service_has_member(old, e->conf->self))
+                        continue;
+                words_print(text, sizeof(text),
+                            "replication was changed from %s to %s; reloaded by root on %s",
+                            modes[old->replication], modes[new->replication], e->conf->node.name);
+                engine_history_add(e, &(struct history_event){ .service = old->name,
+                                                               .kind = "replication",
+                                                               .text = text });
+        }
+}
+
 void engine_reload(struct engine *e, const char *path)
 {
         struct conf_complaint complaint;
@@ -24,6 +49,7 @@ void engine_reload(struct engine *e, const char *path)
                 answer(e, complaint.text);
                 return;
         }
+        record_replication(e, next);
         conf_take(e->conf, next);
         engine_hosts_configure(e);
         log_level_set(LOG_ERR + (int)e->conf->node.log_level);

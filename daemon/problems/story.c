@@ -134,6 +134,17 @@ static json_t *command_behind(const json_t *changes, size_t at, const struct exp
         return found;
 }
 
+/* Nothing has failed over if the same node is the master again. */
+static void label_return(json_t *change, const json_t *before, const json_t *command)
+{
+        bool was_stopped = is_at(change, "account.trigger", "stop") ||
+                           is_at(command, "label", "stop") || is_at(command, "label", "shutdown");
+
+        if (strcmp(problems_change_kind(change), "failover") == 0 &&
+            is_at(change, "node", text_at(before, "node")))
+                set_text(change, "label", "%s", was_stopped ? "start" : "comeback");
+}
+
 static void explain_change(const json_t *changes, size_t at, const json_t *events)
 {
         json_t *change = json_array_get(changes, at), *command;
@@ -150,6 +161,8 @@ static void explain_change(const json_t *changes, size_t at, const json_t *event
                 set_text(change, "summary", "%s%s%s%s%s", x->before,
                          text_at(change, "account.from"), x->after, colon_before(detail), detail);
         command = command_behind(changes, at, x, events);
+        if (at > 0)
+                label_return(change, json_array_get(changes, at - 1), command);
         if (!command)
                 return;
         fold(command);
@@ -266,7 +279,7 @@ const char *problems_summary(const json_t *entry)
 
 const char *problems_label(const json_t *entry)
 {
-        if (!has_value(entry, "kind"))
-                return problems_change_kind(entry);
-        return text_at(entry, has_text(entry, "label") ? "label" : "kind");
+        if (has_text(entry, "label"))
+                return text_at(entry, "label");
+        return has_value(entry, "kind") ? text_at(entry, "kind") : problems_change_kind(entry);
 }

@@ -24,3 +24,5 @@ void api_update_recent_history(struct api *a, const char *service, struct recent
 
 /* Records the steps of a change of master when @note ends them, and a note that is an event. */
 void api_record_steps(struct api *a, const struct node_note *note);
+/* Records that this node, which a failover has replaced as the master, has become a standby. */
+void api_record_rejoin(struct api *a, const struct node_note *note);

@@ -122,6 +122,7 @@ def test_comparison_turns_unknown_into_none(lab):
     equal(change_to(new)["loss"]["answer"], "unknown")
     old.boot()
     told_everywhere(new, "No acknowledged commit was lost: the data of %s were compared" % old.name)
+    wait_until_told(new, "the old master %s is now a standby of %s" % (old.name, new.name), "history")
     wait_until_told(new, "All is well", "status")
 
 
@@ -204,6 +205,7 @@ def test_history_names_each_cause_and_who_ordered_it(lab):
     assert change["summary"].startswith("failoverd was stopped on " + old.name), change
 
     history = lab.witness.ctl("history")
+    assert "replication was changed from async to sync; reloaded by root on db1" in history, history
     labels = [line.split()[1] for line in history.splitlines()[1:] if line[0] != " "]
     equal(labels[labels.index("switchover"):],
           ["switchover", "maintenance", "switchover", "maintenance", "pause", "resume", "switchover"], history)

@@ -147,6 +147,24 @@ static void a_crash_is_followed_by_the_next_change(void **state)
         assert_false(has_value(recent, "crashes.2.followed_by"));
 }
 
+static void the_return_of_the_same_master_is_no_failover(void **state)
+{
+        static const char *const rows[][3] = {
+                { "start", FIRST CHANGE(20, "a", "a", "stop", "same_node"), "" },
+                { "start", FIRST CHANGE(20, "a", "a", "unknown", "same_node"),
+                  COMMAND("shutdown", "a", 19) },
+                { "comeback", FIRST CHANGE(20, "a", "a", "silence", "same_node"), "" },
+                { "failover", FIRST CHANGE(20, "a", "b", "stop", "none"), "" },
+        };
+
+        (void)state;
+        for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+                json_auto_t *history = explained(rows[i][1], rows[i][2]);
+
+                assert_string_equal(problems_label(value_at(history, "history.1")), rows[i][0]);
+        }
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -154,6 +172,7 @@ int main(void)
                 cmocka_unit_test(an_unknown_loss_comes_with_its_bound),
                 cmocka_unit_test(a_crash_is_followed_by_the_next_change),
                 cmocka_unit_test(one_line_tells_cause_author_and_effect),
+                cmocka_unit_test(the_return_of_the_same_master_is_no_failover),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -8,6 +8,7 @@ import { card, disclosure, fields } from "./widgets.js";
 const PAGE = 10;
 const FAILOVERS = ["check", "unhealthy", "address", "released", "expired", "unknown"];
 const CAUSES = { handover: "Switchover to", first: "Started on", restart: "Restart on", undone: "Switchover undone on" };
+const RETURNS = { start: "Started again on", comeback: "Comeback on" };
 const KINDS = { order: "Command", lost: "Lost transactions", "refused-tls": "Refused TLS" };
 const LOSSES = { lost: "data lost", unknown: "loss not known" };
 const AUDIT = ["order", "gossip", "refused", "refused-tls"];
@@ -61,8 +62,8 @@ function item(entry, namesService) {
   const isChange = !entry.kind;
   const isRaw = showsAudit && entry.kind === "order";
   const kind = (!isRaw && entry.label) || entry.kind;
-  const isFailover = FAILOVERS.includes(entry.cause);
-  const title = isChange ? `${isFailover ? "Failover to" : CAUSES[entry.cause] ?? "New master:"} ${entry.node}`
+  const isFailover = FAILOVERS.includes(entry.cause) && !RETURNS[entry.label];
+  const title = isChange ? `${isFailover ? "Failover to" : RETURNS[entry.label] ?? CAUSES[entry.cause] ?? "New master:"} ${entry.node}`
     : `${KINDS[kind] ?? words(kind)} on ${entry.node}`;
   const summary = [
     h("span", { class: "headline" },
