@@ -86,6 +86,8 @@ bool engine_is_connected(const struct engine *e, node_id id, char *ret_reason, s
 unsigned engine_packet_loss(const struct engine *e, node_id id);
 /* Whether it is connected, and not known to stand still. */
 bool engine_is_up(const struct engine *e, node_id id);
+/* "failed" or "unknown" if gossip has long taken the member for that while it was heard; or NULL. */
+const char *engine_gossip_gap(const struct engine *e, node_id id);
 /* Whether the cluster has removed this member. It informs people; no decision uses it. */
 bool engine_is_removed(const struct engine *e);
 /* Where failoverd still runs as the former member @id, or NULL. For people, too. */

@@ -112,6 +112,7 @@ void engine_gossip_vouch(struct engine *e, node_id id)
             !instant_reached(instant_after(e->vouched_at[id], VOUCH_PAUSE), e->now))
                 return;
         e->vouched_at[id] = e->now;
+        engine_gossip_gap_heard(e, id);
         m = conf_member_by_id(e->conf, id);
         if (m)
                 gossiper_tell(e->gossip,

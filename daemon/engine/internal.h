@@ -127,6 +127,10 @@ struct engine {
         struct gossiper *gossip; /* NULL: it is off */
         bool has_lost_gossip; /* it is off, although the configuration wants it */
         struct instant vouched_at[MEMBERS_MAX + 1]; /* by id */
+        struct gossip_gap {
+                struct instant heard_at, missed_at;
+                usec_t length; /* for which it was heard, and gossip missed it */
+        } gossip_gaps[MEMBERS_MAX + 1]; /* by id */
         struct engine_key_peer {
                 unsigned n_seconds; /* for which it is connected */
                 unsigned n_ignored; /* of our greetings, while it has spoken of other things */
@@ -365,6 +369,10 @@ void engine_gossip_configure(struct engine *e, const struct conf_gossip *before)
 void engine_gossip_doubt(struct engine *e, node_id id);
 /* A message has come from @id, so gossip need not ask whether it lives. */
 void engine_gossip_vouch(struct engine *e, node_id id);
+/* gossip-gaps.c */
+void engine_gossip_gap_heard(struct engine *e, node_id id);
+/* Whether gossip takes the member for dead, and no message on raft_port has proved it wrong. */
+bool engine_gossip_says_failed(const struct engine *e, node_id id);
 
 /* gossip-keys.c */
 

@@ -4,7 +4,6 @@
 
 #include "daemon/base/worker.h"
 #include "daemon/engine/internal.h"
-#include "daemon/gossip/gossip.h"
 #include "election/base/memory.h"
 #include "election/base/words.h"
 #include "system/clock.h"
@@ -21,7 +20,6 @@ bool engine_is_up(const struct engine *e, node_id id)
         const struct conf_member *m = conf_member_by_id(e->conf, id);
         const struct raft *raft = node_raft(e->node);
         char reason[FAILOVER_REASON_SIZE];
-        struct gossip_member gossiped;
 
         if (!m || !engine_is_connected(e, id, reason, sizeof(reason)))
                 return false;
@@ -31,10 +29,7 @@ bool engine_is_up(const struct engine *e, node_id id)
                 return node_hears(e->node, id);
         if (raft_role(raft) == RAFT_LEADER)
                 return !raft_peer_view(raft, id).is_silent;
-        if (node_link_is_silent(e->node, id))
-                return false;
-        return !e->gossip || !gossip_member_by_name(gossiper_core(e->gossip), m->name, &gossiped) ||
-               gossiped.status != GOSSIP_FAILED;
+        return !node_link_is_silent(e->node, id) && !engine_gossip_says_failed(e, id);
 }
 
 const char *engine_why_uninformed(const struct engine *e)

@@ -100,6 +100,22 @@ static void add_unreachable(const struct subject *s, const json_t *status, const
                                text_at(problem, "advice"));
 }
 
+static void judge_gossip(const struct subject *s, const char *here, const json_t *gap)
+{
+        json_t *problem;
+
+        if (!gap)
+                return;
+        problem = problem_add(
+                s, PROBLEM_GOSSIP_PORT,
+                "%s is up, but gossip between it and %s fails on port %d (TCP and UDP)", s->node,
+                here, (int)integer_at(gap, "port"));
+        /* It has never worked, which may be intended. */
+        if (is_at(gap, "state", "unknown"))
+                (void)json_string_set(json_object_get(problem, "severity"),
+                                      problem_severity_name(PROBLEM_NOTICE)); /* or it stays */
+}
+
 static void judge_member(json_t *list, const json_t *status, const json_t *member)
 {
         const struct subject s = { .list = list, .node = text_at(member, "name") };
@@ -112,6 +128,7 @@ static void judge_member(json_t *list, const json_t *status, const json_t *membe
                 problem_add(&s, PROBLEM_MEMBER_SILENT, "%s does not respond", s.node);
         if (is_at(member, "disk", "hangs") && strcmp(s.node, here) != 0)
                 add_hung_disk(&s);
+        judge_gossip(&s, here, json_object_get(member, "gossip_gap"));
         problems_of_members_store(&s, here, member);
         problems_of_fence_device(&s, member);
         judge_watchdog(&s, json_object_get(member, "watchdog"));

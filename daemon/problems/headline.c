@@ -419,11 +419,11 @@ static void say_verdict(const struct headline *h, char *part)
         static const char *const nouns[PROBLEM_SEVERITIES] = { "notice", "warning",
                                                                "critical problem" };
         size_t counts[PROBLEM_SEVERITIES] = { 0 }, n = 0, n_unproved = 0, i;
+        json_auto_t *groups = problems_by_cause(h->problems,
+                                                h->service ? text_at(h->service, "name") : NULL);
         json_t *p;
 
-        json_array_foreach(h->problems, i, p) {
-                if (!concerns(h, p))
-                        continue;
+        json_array_foreach(groups, i, p) {
                 counts[problem_severity(p)]++;
                 n_unproved += problem_is(p, PROBLEM_EVIDENCE_UNPROVED);
                 n++;
@@ -439,7 +439,8 @@ static void say_verdict(const struct headline *h, char *part)
         say(part, ".");
 }
 
-static const char *level_of(const struct headline *h)
+/* @if_critical is the answer if clients are served despite a critical problem. */
+static const char *level_of(const struct headline *h, const char *if_critical)
 {
         const json_t *p;
         size_t i;
@@ -448,7 +449,7 @@ static const char *level_of(const struct headline *h)
                 return "critical";
         json_array_foreach(h->problems, i, p)
                 if (concerns(h, p) && problem_severity(p) == PROBLEM_CRITICAL)
-                        return "warning";
+                        return if_critical;
         return h->serving == SERVED && !h->loss[0] && !problem_on(h, PROBLEM_REPEATED_CRASHES, "")
                        ? "ok"
                        : "warning";
@@ -461,10 +462,11 @@ static void attach(struct headline *h, json_t *object)
         if (h->lacks_history)
                 say(h->text, " This member's older version cannot rule out a loss.");
         say_verdict(h, verdict);
-        (void)json_object_set_new(object, "headline",
-                                  json_pack("{s:s, s:s, s:s, s:s, s:s, s:s}", "level", level_of(h),
-                                            "state", serving_names[h->serving], "title", h->title,
-                                            "text", h->text, "loss", h->loss, "verdict", verdict));
+        (void)json_object_set_new(
+                object, "headline",
+                json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s}", "level", level_of(h, "warning"),
+                          "severity", level_of(h, "critical"), "state", serving_names[h->serving],
+                          "title", h->title, "text", h->text, "loss", h->loss, "verdict", verdict));
 }
 
 /* The last report of a dead machine looks recent for a whole TTL. */

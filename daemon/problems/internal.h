@@ -50,7 +50,7 @@ void problems_of_replication(const struct subject *s, const json_t *replication)
 void problems_excuse_planned_work(const struct subject *s, const json_t *service);
 /* Makes a notice of @problem, which @work such as "a restart on" @node causes. */
 void problem_excuse(json_t *problem, const char *work, const char *node);
-/* Comes last, because it lowers what the absence of a member has put on the list. */
+/* Comes late, because it lowers what the absence of a member has put on the list. */
 void problems_of_maintenance(json_t *list, const json_t *status);
 const json_t *problems_node_named(const json_t *service, const char *name);
 void problems_excuse_kept(json_t *list, const json_t *status);
@@ -67,6 +67,19 @@ bool proof_is_old(const json_t *proof);
 /* A new value for "recent.crashes". */
 json_t *crashes_in(const json_t *history);
 void problems_of_crashes(const struct subject *s, const json_t *status, const json_t *service);
+
+/* absence.c */
+struct absence {
+        const json_t *list, *status, *member;
+        const char *name; /* of @member */
+};
+
+bool problem_says_member_is_away(const json_t *problem);
+/* Whether @problem is that @service lacks a standby or a vote, and only this member is to blame. */
+bool absence_costs_redundancy(const struct absence *a, const json_t *problem,
+                              const json_t *service);
+/* Sets "caused_by" in each problem that follows from the absence of a member. */
+void problems_name_causes(json_t *list, const json_t *status);
 
 /* entries.c */
 enum { LENGTH_SIZE = 32 };

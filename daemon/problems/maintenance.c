@@ -6,17 +6,6 @@
 
 enum { ELECTION_MAX_MSEC = 2000 };
 
-struct absence {
-        const json_t *list, *status, *member;
-        const char *name;
-};
-
-static bool says_member_is_away(const json_t *problem)
-{
-        return problem_is(problem, PROBLEM_MEMBER_UNREACHABLE) ||
-               problem_is(problem, PROBLEM_MEMBER_SILENT);
-}
-
 static bool says_standby_is_away(const json_t *problem)
 {
         return problem_is(problem, PROBLEM_NODE_SILENT) ||
@@ -24,36 +13,6 @@ static bool says_standby_is_away(const json_t *problem)
                problem_is(problem, PROBLEM_DATABASE_UNHEALTHY) ||
                problem_is(problem, PROBLEM_NOT_STREAMING) ||
                problem_is(problem, PROBLEM_STANDBY_LAGS);
-}
-
-static bool is_about_redundancy(const json_t *problem)
-{
-        return problem_is(problem, PROBLEM_CANNOT_FAIL_OVER) ||
-               problem_is(problem, PROBLEM_UNPROTECTED) ||
-               problem_is(problem, PROBLEM_TOO_FEW_STANDBYS) ||
-               problem_is(problem, PROBLEM_ONE_SITE);
-}
-
-/* Whether somebody else has a fault that would explain the lack of votes, or of standbys. */
-static bool has_other_cause(const struct absence *a, const json_t *service, bool lacks_votes)
-{
-        const json_t *p;
-        size_t i;
-
-        json_array_foreach(a->list, i, p) {
-                if (!has_text(p, "node") || is_at(p, "node", a->name) ||
-                    problem_severity(p) == PROBLEM_NOTICE)
-                        continue;
-                if (says_member_is_away(p) ||
-                    (!has_text(p, "service") && problem_severity(p) == PROBLEM_CRITICAL))
-                        return true;
-                if (!lacks_votes && is_at(p, "service", text_at(service, "name")) &&
-                    !is_at(p, "node", text_at(service, "holder")))
-                        return true;
-        }
-        /* Its own links do not count, because it reaches the others one by one when it returns. */
-        return problems_link_is_broken_without(a->status, a->name) ||
-               bool_at(service, "replication.foreign_acks");
 }
 
 /* A daemon that has just started has yet to ask its agent, and to renew the lease that it adopts. */
@@ -83,18 +42,13 @@ static bool is_expected_of_service(const struct absence *a, const json_t *proble
                                    const json_t *service)
 {
         const json_t *node = problems_node_named(service, a->name);
-        bool is_master = is_at(service, "holder", a->name);
-        bool lacks_votes = problem_is(problem, PROBLEM_CANNOT_FAIL_OVER) &&
-                           integer_at(service, "can_failover.candidates") > 0;
 
-        if (is_at(problem, "node", a->name))
-                return is_master ? bool_at(a->member, "restarting") &&
-                                           (is_adopting(problem, node) ||
-                                            serves_in_silence(problem, service))
-                                 : says_standby_is_away(problem);
-        if (!is_about_redundancy(problem) || has_other_cause(a, service, lacks_votes))
-                return false;
-        return lacks_votes ? is_false_at(service, "can_failover.possible") : node && !is_master;
+        if (!is_at(problem, "node", a->name))
+                return absence_costs_redundancy(a, problem, service);
+        if (!is_at(service, "holder", a->name))
+                return says_standby_is_away(problem);
+        return bool_at(a->member, "restarting") &&
+               (is_adopting(problem, node) || serves_in_silence(problem, service));
 }
 
 static bool is_expected(const struct absence *a, const json_t *problem)
@@ -110,7 +64,7 @@ static bool is_expected(const struct absence *a, const json_t *problem)
                        integer_at(a->status, "time_ms") -
                                        integer_at(a->status, "raft.leaderless_since_ms") <
                                ELECTION_MAX_MSEC;
-        return is_at(problem, "node", a->name) && says_member_is_away(problem);
+        return is_at(problem, "node", a->name) && problem_says_member_is_away(problem);
 }
 
 /* Returns whether the member is in maintenance. Its reports say so a moment longer than the store. */

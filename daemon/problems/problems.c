@@ -34,6 +34,8 @@ const struct problem_kind problem_kinds[PROBLEM_CODES] = {
                                           "Two running members cannot reach each other, or their path drops packets of 1280 bytes." },
         [PROBLEM_PACKET_LOSS]         = { "packet_loss",         WARNING,  "check that network; until it is repaired, consider a longer ttl",
                                           "At least 2% of this member's recent packets to another member were lost." },
+        [PROBLEM_GOSSIP_PORT]         = { "gossip_port",         WARNING,  "open that port between all members, or compare their gossip keys; until then, failures are noticed later",
+                                          "The named member answers on its raft_port, but not on its gossip_port, 7946 by default." },
         [PROBLEM_MEMBERS_DIFFER]      = { "members_differ",      WARNING,  "correct the configuration files",
                                           "The named member's files differ from the cluster's member list, which failoverd follows." },
         [PROBLEM_HOST_NAME]           = { "host_name",           WARNING,  "check the name server and /etc/hosts",
@@ -238,6 +240,15 @@ void problem_advise(json_t *problem, const char *format, ...)
         va_end(ap);
 }
 
+const char *problem_special_advice(const json_t *problem)
+{
+        for (enum problem_code code = 0; code < PROBLEM_CODES; code++)
+                if (problem_is(problem, code) &&
+                    is_at(problem, "advice", problem_kinds[code].advice))
+                        return NULL;
+        return text_at(problem, "advice");
+}
+
 void problem_escalate(json_t *problem)
 {
         (void)json_string_set(json_object_get(problem, "severity"),
@@ -282,6 +293,7 @@ json_t *problems_find(const json_t *status)
                 problems_of_service(list, status, service);
         problems_excuse_kept(list, status);
         problems_of_maintenance(list, status);
+        problems_name_causes(list, status);
         json_array_foreach(json_object_get(status, "removed_services"), i, service)
                 problems_of_removed_service(list, service);
         return list;

@@ -25,6 +25,7 @@ enum problem_code {
         PROBLEM_MAINTENANCE,
         PROBLEM_LINK,
         PROBLEM_PACKET_LOSS,
+        PROBLEM_GOSSIP_PORT,
         PROBLEM_MEMBERS_DIFFER,
         PROBLEM_HOST_NAME,
         PROBLEM_CONFIG_INVALID,
@@ -138,6 +139,14 @@ json_t *problems_find_in_replication(const json_t *object, const char *service);
 /* Appends that the configuration of @node does not load, because of an error at @place. */
 void problems_add_invalid_config(json_t *list, const char *node, const char *place);
 
+/*
+ * For people: a new array in which a member's absence is one problem, with its consequences as
+ * "effects", and as severe as the worst of them. Unless @service is NULL, other services are left out.
+ */
+json_t *problems_by_cause(const json_t *list, const char *service);
+/* The advice of @problem if it was made for this case, and is not just that of its code; or NULL. */
+const char *problem_special_advice(const json_t *problem);
+
 /* For people: if @status has several services, each text in @list is made to name its own. */
 void problems_name_services(json_t *list, const json_t *status);
 
@@ -151,10 +160,11 @@ bool problem_is_planned(const json_t *problem);
 enum problem_severity problem_severity(const json_t *problem);
 
 /*
- * Sets "headline" in @status and in each of its services: { state, level, title, text, loss, verdict }.
- * The state is "served", "not_served" or "unknown", and the level, which chooses a color, "ok",
- * "warning" or "critical". The others are sentences, and text and loss can be
- * empty. Also sets "unreachable" in each node whose last report no longer proves anything.
+ * Sets "headline" in @status and in each of its services: { state, level, severity, title, text, loss,
+ * verdict }. The state is "served", "not_served" or "unknown". The level is "ok", "warning" or, if
+ * clients are not served, "critical". The severity, which chooses a color, is also "critical" with
+ * a critical problem. The others are sentences, and text and loss can be empty.
+ * Also sets "unreachable" in each node whose last report no longer proves anything.
  * Each service with a history gets "unacknowledged", which counts the losses that its headline tells.
  */
 void problems_add_headlines(json_t *status, const json_t *problems);

@@ -299,6 +299,10 @@ static void add_faults(const struct api *a, json_t *member, node_id id)
                 set(member, "disk_space",
                     json_pack("{s:o, s:o}", "size", api_json_u64(faults->disk_size), "free",
                               api_json_u64(faults->disk_free)));
+        if (engine_gossip_gap(a->engine, id))
+                set(member, "gossip_gap",
+                    json_pack("{s:s, s:i}", "state", engine_gossip_gap(a->engine, id), "port",
+                              conf_member_by_id(a->conf, id)->gossip_port));
         if (faults->do_members_differ)
                 set(member, "members_differ", json_true());
         for (size_t i = 0; i < a->conf->n_services; i++)

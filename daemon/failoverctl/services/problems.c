@@ -21,26 +21,41 @@ enum ctl_color ctl_headline_color(const json_t *headline)
 {
         if (is_at(headline, "level", "ok"))
                 return CTL_GREEN;
-        return is_at(headline, "level", "critical") ? CTL_RED : CTL_YELLOW;
+        return is_at(headline, "severity", "critical") ? CTL_RED : CTL_YELLOW;
+}
+
+static void print_effect(const struct ctl *c, const json_t *p)
+{
+        printf("  - %s", text_at(p, "text"));
+        if (problem_special_advice(p))
+                printf("; %s", problem_special_advice(p));
+        ctl_print_colored(c, stdout, CTL_DIM, " [%s]", text_at(p, "code"));
+        putchar('\n');
 }
 
 static void print_problem(const struct ctl *c, const json_t *p)
 {
+        const json_t *effect;
+        size_t i;
+
         ctl_print_colored(c, stdout, ctl_severity_color(p), "%s:", text_at(p, "severity"));
         printf(" %s\n", text_at(p, "text"));
         if (problem_severity(p) == PROBLEM_NOTICE)
                 return;
         ctl_print_colored(c, stdout, CTL_DIM, "  [%s]", text_at(p, "code"));
         printf(" %s\n", text_at(p, "advice"));
+        json_array_foreach(json_object_get(p, "effects"), i, effect)
+                print_effect(c, effect);
 }
 
 void ctl_print_problems(const struct ctl *c, const json_t *problems)
 {
+        json_auto_t *groups = problems_by_cause(problems, NULL);
         const json_t *p;
         size_t i;
 
         for (size_t severity = PROBLEM_SEVERITIES; severity-- > 0;)
-                json_array_foreach(problems, i, p)
+                json_array_foreach(groups, i, p)
                         if (problem_severity(p) == severity)
                                 print_problem(c, p);
 }

@@ -11,6 +11,13 @@
 enum ctl_color ctl_severity_color(const json_t *problem);
 enum ctl_color ctl_headline_color(const json_t *headline);
 
+/* --- status.c */
+
+/* Whether the last report of @node no longer tells how it is. */
+bool ctl_is_unheard(const json_t *service, const json_t *node);
+/* A standby takes long to notice that its upstream has died, and says until then that it streams. */
+bool ctl_has_silent_upstream(const json_t *service, const json_t *node);
+
 /* --- history.c */
 
 /* Gives each service of the @status its "recent", if the member is too old to have done so. */

@@ -107,16 +107,23 @@ static const char *print_lag(const json_t *node, char ret[static 32])
         return ret;
 }
 
-static bool is_unheard(const json_t *service, const json_t *node)
+bool ctl_is_unheard(const json_t *service, const json_t *node)
 {
         return problems_node_is_silent(service, node) || bool_at(node, "unreachable");
+}
+
+bool ctl_has_silent_upstream(const json_t *service, const json_t *node)
+{
+        const json_t *upstream = ctl_node_in(service, text_at(node, "upstream"));
+
+        return bool_at(node, "streaming") && upstream && ctl_is_unheard(service, upstream);
 }
 
 /* The data of an old master are those of a primary until it has rejoined. */
 static bool is_role_past(const json_t *service, const json_t *node)
 {
         return is_at(node, "role", "primary") &&
-               (is_unheard(service, node) || ctl_was_master(service, node) ||
+               (ctl_is_unheard(service, node) || ctl_was_master(service, node) ||
                 (!ctl_is_holder(service, node) && !bool_at(node, "writable") && !bool_at(node, "may_write")));
 }
 
@@ -140,14 +147,16 @@ static void put_database(struct ctl_cell *row, const json_t *service, const json
         if (integer_at(node, "timeline") > 0)
                 ctl_cell(&row[4], CTL_PLAIN, "%" PRId64, integer_at(node, "timeline"));
         ctl_cell(&row[5], CTL_PLAIN, "%s", text_at(node, "lsn"));
-        if (has_value(node, "lag") && !ctl_is_holder(service, node) && !is_unheard(service, node) &&
+        if (has_value(node, "lag") && !ctl_is_holder(service, node) && !ctl_is_unheard(service, node) &&
             strcmp(text_at(node, "database"), "running") == 0)
                 ctl_cell(&row[6], CTL_PLAIN, "%s", print_lag(node, lag));
-        if (is_unheard(service, node)) {
+        if (ctl_is_unheard(service, node)) {
                 ctl_cell(&row[2], CTL_RED, "unknown");
                 return;
         }
-        if (bool_at(node, "streaming"))
+        if (ctl_has_silent_upstream(service, node))
+                ctl_cell(&row[7], CTL_YELLOW, "streamed from %s, which is silent", text_at(node, "upstream"));
+        else if (bool_at(node, "streaming"))
                 ctl_cell(&row[7], CTL_PLAIN, "streams from %s%s",
                          has_value(node, "upstream") ? text_at(node, "upstream")
                          : ctl_is_holder(service, node) ? "the upstream" : "somewhere",
@@ -179,7 +188,7 @@ static void put_node(struct ctl_table *t, const json_t *service, const json_t *n
                 ctl_cell(&row[1], CTL_RED, "unknown");
                 return;
         }
-        if (is_unheard(service, node))
+        if (ctl_is_unheard(service, node))
                 ctl_cell(&row[1], CTL_RED, "%s, was %s", problems_node_is_silent(service, node) ? "silent" : "unreachable",
                          problems_state_words(state));
         else if (ctl_was_master(service, node))
@@ -190,7 +199,7 @@ static void put_node(struct ctl_table *t, const json_t *service, const json_t *n
                 ctl_cell(&row[1], color_of_state(state), "%s", problems_state_words(state));
         if (bool_at(service, "database"))
                 put_database(row, service, node);
-        if (bool_at(service, "observed") && !is_unheard(service, node)) {
+        if (bool_at(service, "observed") && !ctl_is_unheard(service, node)) {
                 ctl_cell(&row[2], bool_at(node, "healthy") ? CTL_PLAIN : CTL_RED, "%s", text_at(node, "database"));
                 ctl_cell(&row[3], CTL_PLAIN, "%s", text_at(node, "role"));
         }

@@ -87,9 +87,23 @@ void top_draw_verdict(const struct top *t, struct sheet *s)
 
 enum { PROBLEM_LINES = 4 }; /* after which no other problem begins */
 
+static void draw_effect(const json_t *effect, struct sheet *s)
+{
+        const char *advice = problem_special_advice(effect);
+        char text[2 * CTL_CELL_SIZE];
+
+        (void)snprintf(text, sizeof(text), "%s%s%s", text_at(effect, "text"), advice ? "; " : "",
+                       advice ? advice : "");
+        s->column = 10;
+        sheet_put(s, ctl_severity_color(effect), "- ");
+        sheet_wrap(s, CTL_PLAIN, text);
+}
+
 static void draw_problem(const json_t *problem, struct sheet *s)
 {
         char advice[CTL_CELL_SIZE];
+        const json_t *effect;
+        size_t i;
 
         sheet_cell(s, ctl_severity_color(problem), 10, text_at(problem, "severity"));
         sheet_wrap(s, CTL_PLAIN, text_at(problem, "text"));
@@ -97,10 +111,13 @@ static void draw_problem(const json_t *problem, struct sheet *s)
                        text_at(problem, "advice"));
         s->column = 10;
         sheet_wrap(s, CTL_DIM, advice);
+        json_array_foreach(json_object_get(problem, "effects"), i, effect)
+                draw_effect(effect, s);
 }
 
 void top_draw_problems(const struct top *t, struct sheet *s, const char *service)
 {
+        json_auto_t *groups = problems_by_cause(value_at(t->feed.status, "problems"), service);
         int first_line = s->line;
         size_t n_hidden = 0;
 
@@ -108,10 +125,8 @@ void top_draw_problems(const struct top *t, struct sheet *s, const char *service
                 const json_t *problem;
                 size_t i;
 
-                json_array_foreach(json_object_get(t->feed.status, "problems"), i, problem) {
-                        if (problem_severity(problem) != severity ||
-                            (service && has_value(problem, "service") &&
-                             !is_at(problem, "service", service)))
+                json_array_foreach(groups, i, problem) {
+                        if (problem_severity(problem) != severity)
                                 continue;
                         /* The page of a service must keep room for its nodes and its history. */
                         if (service && s->line - first_line >= PROBLEM_LINES)

@@ -75,10 +75,15 @@ static void draw_prospect(const json_t *service, struct sheet *s)
         sheet_wrap(s, CTL_PLAIN, loss);
 }
 
-static void draw_replication(const json_t *node, struct sheet *s)
+static void draw_replication(const json_t *service, const json_t *node, struct sheet *s)
 {
         char lag[32];
 
+        if (ctl_has_silent_upstream(service, node)) {
+                sheet_put(s, CTL_YELLOW, "streamed from %s, which is silent",
+                          text_at(node, "upstream"));
+                return;
+        }
         if (!bool_at(node, "streaming")) {
                 sheet_put(s, CTL_YELLOW, "not streaming, database %s",
                           problems_database_words(node));
@@ -99,7 +104,7 @@ static void draw_node(const json_t *service, const json_t *node, struct sheet *s
 
         sheet_cell(s, ctl_is_holder(service, node) ? CTL_BOLD : CTL_PLAIN, 12,
                    text_at(node, "node"));
-        if (bool_at(node, "unreachable") || problems_node_is_silent(service, node)) {
+        if (ctl_is_unheard(service, node)) {
                 sheet_put(s, CTL_RED, "silent%s%s", state[0] ? ", was " : "",
                           problems_state_words(state));
                 sheet_end_line(s);
@@ -119,7 +124,7 @@ static void draw_node(const json_t *service, const json_t *node, struct sheet *s
                 sheet_put(s, CTL_PLAIN, "%s",
                           bool_at(node, "writable") ? "writable" : "not writable");
         else
-                draw_replication(node, s);
+                draw_replication(service, node, s);
         if (has_value(node, "checks"))
                 sheet_put(s, CTL_PLAIN, " [checks %s]", text_at(node, "checks.state"));
         json_array_foreach(json_object_get(node, "conditions"), i, condition)

@@ -49,12 +49,9 @@ static void draw_entry(const json_t *entry, struct sheet *s, bool is_detailed)
                 (void)snprintf(text, sizeof(text), "%s, %s: %s", problems_label(entry),
                                text_at(entry, "node"), problems_summary(entry));
         sheet_put(s, CTL_DIM, "%s  ", time_of(entry, at));
-        if (!is_detailed) {
-                sheet_put(s, is_change ? CTL_BOLD : CTL_PLAIN, "%s", text);
-                sheet_end_line(s);
-                return;
-        }
         sheet_wrap(s, is_change ? CTL_BOLD : CTL_PLAIN, text);
+        if (!is_detailed)
+                return;
         if (has_text(entry, "loss.text")) {
                 s->column = 11;
                 sheet_wrap(s, ctl_loss_color(entry), text_at(entry, "loss.text"));

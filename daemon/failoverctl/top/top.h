@@ -122,7 +122,7 @@ void top_draw_service(const struct top *t, struct sheet *s);
 /* timeline.c */
 
 /*
- * The newest @n_max entries. With @is_detailed, they have their whole text and the steps of each
+ * The newest @n_max entries. With @is_detailed, they have the loss and the steps of each
  * change. Without it, the last change of master comes first, whatever has happened since.
  */
 void top_draw_history(const struct top *t, struct sheet *s, size_t n_max, bool is_detailed);

@@ -99,6 +99,12 @@ STORIES = [
         return m.problemsCard([...[...Array(64).keys()].map(i => ({ ...problem, service: `s${i}` })),
                                { ...problem, code: "member_unreachable", severity: "warning" }])""",
      [">s0<", "63 more like this", "member_unreachable"]),
+    ("""const problem = { node: "db1", severity: "warning", advice: "y" };
+        const card = m.problemsCard([{ ...problem, code: "member_silent", text: "db1 is gone" }, { ...problem,
+          code: "cannot_fail_over", severity: "critical", service: "s", text: "no standby", caused_by: "db1" }]);
+        return [card, `${card.querySelectorAll("[data-code]").length} in all`]""",
+     ["Critical: </strong>db1 is gone", "no standby", "1 in all"]),
+    ('status.headline.severity = "critical"; return m.banner(m.verdict(status))', ["verdict critical"]),
     ("""Object.assign(standby, { lag: 0, proofs: { replay: { state: "failed" } } });
         return m.serviceCard(status, service)""", ["but replay stalled"]),
     ('master.state = "suspended"; return m.serviceCard(status, service)', ["suspended: clients wait"]),

@@ -126,6 +126,28 @@ def test_a_service_tells_what_matters(build, members):
         terminal.sees("the master has changed")
 
 
+def test_a_dead_master_is_one_problem_and_feeds_nobody(build, members):
+    own, _ = members
+    shop = service("shop")
+    shop["nodes"][1].update(streaming=True, upstream="db1", lag=0)
+    own.status["members"][0]["connected"] = True
+    own.status["members"][1]["connected"] = False
+    own.status.update(services=[shop], raft={"leader": "witness"}, problems=[
+        {"code": "member_unreachable", "severity": "warning", "node": "db1", "text": "cannot reach db1"},
+        {"code": "node_silent", "severity": "critical", "node": "db1", "service": "shop", "caused_by": "db1",
+         "text": "db1 does not report", "advice": "power it on"}])
+    own.history = {"history": [{"node": "db1", "at": "2001-01-01T00:00:00", "took_ms": 241,
+                                "summary": "db2 stopped answering, and its lease expired"}]}
+    with watch(build, own) as terminal:
+        screen = terminal.sees("1 critical problem.", "critical  cannot reach db1", "- db1 does not report; power it",
+                               "streamed from db1, which is silent", "lease expired", without="<--")
+        assert "warning" not in screen
+        assert "\033[31m" in terminal.tmux("capture-pane", "-pe").splitlines()[0], "the headline is not red"
+    said = run(build + "/failoverctl", "--endpoint", "127.0.0.1:%d" % own.server_port, "status", check=False)
+    assert "critical: cannot reach db1" in said and "  - db1 does not report; power it on [node_silent]" in said, said
+    assert "warning" not in said and "streams from" not in said, said
+
+
 def test_the_headline_of_an_older_member_comes_from_its_history(build, members):
     own, _ = members
     shop = service("shop")

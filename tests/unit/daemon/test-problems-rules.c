@@ -61,6 +61,8 @@ static const struct example {
         { "",                        .status = "" },
         { "no_quorum@a!",            .status = "'raft': {'leader': null}", .service = "'can_failover': {'possible': null}" },
         { "removed@a!",              .status = "'raft': {'leader': null, 'removed': true, 'deposed_by': 'b'}" },
+        { "gossip_port@w",           .witness = "'gossip_gap': {'state': 'failed', 'port': 7946}" },
+        { "gossip_port@w?",          .witness = "'gossip_gap': {'state': 'unknown', 'port': 7946}" },
         { "former_member@a?",        .status = "'raft': {'leader': 'a', 'current': true, 'former_members': ['10.0.0.9']}" },
         { "repeated_crashes?",       .service = CRASHES(-3594999) },
         { "",                        .service = CRASHES(-3595000) },
@@ -753,6 +755,21 @@ static const struct example headlines[] = {
         { "not_served|2 of 2 services are NOT served: x and y.|Transactions were or may have been LOST in y.", .status = "'services': [{'name': 'x'}, {'name': 'y', " LOST(THREE) "}]" },
 };
 
+#define GONE(name) "'members': [{'name': '" name "', 'connected': false}]"
+#define UNPROTECTED "'replication': {'copies': 0}"
+#define SILENT "'age_ms': 9000"
+
+/* Each is the verdict, and then the problems that people see, with the number of their effects. */
+static const struct example absences[] = {
+        { "1 critical problem. member_unreachable@b!+3", .status = GONE("b"), .service = NO_STANDBY ", " UNPROTECTED, .standby = SILENT },
+        { "1 critical problem. member_unreachable@b!+3", .status = GONE("b"), .service = NO_STANDBY ", 'replication': {'waits': true}", .standby = SILENT },
+        { "1 critical problem. member_silent@w!+1", .witness = "'up': false", .service = "'can_failover': {'possible': false}" },
+        { "1 critical problem. member_unreachable@a!+2", .status = "'node': 'b', " GONE("a"), .service = "'addresses_here': false", .master = SILENT, .standby = "'streaming': false" },
+        /* The witness is not to blame for the standby, nor a standby for the master. */
+        { "1 critical problem, 2 warnings. member_unreachable@w+0 not_streaming@b+0 cannot_fail_over!+0", .status = GONE("w"), .service = NO_STANDBY, .standby = "'streaming': false" },
+        { "1 critical problem, 1 warning. member_unreachable@b+1 not_writable@a!+0", .status = GONE("b"), .master = "'writable': false", .standby = SILENT },
+};
+
 #define STEP(name, node, at, took) "{'name': '" name "', 'node': '" node "', 'at_ms': " #at ", 'took_ms': " #took "}"
 #define HANDED_OVER "'steps': [" STEP("checkpoint", "a", 0, 5000) "," STEP("demote", "a", 5000, 200) "," STEP("release_lease", "a", 5200, 5) "," STEP("promote", "b", 5210, 300) "]"
 
@@ -790,6 +807,35 @@ static void the_headline_says_whether_clients_are_served(void **state)
                 assert_int_equal(is_at(h, "level", "ok"),
                                  is_at(h, "state", "served") && !has_text(h, "loss") &&
                                          !find_by(problems, "severity", "critical"));
+                assert_int_equal(is_at(h, "severity", "critical"),
+                                 is_at(h, "state", "not_served") ||
+                                         find_by(problems, "severity", "critical"));
+        }
+}
+
+static void an_absent_member_is_one_problem_for_people(void **state)
+{
+        (void)state;
+        for (size_t i = 0; i < sizeof(absences) / sizeof(absences[0]); i++) {
+                json_auto_t *status = status_in(&absences[i]), *problems = problems_find(status);
+                json_auto_t *before = json_deep_copy(problems);
+                json_auto_t *groups = problems_by_cause(problems, NULL);
+                char found[TEXT_SIZE], one[TEXT_SIZE];
+                json_t *group;
+                size_t k, n;
+
+                problems_add_headlines(status, problems);
+                n = (size_t)snprintf(found, sizeof(found), "%s",
+                                     text_at(status, "headline.verdict"));
+                json_array_foreach(groups, k, group) {
+                        json_auto_t *list = json_pack("[O]", group);
+
+                        summarize(list, one);
+                        n += (size_t)snprintf(found + n, sizeof(found) - n, " %s+%zu", one,
+                                              json_array_size(value_at(group, "effects")));
+                }
+                assert_string_equal(found, absences[i].wanted);
+                assert_true(json_equal(problems, before)); /* scripts get them as they were */
         }
 }
 
@@ -843,6 +889,7 @@ int main(void)
                 cmocka_unit_test(each_fault_gives_its_problems_and_no_others),
                 cmocka_unit_test(each_code_has_an_example),
                 cmocka_unit_test(the_headline_says_whether_clients_are_served),
+                cmocka_unit_test(an_absent_member_is_one_problem_for_people),
                 cmocka_unit_test(an_outage_begins_when_the_old_master_stops),
                 cmocka_unit_test(an_acknowledgement_covers_only_the_losses_that_it_names),
                 cmocka_unit_test(advice_names_tls_and_etcd_only_where_they_are_used),

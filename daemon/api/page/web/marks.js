@@ -29,4 +29,4 @@ export const worstOf = problems => SEVERITIES.find(level => problems.some(p => s
 export const ifCurrent = level => (isCurrent() ? level : "unknown");
 
 // Of a service, or of all: "ok" only if clients are served, nothing is lost and no problem is critical.
-export const levelOf = ({ headline }) => headline?.level ?? "warning";
+export const levelOf = ({ headline }) => headline?.severity ?? headline?.level ?? "warning";
