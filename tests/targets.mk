@@ -105,11 +105,16 @@ e2e-openstack: openstack-emulator
 	$(Q)$(RUN_SUITE) tests/cloud/test_agent.py -m long
 	$(Q)$(env.cloud-schedules) PROVIDERS=openstack JOBS=2 $(RUN_SUITE) $(suite.cloud-schedules)
 
-# Pictures of the status page in $(BUILD)/screenshots, and the one in the README.
-.PHONY: screenshots
+# Pictures of the status page and of top, in $(BUILD)/screenshots.
+.PHONY: screenshots picture
 screenshots: all $(BUILD)/e2e/writer
 	$(Q)tests/lib/deps.sh check chromium chromium-driver python3-selenium fonts-inter tmux nftables
 	$(Q)$(SCRIPT) tests/harness/init.py $(PYTHON) tests/e2e/page/screenshots.py $(BUILD)
+
+# The picture in the README.
+picture: all $(BUILD)/e2e/writer
+	$(Q)tests/lib/deps.sh check chromium chromium-driver python3-selenium fonts-inter nftables
+	$(Q)$(SCRIPT) tests/harness/init.py $(PYTHON) tests/e2e/page/screenshots.py $(BUILD) readme
 	$(Q)cp $(BUILD)/screenshots/readme.png docs/status-page.png
 
 machines-shell:

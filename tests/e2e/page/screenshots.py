@@ -2,7 +2,7 @@
 
     screenshots.py BUILD [failovers] [readme] [few] [many]
 
-The pictures go to BUILD/screenshots/. "make screenshots" copies readme.png into the manual."""
+The pictures go to BUILD/screenshots/. "make picture" copies readme.png into the manual."""
 
 import html
 import os
@@ -18,6 +18,7 @@ from page.terminal import top
 from pairlab import cut, firewall
 from scripts.scriptlab import write
 from storelab import ask
+from synclab import wait_protected
 
 VIEWS = {"wide-light": (1360, "light"), "wide-dark": (1360, "dark"),
          "narrow-light": (390, "light"), "narrow-dark": (390, "dark")}
@@ -97,15 +98,18 @@ def failovers(build):
 
 
 def readme(build):
-    """With the default times. It also prints what the manual quotes."""
-    with PageLab(build, profile="lan") as lab:
+    """A master dies and returns, with synchronous replication and the default times. It also prints what the manual
+    quotes."""
+    with PageLab(build, profile="lan", options="replication = sync") as lab:
         master, _ = lab.start_pair().wait_well()
+        wait_protected(master)
         page = lab.browser
         page.open(lab.witness)
         print("$ failoverctl status", lab.witness.ctl("status", check=False), sep="\n")
         master.die()
-        page.sees("#verdict", "without a commit", "1 critical problem, 2 warnings")
+        page.sees("#verdict", "without a commit", "No acknowledged commit was lost", "1 critical problem.")
         print("$ failoverctl status", lab.witness.ctl("status", check=False), sep="\n")
+        shoot(lab, "readme-degraded")
         master.boot()
         lab.wait_well()
         page.click("#history summary", "Failover", until="#history [open]")
