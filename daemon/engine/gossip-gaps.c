@@ -33,14 +33,14 @@ void engine_gossip_gap_heard(struct engine *e, node_id id)
         struct gossip_gap *gap = &e->gossip_gaps[id];
         usec_t passed = instant_until(e->now, gap->heard_at);
         struct gossip_member m;
+        bool is_missed = find(e, id, &m) ? m.status == GOSSIP_FAILED : is_alone(e);
 
         gap->heard_at = e->now;
-        if (passed > SILENCE) {
-                gap->length = 0;
-        } else if (find(e, id, &m) ? m.status == GOSSIP_FAILED : is_alone(e)) {
+        if (is_missed && passed <= SILENCE) {
                 gap->length += passed;
                 gap->missed_at = e->now;
-        } else if (instant_reached(instant_after(gap->missed_at, GAP_OVER), e->now)) {
+        } else if (passed > SILENCE ||
+                   instant_reached(instant_after(gap->missed_at, GAP_OVER), e->now)) {
                 gap->length = 0;
         }
 }
