@@ -134,15 +134,25 @@ static json_t *command_behind(const json_t *changes, size_t at, const struct exp
         return found;
 }
 
-/* Nothing has failed over if the same node is the master again. */
-static void label_return(json_t *change, const json_t *before, const json_t *command)
+/*
+ * Nothing has failed over if the same node is the master again. A master that is stopped last has no
+ * quorum to release its lease, so its trigger may not tell of the stop. Returns that command, or NULL.
+ */
+static json_t *explain_return(const json_t *changes, size_t at, const json_t *events)
 {
-        bool was_stopped = is_at(change, "account.trigger", "stop") ||
-                           is_at(command, "label", "stop") || is_at(command, "label", "shutdown");
+        static const struct explanation stop = { .commands = { "stop", "shutdown" } };
+        json_t *change = json_array_get(changes, at), *command = NULL;
 
-        if (strcmp(problems_change_kind(change), "failover") == 0 &&
-            is_at(change, "node", text_at(before, "node")))
-                set_text(change, "label", "%s", was_stopped ? "start" : "comeback");
+        if (at == 0 || strcmp(problems_change_kind(change), "failover") != 0 ||
+            !is_at(change, "node", text_at(json_array_get(changes, at - 1), "node")))
+                return NULL;
+        if (is_at(change, "account.trigger", "lease") ||
+            is_at(change, "account.trigger", "silence") ||
+            is_at(change, "account.trigger", "unknown"))
+                command = command_behind(changes, at, &stop, events);
+        set_text(change, "label", "%s",
+                 command || is_at(change, "account.trigger", "stop") ? "start" : "comeback");
+        return command;
 }
 
 static void explain_change(const json_t *changes, size_t at, const json_t *events)
@@ -160,9 +170,9 @@ static void explain_change(const json_t *changes, size_t at, const json_t *event
         else if (x->before)
                 set_text(change, "summary", "%s%s%s%s%s", x->before,
                          text_at(change, "account.from"), x->after, colon_before(detail), detail);
-        command = command_behind(changes, at, x, events);
-        if (at > 0)
-                label_return(change, json_array_get(changes, at - 1), command);
+        command = explain_return(changes, at, events);
+        if (!command)
+                command = command_behind(changes, at, x, events);
         if (!command)
                 return;
         fold(command);

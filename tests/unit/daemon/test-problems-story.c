@@ -153,6 +153,10 @@ static void the_return_of_the_same_master_is_no_failover(void **state)
                 { "start", FIRST CHANGE(20, "a", "a", "stop", "same_node"), "" },
                 { "start", FIRST CHANGE(20, "a", "a", "unknown", "same_node"),
                   COMMAND("shutdown", "a", 19) },
+                { "start", FIRST CHANGE(20, "a", "a", "lease", "same_node"),
+                  COMMAND("stop", "a", 19) },
+                { "comeback", FIRST CHANGE(20, "a", "a", "database", "same_node"),
+                  COMMAND("stop", "a", 19) },
                 { "comeback", FIRST CHANGE(20, "a", "a", "silence", "same_node"), "" },
                 { "failover", FIRST CHANGE(20, "a", "b", "stop", "none"), "" },
         };
