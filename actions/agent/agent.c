@@ -51,6 +51,7 @@ static void on_locked(struct agent *a)
                 agent_log(a, "error", "cannot read the epoch in %s: %s", a->settings.state_dir,
                           strerror(-r));
         epoch_keep(a);
+        unflushed_load(a);
         a->inherited_job = lasting_find(&a->settings);
         if (a->inherited_job > 0)
                 agent_log(a, "info", "waiting for the rewind or flashback that the previous agent began");

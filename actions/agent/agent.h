@@ -15,6 +15,7 @@
 #include "actions/agent/lending.h"
 #include "actions/agent/report/mastership.h"
 #include "actions/agent/report/report.h"
+#include "actions/agent/report/unflushed.h"
 #include "actions/agent/settings.h"
 #include "actions/agent/step.h"
 #include "actions/agent/sync.h"
@@ -66,6 +67,7 @@ struct agent {
         struct health health;
         struct test_commits commits;
         struct crash_report crash;
+        struct unflushed unflushed;
         struct progress_line progress;
         struct disk disk;
         struct upgrade upgrade;

@@ -147,6 +147,8 @@ struct database {
          */
         bool (*try_commit)(struct agent *a);
         work_job *stamp; /* tells work_stamp() what the probes depend on, at little cost */
+        /* Names a setting that lets commits be acknowledged before they are on disk, or leaves @ret empty. */
+        int (*find_unflushed)(struct work *w, char ret[static TEXT_SIZE]);
         work_job *try_login; /* tests all logins that a standby of order.primary needs */
         /* Sets @ret[i] if member i of the settings streams from order.primary, or else from here. */
         int (*find_streaming)(struct work *w, bool *ret);

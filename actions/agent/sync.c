@@ -108,9 +108,11 @@ static void on_done(struct agent *a, const struct work_result *result)
                 return;
         if (result->ok)
                 take_answer(a, &result->sync);
-        else
+        else if (
+                s->has_failed) /* a single failure may be the server's crash, which bypasses nothing */
                 words_print(trouble, sizeof(trouble), "cannot verify synchronous replication: %s",
                             result->error);
+        s->has_failed = !result->ok;
         if (result->ok && s->found.is_unfinished)
                 s->is_hurried = true;
         if (s->stranger.text[0] != '\0')
@@ -170,6 +172,9 @@ void sync_yield(struct agent *a)
 
 void sync_forget(struct agent *a)
 {
+        struct sync fresh = { .wanted = a->sync.wanted };
+
         sync_yield(a);
-        a->sync = (struct sync){ .wanted = a->sync.wanted };
+        memcpy(fresh.found.escape, a->sync.found.escape, sizeof(fresh.found.escape));
+        a->sync = fresh;
 }

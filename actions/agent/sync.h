@@ -65,7 +65,8 @@ struct sync {
         struct instant again;
         bool is_hurried;
         struct process *worker;
-        char trouble[TEXT_SIZE]; /* why that has failed */
+        bool has_failed; /* the last job */
+        char trouble[TEXT_SIZE]; /* why, if the one before has failed too */
 };
 
 bool sync_names(const struct sync_wanted *wanted, const char *name);
@@ -85,5 +86,5 @@ void sync_look(struct agent *a);
 void sync_hurry(struct agent *a);
 /* Ends it, because a step begins. */
 void sync_yield(struct agent *a);
-/* The server is gone. */
+/* The server is gone. Its escape stays, because a failover is about its commits. */
 void sync_forget(struct agent *a);

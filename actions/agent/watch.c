@@ -241,9 +241,13 @@ void watch_look(struct agent *a)
 
 bool watch_note(struct agent *a, const struct work_result *result)
 {
+        bool is_clean;
+
         a->watch.inspected = true;
         snprintf(a->watch.trouble, sizeof(a->watch.trouble), "%s", result->ok ? "" : result->error);
-        return a->database->inspected(a, result->found);
+        is_clean = a->database->inspected(a, result->found);
+        unflushed_note_end(a, is_clean);
+        return is_clean;
 }
 
 static void on_inspected(struct agent *a, const struct work_result *result)

@@ -70,6 +70,7 @@ static int run_job(void *arg)
         snprintf(result->error, sizeof(result->error), "%s", r < 0 && w.error[0] == '\0' ? strerror(-r) : w.error);
         memcpy(result->proofs, proofs, sizeof(proofs));
         result->stamp = w.stamp;
+        memcpy(result->unflushed, w.unflushed, sizeof(w.unflushed));
         j->report->is_whole = true;
         return 0;
 }

@@ -52,6 +52,7 @@ struct work_result {
         struct sync_found sync;
         struct proof proofs[PROOF_KINDS]; /* of a probe */
         uint32_t stamp;
+        char unflushed[TEXT_SIZE];
         struct task *task; /* as in the order */
 };
 
@@ -71,6 +72,7 @@ struct work {
         struct findings *found;
         bool is_server_full; /* the last login failed for lack of a free connection */
         uint32_t stamp; /* see work_stamp() */
+        char unflushed[TEXT_SIZE]; /* see report/unflushed.h */
         struct proof *proofs; /* PROOF_KINDS of them */
         void (*on_output)(const char *bytes); /* what a program says, as it comes; or NULL */
 };

@@ -226,6 +226,7 @@ const struct database mysql = {
         .take_back = login_take_back,
         .try_commit = try_commit,
         .stamp = work_stamp_server,
+        .find_unflushed = work_find_unflushed,
         .try_login = work_try_login,
         .find_streaming = work_find_streaming,
         .more_proofs = 1U << PROOF_STANDBYS | 1U << PROOF_RECEIVER,

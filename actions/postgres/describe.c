@@ -150,6 +150,7 @@ static void describe_alive(const struct agent *a, struct status *s)
                 snprintf(s->system_id, sizeof(s->system_id), "%s", a->server->crash.system_id);
                 s->timeline = a->server->crash.timeline;
                 s->lsn = a->server->crash.end;
+                s->facts.commits_end = a->server->crash.commits_end;
                 s->facts.replay_left = 1 + replay_time_left(&a->server->speed, USUAL_SPEED);
         }
         if (!v->known)

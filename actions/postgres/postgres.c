@@ -8,6 +8,7 @@
 
 #include "actions/agent/passwords.h"
 #include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/probes/escapes.h"
 #include "actions/postgres/stages.h"
 #include "actions/postgres/tasks/tasks.h"
 #include "actions/postgres/titles.h"
@@ -279,6 +280,7 @@ const struct database postgres = {
         .take_back = take_back,
         .try_commit = commit_probe_try,
         .stamp = work_stamp_server,
+        .find_unflushed = escapes_find_unflushed,
         .try_login = work_try_login,
         .find_streaming = work_find_streaming,
 

@@ -8,6 +8,7 @@
 static int tell_compared(struct work *w)
 {
         loss_tell_none(w);
+        unflushed_forget(w); /* even if the data were replaced */
         return 0;
 }
 
@@ -23,6 +24,8 @@ static void on_compared(struct agent *a, struct task *t, const struct work_resul
 {
         (void)t;
         a->mastership.is_compared = result->ok;
+        if (result->ok)
+                a->unflushed = (struct unflushed){ 0 };
 }
 
 const struct task_kind comparison_task = {

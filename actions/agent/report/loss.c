@@ -119,13 +119,15 @@ static char *print_message(const struct loss *l, bool has_list)
 {
         json_t *tables = first_tables(l);
         size_t n_more = json_object_size(l->tables) - json_object_size(tables);
+        uint64_t mastership = mastership_find(l->work);
+        const char *unflushed = mastership ? unflushed_recall(l->work) : NULL;
         json_t *message = json_pack(
                 "{s:s, s:I, s:I, s:I, s:I, s:o, s:I, s:s*, s:s*, s:s*, s:s*, s:I}", "type", "lost",
                 "time", (json_int_t)clock_wall(), "transactions", (json_int_t)l->n_transactions,
                 "first", (json_int_t)l->first, "last", (json_int_t)l->last, "tables", tables,
                 "more_tables", (json_int_t)n_more, "list", has_list ? l->path : NULL, "evidence",
-                l->evidence, "read_with", l->read_with, "incomplete", l->incomplete, "mastership",
-                (json_int_t)mastership_find(l->work));
+                l->evidence, "read_with", l->read_with, "incomplete",
+                unflushed ? unflushed : l->incomplete, "mastership", (json_int_t)mastership);
         char *text = json_dumps(message, JSON_COMPACT);
 
         json_decref(message);

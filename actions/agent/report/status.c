@@ -137,6 +137,7 @@ static struct status status_now(struct agent *a)
         if (a->disk.state != DISK_WELL)
                 status_find(&s, "disk", a->disk.reason);
         fill_commits(a, &s.facts);
+        words_print(s.facts.unflushed, sizeof(s.facts.unflushed), "%s", a->unflushed.setting);
         words_print(s.facts.progress, sizeof(s.facts.progress), "%s", a->progress.text);
         a->database->describe(a, &s);
         if (a->watch.state == WATCH_ALIVE)

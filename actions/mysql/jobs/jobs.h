@@ -89,6 +89,7 @@ work_job work_freeze; /* receives nothing more */
 work_job work_follow; /* replicates from order.primary, if that has all that is here */
 work_job work_unfreeze; /* receives again, from the same one */
 work_job work_synchronize; /* keeps it to the order of synchronous replication */
+int work_find_unflushed(struct work *w, char ret[static TEXT_SIZE]); /* see struct database */
 work_job work_probe_server; /* PROOF_SETTINGS, and on a standby PROOF_PROMOTION */
 work_job work_stamp_server; /* see struct database */
 work_job work_try_login; /* at order.primary, as its standby */

@@ -137,7 +137,8 @@ int work_stamp_server(struct work *w)
         for (MYSQL_ROW row; counters && (row = mysql_fetch_row(counters));)
                 work_stamp(w, row[1] ? row[1] : "");
         TRY(sql_get(w, m,
-                    "SELECT concat_ws(' ', sum(id), @@event_scheduler /*!80000 , @@offline_mode */)"
+                    "SELECT concat_ws(' ', sum(id), @@event_scheduler /*!80000 , @@offline_mode */,"
+                    " @@sync_binlog, @@innodb_flush_log_at_trx_commit)"
                     " FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'",
                     rest, sizeof(rest)));
         work_stamp(w, rest);

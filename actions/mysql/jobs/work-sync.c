@@ -12,13 +12,25 @@
 
 enum { QUIET_LOOKS = 3, QUIET_RUNS = 12 }; /* see repeat_acknowledgement() */
 
+static const char unflushed_sql[] =
+        "SELECT concat_ws(' and ', IF(@@sync_binlog = 1, NULL, concat('sync_binlog = ', @@sync_binlog)),"
+        " IF(@@innodb_flush_log_at_trx_commit IN (1, 3), NULL,"
+        "  concat('innodb_flush_log_at_trx_commit = ', @@innodb_flush_log_at_trx_commit)))";
+
+int work_find_unflushed(struct work *w, char ret[static TEXT_SIZE])
+{
+        _cleanup_(sql_closep) MYSQL *m = NULL;
+
+        TRY(sql_connect_here(w, &m));
+        return sql_get(w, m, unflushed_sql, ret, TEXT_SIZE);
+}
+
 static int check_durability(struct work *w, MYSQL *m)
 {
-        char is_durable[8];
+        char settings[TEXT_SIZE];
 
-        TRY(sql_get(w, m, "SELECT @@sync_binlog = 1 AND @@innodb_flush_log_at_trx_commit IN (1, 3)",
-                    is_durable, sizeof(is_durable)));
-        if (strcmp(is_durable, "1") != 0)
+        TRY(sql_get(w, m, unflushed_sql, settings, sizeof(settings)));
+        if (settings[0] != '\0')
                 snprintf(w->sync_found.escape, TEXT_SIZE,
                          "commits can be lost in a power failure: "
                          "set sync_binlog and innodb_flush_log_at_trx_commit to 1");

@@ -53,6 +53,7 @@ const struct task_rule mysql_tasks[] = {
         /* During a step, the rejoin may still find that the server has diverged. */
         { &comparison_task,     ON_STANDBY,  CANCEL,   CANCEL,   FINISH,   FINISH,    FINISH,    false },
 
+        { &unflushed_task,      ON_MASTER,   CANCEL,   FINISH,   CANCEL,   START,     FINISH,    false },
         { &mastership_task,     ON_MASTER,   FINISH,   FINISH,   FINISH,   START,     FINISH,    false },
         { 0 },
 };

@@ -85,6 +85,7 @@ enum wal_record_type {
         /* @xid changes @n_rows in @relation; 0 rows if it locks it for ALTER, TRUNCATE or DROP */
         WAL_CHANGE,
         WAL_TEST_COMMIT, /* @xid is the agent's own, and changes nothing */
+        WAL_PREPARE, /* of a two-phase commit */
         WAL_NEXT_XID, /* no transaction from @next on has written yet */
         WAL_NEXT_OID, /* the WAL_OIDS_AT_ONCE numbers below @next are given out from here on */
 };

@@ -131,6 +131,7 @@ static const struct {
         { "Heap2 ",       "MULTI_INSERT",    WAL_CHANGE,   read_rows },
         { "Transaction ", "COMMIT",          WAL_COMMIT,   read_commit },
         { "Transaction ", "COMMIT_PREPARED", WAL_COMMIT,   read_commit_prepared },
+        { "Transaction ", "PREPARE",         WAL_PREPARE,  NULL },
         { "Standby ",     "LOCK",            WAL_CHANGE,   read_lock },
         { "Standby ",     "RUNNING_XACTS",   WAL_NEXT_XID, read_next_xid },
         { "XLOG ",        "NEXTOID",         WAL_NEXT_OID, read_next_oid },
@@ -154,7 +155,7 @@ int waldump_parse(const char *line, struct wal_record *ret)
                     !(take_word(&text, " ") || take_word(&text, "+INIT ")))
                         continue;
                 r.type = records[i].type;
-                if (!records[i].read(text, &r))
+                if (records[i].read && !records[i].read(text, &r))
                         return -EBADMSG;
         }
         *ret = r;

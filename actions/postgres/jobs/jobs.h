@@ -89,6 +89,7 @@ struct findings {
         bool is_reloaded; /* the server has read the service's settings */
         struct logical_findings logical;
         struct idle_mark idle;
+        uint64_t commits_end; /* see struct crash */
         char unit[2 * NAME_SIZE]; /* the distribution's for it, without ".service"; or empty */
         char dbname[DBNAME_SIZE]; /* that our connections are to use here, or empty */
         bool has_target; /* a restored backup is to be recovered to a point, not to the end */
@@ -118,6 +119,7 @@ work_job work_start; /* starts the server as a standby */
 work_job work_check_conf; /* whether a server would start with the files as they are now */
 work_job work_check_restart; /* the same, and what only a running server can find in them */
 work_job work_explain; /* fails with the reason why the server ended */
+work_job work_find_last_commit; /* of the same WAL, into commits_end */
 work_job work_find_end; /* where the WAL ends behind order.lsn, into control.recovery_end */
 work_job work_restart; /* starts the server as the primary that it was */
 work_job work_recover; /* starts a restored backup that has a target */

@@ -22,6 +22,7 @@ void crash_note_primary(struct agent *a)
 void crash_forget(struct agent *a)
 {
         task_reset(a, &crash_task);
+        task_reset(a, &last_commit_task);
         a->server->crash = (struct crash){ 0 };
 }
 
@@ -55,6 +56,7 @@ static void on_read(struct agent *a, struct task *t, const struct work_result *r
         c->segment_size = control->segment_size;
         crash_measure(a);
         status_send(a, false);
+        task_start(a, &last_commit_task);
 }
 
 static void prepare(struct agent *a, struct work_order *order, struct details *details)
@@ -72,6 +74,22 @@ const struct task_kind crash_task = {
         .is_on_demand = true,
         .prepare = prepare,
         .on_done = on_read,
+};
+
+static void on_commit_found(struct agent *a, struct task *t, const struct work_result *result)
+{
+        (void)t;
+        a->server->crash.commits_end = result->ok ? result->found->commits_end : 0;
+        status_send(a, false);
+}
+
+/* It takes longer than crash_task, whose answer is often enough. */
+const struct task_kind last_commit_task = {
+        .job = work_find_last_commit,
+        .limit = 60 * USEC_PER_SEC,
+        .is_on_demand = true,
+        .prepare = prepare,
+        .on_done = on_commit_found,
 };
 
 void crash_look(struct agent *a)

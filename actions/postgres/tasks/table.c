@@ -27,6 +27,7 @@ const struct task_rule postgres_tasks[] = {
 
         { &archive_task,        ON_ANYTHING, FINISH,   START,    FINISH,   START,     START,     false },
         { &crash_task,          ON_STARTING, FINISH,   START,    FINISH,   START,     START,     false },
+        { &last_commit_task,    ON_STARTING, CANCEL,   START,    CANCEL,   START,     START,     false },
         { &unit_task,           ON_ANYTHING, FINISH,   START,    START,    START,     START,     false },
         { &log_task,            ON_RUNNING,  FINISH,   START,    START,    START,     START,     false },
         { &starters_task,       ON_ANYTHING, FINISH,   START,    START,    START,     START,     false },
@@ -52,6 +53,7 @@ const struct task_rule postgres_tasks[] = {
         /* During a step, the rejoin may still find that the server has diverged. */
         { &comparison_task,     ON_STANDBY,  CANCEL,   CANCEL,   FINISH,   FINISH,    FINISH,    false },
 
+        { &unflushed_task,      ON_MASTER,   CANCEL,   FINISH,   CANCEL,   START,     FINISH,    false },
         { &mastership_task,     ON_MASTER,   FINISH,   FINISH,   FINISH,   START,     FINISH,    false },
         { 0 },
 };

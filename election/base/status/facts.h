@@ -39,6 +39,10 @@ struct database_facts {
         /* since 1970: the master's database has crashed, and is neither primary nor streaming yet */
         usec_t crashed_at;
         uint64_t crashed_epoch; /* of that mastership */
+        /* no client's commit lies behind this position of a primary that recovers; 0: not known */
+        uint64_t commits_end;
+        /* the setting by which a primary acknowledges commits before they are on its disk; or did, until it crashed */
+        char unflushed[FACT_TEXT_SIZE];
         char progress[FACT_TEXT_SIZE]; /* of a long step, for people */
         char pending_restart[FACT_TEXT_SIZE]; /* the settings that wait for one */
         char local_slots[FACT_TEXT_SIZE]; /* the logical slots that stay on this node */

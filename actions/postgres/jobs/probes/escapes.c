@@ -26,20 +26,21 @@ enum {
 #define NOTE "escaped"
 #define LOG_OFFSET_FILE "log-read"
 
+#define OFF "(off|false|no|0)"
 #define BELOW_ON "(off|local|remote_write|false|no|0)"
 
 /* Our own sessions have another synchronous_commit than the server's, so that is taken from the files. */
-static const char settings_sql[] =
-        "SELECT string_agg(text, '; ') FROM ("
-        " SELECT 'synchronous_commit = ' || setting || ' for the server' AS text FROM (SELECT setting"
-        "  FROM pg_file_settings WHERE lower(name) = 'synchronous_commit' ORDER BY seqno DESC LIMIT 1) last"
-        "  WHERE setting ~* '^" BELOW_ON "$'"
-        " UNION ALL SELECT 'fsync = off' WHERE NOT current_setting('fsync')::bool"
-        " UNION ALL SELECT replace(line, '=', ' = ') || ' for ' ||"
-        "  coalesce(nullif(concat_ws(' in ', 'role ' || rolname, 'database ' || datname), ''), 'all roles')"
-        "  FROM pg_db_role_setting LEFT JOIN pg_roles r ON r.oid = setrole"
-        "  LEFT JOIN pg_database d ON d.oid = setdatabase, unnest(setconfig) line"
-        "  WHERE line ~* '^synchronous_commit=" BELOW_ON "$' AND NOT pg_is_in_recovery()) escapes";
+#define SETTINGS_SQL(values)                                                                                 \
+        "SELECT string_agg(text, '; ') FROM ("                                                               \
+        " SELECT 'synchronous_commit = ' || setting || ' for the server' AS text FROM (SELECT setting"       \
+        "  FROM pg_file_settings WHERE lower(name) = 'synchronous_commit' ORDER BY seqno DESC LIMIT 1) last" \
+        "  WHERE setting ~* '^" values "$'"                                                                  \
+        " UNION ALL SELECT 'fsync = off' WHERE NOT current_setting('fsync')::bool"                           \
+        " UNION ALL SELECT replace(line, '=', ' = ') || ' for ' ||"                                          \
+        "  coalesce(nullif(concat_ws(' in ', 'role ' || rolname, 'database ' || datname), ''), 'all roles')" \
+        "  FROM pg_db_role_setting LEFT JOIN pg_roles r ON r.oid = setrole"                                  \
+        "  LEFT JOIN pg_database d ON d.oid = setdatabase, unnest(setconfig) line"                           \
+        "  WHERE line ~* '^synchronous_commit=" values "$' AND NOT pg_is_in_recovery()) escapes"
 
 /* The server shows no settings of other sessions, so this searches their last statements. */
 static const char sessions_sql[] =
@@ -139,8 +140,16 @@ int escapes_find(struct work *w, PGconn *conn)
         if (escape[0] != '\0')
                 escapes_note(w, escape);
         TRY(look_at_log(w, conn));
-        TRY(work_ask(w, conn, settings_sql, escape));
+        TRY(work_ask(w, conn, SETTINGS_SQL(BELOW_ON), escape));
         add_note(w, escape);
         charset_make_plain(escape);
         return 0;
+}
+
+int escapes_find_unflushed(struct work *w, char ret[static TEXT_SIZE])
+{
+        _cleanup_(PQfinishp) PGconn *conn = NULL;
+
+        TRY(work_connect_locally(w, NULL, NULL, &conn));
+        return work_ask(w, conn, SETTINGS_SQL(OFF), ret);
 }

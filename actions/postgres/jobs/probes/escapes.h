@@ -13,3 +13,6 @@ void escapes_begin(struct work *w, PGconn *conn);
 
 /* All that is found, into w->sync_found.escape. Returns 0, or fails the job. */
 int escapes_find(struct work *w, PGconn *conn);
+
+/* The settings among these that do not even wait for the server's own disk. Returns 0, or fails the job. */
+int escapes_find_unflushed(struct work *w, char ret[static TEXT_SIZE]);
