@@ -339,6 +339,7 @@ struct conf_service {
         enum conf_mode on_unhealthy;
         enum conf_mode on_upgrade;
         enum conf_gate gate;
+        usec_t recovery_timeout;
         usec_t suspend_timeout; /* 0: a master is never suspended */
         enum conf_fencing fencing;
         enum conf_fence_failure on_fence_failure;

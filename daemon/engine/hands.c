@@ -376,6 +376,7 @@ static void read_status(const struct conf *conf, const json_t *message,
                 .disk = read_disk(message_get_string(message, "disk")),
                 .upstream = upstream ? conf_member_id(conf, upstream) : NODE_NOBODY,
         };
+        (void)get_instant(message, "at", &ret->at); /* it is optional */
         read_facts(message, &ret->facts);
         ret->facts.disk_used_permille = read_disk_use(message);
         read_findings(json_object_get(message, "findings"), &ret->facts.findings);

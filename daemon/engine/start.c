@@ -114,6 +114,7 @@ static struct failover_options options_of(const struct conf_service *s)
                 .exclusions = (s->may_be_promoted ? 0 : CONDITION_NEVER_PROMOTED) |
                               (s->may_be_synchronous ? 0 : CONDITION_NEVER_SYNCHRONOUS),
                 .suspend_timeout = s->suspend_timeout,
+                .recovery_timeout = s->recovery_timeout,
         };
 }
 

@@ -61,6 +61,15 @@ const json_t *problems_local_slots(const json_t *list, const json_t *service)
         return first_of(list, service, &(enum problem_code){ PROBLEM_LOCAL_SLOTS }, 1);
 }
 
+bool problems_restarts_in_place(const json_t *service)
+{
+        const char *master = text_at(service, "holder");
+
+        return is_at(service, "on_crash", "restart") ||
+               has_text(problems_node_named(service, master), "local_slots") ||
+               find_by(value_at(service, "replication.escapes"), "node", master);
+}
+
 const char *problems_switchover_hazard(const json_t *status, const char *service, const char *node)
 {
         const json_t *problem;

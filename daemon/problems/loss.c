@@ -6,12 +6,15 @@
  * comparison of its data with the new one's. The absence of a report proves nothing, because the
  * old master may have been wiped or replaced.
  */
+#include <time.h>
+
 #include "daemon/problems/internal.h"
 #include "election/base/units.h"
 #include "election/base/words.h"
 
 enum {
         TEXT_SIZE = 320,
+        TIME_SIZE = 64,
         CLOCKS_MSEC = 1000, /* by which two members' clocks may differ without a warning */
 };
 
@@ -163,19 +166,31 @@ static void answer_none(json_t *loss, const char *basis, const char *node)
                                  reasons[i].before, node, reasons[i].after, discarded);
 }
 
+/* The last moment of which the new master knew. */
+static void print_last_seen(const json_t *change, char ret[static TIME_SIZE])
+{
+        json_int_t unseen = integer_at(change, "account.unseen_ms");
+        time_t seconds = (wall_msec_at(change, "at") - integer_at(change, "took_ms") - unseen) /
+                         1000;
+        struct tm tm = { 0 };
+
+        (void)gmtime_r(&seconds, &tm); /* fails only for a year that no clock shows */
+        words_print(ret, TIME_SIZE, "for about %lld s from %02d:%02d:%02d UTC",
+                    (unseen + 999) / 1000, tm.tm_hour, tm.tm_min, tm.tm_sec);
+}
+
 static void print_bound(const struct inquiry *q, char ret[static TEXT_SIZE])
 {
         json_int_t behind = integer_at(q->change, "account.behind");
-        json_int_t seconds = (integer_at(q->change, "account.unseen_ms") + 999) / 1000;
-        char amount[48], time[48] = "after that";
+        char amount[48], time[TIME_SIZE] = "after that";
 
         if (is_at(q->change, "account.unit", "transactions"))
                 words_print(amount, sizeof(amount), "%lld transaction%s", behind,
                             behind == 1 ? "" : "s");
         else
                 size_print_rounded((uint64_t)behind, amount, sizeof(amount));
-        if (seconds > 0)
-                words_print(time, sizeof(time), "in about %lld s after that", seconds);
+        if (integer_at(q->change, "account.unseen_ms") > 0)
+                print_last_seen(q->change, time);
         words_print(
                 ret, TEXT_SIZE,
                 " %s lacked %s of what %s had last reported, and may lack what was committed %s.",
@@ -185,17 +200,21 @@ static void print_bound(const struct inquiry *q, char ret[static TEXT_SIZE])
 static void answer_unknown(const struct inquiry *q, json_t *loss, const char *node,
                            const json_t *report)
 {
+        const char *cause = text_at(q->change, "account.doubt");
+        bool has_stayed = is_at(q->change, "node", node);
         char bound[TEXT_SIZE] = "";
 
-        if (is_at(q->change, "account.certainty", "none"))
+        if (report)
+                cause = text_at(report, "details.incomplete");
+        /* A database that has lost the end of its log cannot tell how much that was. */
+        if (is_at(q->change, "account.certainty", "none") && !(has_stayed && cause[0]))
                 print_bound(q, bound);
+        if (!cause[0])
+                cause = has_stayed ? "it came back with less than it had"
+                                   : "no comparison with its data is on record";
         set_text(loss, "answer", "unknown");
         set_text(loss, "text", "It is NOT KNOWN whether commits of %s were lost: %s.%s",
-                 node[0] ? node : "the old master",
-                 report                           ? text_at(report, "details.incomplete")
-                 : is_at(q->change, "node", node) ? "it came back with less than it had"
-                                                  : "no comparison with its data is on record",
-                 bound);
+                 node[0] ? node : "the old master", cause, bound);
         (void)json_object_set(loss, "acknowledged",
                               json_boolean(loss_is_acknowledged(q->events, q->change)));
 }

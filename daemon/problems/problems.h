@@ -213,6 +213,8 @@ json_t *problems_can_failover(const json_t *list, const json_t *service);
 
 /* The problem in @list that names the slots which would stay behind on the master of @service, or NULL. */
 const json_t *problems_local_slots(const json_t *list, const json_t *service);
+/* Whether a crashed server is first restarted in place: by on_crash, or to keep logical slots or commits. */
+bool problems_restarts_in_place(const json_t *service);
 
 /* Why a switchover to @node is unwise by the problems in @status, although the master would try it; or NULL. */
 const char *problems_switchover_hazard(const json_t *status, const char *service, const char *node);

@@ -24,6 +24,7 @@ struct store_result;
 
 /* What the executor or an agent says of a service of this node. */
 struct node_database_status {
+        struct instant at; /* when this was so; NEVER: when it arrives */
         enum failover_database_state state;
         enum failover_database_role role;
         bool healthy;

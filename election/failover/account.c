@@ -5,6 +5,8 @@
  */
 #include "election/failover/account.h"
 
+#include <string.h>
+
 #include "election/base/words.h"
 #include "election/failover/failover-internal.h"
 
@@ -74,7 +76,7 @@ void account_moved(struct failover *f, const struct failover_view *v,
         if (trigger == TRIGGER_STEP)
                 detail = f->why;
         else if (rule->event == MASTER_RECOVERY_LONG)
-                detail = d->crashed ? "it crashed, and was slow to recover"
+                detail = d->crashed ? "it crashed, and had not recovered yet"
                                     : "it was slow to start";
         else if (rule->event == MASTER_LEASE_EARLIER && f->state == FAILOVER_STANDBY)
                 detail = "failoverd or the machine had restarted";
@@ -118,26 +120,88 @@ static bool holder_is_member(const struct failover *f, const struct failover_vie
         return node_set_has(standbys_all(f) | node_set_of(f->config.self), v->holder);
 }
 
-/* The promise does not cover commits that a setting exempts from it. */
-static bool has_all_by_promise(const struct failover *f, const struct failover_view *v)
+/* An agent looks for bypasses before it answers an order with standbys, and forgets them in a restart. */
+static void remember_bypass(struct failover_early *e, const struct failover_view *v)
+{
+        const struct failover_report *master = &v->reports[v->holder];
+
+        if (e->master != v->holder)
+                *e = (struct failover_early){ .master = v->holder };
+        if (master->escape[0]) {
+                memcpy(e->bypass, master->escape, sizeof(e->bypass));
+                e->bypassed_until = UINT64_MAX;
+        } else if (v->sync.copies > 0 && master->sync_id == v->sync.order.id &&
+                   master->role == FAILOVER_ROLE_PRIMARY &&
+                   master->database == FAILOVER_DATABASE_RUNNING) {
+                e->is_examined = true;
+                if (e->bypassed_until == UINT64_MAX)
+                        e->bypassed_until = master->position.lsn;
+        }
+}
+
+void account_look(struct failover *f, const struct failover_view *v)
+{
+        const struct failover_report *own = own_report(f, v);
+        bool is_primary = own->role == FAILOVER_ROLE_PRIMARY &&
+                          (own->database == FAILOVER_DATABASE_RUNNING ||
+                           own->database == FAILOVER_DATABASE_HUNG);
+
+        remember_bypass(&f->early, v);
+        /* Of a primary, the fact only says what a crash would do. It outlasts an unclean end. */
+        if (!is_primary && own->database != FAILOVER_DATABASE_UNKNOWN)
+                memcpy(f->change.unflushed, own->facts.unflushed, sizeof(f->change.unflushed));
+        else if (is_primary && f->state == FAILOVER_MASTER)
+                f->change.unflushed[0] = '\0';
+}
+
+const char *account_bypass(const struct failover *f, const struct failover_view *v, node_id node)
+{
+        const struct failover_early *e = &f->early;
+
+        if (v->reports[node].position.lsn < e->bypassed_until)
+                return e->bypass;
+        return e->is_examined ? NULL : "its settings had not been reported yet";
+}
+
+/* @cause may be empty. Returns @certainty if it is. */
+static enum failover_certainty unless(const char *cause, enum failover_certainty certainty,
+                                      struct failover_account *a)
+{
+        words_print(a->doubt, sizeof(a->doubt), "%s", cause);
+        return cause[0] ? CERTAINTY_NONE : certainty;
+}
+
+/* Why the promise of synchronous replication does not cover this takeover; or empty. */
+static const char *find_gap_in_promise(const struct failover *f, const struct failover_view *v)
+{
+        const char *bypass = account_bypass(f, v, f->config.self);
+
+        if (!quorum_proves(&f->config, v, f->config.self))
+                return "a standby had been restarted, and had not caught up with the master since";
+        return bypass ? bypass : own_report(f, v)->escape;
+}
+
+static bool is_promised(const struct failover *f, const struct failover_view *v)
 {
         char why_not[FAILOVER_REASON_SIZE];
 
         return holder_is_member(f, v) && sync_exists(&v->sync) && v->sync.copies > 0 &&
-               !v->reports[v->holder].escape[0] && !own_report(f, v)->escape[0] &&
                quorum_admits(&f->config, v, f->config.self, why_not);
 }
 
+/* Also sets the doubt of @a. */
 static enum failover_certainty certainty_of(const struct failover *f, const struct failover_view *v,
-                                            enum failover_trigger trigger)
+                                            struct failover_account *a)
 {
         if (!takes_commits(f, v))
                 return CERTAINTY_NO_COMMITS;
-        if (v->reserved_for == f->config.self && trigger != TRIGGER_FAILOVER)
+        if (v->reserved_for == f->config.self && a->departure.trigger != TRIGGER_FAILOVER)
                 return CERTAINTY_HANDOVER;
         if (v->holder == f->config.self && !rank_is_behind_record(v, f->config.self))
-                return CERTAINTY_SAME_NODE;
-        return has_all_by_promise(f, v) ? CERTAINTY_SYNC : CERTAINTY_NONE;
+                return unless(f->change.unflushed, CERTAINTY_SAME_NODE, a);
+        if (is_promised(f, v))
+                return unless(find_gap_in_promise(f, v), CERTAINTY_SYNC, a);
+        return unless(v->reports[v->holder].facts.unflushed, CERTAINTY_NONE, a);
 }
 
 static void set_bound(const struct failover *f, const struct failover_view *v,
@@ -165,7 +229,7 @@ void account_campaign(struct failover *f, const struct failover_view *v)
                 return;
         *a = (struct failover_account){ .departure = departure_of_holder(f, v) };
         words_print(a->from, sizeof(a->from), "%s", failover_member(&f->config, v->holder));
-        a->certainty = certainty_of(f, v, a->departure.trigger);
+        a->certainty = certainty_of(f, v, a);
         if (a->certainty == CERTAINTY_NONE)
                 set_bound(f, v, a);
 }
@@ -174,13 +238,17 @@ struct failover_account account_close(struct failover *f, const struct failover_
 {
         struct failover_account a = { 0 };
 
-        if (failover_cause_changes_master(f->change.cause_code)) {
+        /* After a restart of failoverd there may be no account, but still a doubt about the data here. */
+        if (failover_cause_changes_master(f->change.cause_code) &&
+            (f->change.account.from[0] || !f->change.unflushed[0])) {
                 a = f->change.account;
         } else if (f->change.cause_code != FAILOVER_CAUSE_FIRST) {
                 words_print(a.from, sizeof(a.from), "%s",
                             failover_member(&f->config, f->config.self));
                 a.departure = f->change.departure;
-                a.certainty = takes_commits(f, v) ? CERTAINTY_SAME_NODE : CERTAINTY_NO_COMMITS;
+                a.certainty = takes_commits(f, v)
+                                      ? unless(f->change.unflushed, CERTAINTY_SAME_NODE, &a)
+                                      : CERTAINTY_NO_COMMITS;
         }
         f->change.account = (struct failover_account){ 0 };
         return a;

@@ -53,6 +53,8 @@ struct failover_account {
         char from[NAME_SIZE]; /* who held the lease before; empty if there is no account */
         struct failover_departure departure;
         enum failover_certainty certainty;
+        char doubt
+                [ACCOUNT_DETAIL_SIZE]; /* the setting or event that has taken the certainty away; or empty */
         /* The best bound on a loss: what is missing of the old master's last known position, */
         uint64_t behind;
         bool counts_transactions; /* otherwise bytes */

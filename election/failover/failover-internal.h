@@ -165,7 +165,20 @@ bool look_at_preparation(struct failover *f, const struct failover_view *v);
 enum patience_verdict { PATIENCE_WAIT, PATIENCE_RESTART, PATIENCE_FAIL_OVER };
 void patience_look(struct failover *f, const struct failover_view *v);
 /* For a master whose database does not run. */
-enum patience_verdict patience_judge(struct failover *f, const struct failover_view *v);
+enum patience_verdict patience_judge(const struct failover *f, const struct failover_view *v);
+
+/* Whether this node has been serving, and means to go on. */
+static inline bool patience_applies(const struct failover *f)
+{
+        return f->config.has_database &&
+               (f->state == FAILOVER_MASTER || f->state == FAILOVER_RESTARTING ||
+                (f->state == FAILOVER_PROMOTING && f->change.is_resuming));
+}
+
+static inline bool patience_is_tried(const struct failover *f)
+{
+        return f->primary.patient_until.usec != INSTANT_NEVER.usec;
+}
 
 /* outage.c */
 void outage_change_is_complete(struct failover *f);
@@ -265,6 +278,8 @@ unsigned standbys_count_at(const struct failover *f, const struct failover_view 
 
 /* quorum.c */
 void quorum_look(struct failover *f, const struct failover_view *v);
+/* Whether the confirmed databases alone show that @node, which is admitted, has every acknowledged commit. */
+bool quorum_proves(const struct failover_config *c, const struct failover_view *v, node_id node);
 /* Whether @node has every acknowledged commit. There is a record. */
 bool quorum_admits(const struct failover_config *c, const struct failover_view *v, node_id node,
                    char ret_why_not[static FAILOVER_REASON_SIZE]);
@@ -395,6 +410,10 @@ static inline bool order_is_open(const struct failover *f, const struct failover
 /* Notes why this node stops serving, if @rule says that it does. Call it before the state changes. */
 void account_moved(struct failover *f, const struct failover_view *v,
                    const struct master_rule *rule, const char *detail);
+/* Remembers what a database no longer reports once it has crashed. Call it before any decision. */
+void account_look(struct failover *f, const struct failover_view *v);
+/* How the master may have acknowledged commits that @node lacks, despite synchronous replication; or NULL. */
+const char *account_bypass(const struct failover *f, const struct failover_view *v, node_id node);
 void account_campaign(struct failover *f, const struct failover_view *v);
 /* The account of the change that is now complete. */
 struct failover_account account_close(struct failover *f, const struct failover_view *v);

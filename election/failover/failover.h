@@ -81,6 +81,13 @@ enum failover_database_state {
         FAILOVER_DATABASE_FOREIGN, /* something else runs there */
 };
 
+/* Or is about to: a crash looks like a stop until the last process has gone. */
+static inline bool failover_database_has_exited(enum failover_database_state s)
+{
+        return s == FAILOVER_DATABASE_STOPPING || s == FAILOVER_DATABASE_CRASHED ||
+               s == FAILOVER_DATABASE_DOWN;
+}
+
 /* Whether the disk of the database takes writes: a server goes on to answer questions without. */
 enum failover_disk {
         FAILOVER_DISK_WELL,
@@ -267,8 +274,9 @@ struct failover_view {
         bool expired; /* it was freed because it ran out */
         struct instant freed_at; /* when this node learnt it */
         node_id reserved_for;
-        /* Only in a forecast: standbys that have reached this position keep up with the master. */
-        struct failover_position in_step_from;
+        /* Where the master was a second or two ago, if known. A standby that has reported less lags. */
+        struct failover_position moments_ago;
+        bool is_forecast; /* so standbys that do not lag count as equal */
         bool has_recorded; /* the last master's position is known */
         struct failover_position recorded;
         struct instant recorded_at; /* when this node learnt it; it may be any older */
@@ -399,6 +407,7 @@ struct failover_options {
         /* between two looks at the database, by which its position is known */
         usec_t health_interval;
         usec_t suspend_timeout;
+        usec_t recovery_timeout; /* how long a failed database has, if a failover would cost something */
         /* how long the hooks of a step may take together; 0: it has none */
         usec_t hook_limits[FAILOVER_STEPS];
 };

@@ -305,6 +305,7 @@ static const struct master_rule rules[] = {
         { FAILOVER_PROMOTING,   MASTER_STEPS_DONE,     rule,           FAILOVER_MASTER,      "the promotion is complete" },
         { FAILOVER_PROMOTING,   MASTER_STEPS_FAILED,   demote,         FAILOVER_DEMOTING,    "the promotion failed" },
         { FAILOVER_PROMOTING,   MASTER_DATABASE_LOST,  demote,         FAILOVER_DEMOTING,    "the database failed and another node can take over" },
+        { FAILOVER_PROMOTING,   MASTER_RECOVERY_LONG,  close_by_force, FAILOVER_DEMOTING,    "the database is not back yet, and another node can take over" },
 
         { FAILOVER_MASTER,      MASTER_PROMOTED,       end_following,  FAILOVER_PROMOTING,   "the operator has promoted the standby cluster" },
         { FAILOVER_MASTER,      MASTER_ORDERED,        hand_over,      FAILOVER_SWITCHING,   "the operator has requested a switchover" },
@@ -317,14 +318,14 @@ static const struct master_rule rules[] = {
         { FAILOVER_MASTER,      MASTER_UNHEALTHY,      hand_over,      FAILOVER_SWITCHING,   "the service is unhealthy here, and another node can take over" },
         { FAILOVER_MASTER,      MASTER_DATABASE_LOST,  demote,         FAILOVER_DEMOTING,    "the database failed and another node can take over" },
         { FAILOVER_MASTER,      MASTER_NOT_PRIMARY,    demote,         FAILOVER_DEMOTING,    "this node no longer has a primary" },
-        { FAILOVER_MASTER,      MASTER_RECOVERY_LONG,  close_by_force, FAILOVER_DEMOTING,    "the database is slow to recover, and another node can take over" },
+        { FAILOVER_MASTER,      MASTER_RECOVERY_LONG,  close_by_force, FAILOVER_DEMOTING,    "the database is not back yet, and another node can take over" },
         { FAILOVER_MASTER,      MASTER_DATABASE_RESTARTABLE, restart,  FAILOVER_RESTARTING,  "the database failed and is being restarted here" },
         { FAILOVER_MASTER,      MASTER_DATABASE_READ_ONLY, restart,    FAILOVER_RESTARTING,  "the database has restarted and accepts no writes: making it writable" },
 
         { FAILOVER_RESTARTING,  MASTER_STEPS_DONE,     rule,           FAILOVER_MASTER,      "the database is running again" },
         { FAILOVER_RESTARTING,  MASTER_DATABASE_LOST,  demote,         FAILOVER_DEMOTING,    "the database failed and another node can take over" },
         { FAILOVER_RESTARTING,  MASTER_DATABASE_RESTARTABLE, restart_by_force, FAILOVER_RESTARTING, "trying again, because no other node can take the lease" },
-        { FAILOVER_RESTARTING,  MASTER_RECOVERY_LONG,  close_by_force, FAILOVER_DEMOTING,    "the database is slow to recover, and another node can take over" },
+        { FAILOVER_RESTARTING,  MASTER_RECOVERY_LONG,  close_by_force, FAILOVER_DEMOTING,    "the database is not back yet, and another node can take over" },
         { FAILOVER_RESTARTING,  MASTER_STEPS_FAILED,   demote,         FAILOVER_DEMOTING,    "the database could not be restarted" },
         { FAILOVER_RESTARTING,  MASTER_TIMED_OUT,      demote,         FAILOVER_DEMOTING,    "the database did not start in time" },
 

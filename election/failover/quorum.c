@@ -144,6 +144,28 @@ static bool is_covered(const struct sync_record *r, unsigned copies, node_set do
         return !node_set_has(doubtful, r->master) || node_set_count(doubtful) <= copies;
 }
 
+static node_set find_doubtful(const struct failover_config *c, const struct failover_view *v,
+                              node_id node)
+{
+        node_set set = 0;
+
+        for (node_id other = 1; other <= (node_id)MEMBERS_MAX; other++)
+                if (node_set_has(v->sync.members, other) && !vouches(c, v, other, node))
+                        set |= node_set_of(other);
+        return set;
+}
+
+/* An unconfirmed member that has all that was reported may take over, but it may be a recent snapshot. */
+bool quorum_proves(const struct failover_config *c, const struct failover_view *v, node_id node)
+{
+        node_set doubtful = find_doubtful(c, v, node);
+
+        for (node_id other = 1; other <= (node_id)MEMBERS_MAX; other++)
+                if (v->reports[other].conditions & CONDITION_UNCONFIRMED)
+                        doubtful |= node_set_of(other) & v->sync.members;
+        return is_covered(&v->sync, v->sync.copies, doubtful);
+}
+
 /*
  * A member that was promoted would have to rewind such a standby, while commits wait for it. Positions
  * prove that only within one history, so it must have had its data from the master of the record.
@@ -173,7 +195,7 @@ bool quorum_admits(const struct failover_config *c, const struct failover_view *
         /* The master may have been unable to record it. */
         bool has_foreign_acks = v->reports[r->master].conditions & CONDITION_FOREIGN_ACKS;
         unsigned copies = has_foreign_acks ? 0 : r->copies;
-        node_set doubtful = 0;
+        node_set doubtful = find_doubtful(c, v, node);
 
         assert(sync_exists(r));
         if (!node_set_has(r->members, node) && !is_ahead_of_member(c, v, node)) {
@@ -188,9 +210,6 @@ bool quorum_admits(const struct failover_config *c, const struct failover_view *
                                "it lacks commits that may have been acknowledged");
                 return false;
         }
-        for (node_id other = 1; other <= (node_id)MEMBERS_MAX; other++)
-                if (node_set_has(r->members, other) && !vouches(c, v, other, node))
-                        doubtful |= node_set_of(other);
         if (!is_covered(r, copies, doubtful)) {
                 name_doubtful(c, doubtful, ret_why_not);
                 if (has_foreign_acks)

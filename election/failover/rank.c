@@ -185,8 +185,8 @@ static bool keeps_up(const struct failover_view *v, node_id node)
 {
         const struct failover_report *r = &v->reports[node];
 
-        return position_is_known(&v->in_step_from) && r->streaming && r->n_errant == 0 &&
-               position_order(&r->position, &v->in_step_from) >= 0;
+        return v->is_forecast && position_is_known(&v->moments_ago) && r->streaming && r->n_errant == 0 &&
+               position_order(&r->position, &v->moments_ago) >= 0;
 }
 
 /* While the master writes, the positions of such standbys differ only by the age of their reports. */

@@ -55,8 +55,8 @@ static void assert_master(const struct failover *f, const struct failover_view *
         if (failover_is_preparing(f))
                 assert(f->state == FAILOVER_MASTER && f->restart.stage == RESTART_NONE);
 
-        if (is_set(f->primary.ailing_since))
-                assert(f->state == FAILOVER_MASTER || f->state == FAILOVER_RESTARTING);
+        if (is_set(f->primary.patient_until))
+                assert(is_acting(f) && f->state != FAILOVER_SWITCHING);
         if (is_set(f->primary.upgrade_at))
                 assert(f->state == FAILOVER_MASTER);
 

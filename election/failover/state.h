@@ -21,8 +21,17 @@ struct failover_change {
         enum failover_cause yielded; /* see failover_yielded() */
         struct failover_departure departure; /* see failover_departure() */
         struct failover_account account; /* from the campaign until the history has it */
+        char unflushed[FACT_TEXT_SIZE]; /* that fact of the last primary here, after its end */
         bool is_resuming; /* the promotion only continues the mastership of an earlier process */
         bool leads; /* its last mastership is that of a standby cluster, and opens nothing */
+};
+
+/* Has the master acknowledged commits without its synchronous standbys? See account.c. */
+struct failover_early {
+        node_id master;
+        bool is_examined; /* it has reported that nothing lets it do so */
+        char bypass[FAILOVER_REASON_SIZE]; /* what has let it, */
+        uint64_t bypassed_until; /* up to this position; UINT64_MAX: that goes on */
 };
 
 /* Which steps does the change take, and how far is it? See plan.c. */
@@ -113,7 +122,8 @@ struct failover_preparation {
 
 /* Is the database recovering, outdated, or just out of a pause? See patience.c, handover.c and triggers.c. */
 struct failover_primary {
-        struct instant ailing_since; /* it recovers or hangs; NEVER: it does not */
+        struct instant patient_until; /* with a database that has failed; NEVER: it has not */
+        uint64_t failover_slots; /* that it had when it last ran */
         /* a hand-over for new programs is not tried before; NEVER: no need */
         struct instant upgrade_at;
         bool was_paused; /* in the last view */
@@ -302,6 +312,7 @@ struct failover {
 
         /* In a change of role */
         struct failover_change change;
+        struct failover_early early;
         struct failover_plan plan;
         struct failover_hooks hooks;
         struct failover_fencing fencing;

@@ -193,9 +193,10 @@ static bool look_at_observed(struct failover *f, const struct failover_view *v)
 static bool look_at_recovery(struct failover *f, const struct failover_view *v)
 {
         const struct failover_report *own = own_report(f, v);
+        bool is_on_its_way = own->database == FAILOVER_DATABASE_STARTING ||
+                             (f->state == FAILOVER_RESTARTING && own->database == FAILOVER_DATABASE_CRASHED);
 
-        return (f->state == FAILOVER_MASTER || f->state == FAILOVER_RESTARTING) &&
-               own->database == FAILOVER_DATABASE_STARTING && !v->paused && patience_judge(f, v) == PATIENCE_FAIL_OVER &&
+        return is_on_its_way && patience_is_tried(f) && patience_judge(f, v) == PATIENCE_FAIL_OVER &&
                happen(f, v, MASTER_RECOVERY_LONG, own->reason);
 }
 
@@ -441,6 +442,7 @@ void failover_step(struct failover *f, const struct failover_event *event,
                    const struct failover_view *view, struct failover_effects *ret)
 {
         f->n_effects = 0;
+        account_look(f, view);
         switch (event->type) {
         case FAILOVER_EVENT_VIEW:
                 break;

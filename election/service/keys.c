@@ -9,6 +9,7 @@
 #include "election/base/words.h"
 
 #define ACCOUNT_MARK " [from="
+#define DOUBT_MARK " doubt="
 #define CRASH_MARK " crashed"
 
 void service_key_path(enum service_key key, const char *service,
@@ -185,21 +186,27 @@ static const char *parse_cause(const char *text, enum failover_cause *ret)
 
 static void print_account(const struct failover_account *a, char *ret, size_t size)
 {
+        char doubt[ACCOUNT_DETAIL_SIZE];
+
+        words_print(doubt, sizeof(doubt), "%s", a->doubt);
+        for (char *bracket = doubt; (bracket = strchr(bracket, ']'));)
+                *bracket = ')'; /* it would end the account */
         words_print(ret, size,
                     ACCOUNT_MARK "%s trigger=%s certainty=%s behind=%" PRIu64 " %s unseen=%" PRIu64
-                                 "%s] %s",
+                                 "%s%s%s] %s",
                     name_is_valid(a->from) ? a->from : "?",
                     failover_trigger_name(a->departure.trigger),
                     failover_certainty_name(a->certainty), a->behind,
                     a->counts_transactions ? "transactions" : "bytes", a->unseen,
-                    a->departure.crashed ? CRASH_MARK : "", a->departure.detail);
+                    a->departure.crashed ? CRASH_MARK : "", doubt[0] ? DOUBT_MARK : "", doubt,
+                    a->departure.detail);
 }
 
 /* A name of a later version counts as no trigger, or as no certainty. */
 static void parse_account(const char *text, struct failover_account *ret)
 {
         char trigger[32], certainty[32], unit[32];
-        const char *end = strchr(text, ']');
+        const char *end = strchr(text, ']'), *doubt;
         struct failover_account a = { 0 };
 
         if (!end || sscanf(text,
@@ -213,7 +220,13 @@ static void parse_account(const char *text, struct failover_account *ret)
         for (enum failover_certainty c = 0; c < CERTAINTIES; c++)
                 if (strcmp(certainty, failover_certainty_name(c)) == 0)
                         a.certainty = c;
-        a.departure.crashed = memmem(text, (size_t)(end - text), CRASH_MARK, strlen(CRASH_MARK));
+        doubt = memmem(text, (size_t)(end - text), DOUBT_MARK, strlen(DOUBT_MARK));
+        a.departure.crashed = memmem(text, (size_t)((doubt ? doubt : end) - text), CRASH_MARK,
+                                     strlen(CRASH_MARK));
+        if (doubt) {
+                doubt += strlen(DOUBT_MARK);
+                words_print(a.doubt, sizeof(a.doubt), "%.*s", (int)(end - doubt), doubt);
+        }
         a.counts_transactions = strcmp(unit, "transactions") == 0;
         words_print(a.departure.detail, sizeof(a.departure.detail), "%s",
                     end + 1 + strspn(end + 1, " "));

@@ -24,9 +24,9 @@
  * The TEXT of a change begins with "[CAUSE] ", unless it is one of the sentences that imply their cause. Earlier
  * versions write only those sentences, and show the prefix as part of the text. They do the same with its account:
  *
- *      TEXT [from=NODE trigger=NAME certainty=NAME behind=NUMBER bytes|transactions unseen=TIME crashed] DETAIL
+ *      TEXT [from=NODE trigger=NAME certainty=NAME behind=NUMBER bytes|transactions unseen=TIME crashed doubt=WHY] DETAIL
  *
- * The word "crashed" is there only after a crash of the database.
+ * The word "crashed" is there only after a crash of the database, and "doubt" only if there is one.
  */
 #pragma once
 
@@ -39,7 +39,7 @@
 
 enum {
         SERVICE_KEY_PATH_SIZE = 128, /* with the final NUL, as all of these */
-        SERVICE_KEY_VALUE_SIZE = FAILOVER_REASON_SIZE + ACCOUNT_DETAIL_SIZE + 384,
+        SERVICE_KEY_VALUE_SIZE = FAILOVER_REASON_SIZE + 2 * ACCOUNT_DETAIL_SIZE + 384,
 };
 
 #define SERVICE_PAUSE_KEEPS "keep"

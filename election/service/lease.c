@@ -173,6 +173,7 @@ static void hold_from(struct service_node *n, size_t service, struct instant fro
         h->valid_until = instant_after(from, chain.holder_valid);
         h->demote_at = instant_after(from, chain.demote);
         h->close_by = instant_after(from, chain.end);
+        h->is_released = false;
         send_hold(n, service);
 }
 

@@ -20,6 +20,7 @@ struct node_stamp {
 struct node_holder {
         uint64_t epoch; /* of the lease that we hold or held; 0: none */
         bool over; /* rule L7 or L12: never act on this epoch again */
+        bool is_released; /* the service is proved to be closed here */
         uint64_t old_incarnation; /* adopted, and not renewed by this process yet; else 0 */
         struct instant valid_until;
         struct instant demote_at;
@@ -43,10 +44,10 @@ struct node_claim {
 
 enum { PACE_REPORTS = 3 }; /* between two samples: longer than a position takes to be reported */
 
-/* The last two samples of the master's position. They inform people; no decision uses them. */
+/* The last sample of the master's position. The one before is in the view. */
 struct node_pace {
         uint64_t epoch;
-        struct failover_position older, newer;
+        struct failover_position newer;
         struct instant due;
 };
 

@@ -95,11 +95,17 @@ bool service_knows_holder(const struct service_node *n)
         return n->current && backend_state(n->node) == SERVICE_STORE_REACHABLE;
 }
 
-/* What the executor said while it held the lease of an earlier engine is no news, if it has stood still since. */
+/*
+ * That the database was a primary under a hold is no news. That may be the last word of an executor that has stood still
+ * since, or have waited for an engine that has.
+ */
 static bool knows_own_database(const struct service_node *n, const struct node_service *s)
 {
+        struct instant at = s->status.at.usec != INSTANT_NEVER.usec ? s->status.at : s->status_at;
+
         return !service_status_is_outdated(n, s) &&
-               (s->holder.old_incarnation == 0 || instant_reached(s->holder.close_by, s->status_at));
+               (s->holder.is_released || instant_reached(s->holder.close_by, at) ||
+                s->intruders[n->config.self].certain);
 }
 
 static void look_for_intruder(struct service_node *n, size_t service, node_id id)
@@ -217,6 +223,7 @@ static bool carry_out(struct service_node *n, size_t service, const struct failo
                 service_lease_campaign(n, service);
                 return false;
         case FAILOVER_RELEASE:
+                s->holder.is_released = true;
                 service_lease_release(n, service, f->peer);
                 return false;
         case FAILOVER_TEST_STORE:
@@ -312,11 +319,14 @@ static void sample_pace(const struct service_node *n, struct node_service *s)
         const struct failover_report *master = &s->view.reports[s->view.holder];
         struct node_pace *p = &s->pace;
 
-        if (p->epoch != s->view.epoch)
+        if (p->epoch != s->view.epoch) {
                 *p = (struct node_pace){ .epoch = s->view.epoch };
-        if (master->state != FAILOVER_MASTER || !instant_reached(p->due, n->now))
+                s->view.moments_ago = p->newer;
+        }
+        if (master->state != FAILOVER_MASTER || master->database != FAILOVER_DATABASE_RUNNING ||
+            !instant_reached(p->due, n->now))
                 return;
-        p->older = p->newer;
+        s->view.moments_ago = p->newer;
         p->newer = master->position;
         p->due = instant_after(n->now, PACE_REPORTS * s->config.failover.report_interval);
 }

@@ -112,8 +112,7 @@ static struct failover_view view_for_forecast(const struct node_service *s, stru
         struct failover_view view = s->view;
 
         view.now = now;
-        if (view.lease != FAILOVER_LEASE_FREE && s->pace.epoch == view.epoch)
-                view.in_step_from = s->pace.older;
+        view.is_forecast = view.lease != FAILOVER_LEASE_FREE && s->pace.epoch == view.epoch;
         return view;
 }
 

@@ -13,6 +13,7 @@ static inline struct failover_config config(void)
                                          .has_address = true,
                                          .options.automatic = true,
                                          .options.max_loss = 1000,
+                                         .options.recovery_timeout = 30 * USEC_PER_SEC,
                                          .ttl = 3 * USEC_PER_SEC,
                                          .report_interval = 300 * USEC_PER_MSEC };
 }
@@ -67,6 +68,21 @@ static inline void make_master_with(struct world *w, struct failover_config c)
 static inline void make_master(struct world *w)
 {
         make_master_with(w, config());
+}
+
+/* The holder's commits wait for the other node, and its agent has said so. */
+static inline void promise(struct world *w)
+{
+        node_id master = w->view.holder;
+
+        w->view.sync = (struct sync_record){
+                .order = { .id = 1, .standbys = node_set_of(master == 1 ? 2 : 1), .number = 1 },
+                .epoch = w->view.epoch,
+                .master = master,
+                .members = node_set_of(1) | node_set_of(2),
+                .copies = 1
+        };
+        w->view.reports[master].sync_id = 1;
 }
 
 /* Time goes on for a master with its lease, and for the one who follows it. */

@@ -40,6 +40,7 @@ static void configure_service(struct bench *b, unsigned i, const struct bench_se
                                                 .options.automatic = !setup->manual,
                                                 .options.health_failover = true,
                                                 .options.max_loss = UINT64_MAX,
+                                                .options.recovery_timeout = 30 * USEC_PER_SEC,
                                                 .ttl = ttl,
                                                 .report_interval = c->renew,
                                                 .options.suspend_timeout = setup->suspend_timeout,

@@ -491,6 +491,7 @@ static void configure_service(struct world *w)
                                        .has_address = !s->no_vip,
                                        .options.automatic = !s->manual,
                                        .options.crash_restart = s->crash_restart,
+                                       .options.recovery_timeout = 30 * USEC_PER_SEC,
                                        .options.failback = s->failback > 0,
                                        .options.failback_delay = s->failback,
                                        .options.last_resort = s->last_resort,

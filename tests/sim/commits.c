@@ -46,11 +46,19 @@ void commits_order(struct sim *s, struct machine *m, const struct node_effect *e
                 e->service;
 }
 
+/* Whoever secedes gives up what it lacks, and the others know nothing of its commits. */
+static struct database *record_of(struct sim *s, const struct machine *m, size_t service)
+{
+        return m->id == s->disaster.survivor ? &s->acknowledged_apart[service]
+                                             : &s->acknowledged[service];
+}
+
 void commits_open(struct sim *s, struct machine *m, size_t service)
 {
         const struct database *d = &m->hands[service].database;
-        struct database *acknowledged = &s->acknowledged[service];
+        struct database *acknowledged = record_of(s, m, service);
 
+        answers_open(s, m, service);
         if (s->plan.sync.mode == SYNC_ASYNC)
                 return;
         if (d->differs)
@@ -63,8 +71,7 @@ void commits_open(struct sim *s, struct machine *m, size_t service)
         if (database_has_all(s, service, d, acknowledged))
                 return;
         /* Once the log has forked, each side knows only what it has acknowledged itself. */
-        if (!s->is_forced[service] && s->tally.etcd_forks == 0 &&
-            s->disaster.survivor == NODE_NOBODY)
+        if (!s->is_forced[service] && s->tally.etcd_forks == 0)
                 sim_fail(s,
                          "%s opens with timeline %" PRIu64 ", %" PRIu64 ", and %" PRIu64
                          ", %" PRIu64 " was acknowledged",
@@ -95,7 +102,7 @@ void commits_acknowledge(struct sim *s, size_t service)
 {
         const struct machine *m = &s->machines[s->accepting[service]];
         const struct database *d = &m->hands[service].database;
-        struct database *acknowledged = &s->acknowledged[service];
+        struct database *acknowledged = record_of(s, m, service);
 
         if (s->plan.sync.mode == SYNC_ASYNC || s->accepting[service] == NODE_NOBODY)
                 return;
@@ -114,6 +121,7 @@ void commits_acknowledge(struct sim *s, size_t service)
                                                    .timeline = d->timeline,
                                                    .lsn = lsn };
                 s->acknowledged_at[service] = s->now;
+                answers_acknowledge(s, m, service, lsn);
                 *(d->in_force.number > 0 ? &s->tally.commits_protected
                                          : &s->tally.commits_alone) += 1;
         }

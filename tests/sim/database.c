@@ -65,6 +65,7 @@ void database_status(const struct sim *s, const struct machine *m, size_t servic
         const struct database *d = &m->hands[service].database;
 
         *ret = (struct node_database_status){
+                .at = machine_clock(s, m),
                 .state = state_of(s, m, d),
                 .role = role_of(d),
                 .healthy = d->running && !d->noticed && !d->recovering,
@@ -79,8 +80,10 @@ void database_status(const struct sim *s, const struct machine *m, size_t servic
                 .facts.differs = d->differs,
         };
         name_transactions(s, service, d, &ret->position.gtids);
+        answers_report(s, m, service, ret);
         if (s->plan.has_own_agents && d->running && d->recovering && d->recovered_at > s->now) {
                 ret->facts.working = true;
+                ret->facts.crashed_at = d->crashed_at;
                 ret->facts.replay_left = d->recovered_at - s->now;
         }
         if (!s->plan.has_database) {
@@ -178,6 +181,7 @@ static void take_writes(struct sim *s, struct machine *m, size_t service)
                 return;
         database_of(m, service)->lsn += sim_between(s, 1, 1000);
         s->tally.database_writes++;
+        answers_write(s, m, service);
 }
 
 void database_tick(struct sim *s, struct occurrence *o)
@@ -216,8 +220,10 @@ void database_close(struct sim *s, struct machine *m, size_t service, bool clean
                 return;
         clean = clean && !d->suspended;
         d->suspended = false;
-        if (clean && d->open)
+        if (clean && d->open) {
                 drain(s, m, service);
+                answers_shut_down(s, m, service);
+        }
         STORY(s, m, "its database is closed%s", clean ? "" : " by force");
         d->running = false;
         d->hung = false;
@@ -317,6 +323,7 @@ void database_recover(struct sim *s, struct machine *m, size_t service, usec_t l
         STORY(s, m, "its database recovers for %llu ms",
               (unsigned long long)(length / USEC_PER_MSEC));
         d->recovering = true;
+        d->crashed_at = s->now;
         d->recovered_at = s->now + length;
         d->open = false;
         s->tally.recoveries++;
@@ -422,6 +429,7 @@ static const char *rejoin(struct sim *s, struct machine *m, size_t service, node
         run_as(d, false);
         d->system_id = from->system_id;
         d->upstream = peer;
+        d->is_unflushed = false;
         if (fits)
                 receive(s, m, service);
         else

@@ -87,6 +87,26 @@ static usec_t copy_standby(struct sim *s, struct machine *standby)
         return s->now + NOTICED + sim_between(s, 0, 2 * s->plan.ttl);
 }
 
+/* No report shows that a commit is missing, so it may take over. But it must not deny the loss. */
+static void roll_back(struct sim *s, struct occurrence *o)
+{
+        struct database *d = database_of(o->machine);
+
+        if (!d->streaming || d->lsn <= s->timeline_fork[0][d->timeline])
+                return;
+        STORY(s, o->machine, "it returns from a snapshot that is one commit old");
+        database_close(s, o->machine, 0, false);
+        d->lsn--;
+        s->is_forced[0] = true;
+        hands_report(s, o->machine, 0);
+}
+
+static usec_t restore_snapshot(struct sim *s, struct machine *standby)
+{
+        (void)sim_plan_at(s, s->now + NOTICED, roll_back, standby);
+        return s->now + NOTICED;
+}
+
 static usec_t find_difference(struct sim *s, struct machine *standby)
 {
         STORY(s, standby, "its data are found to differ");
@@ -116,7 +136,9 @@ bool doubts_start(struct sim *s)
         standby = (node_id)sim_between(s, 1, s->plan.n_candidates - 1);
         if (standby >= master)
                 standby++;
-        if (sim_chance(s, 400))
+        if (s->plan.seed % 20 == 0)
+                dies_at = restore_snapshot(s, sim_machine(s, standby));
+        else if (sim_chance(s, 400))
                 dies_at = let_stranger_in(s, sim_machine(s, master));
         else if (sim_chance(s, 700))
                 dies_at = copy_standby(s, sim_machine(s, standby));

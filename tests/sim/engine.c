@@ -284,9 +284,14 @@ static void note_taken(struct sim *s, struct machine *m, const struct node_note 
                 return;
         case NODE_NOTE_MOVED:
                 check_position(s, m, note->service, note->state_to);
+                answers_moved(s, note);
                 s->tally.unhealthy_moved +=
                         note->state_to == FAILOVER_SWITCHING && strstr(note->text, "unhealthy here") != NULL;
                 fault_aim(s, m, AIM_MOVED);
+                return;
+        case NODE_NOTE_FAILOVER:
+                if (note->is_change)
+                        answers_check(s, m, note->service);
                 return;
         case NODE_NOTE_INTRUDER:
                 /* Nobody promotes a database by hand here. A paused machine does write late. */
@@ -320,7 +325,6 @@ static void note_taken(struct sim *s, struct machine *m, const struct node_note 
         case NODE_NOTE_ROLE:
         case NODE_NOTE_CURRENT:
         case NODE_NOTE_EXPIRY_EARLY:
-        case NODE_NOTE_FAILOVER:
                 return;
         }
 }

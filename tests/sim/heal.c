@@ -151,9 +151,7 @@ static bool is_at_rest(struct sim *s)
 /* A recovery may outlast the faults, while there is no other node that may take over. */
 static bool only_master_recovers(struct sim *s)
 {
-        bool may_lack_successor = s->plan.sync.mode != SYNC_ASYNC || s->plan.n_candidates == 1;
-
-        for (unsigned i = 1; may_lack_successor && i <= s->plan.n_candidates; i++) {
+        for (unsigned i = 1; i <= s->plan.n_candidates; i++) {
                 const struct machine *m = sim_machine(s, (node_id)i);
 
                 for (size_t k = 0; k < s->plan.n_services && engine_is_listening(s, m); k++) {

@@ -231,6 +231,8 @@ static const struct {
         { "promotions",                           offsetof(struct tally, promotions),          true },
         { "recoveries of primaries",              offsetof(struct tally, recoveries),          true },
         { "standbys that received nothing",       offsetof(struct tally, lags),                true },
+        { "losses that were rightly ruled out",   offsetof(struct tally, losses_ruled_out),    true },
+        { "losses that were left in doubt",       offsetof(struct tally, losses_admitted),     true },
         { "promotions of the one with the most",  offsetof(struct tally, choices),             true },
         { "restarts in place",                    offsetof(struct tally, restarts),            true },
         { "rejoins",                              offsetof(struct tally, rejoins),             true },

@@ -74,6 +74,7 @@ static void configure_service(struct sim *s, size_t i)
                                                 .has_address = p->has_address,
                                                 .options.automatic = true,
                                                 .options.crash_restart = p->crash_restart,
+                                                .options.recovery_timeout = (p->seed % 8 < 2 ? 3 : 30) * USEC_PER_SEC,
                                                 .watches_progress = p->has_own_agents,
                                                 .options.health_failover = true,
                                                 .options.max_loss = p->max_loss,

@@ -253,7 +253,7 @@ struct database {
         bool crashed; /* it ended without being told to */
         bool noticed; /* the agent knows that it hangs */
         bool recovering; /* the server repairs itself, and serves nobody */
-        usec_t recovered_at;
+        usec_t crashed_at, recovered_at;
         bool leads; /* a standby cluster */
         bool guarded; /* a primary by its files that has come back without writes */
         node_id upstream;
@@ -265,6 +265,15 @@ struct database {
         struct sync_answer answer;
         enum { STRANGER_NONE, STRANGER_CONNECTED, STRANGER_ACKNOWLEDGES } stranger;
         bool differs; /* from its master, by a comparison of their data */
+        bool is_unflushed; /* its agent has noted that commits do not wait for the disk */
+};
+
+/* All that clients were told, however early; see answers.c. */
+struct told_clients {
+        node_id by; /* nobody: nothing since a database last opened */
+        struct database data;
+        node_set lost_of; /* whose commits a database has opened without */
+        node_set to_answer; /* the same when the last master arrived */
 };
 
 struct hands_step {
@@ -523,6 +532,8 @@ struct tally {
         uint64_t promotions;
         uint64_t recoveries; /* of a primary, after the crash of a process */
         uint64_t lags;
+        uint64_t losses_ruled_out; /* by the history, and rightly so */
+        uint64_t losses_admitted;
         uint64_t choices; /* promotions when all was well and a standby had less than another */
         uint64_t restarts;
         uint64_t rejoins;
@@ -671,6 +682,8 @@ struct sim {
         bool has_written_fencing[MEMBERS_MAX + 1][SIM_SERVICES_MAX]; /* since its last attempt */
         struct handover handovers[SIM_SERVICES_MAX];
         struct database acknowledged[SIM_SERVICES_MAX]; /* has all that was, and no more */
+        struct database acknowledged_apart[SIM_SERVICES_MAX]; /* the same of one that has seceded */
+        struct told_clients told[SIM_SERVICES_MAX];
         usec_t acknowledged_at[SIM_SERVICES_MAX];
         bool is_alone[SIM_SERVICES_MAX]; /* an operator has allowed commits without a standby */
         bool is_forced[SIM_SERVICES_MAX]; /* an operator has accepted a loss */
@@ -934,6 +947,20 @@ void commits_acknowledge(struct sim *s, size_t service);
 bool commits_are_protected(const struct sim *s, size_t service);
 /* The agent of @m has noticed that a stranger has come or gone. */
 void commits_answer_again(struct sim *s, struct machine *m, size_t service);
+
+/* answers.c: settings that acknowledge commits early, and whether the history denies a loss. */
+void answers_report(const struct sim *s, const struct machine *m, size_t service,
+                    struct node_database_status *ret);
+/* The master @m has written more. */
+void answers_write(struct sim *s, struct machine *m, size_t service);
+void answers_acknowledge(struct sim *s, const struct machine *m, size_t service, uint64_t lsn);
+/* An open database shuts down cleanly. */
+void answers_shut_down(struct sim *s, struct machine *m, size_t service);
+/* The database on @m is about to accept writes. */
+void answers_open(struct sim *s, struct machine *m, size_t service);
+void answers_moved(struct sim *s, const struct node_note *note);
+/* @m records a change of master. */
+void answers_check(struct sim *s, const struct machine *m, size_t service);
 
 /* doubts.c: returns whether it ends the seed, instead of successor.c. */
 bool doubts_start(struct sim *s);

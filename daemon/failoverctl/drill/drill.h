@@ -22,6 +22,7 @@ struct drill_service {
         int64_t epoch;
         usec_t ttl; /* as failoverd runs, which the files may no longer say */
         bool is_synchronous; /* a failover loses no acknowledged commit */
+        bool restarts_in_place; /* after a crash */
         int64_t server_pid, server_start; /* of the database on this machine, or 0 */
         int64_t n_splits; /* how often this member has seen two masters */
 

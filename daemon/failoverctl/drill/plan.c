@@ -244,6 +244,7 @@ static bool add_service(struct drill *d, const struct conf_service *conf, const 
                 .epoch = integer_at(service, "epoch"),
                 .ttl = (usec_t)integer_at(service, "ttl_ms") * USEC_PER_MSEC,
                 .is_synchronous = bool_at(service, "possible_loss.promised"),
+                .restarts_in_place = problems_restarts_in_place(service),
                 .server_pid = integer_at(server, "pid"),
                 .server_start = integer_at(server, "start"),
                 .n_splits = integer_at(service, "two_masters.count"),
@@ -278,7 +279,7 @@ static void tell_of_master(const struct drill *d, const struct drill_service *s,
 
         if (d->fault == DRILL_BLIP)
                 fate = "stalls, and should not fail over";
-        else if (d->fault == DRILL_CRASH && s->conf->on_crash == CONF_CRASH_RESTART)
+        else if (d->fault == DRILL_CRASH && s->restarts_in_place)
                 fate = "is restarted, or fails over";
         fprintf(plan, "  %s %s%s\n", s->conf->name, fate,
                 s->conf->database && !s->is_synchronous ? "; acknowledged commits can be lost"

@@ -177,7 +177,7 @@ static bool has_passed(struct drill *d, const struct drill_service *s, const jso
 {
         const char *name = s->conf->name;
         bool must_move = d->fault == DRILL_ISOLATE ||
-                         (d->fault == DRILL_CRASH && s->conf->on_crash == CONF_CRASH_FAILOVER);
+                         (d->fault == DRILL_CRASH && !s->restarts_in_place);
 
         if (integer_at(service, "two_masters.count") > s->n_splits)
                 return drill_fail(d, "%s may have had two masters", name);

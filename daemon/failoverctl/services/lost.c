@@ -194,7 +194,7 @@ static void show_losses(const struct ctl *c, const json_t *body)
         else if (has_open_loss(recent, 0))
                 printf("\n%sWhen you have dealt with this, run \"failoverctl lost %s --acknowledge\".\n",
                        has_open(value_at(recent, "doubts"), 0)
-                               ? "An old master is compared only if it comes back with its data.\n"
+                               ? "What is not known stays so, unless the old master comes back with all its data.\n"
                                : "",
                        text_at(body, "service"));
         json_decref(answer);

@@ -207,7 +207,7 @@ static unsigned service_facts(const json_t *service)
                when(is_kept || bool_at(service, "paused"), IN_PAUSE) |
                when(is_kept || !bool_at(prospect, "possible"), NO_SUCCESSOR) |
                when(candidates == 0 || is_at(service, "mode", "manual") ||
-                            is_at(service, "on_crash", "restart"),
+                            problems_restarts_in_place(service),
                     RESTARTS) |
                when(!is_at(replication, "mode", "async") || bool_at(replication, "protected"),
                     SYNC) |

@@ -36,7 +36,7 @@ def secede(lab):
     lab.witness.die()
     wait_for("the quorum to be missed", lambda: not new.ctl_json("status")["raft"]["leader"], LIMIT, 0.2)
     told = new.ctl("secede", SERVICE, "--yes", timeout=150)
-    assert "in about" not in wait_until_told(new, "NOT KNOWN", "lost"), "nothing bounds what the other side commits"
+    assert "for about" not in wait_until_told(new, "NOT KNOWN", "lost"), "nothing bounds what the other side commits"
     return old, new, told
 
 

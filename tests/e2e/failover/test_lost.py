@@ -16,7 +16,7 @@ from lab import SERVICE, Node
 from observer import unused_numbers
 from pairlab import firewall
 from safety import predicts
-from synclab import wait_until_told
+from synclab import configure, wait_until_told
 
 pytestmark = pytest.mark.needs("nftables")
 
@@ -118,9 +118,11 @@ def test_loss_is_told_once(lab):
     equal(losses(node), before)
 
 
+@pytest.mark.spoils_lab
 @databases(long=["postgres"])
 def test_crash_of_the_server_loses_what_the_standby_lacks(lab):
     master, standby = fit_pair(lab)
+    configure(lab, ["recovery_timeout = 0s"])  # or a standby that has lagged for a second gets no turn
     catch_up(master, standby)
     predicts(master, "server_crash", "takeover", "unreplicated")
     with losing(master, standby, lambda node: kill_pids([node.postmaster()]), lambda node: None):

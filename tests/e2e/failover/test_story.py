@@ -75,7 +75,7 @@ def test_loss_stays_unknown_when_the_old_master_is_replaced(lab):
     fit_pair(lab)
     wait_until_told(new, "No other fault is known", "status")
     told_everywhere(new, "It is NOT KNOWN whether commits of %s were lost" % old.name)
-    assert "committed in about" in new.ctl("lost")
+    assert "committed for about" in new.ctl("lost")
     for node in old, new:
         switch_to(lab, node)
     assert "An earlier failover" in wait_until_told(new, "That change lost nothing", "status")

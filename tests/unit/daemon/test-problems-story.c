@@ -114,7 +114,8 @@ static void an_unknown_loss_comes_with_its_bound(void **state)
         (void)state;
         assert_non_null(
                 strstr(text_at(history, "history.1.loss.text"), "b lacked 49 transactions"));
-        assert_non_null(strstr(text_at(history, "history.1.loss.text"), "about 4 s"));
+        assert_non_null(
+                strstr(text_at(history, "history.1.loss.text"), "about 4 s from 00:00:16 UTC"));
 }
 
 static void one_line_tells_cause_author_and_effect(void **state)

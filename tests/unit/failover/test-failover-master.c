@@ -766,9 +766,8 @@ static void long_recovery_gives_way_to_one_that_has_everything(void **state)
 
         (void)state;
         make_recovering_master(&w, 5000);
-        pass(&w, 4 * USEC_PER_SEC);
-        assert_int_equal(failover_state(w.f), FAILOVER_MASTER);
-        pass(&w, USEC_PER_SEC);
+        w.view.reports[1].facts.crashed_at = 1;
+        look(&w);
         assert_int_equal(failover_state(w.f), FAILOVER_DEMOTING);
         end_step(&w, FAILOVER_STEP_ADDRESS_REMOVE, true, 0);
         assert_int_equal(find_step(&w, FAILOVER_STEP_DEMOTE)->mode, FAILOVER_MODE_KILL);

@@ -1,82 +1,180 @@
 /* Waiting for the master's database, or failing over. */
+#include <string.h>
+
 #include "tests/lib/failover-pair.h"
 
-enum { NEVER = 200, IN_PLACE = -1 };
+enum { NEVER = 200, LIMIT = 30 };
+
+enum circumstance {
+        CRASHED = 1 << 0, /* the agent has seen it */
+        WORKS = 1 << 1,
+        LACKS = 1 << 2, /* the standby has less than was written, */
+        NO_COMMITS = 1 << 3, /* but that has no commit, */
+        LAGS = 1 << 4, /* or it has been like that for seconds */
+        SYNC = 1 << 5,
+        BYPASS = 1 << 6, /* reported before the failure, and not after it */
+        LOCAL_SLOT = 1 << 7,
+        FAILOVER_SLOT = 1 << 8, /* that the standby lacks */
+        BACKLOG = 1 << 9,
+        ON_CRASH_RESTART = 1 << 10,
+        ALONE = 1 << 11,
+};
 
 struct situation {
         const char *name;
         enum failover_database_state database;
-        bool is_working;
-        unsigned recovery, replay; /* seconds, by the estimates */
-        bool lacks; /* the standby has less than was written */
-        bool is_promised; /* but nothing that was acknowledged */
-        bool crash_restart;
+        unsigned circumstances;
+        unsigned estimate; /* of its recovery, in seconds */
         int gives_way_after; /* seconds */
+        bool restarts; /* before that */
 };
 
 /* clang-format off */
 #define RECOVERS FAILOVER_DATABASE_STARTING
 #define HANGS FAILOVER_DATABASE_HUNG
+#define ENDS FAILOVER_DATABASE_STOPPING
+#define IS_GONE FAILOVER_DATABASE_CRASHED
 static const struct situation situations[] = {
-        { "a long recovery, and a ready standby",    RECOVERS, true,  20, 0,  .gives_way_after = 0 },
-        { "a short recovery, and a long replay",     RECOVERS, true,  8,  40, .gives_way_after = NEVER },
-        { "the same, but the recovery stands still", RECOVERS, false, 8,  40, .gives_way_after = 45 },
-        { "no estimate",                             RECOVERS, true,  0,  3,  .gives_way_after = 8 },
-        { "seconds are not worth commits",           RECOVERS, true,  25, 0,  .lacks = true, .gives_way_after = NEVER },
-        { "minutes are, within max_loss",            RECOVERS, true,  90, 0,  .lacks = true, .gives_way_after = 30 },
-        { "what is missing was not acknowledged",    RECOVERS, true,  20, 0,  .lacks = true, .is_promised = true },
-        { "crash_restart tries it first",            RECOVERS, true,  20, 0,  .crash_restart = true, .gives_way_after = 5 },
-        { "a stopped server",                        HANGS,    false, 0,  0,  .gives_way_after = 0 },
-        { "a busy server",                           HANGS,    true,  0,  0,  .gives_way_after = 30 },
-        { "a hang that would cost commits",          HANGS,    false, 0,  0,  .lacks = true, .gives_way_after = 30 },
-        { "a crash",                 FAILOVER_DATABASE_CRASHED, false, 0, 3,  .gives_way_after = 0 },
-        { "a crash, and a long replay", FAILOVER_DATABASE_CRASHED, false, 0, 40, .gives_way_after = IN_PLACE },
-        { "its processes are ending",  FAILOVER_DATABASE_STOPPING, false, 0, 3,  .gives_way_after = 0 },
-        { "the same, and a long replay", FAILOVER_DATABASE_STOPPING, false, 0, 40, .gives_way_after = 5 },
+        { "a standby with everything",        RECOVERS, CRASHED,                          0,   0,     false },
+        { "however short the estimate",       RECOVERS, CRASHED | WORKS | SYNC | LACKS,   1,   0,     false },
+        { "a start without a crash",          RECOVERS, SYNC | WORKS,                     1,   LIMIT, false },
+        { "commits are worth a wait",         RECOVERS, CRASHED | LACKS,                  900, LIMIT, false },
+        { "no estimate extends it",           RECOVERS, CRASHED | WORKS | LACKS,          1,   LIMIT, false },
+        { "other WAL is not",                 RECOVERS, CRASHED | LACKS | NO_COMMITS,     1,   0,     false },
+        { "commits that did not wait",        RECOVERS, CRASHED | SYNC | BYPASS | LACKS,  9,   LIMIT, false },
+        { "unless they have all arrived",     RECOVERS, CRASHED | SYNC | BYPASS,          9,   0,     false },
+        { "a logical slot",                   RECOVERS, CRASHED | SYNC | LOCAL_SLOT,      9,   LIMIT, false },
+        { "a failover slot that is not ready", RECOVERS, CRASHED | SYNC | FAILOVER_SLOT,  9,   LIMIT, false },
+        { "a long replay",                    RECOVERS, CRASHED | BACKLOG,                8,   LIMIT, false },
+        { "no standby",                       RECOVERS, CRASHED | ALONE,                  0,   NEVER, false },
+        { "on_crash = restart",               RECOVERS, CRASHED | ON_CRASH_RESTART,       20,  LIMIT, false },
+        { "which never gives up commits",     RECOVERS, CRASHED | ON_CRASH_RESTART | LACKS, 20, NEVER, false },
+        { "a stopped server",                 HANGS,    0,                                0,   0,     false },
+        { "a busy server",                    HANGS,    WORKS,                            0,   LIMIT, false },
+        { "a hang that would cost commits",   HANGS,    LACKS,                            0,   LIMIT, false },
+        { "or a slot",                        HANGS,    SYNC | LOCAL_SLOT,                0,   LIMIT, false },
+        { "a dead server",                    IS_GONE,  SYNC | LACKS,                     0,   0,     false },
+        { "its last moment, under async",     IS_GONE,  LACKS,                            0,   0,     false },
+        { "but no more than that",            IS_GONE,  LACKS | LAGS,                     0,   LIMIT, true },
+        { "nor anything under sync",          IS_GONE,  SYNC | BYPASS,                    0,   LIMIT, true },
+        { "a dead server with a slot",        IS_GONE,  SYNC | LOCAL_SLOT,                0,   LIMIT, true },
+        { "a dead server, and a long replay", IS_GONE,  BACKLOG,                          0,   LIMIT, true },
+        { "its processes are ending",         ENDS,     0,                                0,   0,     false },
+        { "the same, with a slot",            ENDS,     LOCAL_SLOT,                       0,   LIMIT, false },
+        { "nothing is left to recover",       FAILOVER_DATABASE_ABSENT, LOCAL_SLOT,       0,   0,     false },
 };
 /* clang-format on */
 
-static int play(const struct situation *s)
+static void serve(struct world *w, unsigned circumstances)
 {
         struct failover_config c = config();
-        struct failover_report *own;
-        struct world w;
+        struct failover_report *own = &w->view.reports[1];
+
+        c.options.crash_restart = circumstances & ON_CRASH_RESTART;
+        make_master_with(w, c);
+        if (circumstances & SYNC)
+                promise(w);
+        if (circumstances & BYPASS)
+                memcpy(own->escape, "local", sizeof("local"));
+        if (circumstances & LOCAL_SLOT)
+                memcpy(own->facts.local_slots, "debezium", sizeof("debezium"));
+        own->facts.failover_slots = circumstances & FAILOVER_SLOT ? 1 : 0;
+        own->position.lsn += circumstances & LACKS ? 1 : 0;
+        w->view.moments_ago = circumstances & LAGS ? own->position : w->view.reports[2].position;
+        w->view.reports[2].facts.replay_left = circumstances & BACKLOG ? 40 * USEC_PER_SEC : 0;
+        w->view.reports[2].healthy = !(circumstances & ALONE);
+        look(w);
+}
+
+static void break_down(struct world *w, const struct situation *s)
+{
+        struct failover_report *own = &w->view.reports[1];
+
+        own->database = s->database;
+        own->escape[0] = '\0';
+        own->facts.failover_slots = 0;
+        own->facts.crashed_at = s->circumstances & CRASHED;
+        own->facts.working = s->circumstances & WORKS;
+        own->facts.replay_left = s->estimate * USEC_PER_SEC;
+        own->facts.commits_end = s->circumstances & NO_COMMITS ? own->position.lsn - 1 : 0;
+        look(w);
+}
+
+static int seconds_until_it_gives_way(struct world *w)
+{
         int seconds = 0;
 
-        c.options.crash_restart = s->crash_restart;
-        make_master_with(&w, c);
-        own = &w.view.reports[1];
-        own->database = s->database;
-        own->facts.working = s->is_working;
-        own->facts.replay_left = s->recovery * USEC_PER_SEC;
-        own->position.lsn += s->lacks;
-        w.view.reports[2].facts.replay_left = s->replay * USEC_PER_SEC;
-        if (s->is_promised)
-                w.view.sync = (struct sync_record){
-                        .order = { .id = 1, .standbys = node_set_of(2), .number = 1 },
-                        .epoch = 20,
-                        .master = 1,
-                        .members = node_set_of(1) | node_set_of(2),
-                        .copies = 1
-                };
-        for (look(&w); failover_state(w.f) == FAILOVER_MASTER && seconds < NEVER; seconds++)
-                pass(&w, USEC_PER_SEC);
-        if (failover_state(w.f) == FAILOVER_RESTARTING)
-                seconds = IN_PLACE;
-        failover_free(w.f);
+        for (; failover_state(w->f) != FAILOVER_DEMOTING && seconds < NEVER; seconds++)
+                pass(w, USEC_PER_SEC);
         return seconds;
 }
 
-static void the_better_way_is_taken(void **state)
+static void a_failover_that_costs_something_waits_up_to_the_limit(void **state)
 {
         (void)state;
         for (size_t i = 0; i < sizeof(situations) / sizeof(situations[0]); i++) {
-                int seconds = play(&situations[i]);
+                const struct situation *s = &situations[i];
+                struct world w;
+                bool restarts;
+                int seconds;
 
-                if (seconds != situations[i].gives_way_after)
-                        fail_msg("%s: %d, not %d", situations[i].name, seconds,
-                                 situations[i].gives_way_after);
+                serve(&w, s->circumstances);
+                break_down(&w, s);
+                restarts = failover_state(w.f) == FAILOVER_RESTARTING;
+                seconds = seconds_until_it_gives_way(&w);
+                failover_free(w.f);
+                if (seconds != s->gives_way_after || restarts != s->restarts)
+                        fail_msg("%s: %d, not %d; restarts: %d", s->name, seconds,
+                                 s->gives_way_after, restarts);
         }
+}
+
+static void the_limit_counts_from_the_crash_through_all_phases(void **state)
+{
+        static const enum failover_database_state phases[] = { ENDS, IS_GONE, RECOVERS, HANGS };
+        struct world w;
+
+        (void)state;
+        serve(&w, LOCAL_SLOT);
+        for (size_t i = 0; i < sizeof(phases) / sizeof(phases[0]); i++) {
+                break_down(&w, &(struct situation){ .database = phases[i] });
+                pass(&w, 5 * USEC_PER_SEC);
+        }
+        assert_int_equal(seconds_until_it_gives_way(&w), LIMIT - 20);
+        failover_free(w.f);
+}
+
+static void a_second_crash_and_the_end_of_a_pause_get_the_whole_limit(void **state)
+{
+        const struct situation crash = { .database = RECOVERS, .circumstances = CRASHED };
+        struct world w;
+
+        (void)state;
+        serve(&w, LOCAL_SLOT);
+        break_down(&w, &crash);
+        pass(&w, 20 * USEC_PER_SEC);
+        break_down(&w, &(struct situation){ .database = FAILOVER_DATABASE_RUNNING });
+        break_down(&w, &crash);
+        pass(&w, 20 * USEC_PER_SEC);
+        w.view.paused = true;
+        pass(&w, 100 * USEC_PER_SEC);
+        w.view.paused = false;
+        look(&w);
+        assert_int_equal(seconds_until_it_gives_way(&w), LIMIT);
+        failover_free(w.f);
+}
+
+static void the_wait_ends_when_a_failover_becomes_free(void **state)
+{
+        struct world w;
+
+        (void)state;
+        serve(&w, LACKS);
+        break_down(&w, &(struct situation){ .database = RECOVERS, .circumstances = CRASHED });
+        pass(&w, USEC_PER_SEC);
+        w.view.reports[2].position = w.view.reports[1].position;
+        assert_int_equal(seconds_until_it_gives_way(&w), 1);
+        failover_free(w.f);
 }
 
 static void a_busy_server_without_a_standby_is_not_restarted_at_once(void **state)
@@ -84,12 +182,9 @@ static void a_busy_server_without_a_standby_is_not_restarted_at_once(void **stat
         struct world w;
 
         (void)state;
-        make_master(&w);
-        w.view.reports[2].healthy = false;
-        w.view.reports[1].database = FAILOVER_DATABASE_HUNG;
-        w.view.reports[1].facts.working = true;
-        pass(&w, 0);
-        pass(&w, 29 * USEC_PER_SEC);
+        serve(&w, ALONE);
+        break_down(&w, &(struct situation){ .database = HANGS, .circumstances = WORKS });
+        pass(&w, (LIMIT - 1) * USEC_PER_SEC);
         assert_int_equal(failover_state(w.f), FAILOVER_MASTER);
         w.view.reports[1].facts.working = false;
         look(&w);
@@ -100,7 +195,10 @@ static void a_busy_server_without_a_standby_is_not_restarted_at_once(void **stat
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(the_better_way_is_taken),
+                cmocka_unit_test(a_failover_that_costs_something_waits_up_to_the_limit),
+                cmocka_unit_test(the_limit_counts_from_the_crash_through_all_phases),
+                cmocka_unit_test(a_second_crash_and_the_end_of_a_pause_get_the_whole_limit),
+                cmocka_unit_test(the_wait_ends_when_a_failover_becomes_free),
                 cmocka_unit_test(a_busy_server_without_a_standby_is_not_restarted_at_once),
         };
 

@@ -130,6 +130,14 @@ static void an_account_follows_the_text_and_cannot_change_the_cause(void **state
         assert_non_null(strstr(value, " unseen=3000 crashed] [x]"));
         assert_true(service_change_parse(value, &change));
         assert_true(change.account.departure.crashed);
+
+        change.account.departure.crashed = false;
+        (void)snprintf(change.account.doubt, sizeof(change.account.doubt), "a role [that] crashed");
+        service_change_print(&change, value);
+        assert_true(service_change_parse(value, &change));
+        assert_string_equal(change.account.doubt, "a role [that) crashed");
+        assert_string_equal(change.account.departure.detail, "[x] handed over by y");
+        assert_false(change.account.departure.crashed);
 }
 
 static void what_is_no_such_value_is_refused(void **state)
