@@ -126,7 +126,8 @@ static void read_part(struct story *s, const struct node_effect *e)
 
         event.ok = e->snapshot.offset <= s->snapshot.n;
         if (event.ok) {
-                event.bytes = s->snapshot.bytes + e->snapshot.offset;
+                /* An empty buffer has no memory, and C forbids adding even 0 to NULL. */
+                event.bytes = s->snapshot.n > 0 ? s->snapshot.bytes + e->snapshot.offset : NULL;
                 event.n = s->snapshot.n - e->snapshot.offset;
                 event.snapshot.is_last = true;
         }
