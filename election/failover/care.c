@@ -258,6 +258,15 @@ static usec_t rejoin_limit(const struct failover *f, const struct failover_view 
         return limit > FAILOVER_REJOIN_LIMIT ? limit : FAILOVER_REJOIN_LIMIT;
 }
 
+/*
+ * Why a standby that streams must rejoin all the same. The agent's verdict closes the gate, and only a rejoin
+ * revises it, even if somebody has repaired the standby by hand meanwhile.
+ */
+static bool may_have_diverged(const struct failover *f, const struct failover_view *v)
+{
+        return f->stream.is_ahead || f->errant.needs_rejoin || own_report(f, v)->facts.needs_rewind;
+}
+
 /* A standby that froze too early goes on as soon as the master is seen, whatever it reports. */
 static void follow_master(struct failover *f, const struct failover_view *v)
 {
@@ -267,7 +276,7 @@ static void follow_master(struct failover *f, const struct failover_view *v)
         assert(v->lease == FAILOVER_LEASE_THEIRS && f->repair.step == 0);
         if (v->holder == f->config.self || (!care_master_serves(f, v) && f->stream.frozen_epoch != v->epoch))
                 return;
-        if (running && own->streaming && own->upstream == v->holder && !f->stream.is_ahead && !f->errant.needs_rejoin &&
+        if (running && own->streaming && own->upstream == v->holder && !may_have_diverged(f, v) &&
             !failover_is_stale(f, v)) {
                 if (own->facts.outdated && f->config.options.upgrade_restart && care_master_serves(f, v))
                         close_for_upgrade(f, v);
@@ -402,7 +411,7 @@ bool failover_rejoin_fails(const struct failover *f, const struct failover_view 
         return f->state == FAILOVER_STANDBY && v->lease == FAILOVER_LEASE_THEIRS && !v->paused &&
                f->repair.last_kind == FAILOVER_STEP_REJOIN && f->repair.n_failures >= REJOIN_FAILURES &&
                (is_apart ? instant_reached(instant_after(f->stream.apart_since, REJOIN_QUIET), v->now)
-                         : f->stream.is_ahead || f->errant.needs_rejoin);
+                         : may_have_diverged(f, v));
 }
 
 void care_look(struct failover *f, const struct failover_view *v)

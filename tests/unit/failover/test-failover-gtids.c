@@ -187,6 +187,21 @@ static void transactions_that_the_master_never_had_are_named_when_found_twice(vo
         failover_free(w.f);
 }
 
+/* Such as after an empty transaction with the errant GTID on the master. */
+static void a_standby_that_was_repaired_by_hand_is_compared_again(void **state)
+{
+        struct world w;
+
+        (void)state;
+        follow(&w, "0-1-18", "0-1-18");
+        hear(&w, "0-1-18");
+        assert_null(find_step(&w, FAILOVER_STEP_REJOIN));
+        w.view.reports[SELF].facts.needs_rewind = true;
+        hear(&w, "0-1-18");
+        assert_non_null(find_step(&w, FAILOVER_STEP_REJOIN));
+        failover_free(w.f);
+}
+
 /* MariaDB without gtid_strict_mode: the master's numbers go on behind what somebody wrote here. */
 static void transactions_are_found_when_the_master_has_passed_their_numbers(void **state)
 {
@@ -294,6 +309,7 @@ int main(void)
                 cmocka_unit_test(other_transactions_make_up_for_nothing),
                 cmocka_unit_test(standby_that_has_not_heard_of_the_last_master_is_only_behind),
                 cmocka_unit_test(transactions_that_the_master_never_had_are_named_when_found_twice),
+                cmocka_unit_test(a_standby_that_was_repaired_by_hand_is_compared_again),
                 cmocka_unit_test(transactions_are_found_when_the_master_has_passed_their_numbers),
                 cmocka_unit_test(master_need_not_know_who_wrote_before_it_was_copied),
                 cmocka_unit_test(
