@@ -40,8 +40,11 @@ bool binlog_is_open(const char *data_dir, const char *index);
 /* Marks the log as open, as a crash leaves it. Returns 0, -EALREADY or another negative errno. */
 int binlog_reopen(const char *data_dir, const char *index);
 
-/* Removes a torn transaction from the end of MariaDB's log. Returns 1 if it has, 0, or a negative errno. */
-int binlog_trim(const char *data_dir, const char *index);
+/*
+ * Removes a torn transaction from the end of MariaDB's log, unless it may have changed the data. Returns 1 if it
+ * has, 0, or a negative errno.
+ */
+int binlog_trim(const char *data_dir, const char *index, bool *ret_hides_change);
 
 /* All transactions of a log that was closed. @base is its path without a number. Returns 0 or a negative errno. */
 int binlog_read_end(const char *base, struct gtid_set *ret);

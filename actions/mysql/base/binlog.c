@@ -73,7 +73,7 @@ int binlog_reopen(const char *data_dir, const char *index)
         return pwrite(fd, &flags, 1, FLAGS_OFFSET) == 1 && fsync(fd) == 0 ? 0 : -EIO;
 }
 
-int binlog_trim(const char *data_dir, const char *index)
+int binlog_trim(const char *data_dir, const char *index, bool *ret_hides_change)
 {
         char path[PATH_MAX];
         _cleanup_(closep) int fd = -1;
@@ -88,7 +88,7 @@ int binlog_trim(const char *data_dir, const char *index)
         bytes = mmap(NULL, (size_t)size, PROT_READ, MAP_SHARED, fd, 0);
         if (bytes == MAP_FAILED)
                 return -errno;
-        whole = (off_t)log_tail_find(bytes, (size_t)size);
+        whole = (off_t)log_tail_judge(bytes, (size_t)size, ret_hides_change);
         (void)munmap(bytes, (size_t)size); /* was mapped */
         if (whole == size)
                 return 0;

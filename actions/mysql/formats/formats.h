@@ -99,6 +99,8 @@ bool log_event_add_before(struct log_event *e, struct gtid_set *set);
 
 /* Where it begins, or @n if nothing can safely be removed. */
 size_t log_tail_find(const uint8_t *bytes, size_t n);
+/* The same, and whether it stays because it may have changed the data. */
+size_t log_tail_judge(const uint8_t *bytes, size_t n, bool *ret_hides_change);
 
 /* --- row-event.c: What an event of MariaDB's binary log means to somebody who wants to undo it. */
 

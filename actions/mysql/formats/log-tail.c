@@ -12,7 +12,11 @@
 enum {
         QUERY = 2,
         STOP = 3,
+        ROTATE = 4,
+        CHECKPOINT = 161,
         GTID = 162,
+        GTID_LIST = 163,
+        TYPE_OFFSET = 4, /* in the head of an event */
         CHECKSUM_SIZE = 4,
 
         GTID_STANDALONE = 1, /* a statement without a COMMIT */
@@ -33,6 +37,27 @@ static uint8_t flags_of(struct reader gtid)
         (void)reader_get_u64(&gtid); /* the sequence number */
         (void)reader_get_u32(&gtid); /* the domain */
         return reader_get_u8(&gtid);
+}
+
+static bool can_roll_back(uint8_t flags)
+{
+        return (flags & (GTID_STANDALONE | GTID_TRANSACTIONAL)) == GTID_TRANSACTIONAL;
+}
+
+/*
+ * Whether the torn event at @rest, which follows a whole transaction, stands for no lasting change. If the tear
+ * comes before the flags of a GTID, nothing tells what kind of transaction began there.
+ */
+static bool is_harmless_beginning(const uint8_t *rest, size_t n)
+{
+        static const uint8_t between[] = { STOP, ROTATE, CHECKPOINT, GTID_LIST };
+
+        if (n <= TYPE_OFFSET)
+                return false;
+        if (rest[TYPE_OFFSET] != GTID)
+                return memchr(between, rest[TYPE_OFFSET], sizeof(between)) != NULL;
+        return n > LOG_HEAD_SIZE &&
+               can_roll_back(flags_of(reader_of(rest + LOG_HEAD_SIZE, n - LOG_HEAD_SIZE)));
 }
 
 /* The statement follows the name of its database, which ends with a zero. */
@@ -66,13 +91,14 @@ static bool goes_on(const uint8_t *rest, size_t n, uint32_t server)
         return n > own && memmem(rest + own, n - own, sign, sizeof(sign));
 }
 
-size_t log_tail_find(const uint8_t *bytes, size_t n)
+size_t log_tail_judge(const uint8_t *bytes, size_t n, bool *ret_hides_change)
 {
         size_t at = LOG_MAGIC_SIZE, whole = n;
         uint8_t flags = GTID_STANDALONE;
         struct log_event e;
         uint32_t server = 0;
 
+        *ret_hides_change = false;
         if (ends_with_stop(bytes, n, LOG_HEAD_SIZE + CHECKSUM_SIZE) ||
             ends_with_stop(bytes, n, LOG_HEAD_SIZE))
                 return n;
@@ -91,7 +117,14 @@ size_t log_tail_find(const uint8_t *bytes, size_t n)
         if (whole == n || goes_on(bytes + at, n - at, server))
                 return n;
         /* A change of the schema or of a MyISAM table has taken effect: only a clone brings that to a standby. */
-        if (whole < at && (flags & (GTID_STANDALONE | GTID_TRANSACTIONAL)) != GTID_TRANSACTIONAL)
-                return n;
-        return whole;
+        *ret_hides_change = whole < at ? !can_roll_back(flags)
+                                       : !is_harmless_beginning(bytes + at, n - at);
+        return *ret_hides_change ? n : whole;
+}
+
+size_t log_tail_find(const uint8_t *bytes, size_t n)
+{
+        bool hides_change;
+
+        return log_tail_judge(bytes, n, &hides_change);
 }

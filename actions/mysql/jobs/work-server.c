@@ -254,19 +254,21 @@ static void free_socket(const struct work *w)
  * Unless the log is synced, InnoDB may have committed the torn transaction, and the tear is what gets the standbys
  * cloned. A server that somebody else has just started may be in the middle of a write.
  */
-static void trim_log(struct work *w, const struct options *o)
+static int trim_log(struct work *w, const struct options *o)
 {
+        bool hides_change = false;
         int r;
 
         if (o->dialect->family != FAMILY_MARIADB || !o->has_log || !o->syncs_log || lets_in(w))
-                return;
-        r = binlog_trim(w->settings->data_dir, o->log_index);
+                return 0;
+        r = binlog_trim(w->settings->data_dir, o->log_index, &hides_change);
         if (r > 0)
                 work_log("warning",
                          "removed an incomplete transaction from the end of the binary log");
         else if (r < 0 && r != -ENOENT && r != -ENODATA) /* a fresh clone has no log */
                 work_log("warning", "cannot check or repair the end of the binary log: %s",
                          strerror(-r));
+        return hides_change ? hazards_note_tear(w) : 0;
 }
 
 static int prepare_log(struct work *w)
@@ -274,7 +276,7 @@ static int prepare_log(struct work *w)
         struct options o;
 
         if (options_read(w, &o) == 0)
-                trim_log(w, &o);
+                TRY(trim_log(w, &o));
         return log_name_check(w, &o);
 }
 

@@ -31,6 +31,15 @@ def torn_pair(w, statements, event, n_bytes):
     return one, a1, two, a2
 
 
+def remove_signs_of_shutdown(node):
+    """As after a kill: the server finds its GTIDs only in the log, which is marked as in use."""
+    state = next(Path(node.data).glob("*.state"))
+    state.unlink()
+    with max(Path(node.data).glob(state.stem + ".0*")).open("r+b") as log:
+        log.seek(21)
+        log.write(b"\1")
+
+
 def go_on(master, standby, rows=(1, 3)):
     master.agent.run("start", 2)
     master.agent.hold(2)
@@ -45,7 +54,7 @@ def go_on(master, standby, rows=(1, 3)):
 
 @on_mariadb
 @pytest.mark.per_version
-@pytest.mark.parametrize("event, n_bytes", [("Update_rows_v1", 25), pytest.param("Gtid", 7, marks=pytest.mark.long),
+@pytest.mark.parametrize("event, n_bytes", [("Update_rows_v1", 25), pytest.param("Gtid", 35, marks=pytest.mark.long),
                                             pytest.param("Xid", 0, marks=pytest.mark.long)])
 def test_standby_gets_past_the_tear_without_a_clone(w, event, n_bytes):
     one, _, two, _ = torn_pair(w, ROLLED_BACK, event, n_bytes)
@@ -56,10 +65,21 @@ def test_standby_gets_past_the_tear_without_a_clone(w, event, n_bytes):
 
 @on_mariadb
 @pytest.mark.long
-def test_standby_is_cloned_if_the_torn_change_has_taken_effect(w):
-    one, _, two, _ = torn_pair(w, "CREATE TABLE test.new (id int PRIMARY KEY)", "Query", 25)
+@pytest.mark.parametrize("event, n_bytes", [("Query", 25), ("Gtid", 7)])
+def test_standby_is_cloned_if_the_torn_change_has_taken_effect(w, event, n_bytes):
+    one, _, two, _ = torn_pair(w, "CREATE TABLE test.new (id int PRIMARY KEY)", event, n_bytes)
     go_on(one, two)
     assert two.sql("SELECT count(*) FROM test.new") == "0"
+
+
+@on_mariadb
+@pytest.mark.long
+@pytest.mark.parametrize("event, n_bytes", [("Query", 25), ("Gtid", 7)])
+def test_former_master_does_not_keep_a_torn_change(w, event, n_bytes):
+    one, _, two, _ = torn_pair(w, "CREATE TABLE test.new (id int PRIMARY KEY)", event, n_bytes)
+    remove_signs_of_shutdown(one)
+    go_on(two, one)
+    assert one.sql("SHOW TABLES FROM test LIKE 'new'") == ""
 
 
 @on_mariadb

@@ -9,8 +9,18 @@
 #include "actions/mysql/formats/formats.h"
 #include "election/base/cleanup.h"
 
-enum { QUERY = 2, FORMAT = 15, XID = 16, ROWS = 23, XA_PREPARE = 38, GTID = 162, ENCRYPTION = 164 };
+enum {
+        QUERY = 2,
+        ROTATE = 4,
+        FORMAT = 15,
+        XID = 16,
+        ROWS = 23,
+        XA_PREPARE = 38,
+        GTID = 162,
+        ENCRYPTION = 164
+};
 enum { MYISAM = 0, STANDALONE = 1, TRANSACTIONAL = 4 };
+enum { FLAGS_END = LOG_HEAD_SIZE + 13 }; /* in a GTID event */
 
 #define PUT(b, type, body) put(b, type, body, sizeof(body) - 1)
 
@@ -27,7 +37,7 @@ static void put(struct buffer *b, uint8_t type, const void *body, size_t n)
 
 static void begin(struct buffer *b, uint8_t flags)
 {
-        const uint8_t body[13] = { [0] = 1, [12] = flags };
+        const uint8_t body[19] = { [0] = 1, [12] = flags };
 
         put(b, GTID, body, sizeof(body));
 }
@@ -56,7 +66,7 @@ static void only_the_torn_transaction_goes(void **state)
                 PUT(&b, ROWS, "some rows");
                 PUT(&b, QUERY, "db\0ROLLBACK TO s");
                 PUT(&b, ends[i], "db\0COMMIT");
-                for (size_t n = whole; n < b.n; n++)
+                for (size_t n = whole + FLAGS_END; n < b.n; n++)
                         assert_int_equal(log_tail_find(b.bytes, n), whole);
                 assert_int_equal(log_tail_find(b.bytes, b.n), b.n);
         }
@@ -69,11 +79,27 @@ static void what_cannot_be_rolled_back_stays(void **state)
         (void)state;
         for (size_t i = 0; i < sizeof(kinds); i++) {
                 _cleanup_(buffer_done) struct buffer b = new_log();
+                size_t whole;
 
+                begin(&b, TRANSACTIONAL);
+                PUT(&b, XID, "12345678");
+                whole = b.n;
                 begin(&b, kinds[i]);
                 PUT(&b, QUERY, "db\0a change");
-                assert_int_equal(log_tail_find(b.bytes, b.n - 1), b.n - 1);
+                PUT(&b, XID, "12345678");
+                for (size_t n = whole; n < b.n; n++)
+                        assert_int_equal(log_tail_find(b.bytes, n), n);
         }
+}
+
+static void a_torn_event_between_transactions_goes(void **state)
+{
+        _cleanup_(buffer_done) struct buffer b = new_log();
+        size_t whole = b.n;
+
+        (void)state;
+        PUT(&b, ROTATE, "the next file");
+        assert_int_equal(log_tail_find(b.bytes, b.n - 1), whole);
 }
 
 static void commits_behind_a_tear_stay(void **state)
@@ -105,6 +131,7 @@ int main(void)
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(only_the_torn_transaction_goes),
                 cmocka_unit_test(what_cannot_be_rolled_back_stays),
+                cmocka_unit_test(a_torn_event_between_transactions_goes),
                 cmocka_unit_test(commits_behind_a_tear_stay),
                 cmocka_unit_test(an_encrypted_log_stays),
         };

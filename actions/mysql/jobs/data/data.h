@@ -77,6 +77,8 @@ int hazards_check_donor(struct work *w, MYSQL *there);
 
 /* Before a server starts: marks the data if the last one crashed with fragile tables. */
 int hazards_note_crash(struct work *w);
+/* The same for a change that has no GTID because the log is torn, so that no comparison would find it. */
+int hazards_note_tear(struct work *w);
 
 /* Fails the job, as diverged, if the data have that mark. A clone removes it. */
 int hazards_refuse_torn(struct work *w);

@@ -200,6 +200,12 @@ int hazards_note_crash(struct work *w)
         return work_write(w, path, tables);
 }
 
+int hazards_note_tear(struct work *w)
+{
+        return work_write(w, work_file(w, TORN_MARK),
+                          "the data, by a change of which the binary log has only a part");
+}
+
 int hazards_refuse_torn(struct work *w)
 {
         const char *path = work_file(w, TORN_MARK);
