@@ -153,6 +153,11 @@ static void describe_alive(const struct agent *a, struct status *s)
                 s->facts.commits_end = a->server->crash.commits_end;
                 s->facts.replay_left = 1 + replay_time_left(&a->server->speed, USUAL_SPEED);
         }
+        /* That is what it is about to be, and what makes the master order the step "restart". */
+        if (latch_awaits_step(a) && !a->closing.active) {
+                s->state = "running";
+                s->role = "standby";
+        }
         if (!v->known)
                 return;
         s->streaming = v->streaming && !v->is_set_by_others && !is_unchecked(a);

@@ -86,6 +86,7 @@ static int init(struct agent *a)
         s->probing = session_new(a->base, settings, 0, &probing, a);
         session_commit_as_client(s->probing);
         view_init(a);
+        latch_init(a);
         return 0;
 }
 
@@ -96,6 +97,7 @@ static void done(struct agent *a)
         if (!s)
                 return;
         unit_leave(a);
+        latch_done(a);
         guard_end(a);
         service_done(a);
         session_free(s->watching);
@@ -178,9 +180,16 @@ static void forget(struct agent *a)
 static void appeared(struct agent *a)
 {
         forget(a);
+        a->server->adopted_at = 0;
         unit_look(a);
         if (!a->watch.foreign)
                 view_hurry(a);
+}
+
+static void seen(struct agent *a)
+{
+        guard_look(a);
+        latch_look(a);
 }
 
 static void gone(struct agent *a)
@@ -205,6 +214,7 @@ static bool is_stale(const struct agent *a, struct instant since)
 
 static void look(struct agent *a)
 {
+        latch_look(a);
         view_look(a);
         recovery_look(a);
         step_background_look(a);
@@ -239,7 +249,7 @@ const struct database postgres = {
         .signs = &postgres_signs,
         .find = find,
         .appeared = appeared,
-        .seen = guard_look,
+        .seen = seen,
         .gone = gone,
 
         .look = look,

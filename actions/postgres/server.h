@@ -235,6 +235,7 @@ struct server {
         /* the last stamp that was announced to the standbys; see WORK_CHANGE_ROW */
         uint32_t stamp_told;
         struct guard guard;
+        struct latch latch;
         struct unit unit;
         struct upstream upstream;
         struct access access;
@@ -255,6 +256,7 @@ struct server {
         struct loop_timer retry; /* the next try to connect to a server that starts */
         struct shutdown shutdown;
         struct findings directory; /* of a server that is closed */
+        uint64_t adopted_at; /* see struct details; until a server runs */
         unsigned n_rewinds; /* in a row, that failed for a reason that may pass */
         bool is_unchecked; /* see WORK_UNCHECKED_MARK */
         bool checkpoint_wanted; /* after a promotion, */

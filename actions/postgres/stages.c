@@ -144,6 +144,7 @@ enum progress stage_inspect(struct agent *a, struct step *s)
 enum progress stage_guarded(struct agent *a, struct step *s)
 {
         (void)s;
+        latch_look(a);
         return guard_is_settled(a) ? STEP_NEXT : STEP_WAIT;
 }
 

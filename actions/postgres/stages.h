@@ -47,6 +47,7 @@ struct notes {
         bool cloned;
         bool from_backup; /* by clone_command */
         bool started_again; /* a server that ended was started once more */
+        bool was_latched; /* others have started the server, and it was let in as the primary */
         unsigned crossed; /* others started a server while files were to be replaced */
         bool explaining; /* the server has ended, and its log is being read */
 };

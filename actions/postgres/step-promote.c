@@ -95,6 +95,23 @@ static enum progress stop_at(struct step *s, enum obstacle obstacle)
         return STEP_NEXT;
 }
 
+/* A start as a standby would empty the unlogged tables of a database that was just adopted. */
+static enum progress promote_start(struct agent *a, struct step *s)
+{
+        struct details *d = &s->notes->details;
+
+        if (s->fresh)
+                d->adopted_at = a->watch.state == WATCH_NONE ? a->server->adopted_at : 0;
+        if (d->adopted_at == 0)
+                return stage_start(a, s);
+        if (s->fresh && promotion_check(a, s) == STEP_FAILED)
+                return STEP_FAILED;
+        /* The guard is missing from before the start on, so the server is to be found early. */
+        if (!s->fresh)
+                watch_look(a);
+        return stage_work(a, s, work_start_adopted);
+}
+
 /* No commit is acknowledged but as the store has it. Without an order, an earlier one must not keep commits waiting. */
 static enum progress promote_synchronize(struct agent *a, struct step *s)
 {
@@ -190,7 +207,7 @@ static enum progress promote_stages(struct agent *a, struct step *s)
                         RUN(s, promote_compare(a, s));
                         if (n->needs_restart)
                                 RUN(s, step_close(a, s, CLOSE_FAST));
-                        RUN(s, stage_start(a, s));
+                        RUN(s, promote_start(a, s));
                         RUN(s, stage_known(a, s));
                         RUN(s, promote_synchronize(a, s));
                         RUN(s, promote_open(a, s));

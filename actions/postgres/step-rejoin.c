@@ -472,9 +472,13 @@ static enum progress bootstrap_work(struct agent *a, struct step *s)
                 return step_fail(s, "a server is already running here: use its database with --adopt");
         if (s->fresh && a->watch.state == WATCH_ALIVE && a->server->view.streaming)
                 return step_fail(s, "the database is a standby that still streams from %s: adopt that one", a->server->view.upstream);
+        s->notes->details.adopted_at = a->server->adopted_at;
+        s->notes->details.has_just_run = s->notes->needs_restart;
         progress = stage_work(a, s, work_bootstrap);
-        if (progress == STEP_NEXT)
+        if (progress == STEP_NEXT) {
+                a->server->adopted_at = s->found->keeps_unlogged ? s->found->control.checkpoint : 0;
                 watch_signal(a, SIGHUP);
+        }
         if (progress != STEP_FAILED || !s->found->needs_restart || !s->notes->details.may_restart)
                 return progress;
         agent_log(a, "info", "shutting down the server for its restart");

@@ -56,6 +56,8 @@ const struct step_kind step_renew = {
 
 static enum progress restart_work(struct agent *a, struct step *s)
 {
+        if (s->fresh)
+                s->notes->was_latched = latch_admit_primary(a, s);
         if (s->fresh && a->watch.state == WATCH_ALIVE)
                 return STEP_NEXT;
         if (s->fresh && !hold_covers(a, s->epoch, 0))
@@ -67,14 +69,15 @@ static enum progress restart_work(struct agent *a, struct step *s)
 }
 
 /*
- * Who changes a setting and restarts the primary in his own way means it to count. Now that it takes no writes yet is
- * the time to start it once more, if our file has kept the old value.
+ * Who changes a setting and restarts the primary in his own way means it to count. Now, before clients have
+ * settled, is the time to start it once more, if our file has kept the old value.
  */
 static enum progress restart_compare(struct agent *a, struct step *s)
 {
+        bool is_by_others = a->server->view.in_recovery || s->notes->was_latched;
         enum progress progress;
 
-        if (s->fresh && (!a->server->view.in_recovery || s->notes->started_again))
+        if (s->fresh && (!is_by_others || s->notes->started_again))
                 return STEP_NEXT;
         progress = stage_work(a, s, work_hidden_limits);
         if (progress == STEP_FAILED) {

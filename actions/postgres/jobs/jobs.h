@@ -43,6 +43,9 @@ struct details {
         bool adopt; /* bootstrap takes what is there */
         bool may_restart; /* and may restart the server for it */
         bool may_be_standby; /* and may take a standby */
+        bool has_just_run; /* as the primary, until bootstrap shut it down */
+        /* the checkpoint of an adopted database that is to start as the primary; or 0 */
+        uint64_t adopted_at;
         bool in_standby_cluster; /* order.primary is its leader, and a standby itself */
         bool is_stale; /* the data may only seem to be part of order.primary's history */
         bool running; /* the server runs */
@@ -95,6 +98,7 @@ struct findings {
         bool has_target; /* a restored backup is to be recovered to a point, not to the end */
         bool absent; /* there is no data directory */
         bool needs_restart; /* the running server lacks settings that count from a start on */
+        bool keeps_unlogged; /* it has unlogged tables, and may be started as the primary */
         bool has_control;
         struct controldata control;
         unsigned version; /* major version of the data directory */
@@ -122,6 +126,8 @@ work_job work_explain; /* fails with the reason why the server ended */
 work_job work_find_last_commit; /* of the same WAL, into commits_end */
 work_job work_find_end; /* where the WAL ends behind order.lsn, into control.recovery_end */
 work_job work_restart; /* starts the server as the primary that it was */
+work_job work_start_adopted; /* the same for its first master, if it is as bootstrap has left it */
+work_job work_preset_sync; /* writes the order of synchronous replication for a stopped server */
 work_job work_recover; /* starts a restored backup that has a target */
 work_job work_tell_recovered; /* tells where its recovery has paused */
 work_job work_end_recovery; /* ends it there, without any client, and leaves a stopped primary */

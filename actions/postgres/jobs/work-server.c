@@ -348,6 +348,17 @@ int work_restart(struct work *w)
         return r;
 }
 
+int work_start_adopted(struct work *w)
+{
+        TRY(work_look(w, w->settings->data_dir));
+        if (!work_may_start_in_place(w) ||
+            w->found->control.checkpoint != w->order.details->adopted_at)
+                return work_start(w);
+        environment_note_unit(w);
+        TRY(work_preset_sync(w));
+        return work_restart(w);
+}
+
 /* With standby.signal, a target that the archive does not reach would be waited for for ever. */
 int work_recover(struct work *w)
 {

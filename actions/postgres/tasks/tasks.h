@@ -122,6 +122,33 @@ void guard_leave(struct agent *a);
 /* The server is gone. */
 void guard_end(struct agent *a);
 
+/* --- latch.c: Holds up a master's server that others restart, so that it keeps its unlogged tables. */
+
+enum latch_state {
+        LATCH_OPEN,
+        LATCH_SET, /* the next start will be held up */
+        LATCH_INSPECTS, /* a start is held up, and a job looks at its data */
+        LATCH_AWAITS_STEP, /* it has unlogged tables, and may go on as the primary */
+};
+
+struct latch {
+        enum latch_state state;
+        int fd; /* has the lease, unless LATCH_OPEN */
+        uint64_t epoch; /* of the hold under which it was set */
+        pid_t tried_for; /* the last primary for which a lease was requested */
+        pid_t pid; /* the postmaster that is held up, */
+        struct instant until; /* at most so long */
+        struct process *worker;
+        struct event *signal; /* by which the kernel tells of a start */
+};
+
+void latch_init(struct agent *a);
+void latch_done(struct agent *a);
+void latch_look(struct agent *a);
+bool latch_awaits_step(const struct agent *a);
+/* Lets a server that is held up go on. Returns whether it does so as the primary, without the guard. */
+bool latch_admit_primary(struct agent *a, struct step *s);
+
 /* --- log.c: Keeps the server's log in the state directory small. */
 
 extern const struct task_kind log_task;

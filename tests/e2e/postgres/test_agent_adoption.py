@@ -43,6 +43,56 @@ def test_existing_primary_is_adopted(w):
     a2.wait_status(state="running", role="standby", streaming=True, upstream="db1")
 
 
+def as_owner(program, *words, sql=None):
+    subprocess.run([BIN + "/" + program, *words], input=sql, text=True, user=USER, group=USER, extra_groups=[],
+                   check=True, cwd="/", stdout=subprocess.DEVNULL)
+
+
+def make_stopped_database_with_unlogged_table(node):
+    as_owner("initdb", "-D", node.data, "-k", "--auth=peer", "--no-sync")
+    as_owner("postgres", "--single", "-D", node.data, "postgres", sql="CREATE UNLOGGED TABLE carts AS SELECT 1\n")
+
+
+def adopt_and_promote(agent, epoch, **args):
+    """Returns the new primary's timeline."""
+    agent.run("bootstrap", epoch - 1, method="adopt")
+    agent.hold(epoch)
+    return agent.run("promote", epoch, **args)["timeline"]
+
+
+def shut_down_and_remove(node, agent, epoch):
+    agent.run("demote", epoch, mode="fast")
+    agent.let_go()
+    shutil.rmtree(node.data)
+
+
+@pytest.mark.per_version
+def test_adoption_keeps_unlogged_tables_unless_the_timeline_must_change(w):
+    node = w.nodes[0]
+    make_stopped_database_with_unlogged_table(node)
+    agent = node.start_agent()
+    assert adopt_and_promote(agent, 1, sync={"id": 1, "number": 1, "standbys": ["db-2"]}) == 1
+    assert node.sql("SELECT count(*) FROM carts") == "1"
+    assert node.sql("SHOW synchronous_standby_names") == 'ANY 1 ("db-2")'
+    assert os.path.islink(node.data + "/standby.signal")
+
+    # Another database takes its place, as after pg_upgrade.
+    wait_for("the note of the timeline", Path(node.state, "own-timeline").exists)
+    shut_down_and_remove(node, agent, 1)
+    make_stopped_database_with_unlogged_table(node)
+    subprocess.run(["cp", "-a", node.data, node.data + "-backup"], check=True)
+    note = Path(node.state, "own-timeline").read_text()
+    assert adopt_and_promote(agent, 2) == 1
+    assert node.sql("SELECT count(*) FROM carts") == "1"
+
+    # Standbys may have what was written after a backup, on the same timeline.
+    wait_for("a new note", lambda: Path(node.state, "own-timeline").read_text() != note)
+    shut_down_and_remove(node, agent, 2)
+    os.rename(node.data + "-backup", node.data)
+    assert adopt_and_promote(agent, 3) == 2
+    assert [m for m in agent.all("log") if "unlogged tables will be emptied" in m["text"]]
+
+
 def test_server_on_another_port_is_named(w):
     node, port = w.nodes[0], free_port()
     run = dict(user=USER, group=USER, extra_groups=[], check=True, cwd="/", stdout=subprocess.DEVNULL)

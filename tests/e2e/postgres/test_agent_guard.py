@@ -6,6 +6,7 @@ import shutil
 import signal
 import subprocess
 import threading
+from pathlib import Path
 
 import pytest
 
@@ -95,6 +96,56 @@ def test_primary_that_others_restart_is_opened_again(w):
     agent.run("restart", 1)
     node.sql("INSERT INTO t VALUES (4)")
     assert is_guarded(node) and node.sql("SHOW max_connections") == "20"
+
+
+def primary_with_unlogged_table(w):
+    node, agent, _ = w.primary()
+    node.sql("CREATE UNLOGGED TABLE carts AS SELECT 1 AS n")
+    return node, agent
+
+
+def is_held_up(node):
+    """By the agent's lease on a file."""
+    return str(node.postmaster()) in [line.split()[5] for line in Path("/proc/locks").read_text().splitlines()
+                                      if "BREAKER" in line]
+
+
+@pytest.mark.per_version
+def test_unlogged_table_outlasts_a_restart_by_others(w):
+    node, agent = primary_with_unlogged_table(w)
+    for n in (2, 3):
+        pg_ctl(node, "-W", "restart")
+        agent.wait_status(state="running", role="standby", writable=False)
+        assert is_held_up(node) and is_guarded(node)
+        agent.run("restart", 1)
+        node.sql("INSERT INTO carts VALUES (%d)" % n)
+        assert node.sql("SELECT count(*) FROM carts") == str(n)
+        assert is_guarded(node)
+
+
+def test_server_that_is_held_up_becomes_a_standby_if_the_agent_dies(w):
+    node, agent = primary_with_unlogged_table(w)
+    pg_ctl(node, "-W", "restart")
+    agent.wait_status(state="running", role="standby", writable=False)
+    assert is_held_up(node)
+    agent.kill()
+    assert wait_for("an answer", lambda: node.sql("SELECT pg_is_in_recovery()", ok=False)) == "t"
+
+
+def test_older_data_that_others_start_get_a_new_timeline(w):
+    node, agent = primary_with_unlogged_table(w)
+    agent.run("demote", 1, mode="fast")
+    shutil.copytree(node.data, node.data + "-snapshot")
+    timeline = agent.run("restart", 1)["timeline"]
+    node.sql("INSERT INTO t VALUES (1)")
+    agent.run("position", 1)
+    pg_ctl(node, "stop")
+    # In place, so that the file with the agent's lease stays.
+    for name in ("global", "pg_wal"):
+        shutil.copytree(node.data + "-snapshot/" + name, node.data + "/" + name, dirs_exist_ok=True)
+    pg_ctl(node, "-W", "start")
+    agent.wait_status(state="running", role="standby")
+    assert agent.run("restart", 1)["timeline"] == timeline + 1
 
 
 def power_fails(w, node, agent):

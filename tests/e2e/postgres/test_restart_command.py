@@ -142,9 +142,11 @@ def test_restart_by_hand_in_a_pause_takes_the_files(lab):
     equal(primary.name, standby.name, "the primary")
     connections = more_connections(lab)
     set_in_file(primary, "max_connections = " + connections)
+    primary.sql("CREATE UNLOGGED TABLE carts AS SELECT 1")
     primary.ctl("pause", SERVICE)
     restart_by_a_slow_pg_ctl(primary)
     primary.ctl("resume", SERVICE)
     wait_for("writes with the new value", lambda: primary.is_primary() and
              primary.sql("SHOW max_connections", check=False) == connections, poll=0.1)
     equal(lab.wait_whole()[0].name, primary.name, "the primary")
+    equal(primary.sql("SELECT count(*) FROM carts"), "1", "rows in an unlogged table")

@@ -378,6 +378,9 @@ int work_keep_own_timeline(struct work *w);
 /* Whether a source on @timeline is another primary of the timeline that this server wrote. */
 bool work_wrote_timeline(const struct work *w, uint32_t timeline);
 
+/* Whether the last primary on this node had another database than the one that is here now. */
+bool work_wrote_other_database(const struct work *w);
+
 /* The directory is a copy now: it holds nothing that this server wrote. */
 int work_forget_own_timeline(struct work *w);
 
@@ -395,6 +398,12 @@ bool restore_is_pending(const struct settings *s);
 int restore_refuse_pending(struct work *w);
 /* The same, but a backup without a target may become a standby, which recovers all of it. */
 int restore_refuse_targeted(struct work *w);
+
+/* --- unlogged.c */
+
+bool work_has_unlogged_tables(const struct work *w);
+/* After work_look(): whether it is a cleanly stopped primary, which needs no recovery and so keeps them. */
+bool work_may_start_in_place(const struct work *w);
 
 /* --- selinux.c */
 

@@ -1,13 +1,16 @@
 /* What this server wrote as a primary, kept in the agent's state directory. */
 #include <dirent.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "actions/postgres/jobs/base/base.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
+#include "system/io.h"
 
 #define OWN_TIMELINE "own-timeline"
 
@@ -32,13 +35,23 @@ uint32_t work_newest_timeline(const struct work *w)
         return newest;
 }
 
+/* The control file begins with it. Returns 0 if that cannot be read. */
+static uint64_t read_system_id(const struct work *w)
+{
+        _cleanup_(closep) int fd = open(work_file(w, "global/pg_control"), O_RDONLY | O_CLOEXEC);
+        uint64_t id;
+
+        return fd >= 0 && read(fd, &id, sizeof(id)) == sizeof(id) ? id : 0;
+}
+
 int work_note_own_timeline(struct work *w)
 {
-        char path[PATH_SIZE], text[32];
+        char path[PATH_SIZE], text[64];
         int r;
 
         work_state_path(w, OWN_TIMELINE, path);
-        snprintf(text, sizeof(text), "%" PRIu32 "\n", work_newest_timeline(w));
+        snprintf(text, sizeof(text), "%" PRIu32 " %" PRIu64 "\n", work_newest_timeline(w),
+                 read_system_id(w));
         r = file_write(path, text, 0600);
         if (r < 0)
                 return work_fail_errno(w, r, "cannot keep this server's timeline in %s", path);
@@ -66,6 +79,17 @@ bool work_wrote_timeline(const struct work *w, uint32_t timeline)
         work_state_path(w, OWN_TIMELINE, path);
         return file_read(path, &text) == 0 && sscanf(text, "%" SCNu32, &own) == 1 &&
                own == timeline;
+}
+
+bool work_wrote_other_database(const struct work *w)
+{
+        _cleanup_(freep) char *text = NULL;
+        uint64_t id;
+
+        if (file_read(work_state_file(w, OWN_TIMELINE), &text) < 0)
+                return false;
+        id = strtoull(text + strcspn(text, " "), NULL, 10);
+        return id != 0 && id != read_system_id(w);
 }
 
 int work_forget_own_timeline(struct work *w)

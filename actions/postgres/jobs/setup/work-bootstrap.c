@@ -226,10 +226,36 @@ static int adopt_running(struct work *w, const char *sql)
         return r;
 }
 
+/*
+ * Whether the database may stay on its timeline. A cold backup may not: the standbys and the archive have what
+ * its primary wrote afterwards, and only a new timeline tells the two histories apart.
+ */
+static bool has_no_sequel(struct work *w)
+{
+        const struct details *d = w->order.details;
+        bool was_prepared = work_has_file(w, WORK_REPLICATION_CONF);
+
+        if (d->has_just_run || d->adopted_at == w->found->control.checkpoint)
+                return true;
+        if (w->order.epoch == 0) /* the service has never had a master */
+                return !was_prepared || (!work_has_file(w, "standby.signal") && !work_is_guarded(w));
+        return !was_prepared && work_wrote_other_database(w); /* as after pg_upgrade */
+}
+
+static void plan_first_start(struct work *w, bool may_keep_timeline)
+{
+        if (!work_has_unlogged_tables(w))
+                return;
+        w->found->keeps_unlogged = may_keep_timeline && work_may_start_in_place(w);
+        if (!w->found->keeps_unlogged)
+                work_log("warning", "the unlogged tables will be emptied: this database may be an "
+                                    "earlier state of the service's, and needs a new timeline");
+}
+
 static int adopt_stopped(struct work *w, const char *sql)
 {
         char missing[TEXT_SIZE] = "", signal[PATH_SIZE];
-        bool stood;
+        bool may_keep_timeline = has_no_sequel(w), stood;
         int r;
 
         work_log("info", "preparing the database in %s: settings, member access, role %s",
@@ -251,7 +277,9 @@ static int adopt_stopped(struct work *w, const char *sql)
                 return r;
         if (missing[0] != '\0')
                 work_log("info", "changed in failoverd.conf: %s", missing);
-        return work_after_close(w);
+        TRY(work_after_close(w));
+        plan_first_start(w, may_keep_timeline);
+        return 0;
 }
 
 int bootstrap_check(struct work *w, bool adopts)
