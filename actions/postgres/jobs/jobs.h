@@ -81,6 +81,7 @@ struct findings {
         /* the standby cannot replay on, because settings are lower than its primary's */
         bool limits_low;
         bool wal_waits; /* WAL is left for a later run; this is no error */
+        bool has_archived; /* at least one file */
         /* our file overrides a limit that somebody has changed and restarted the server for */
         bool limits_hidden;
         char doubt[TEXT_SIZE]; /* what speaks against a takeover by this server, or its rejoin */

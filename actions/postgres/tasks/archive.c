@@ -24,7 +24,10 @@ enum {
 
 static void archive_soon(struct agent *a)
 {
-        task_of(a, &archive_task)->again = a->server->archive.retry_at = INSTANT_NEVER;
+        struct task *t = task_of(a, &archive_task);
+
+        t->again = a->server->archive.retry_at = INSTANT_NEVER;
+        t->hurried = clock_now(); /* a run that is under way may miss the new files */
 }
 
 static void on_kept(struct agent *a, struct task *t, const struct work_result *result)
@@ -42,11 +45,26 @@ static void on_kept(struct agent *a, struct task *t, const struct work_result *r
         status_send(a, false);
 }
 
+/* An operator may shut the machine down on this word, so both jobs must be done, and in this order. */
+static void tell_if_complete(struct agent *a, const struct task *t,
+                             const struct work_result *result)
+{
+        struct archive *x = &a->server->archive;
+
+        x->is_drained = result->ok && !result->found->wal_waits &&
+                        (x->is_drained || result->found->has_archived);
+        if (!x->is_drained || !x->is_kept || t->hurried.usec > t->begun.usec)
+                return;
+        x->is_drained = false;
+        agent_log(a, "info", "all WAL that this server wrote as the primary is archived");
+}
+
 static void on_archived(struct agent *a, struct task *t, const struct work_result *result)
 {
         struct archive *x = &a->server->archive;
         usec_t pause = result->found->wal_waits ? 0 : LOOK_INTERVAL;
 
+        tell_if_complete(a, t, result);
         if (x->only_looks && result->found->wal_waits) {
                 t->again = instant_after(clock_now(), LOOK_FOR_FILES);
                 return;

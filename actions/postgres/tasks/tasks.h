@@ -47,6 +47,7 @@ const char *access_trouble(const struct agent *a);
 
 struct archive {
         bool is_kept; /* pg_wal has no such WAL left */
+        bool is_drained; /* all that was saved so far is archived, which was not logged yet */
         bool lacks_space; /* the last try to save it has failed */
         unsigned n_looks; /* at this server */
         unsigned n_failed; /* in a row */

@@ -121,6 +121,23 @@ def test_switchover_with_a_slow_archive_leaves_no_hole(w):
     assert a1.status()["reason"] == "", a1.status()
 
 
+def test_end_of_the_archiving_is_told_when_no_file_waits(w):
+    """Files are added while archive_command works on the first ones."""
+    one, a1, two, _, archive = archiving_pair(w)
+    Path(archive, "slow").touch()
+    write_segments(one, 1, 2)
+    left = switch_over(w, one, two, 2)
+    wait_for("the files to be kept", lambda: not waiting(one))
+    wait_for("the command to wait", lambda: run("pgrep", "-f", archive + "/slow.*unarchived", check=False))
+    folder = next(Path(one.state, "unarchived").iterdir())
+    late = "0000000100000000000000F0"
+    shutil.copy(folder / min(unarchived(one)), folder / late)
+    shutil.chown(folder / late, USER)
+    os.unlink(archive + "/slow")
+    wait_for("the end", lambda: [m for m in a1.all("log") if "as the primary is archived" in m["text"]])
+    assert not unarchived(one) and left | {late} <= set(os.listdir(archive))
+
+
 def crash(w, copies):
     """The primary ends with WAL that was not archived, and some that nobody else has."""
     one, a1, two, a2, archive = archiving_pair(w)

@@ -515,10 +515,10 @@ static int hand_over(struct work *w, const struct places *p, const struct names 
 
                 if (!is_kept(name))
                         continue;
-                w->found->wal_waits = instant_reached(w->order.deadline, clock_now());
-                if (w->found->wal_waits)
+                if (instant_reached(w->order.deadline, clock_now()))
                         return 0;
                 TRY(archiver_send(w, &x, p->kept, name));
+                w->found->has_archived = true;
                 r = forget(p, name);
                 if (r < 0)
                         return work_fail_errno(w, r, "cannot remove %s", name);
@@ -560,13 +560,13 @@ int work_archive(struct work *w)
         if (count_kept(&l) == 0)
                 return 0;
         r = hand_over(w, &p, &l);
-        if (r == 0 && !w->found->wal_waits)
-                work_log("info", "all WAL that this server wrote as the primary is archived");
-        if (r == 0)
-                return 0;
         names_done(&l);
-        names_read(p.kept, &l);
+        names_read(p.kept, &l); /* other jobs may have added files meanwhile */
         n = count_kept(&l);
+        if (r == 0) {
+                w->found->wal_waits = n > 0;
+                return 0;
+        }
         memcpy(why, w->error, sizeof(why));
         return work_fail(w, "%u WAL %s waiting for the archive in %.100s: %s", n,
                          n == 1 ? "file is" : "files are", work_state_file(w, KEPT), why);
