@@ -18,9 +18,9 @@ static void read_setting(const struct conf_option *o, const void *field, struct 
         } else if (o->type == &type_bool) {
                 ret->form = CONF_TRUTH;
                 ret->number = *(const bool *)field;
-        } else if (o->type == &type_trust && *(const unsigned *)field != CONF_TRUST_WARNED) {
+        } else if (o->type == &type_trust) {
                 ret->form = CONF_TRUTH;
-                ret->number = *(const unsigned *)field == CONF_TRUST_ACCEPTED;
+                ret->number = *(const unsigned *)field != CONF_TRUST_REFUSED;
         } else if (o->type->words) {
                 ret->form = CONF_TEXT;
                 ret->text = o->type->words[*(const unsigned *)field];
@@ -31,6 +31,15 @@ static void read_setting(const struct conf_option *o, const void *field, struct 
         }
 }
 
+/* Agents written for 1.0 know only two values of trust_members, so the third has a field of its own. */
+static struct conf_setting trust_warning(const void *field)
+{
+        return (struct conf_setting){ .name = "trust_members_warns",
+                                      .form = CONF_TRUTH,
+                                      .number = *(const unsigned *)field == CONF_TRUST_WARNED,
+                                      .text = "" };
+}
+
 static void each_setting(const char *kind, const void *block,
                          void (*function)(const struct conf_setting *setting, void *userdata),
                          void *userdata)
@@ -38,12 +47,17 @@ static void each_setting(const char *kind, const void *block,
         const struct conf_section *section = conf_section_find(kind);
 
         for (const struct conf_option *o = NULL; (o = conf_option_next(section, o));) {
+                const void *field = (const char *)block + o->offset;
                 struct conf_setting setting = { .text = "" };
 
                 if (o->type->list_max > 0)
                         continue;
-                read_setting(o, (const char *)block + o->offset, &setting);
+                read_setting(o, field, &setting);
                 function(&setting, userdata);
+                if (o->type == &type_trust) {
+                        setting = trust_warning(field);
+                        function(&setting, userdata);
+                }
         }
 }
 

@@ -84,7 +84,8 @@ static int read_own(const json_t *config, struct settings *s, char *why)
                           why) < 0 ||
             take_version(config, s, own, why) < 0)
                 return -EINVAL;
-        own->trusts_members = json_is_true(json_object_get(config, "trust_members"));
+        own->trusts_members = json_is_true(json_object_get(config, "trust_members")) &&
+                              !json_is_true(json_object_get(config, "trust_members_warns"));
         own->demands_password = json_is_false(json_object_get(config, "trust_members"));
         own->takes_service_settings = !json_is_false(json_object_get(config, "service_settings"));
         if (s->bin_dir[0] == '\0')

@@ -70,7 +70,8 @@ static void the_agent_of_postgres_is_told_all_of_its_block(void **state)
                                   "initdb_options \"\"\n"
                                   "replication_user \"failoverd\"\n"
                                   "passfile \"\"\n"
-                                  "trust_members \"warn\"\n"
+                                  "trust_members truth 1\n"
+                                  "trust_members_warns truth 1\n"
                                   "sslmode \"prefer\"\n"
                                   "sslrootcert \"\"\n"
                                   "sslcert \"\"\n"
@@ -92,6 +93,20 @@ static void the_agent_of_postgres_is_told_all_of_its_block(void **state)
         free(list);
 }
 
+static void trust_members_is_always_a_boolean(void **state)
+{
+        char *refused = settings_of(
+                "postgres { data_dir = /d  version = 15  trust_members = false }");
+        char *accepted = settings_of(
+                "postgres { data_dir = /d  version = 15  trust_members = true }");
+
+        (void)state;
+        assert_non_null(strstr(refused, "trust_members truth 0\ntrust_members_warns truth 0\n"));
+        assert_non_null(strstr(accepted, "trust_members truth 1\ntrust_members_warns truth 0\n"));
+        free(refused);
+        free(accepted);
+}
+
 static void any_other_agent_is_told_the_same_way(void **state)
 {
         char *list = settings_of(
@@ -110,6 +125,7 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(the_agent_of_postgres_is_told_all_of_its_block),
+                cmocka_unit_test(trust_members_is_always_a_boolean),
                 cmocka_unit_test(any_other_agent_is_told_the_same_way),
         };
 
