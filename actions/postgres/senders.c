@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "actions/postgres/formats/formats.h"
+#include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/server.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
@@ -78,6 +79,12 @@ static bool is_standby_of(const struct member *m, struct senders_of_member *know
         return !is_replaced || is_stale(known, s);
 }
 
+/* It acknowledges only commits that are to wait for nobody, and comes by the local socket. */
+static bool is_our_stand_in(const struct sender *s)
+{
+        return strcmp(s->name, WORK_STAND_IN_NAME) == 0 && s->address[0] == '\0';
+}
+
 /* @is_taken says for each member whether a newer sender has its name. */
 static bool is_stranger(struct agent *a, const struct sender *s, bool is_taken[static MEMBERS_MAX])
 {
@@ -90,7 +97,7 @@ static bool is_stranger(struct agent *a, const struct sender *s, bool is_taken[s
                 return !is_standby_of(&a->settings.members[i], &a->server->senders.members[i], s,
                                       is_replaced);
         }
-        return true;
+        return !is_our_stand_in(s);
 }
 
 /* Of several, the newest is named: the standby was there before it. */
