@@ -128,7 +128,9 @@ static void list_findings(const struct agent *a, struct status *s)
         status_find(s, "upstream", upstream_trouble(a));
         status_find(s, "sync_delay", a->sync.found.delay);
         status_find(s, "fitness", server->fitness.text);
-        status_find(s, "unused_slots", server->slots_warning);
+        status_find(s, "unused_slots", server->idle_slots.warnings[HARM_WAL]);
+        status_find(s, "slot_xmin", server->idle_slots.warnings[HARM_VACUUM]);
+        status_find(s, "invalid_slots", server->idle_slots.warnings[HARM_INVALID]);
         status_find(s, "archive", server->archive_warning);
         status_find(s, "unarchived_wal", server->archive.warning);
         status_find(s, "failover_slots", server->logical.warning);

@@ -241,8 +241,8 @@ struct server {
         struct access access;
         struct round round;
         struct service service;
-        char slots_warning[TEXT_SIZE]; /* what an operator should know of slots, or empty */
-        char archive_warning[TEXT_SIZE]; /* likewise, of WAL that waits for the archive */
+        struct idle_slots idle_slots;
+        char archive_warning[TEXT_SIZE]; /* a warning of WAL that waits for the archive, or empty */
         char programs_warning[TEXT_SIZE]; /* likewise, of the programs that a rejoin runs */
         char pending_restart[TEXT_SIZE]; /* the settings that wait for one */
         struct archive archive;

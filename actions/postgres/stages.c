@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "actions/postgres/jobs/wal/wal.h"
+#include "actions/postgres/jobs/slots/slots.h"
 
 #define SLOTS_LIMIT (3 * USEC_PER_SEC)
 
@@ -23,8 +23,10 @@ enum progress stage_work(struct agent *a, struct step *s, work_job *job)
 
 enum progress stage_user_slots(struct agent *a, struct step *s)
 {
-        if (s->fresh)
+        if (s->fresh) {
+                task_reset(a, &user_slots_task); /* it writes the same files */
                 s->work_limit = SLOTS_LIMIT;
+        }
         return stage_work(a, s, work_user_slots);
 }
 

@@ -4,7 +4,7 @@
 #include "actions/agent/jobs/advice.h"
 #include "actions/agent/passwords.h"
 #include "actions/postgres/jobs/base/base.h"
-#include "actions/postgres/jobs/wal/wal.h"
+#include "actions/postgres/jobs/slots/slots.h"
 
 #define OUR_SLOTS                                                                                  \
         " FROM pg_replication_slots WHERE slot_name ~ '^failoverd_' AND slot_type = 'physical'"
@@ -45,8 +45,7 @@ static int tidy_server(struct work *w, PGconn *conn)
         char answer[TEXT_SIZE];
 
         TRY(work_ask(w, conn, "SELECT pg_reload_conf()", answer));
-        if (!w->order.has_primary)
-                TRY(user_slots_drop_copies(w, conn));
+        TRY(user_slots_disown(w, conn, w->order.has_primary));
         TRY(work_ask(w, conn,
                      "SELECT count(pg_drop_replication_slot(slot_name))" OUR_SLOTS
                      " AND NOT active",

@@ -9,7 +9,7 @@
 #define QUESTION_LIMIT (5 * USEC_PER_SEC)
 
 static const struct question *const questions[] = {
-        &slots_of_nobody, &slots_of_members, &slots_unread, &archive_late, &access_rights,
+        &slots_of_nobody, &slots_of_members, &slots_idle, &archive_late, &access_rights,
 };
 
 enum {
@@ -89,7 +89,8 @@ static void tend(struct agent *a)
 static void forget(struct agent *a)
 {
         a->server->round = (struct round){ .again = a->server->round.again };
-        a->server->slots_warning[0] = a->server->archive_warning[0] = '\0';
+        a->server->idle_slots = (struct idle_slots){ 0 };
+        a->server->archive_warning[0] = '\0';
 }
 
 const struct task_kind round_task = { .tend = tend, .forget = forget };

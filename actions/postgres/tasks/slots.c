@@ -2,11 +2,8 @@
  * What becomes of replication slots. The members' own stand on every standby, too, so that after its promotion
  * the others find the WAL that they miss; nobody reads them there, so they are moved along with what is replayed.
  * On a primary the members make their own. A slot that nobody reads keeps WAL until the disk is full: what is ours
- * and has no member is dropped, and others are named in time.
+ * and has no member is dropped, and idle-slots.c names the others.
  */
-#include <stdio.h>
-#include <string.h>
-
 #include "actions/postgres/formats/formats.h"
 #include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/server.h"
@@ -17,19 +14,6 @@ static void tell_dropped(struct agent *a, const PGresult *result)
 {
         for (int i = 0; i < PQntuples(result); i++)
                 agent_log(a, "info", "dropped slot %s: %s", PQgetvalue(result, i, 0), PQgetvalue(result, i, 1));
-}
-
-static void take_full(struct agent *a, const PGresult *result)
-{
-        char text[TEXT_SIZE] = "";
-
-        if (PQntuples(result) > 0)
-                snprintf(text, sizeof(text), "the unused slot %s keeps %s of WAL", PQgetvalue(result, 0, 0),
-                         PQgetvalue(result, 0, 1));
-        if (PQntuples(result) > 1)
-                snprintf(text + strlen(text), sizeof(text) - strlen(text), "; so does %s",
-                         PQgetvalue(result, 1, 0));
-        agent_warn(a, a->server->slots_warning, text);
 }
 
 const struct question slots_of_members = {
@@ -62,14 +46,4 @@ const struct question slots_of_nobody = {
         .after = ") OFFSET 0) s",
         .trouble = "cannot drop unused slots",
         .take = tell_dropped,
-};
-
-const struct question slots_unread = {
-        /* wal_status tells nothing of that on a standby. */
-        .before = "SELECT slot_name, pg_size_pretty(kept) FROM (SELECT slot_name, CASE WHEN pg_is_in_recovery()"
-                  " THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END - restart_lsn AS kept"
-                  " FROM pg_replication_slots WHERE NOT active) s"
-                  " WHERE kept > pg_size_bytes(current_setting('max_wal_size')) ORDER BY kept DESC LIMIT 2",
-        .trouble = "cannot check the slots",
-        .take = take_full,
 };

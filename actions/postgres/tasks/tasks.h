@@ -123,6 +123,7 @@ void guard_leave(struct agent *a);
 /* The server is gone. */
 void guard_end(struct agent *a);
 
+<<<<<<< HEAD
 /* --- latch.c: Holds up a master's server that others restart, so that it keeps its unlogged tables. */
 
 enum latch_state {
@@ -149,6 +150,27 @@ void latch_look(struct agent *a);
 bool latch_awaits_step(const struct agent *a);
 /* Lets a server that is held up go on. Returns whether it does so as the primary, without the guard. */
 bool latch_admit_primary(struct agent *a, struct step *s);
+=======
+/* --- idle-slots.c: Slots that do harm, or are of no use any more. */
+
+enum { IDLE_SLOTS_MAX = 32 };
+
+enum slot_harm { HARM_INVALID, HARM_WAL, HARM_VACUUM, HARMS };
+
+/* A slot without a reader, that holds back the removal of rows. */
+struct idle_slot {
+        uint32_t key; /* a checksum of its name and its horizons */
+        struct instant since;
+};
+
+struct idle_slots {
+        struct idle_slot list[IDLE_SLOTS_MAX];
+        size_t n;
+        char warnings[HARMS][TEXT_SIZE]; /* or empty */
+};
+
+extern const struct question slots_idle;
+>>>>>>> 3aa536ba (postgres/slots: give each user's slot one known owner)
 
 /* --- log.c: Keeps the server's log in the state directory small. */
 
@@ -252,7 +274,7 @@ extern const struct task_kind service_trial_task, service_apply_task;
 
 /* --- slots.c: Replication slots. */
 
-extern const struct question slots_of_members, slots_of_nobody, slots_unread;
+extern const struct question slots_of_members, slots_of_nobody;
 
 /* --- unit.c: The distribution's unit for this database. */
 
@@ -271,15 +293,15 @@ void unit_leave(struct agent *a);
 /* --- user-slots.c: The slots that users have created. */
 
 /* Two columns of each health check. Slots have the field "failover" from PostgreSQL 17 on. */
-#define USER_SLOTS_SQL                                                                              \
-        "(SELECT hashtext(string_agg(slot_name, ' ')) FROM pg_get_replication_slots()"              \
-        " WHERE " WORK_IS_USER_SLOT_SQL ") AS physical_slots,"                                      \
-        " (SELECT string_agg(slot_name, ', ' ORDER BY slot_name) FROM pg_get_replication_slots() s" \
-        " WHERE slot_type = 'logical' AND NOT temporary AND NOT (active AND pg_is_in_recovery())"   \
+#define USER_SLOTS_SQL                                                                                 \
+        "(SELECT hashtext(string_agg(concat(slot_name, active), ' ')) FROM pg_get_replication_slots()" \
+        " WHERE " WORK_IS_USER_SLOT_SQL ") AS physical_slots,"                                         \
+        " (SELECT string_agg(slot_name, ', ' ORDER BY slot_name) FROM pg_get_replication_slots() s"    \
+        " WHERE slot_type = 'logical' AND NOT temporary AND NOT (active AND pg_is_in_recovery())"      \
         " AND NOT to_jsonb(s) @> '{\"failover\": true}') AS local_slots"
 
 struct user_slots {
-        char digest[16]; /* of the names of the physical ones; empty: there are none */
+        char digest[16]; /* of the physical ones and their use; empty: there are none */
         char digest_of_run[16];
         bool was_standby; /* at that run */
         char local

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "actions/postgres/jobs/wal/wal.h"
+#include "actions/postgres/jobs/slots/slots.h"
 #include "actions/postgres/server.h"
 #include "actions/postgres/tasks/tasks.h"
 #include "election/base/words.h"

@@ -3,8 +3,9 @@ import os
 
 import pytest
 
-from agents import VERSION
-from expect import wait_for
+from agents import BIN, USER, VERSION
+from expect import run, wait_for
+from postgres.situations import own_folder
 
 KEEP_LITTLE = ("max_wal_size = '32MB'", "min_wal_size = '32MB'", "wal_keep_size = 0")
 
@@ -50,6 +51,38 @@ def test_slot_that_nobody_reads_is_named(w):
         assert agent.status()["healthy"]
         node.sql("SELECT pg_drop_replication_slot('backup')")
         wait_for("its end", lambda: agent.status()["reason"] == "")
+
+
+def finding(agent, code):
+    return next((f["text"] for f in agent.status().get("findings", []) if f["code"] == code), "")
+
+
+@pytest.mark.per_version
+def test_slots_that_hold_up_vacuum_or_were_invalidated_are_named(w):
+    one, a1, two, a2 = w.pair()
+    two.sql("ALTER SYSTEM SET hot_standby_feedback = on")
+    two.sql("ALTER SYSTEM SET wal_receiver_status_interval = 1")
+    two.sql("SELECT pg_reload_conf()")
+    one.sql("SELECT pg_create_physical_replication_slot(name, true) FROM unnest(ARRAY['barman', 'wal_g']) name")
+    keep_little_wal(one, "max_slot_wal_keep_size = '64MB'")
+    for _ in range(2):
+        write_wal_files(one, 3)
+        w.caught_up(one, two)
+    wait_for("feedback", lambda: one.sql("SELECT count(xmin) FROM pg_replication_slots") == "1")
+    a2.run("demote", 1, mode="fast")
+    one.sql("INSERT INTO t VALUES (1)")
+    wait_for("a warning", lambda: "slots barman, wal_g were invalidated" in finding(a1, "invalid_slots"))
+    said = wait_for("another", lambda: finding(a1, "slot_xmin"), poll=0.2)
+    assert "slot failoverd_db_2" in said and "holds up VACUUM" in said and a1.status()["healthy"]
+
+
+def test_slots_may_keep_a_quarter_of_the_free_space(w):
+    node = w.nodes[0]
+    run("mount", "-t", "tmpfs", "-o", "mode=700,uid=%s,size=8g" % USER, "disk", own_folder(node.data))
+    w.disks.callback(run, "umount", "-l", node.data)
+    node.start_agent().run("bootstrap", 1, method="initdb")
+    limit = run(*node.inside(BIN + "/postgres", "-D", node.data, "-C", "max_slot_wal_keep_size"), cwd="/")
+    assert 2000 < int(limit.split()[-1]) < 2048  # MB; the new database has taken some of the disk
 
 
 def test_archive_that_takes_no_wal_is_named(w):

@@ -1,12 +1,12 @@
 """The replication slots of backup programs, standby clusters and logical consumers, when the master changes."""
 
 import os
-import pathlib
 import re
+import signal
 
 import pytest
 
-from expect import check, equal, kill_pids, run, wait_for
+from expect import LIMIT, check, equal, kill_pids, run, wait_for
 from harness.labs import shared_lab
 from lab import PORT, SERVICE, VIP, Lab
 from pairlab import Journal, firewall, fit_pair
@@ -81,6 +81,11 @@ class Backup:
     def start(self):
         self.program = self.lab.follow_program(self.lab.client, *self.command, "-D", self.folder, "-s", "1")
 
+    def stop(self):
+        """Before version 16, SIGTERM can leave a half-made file, which the next run refuses."""
+        self.program.process.send_signal(signal.SIGINT)
+        self.program.process.wait(LIMIT)
+
     def segments(self):
         return {int(name[8:16], 16) * 256 + int(name[16:], 16) for name in os.listdir(self.folder)
                 if re.fullmatch("[0-9A-F]{24}", name)}
@@ -88,7 +93,10 @@ class Backup:
     def catch_up(self, master):
         wait_for("the backup to connect", lambda: os.listdir(self.folder), poll=0.1)
         end = write_segments(master)
-        wait_for("the backup to catch up: %s" % self.name, lambda: end // SEGMENT in self.segments(), poll=0.1)
+        try:
+            wait_for("the backup to catch up: %s" % self.name, lambda: end // SEGMENT in self.segments(), poll=0.1)
+        finally:
+            print("pg_receivewal has said:", *self.program.lines, sep="\n")
         found = self.segments()
         equal(found, set(range(min(found), max(found) + 1)), "the segments of the backup")
         return end
@@ -105,7 +113,7 @@ def test_backup_that_is_behind_has_no_gap_and_the_old_master_keeps_nothing(lab, 
     backup.start()
     backup.catch_up(old)
     wait_for("the copy", lambda: slots(new).get(backup.name), poll=0.1)
-    backup.program.stop()
+    backup.stop()
     recycle_wal(old, new)
     if change == "switchover":
         old.ctl("switchover", SERVICE)
@@ -117,7 +125,7 @@ def test_backup_that_is_behind_has_no_gap_and_the_old_master_keeps_nothing(lab, 
     new.sql("CHECKPOINT")
     backup.start()
     wait_moved(old, backup.name, backup.catch_up(new))
-    backup.program.stop()
+    backup.stop()
     wait_for("the drop", lambda: not new.sql("SELECT pg_drop_replication_slot('%s')" % backup.name, check=False))
     wait_for("the copy to go", lambda: not slots(old), poll=0.2)
 
@@ -168,9 +176,7 @@ def test_slots_of_the_standby_itself_are_left_alone(lab):
     backup = Backup(lab, "each", standby.address)
     backup.start()
     backup.catch_up(master)
-    notes = pathlib.Path(standby.dir, "lib/agents/orders/user-slots")
-    wait_for("the agent to see the reader", lambda: notes.exists() and "read each" in notes.read_text(), poll=0.2)
-    backup.program.stop()
+    backup.stop()
     before = slots(standby)
     end = write_segments(master)
     master.sql("CHECKPOINT")

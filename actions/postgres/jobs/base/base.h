@@ -28,7 +28,7 @@ DEFINE_CLEANUP(PGresult *, PQclear)
 #define WORK_LEADER_SETTING "failoverd.standby_leader"
 /* By this slot a promoted standby cluster tells its former upstream to stop. */
 #define WORK_DEPOSED_SLOT "deposed_by_standby_cluster"
-/* The physical slots that follow the master; see jobs/wal/work-slots.c. */
+/* The physical slots that follow the master; see jobs/slots/slots.h. */
 #define WORK_IS_USER_SLOT_SQL                                                                      \
         "slot_type = 'physical' AND NOT temporary AND slot_name !~ '^(failoverd_|pg_conflict_detection$)'"
 /* How configuration begins that belongs to one node alone. */

@@ -18,7 +18,7 @@
 enum {
         SENDERS_SPARE = 4, /* for clones and people, beside one for each member */
         SENDERS_MIN = 10,
-        SLOTS_KEEP_PART = 4, /* of the disk */
+        SLOTS_KEEP_PART = 4, /* of the free space */
         SLOTS_KEEP_MIN = 1024, /* MiB */
 };
 
@@ -31,7 +31,7 @@ static const char *senders_wanted(const struct work *w)
         return work_text("%zu", n < SENDERS_MIN ? SENDERS_MIN : n);
 }
 
-/* A part of the WAL's disk. A slot that lags already must not be lost at the next checkpoint. */
+/* A part of what is free for WAL. A slot that lags already must not be lost at the next checkpoint. */
 static const char *slots_may_keep(const struct work *w)
 {
         unsigned long long bytes = (unsigned long long)SLOTS_KEEP_MIN << 20, other = 0;
@@ -39,7 +39,7 @@ static const char *slots_may_keep(const struct work *w)
         struct statvfs fs;
 
         if (statvfs(work_file(w, "pg_wal"), &fs) == 0)
-                other = (unsigned long long)fs.f_blocks * fs.f_frsize / SLOTS_KEEP_PART;
+                other = (unsigned long long)fs.f_bavail * fs.f_frsize / SLOTS_KEEP_PART;
         bytes = other > bytes ? other : bytes;
         if (glob(work_file(w, "pg_wal/????????????????????????"), GLOB_NOSORT, NULL, &wal) == 0)
                 other = (unsigned long long)wal.gl_pathc * w->found->control.segment_size / 4 * 5;

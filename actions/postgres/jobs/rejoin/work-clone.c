@@ -12,6 +12,7 @@
 #include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/jobs/config/config.h"
 #include "actions/postgres/jobs/rejoin/rejoin.h"
+#include "actions/postgres/jobs/slots/slots.h"
 #include "actions/postgres/jobs/wal/wal.h"
 #include "election/base/buffer.h"
 #include "election/base/cleanup.h"
@@ -195,6 +196,7 @@ int work_clone(struct work *w)
         if (r < 0)
                 return r;
         lost_tell(w, &s);
+        survey_keep_drops(w);
         r = archive_save(w, &s);
         if (r == 0) {
                 w->found->from_backup = backup_restore(w, &s, &p, &parts);

@@ -15,6 +15,7 @@
 #include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/jobs/config/config.h"
 #include "actions/postgres/jobs/rejoin/rejoin.h"
+#include "actions/postgres/jobs/slots/slots.h"
 #include "actions/postgres/jobs/wal/wal.h"
 #include "election/base/cleanup.h"
 #include "election/base/units.h"
@@ -375,6 +376,7 @@ static int rejoin(struct work *w)
                 (void)work_fail(w, "this server has diverged, but rejoin does not allow a rewind");
                 return clone_if_allowed(w);
         }
+        survey_keep_drops(w);
         r = source_make_slot(w, &s);
         if (r == 0)
                 r = prepare_rewind(w, &s);

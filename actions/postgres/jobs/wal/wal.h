@@ -1,4 +1,4 @@
-/* The archive, restores, paused replay and users' slots, for jobs. */
+/* The archive, restores, paused replay and logical slots, for jobs. */
 #pragma once
 
 #include <sys/types.h>
@@ -58,14 +58,6 @@ void archive_leave_to_source(struct work *w);
 enum { LOGICAL_PATIENCE_SEC = 30 };
 
 work_job work_logical;
-
-/* --- work-slots.c */
-
-/* Keeps the users' physical slots ready: on a standby of order.primary, or without that on the master. */
-work_job work_user_slots;
-
-/* On a standby that failoverd gives up: nobody would move its copies any more. */
-int user_slots_drop_copies(struct work *w, PGconn *conn);
 
 /* --- work-pause.c */
 
