@@ -26,10 +26,10 @@ enum ctl_color ctl_headline_color(const json_t *headline)
 
 static void print_effect(const struct ctl *c, const json_t *p)
 {
-        printf("  - %s", text_at(p, "text"));
+        ctl_print_colored(c, stdout, CTL_DIM, "  [%s]", text_at(p, "code"));
+        printf(" %s", text_at(p, "text"));
         if (problem_special_advice(p))
                 printf("; %s", problem_special_advice(p));
-        ctl_print_colored(c, stdout, CTL_DIM, " [%s]", text_at(p, "code"));
         putchar('\n');
 }
 
@@ -44,6 +44,8 @@ static void print_problem(const struct ctl *c, const json_t *p)
                 return;
         ctl_print_colored(c, stdout, CTL_DIM, "  [%s]", text_at(p, "code"));
         printf(" %s\n", text_at(p, "advice"));
+        if (has_value(p, "effects"))
+                puts("  As a result:");
         json_array_foreach(json_object_get(p, "effects"), i, effect)
                 print_effect(c, effect);
 }

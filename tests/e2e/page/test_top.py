@@ -144,7 +144,7 @@ def test_a_dead_master_is_one_problem_and_feeds_nobody(build, members):
         assert "warning" not in screen
         assert "\033[31m" in terminal.tmux("capture-pane", "-pe").splitlines()[0], "the headline is not red"
     said = run(build + "/failoverctl", "--endpoint", "127.0.0.1:%d" % own.server_port, "status", check=False)
-    assert "critical: cannot reach db1" in said and "  - db1 does not report; power it on [node_silent]" in said, said
+    assert "critical: cannot reach db1" in said and "  [node_silent] db1 does not report; power it on" in said, said
     assert "warning" not in said and "streams from" not in said, said
 
 
