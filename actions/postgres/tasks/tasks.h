@@ -123,7 +123,6 @@ void guard_leave(struct agent *a);
 /* The server is gone. */
 void guard_end(struct agent *a);
 
-<<<<<<< HEAD
 /* --- latch.c: Holds up a master's server that others restart, so that it keeps its unlogged tables. */
 
 enum latch_state {
@@ -150,7 +149,7 @@ void latch_look(struct agent *a);
 bool latch_awaits_step(const struct agent *a);
 /* Lets a server that is held up go on. Returns whether it does so as the primary, without the guard. */
 bool latch_admit_primary(struct agent *a, struct step *s);
-=======
+
 /* --- idle-slots.c: Slots that do harm, or are of no use any more. */
 
 enum { IDLE_SLOTS_MAX = 32 };
@@ -170,7 +169,6 @@ struct idle_slots {
 };
 
 extern const struct question slots_idle;
->>>>>>> 3aa536ba (postgres/slots: give each user's slot one known owner)
 
 /* --- log.c: Keeps the server's log in the state directory small. */
 
