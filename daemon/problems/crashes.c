@@ -4,6 +4,7 @@
 enum {
         REPEATED_MIN = 3,
         REPEATED_WITHIN_MSEC = 3600 * 1000,
+        CAUSE_WITHIN_MSEC = 300 * 1000, /* a standby cluster recovers without a change */
 };
 
 /* A restart in place keeps the epoch, and its time is by the same clock as that of the crash. */
@@ -41,6 +42,20 @@ json_t *crashes_in(const json_t *history)
                         (void)json_array_append_new(
                                 crashes, crash_json(json_object_get(history, "history"), event));
         return crashes;
+}
+
+/* A change has no account after a restart of the engine, and that of version 1.1 knows no crash. */
+bool crashes_have_caused(const json_t *history, const json_t *change)
+{
+        const json_t *event;
+        size_t i;
+
+        json_array_foreach(json_object_get(history, "events"), i, event)
+                if (is_at(event, "kind", PROBLEMS_CRASH_KIND) &&
+                    change_after(json_object_get(history, "history"), event) == change &&
+                    wall_msec_at(change, "at") - wall_msec_at(event, "at") < CAUSE_WITHIN_MSEC)
+                        return true;
+        return bool_at(change, "account.crashed");
 }
 
 const json_t *problems_last_crash(const json_t *service)

@@ -66,6 +66,8 @@ bool proof_is_old(const json_t *proof);
 /* crashes.c */
 /* A new value for "recent.crashes". */
 json_t *crashes_in(const json_t *history);
+/* @change is one of @history. */
+bool crashes_have_caused(const json_t *history, const json_t *change);
 void problems_of_crashes(const struct subject *s, const json_t *status, const json_t *service);
 
 /* absence.c */

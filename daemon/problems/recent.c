@@ -65,8 +65,10 @@ json_int_t problems_outage_msec(const json_t *change)
                    integer_at(release, "at_ms") - began + takeover);
 }
 
-static json_t *last_move(const json_t *changes)
+static json_t *last_move(const json_t *history)
 {
+        const json_t *changes = json_object_get(history, "history");
+
         for (size_t i = json_array_size(changes); i-- > 0;) {
                 const json_t *change = json_array_get(changes, i);
                 json_int_t outage = problems_outage_msec(change);
@@ -80,7 +82,7 @@ static json_t *last_move(const json_t *changes)
                               : value_at(change, "account.from"),
                         "time_ms", wall_msec_at(change, "at"), "outage_ms",
                         outage >= 0 ? json_integer(outage) : NULL, "loss", value_at(change, "loss"),
-                        "crashed", bool_at(change, "account.crashed"));
+                        "crashed", crashes_have_caused(history, change));
         }
         return NULL;
 }
@@ -146,7 +148,7 @@ json_t *problems_recent(const json_t *history)
 {
         const json_t *changes = json_object_get(history, "history");
 
-        return json_pack("{s:o*, s:o, s:o, s:o, s:o}", "change", last_move(changes), "deposed",
+        return json_pack("{s:o*, s:o, s:o, s:o, s:o}", "change", last_move(history), "deposed",
                          deposed_nodes(changes), "losses",
                          losses_in(json_object_get(history, "events")), "doubts",
                          doubts_in(changes), "crashes", crashes_in(history));

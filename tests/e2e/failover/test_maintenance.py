@@ -35,6 +35,7 @@ def test_maintenance_outlasts_a_power_failure(lab):
     primary.die()
     planned = {"maintenance": "warning", "node_silent": "notice", "cannot_fail_over": "notice"}
     wait_for("planned work in the status", lambda: planned.items() <= severities(standby).items(), poll=0.2)
+    assert exit_of(standby, "check", "divergence")[0] == 0
     assert exit_of(standby, "maintenance", "end", primary.name, "--timeout", "1s")[0] == TIMED_OUT
     primary.boot()
     wait_for("the node to stream", primary.streams, poll=0.2)

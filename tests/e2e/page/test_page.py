@@ -214,7 +214,7 @@ def test_a_failover_opens_into_its_steps_and_losses(lab):
     said = lab.witness.ctl("check", "service", SERVICE, check=False)
     check(said.startswith("FAILOVERD WARNING: orders: 1 transaction was LOST"), said)
     equal(page.texts(".orders"), [])
-    page.sign_in(lab.token("bob", "operate"))
+    page.sign_in(lab.token("dora", "operate"))
     page.click(".orders button", "Acknowledge loss", until="dialog[open]")
     page.sees("dialog", "1 transaction was LOST", "restores nothing")
     page.click("dialog .primary", until="dialog [role]")

@@ -144,6 +144,7 @@ static void a_crash_is_followed_by_the_next_change(void **state)
         (void)state;
         assert_string_equal(text_at(recent, "crashes.0.followed_by"), "restart");
         assert_string_equal(text_at(recent, "crashes.1.followed_by"), "failover");
+        assert_true(bool_at(recent, "change.crashed"));
         assert_int_equal(integer_at(recent, "crashes.2.time_ms"), 30000);
         assert_false(has_value(recent, "crashes.2.followed_by"));
 }
