@@ -124,11 +124,15 @@ def report(labels, rounds):
     sys.stdout.flush()
 
 
+class Earlier(Failoverd):
+    name = "earlier"
+
+
 def compare(kind, database, size, n_databases, options):
     modes = [mode for mode in MODES[n_databases] if mode in options.modes]
     if not modes:
         return
-    with make_lab(WORKLOADS[database], n_databases, options.build) as lab:
+    with make_lab(WORKLOADS[database], n_databases, options.earlier if kind is Earlier else options.build) as lab:
         manager, work = kind(lab), WORKLOADS[database](lab, SIZES[size], options.rate)
         work.configure()
         manager.start()
@@ -156,7 +160,9 @@ def main():
     parser.add_argument("--rounds", type=int, default=1)
     parser.add_argument("--rate", type=int, help="transactions a second of the busy clients; 0: no limit")
     parser.add_argument("--journal", action="store_true", help="print failoverd's journal of each event")
+    parser.add_argument("--earlier", metavar="BUILD", help="the build folder of another commit, to measure beside it")
     options = parser.parse_args()
+    kinds = [managers[name] for name in options.managers] + [Earlier] * bool(options.earlier)
     if "mysql" in options.databases:
         mysqls.programs()  # the sandbox has no network
     with sandbox():
@@ -167,9 +173,9 @@ def main():
                      "protected", "lost"))
         for database in options.databases:
             for size in options.sizes:
-                for name in options.managers:
-                    for n_databases in MODES if name == "failoverd" or database == "postgres" else ():
-                        compare(managers[name], database, size, n_databases, options)
+                for kind in kinds:
+                    for n_databases in MODES if kind is not Patroni or database == "postgres" else ():
+                        compare(kind, database, size, n_databases, options)
 
 
 main()
