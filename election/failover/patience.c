@@ -13,7 +13,9 @@ static bool loses_data(const struct failover *f, const struct failover_view *v, 
 
         if (own->facts.local_slots[0] || f->primary.failover_slots > there->facts.failover_slots)
                 return true;
-        if (v->follows || (v->sync.copies > 0 && !account_bypass(f, v, other)))
+        /* In MariaDB and MySQL a setting can skip the master's disk, but not the standby. */
+        if (v->follows || (v->sync.copies > 0 && (position_counts_transactions(&there->position) ||
+                                                  !account_bypass(f, v, other))))
                 return false;
         /* Its last commit is not known. Asynchronous replication gives up those of the last moment. */
         if (failover_database_has_exited(own->database))

@@ -18,6 +18,7 @@ enum circumstance {
         BACKLOG = 1 << 9,
         ON_CRASH_RESTART = 1 << 10,
         ALONE = 1 << 11,
+        GTIDS = 1 << 12,
 };
 
 struct situation {
@@ -57,6 +58,7 @@ static const struct situation situations[] = {
         { "its last moment, under async",     IS_GONE,  LACKS,                            0,   0,     false },
         { "but no more than that",            IS_GONE,  LACKS | LAGS,                     0,   LIMIT, true },
         { "nor anything under sync",          IS_GONE,  SYNC | BYPASS,                    0,   LIMIT, true },
+        { "unless it only skipped its disk",  IS_GONE,  SYNC | BYPASS | GTIDS,            0,   0,     false },
         { "a dead server with a slot",        IS_GONE,  SYNC | LOCAL_SLOT,                0,   LIMIT, true },
         { "a dead server, and a long replay", IS_GONE,  BACKLOG,                          0,   LIMIT, true },
         { "its processes are ending",         ENDS,     0,                                0,   0,     false },
@@ -82,6 +84,7 @@ static void serve(struct world *w, unsigned circumstances)
         own->position.lsn += circumstances & LACKS ? 1 : 0;
         w->view.moments_ago = circumstances & LAGS ? own->position : w->view.reports[2].position;
         w->view.reports[2].facts.replay_left = circumstances & BACKLOG ? 40 * USEC_PER_SEC : 0;
+        w->view.reports[2].position.gtids.kind = circumstances & GTIDS ? GTID_MYSQL : GTID_NONE;
         w->view.reports[2].healthy = !(circumstances & ALONE);
         look(w);
 }
