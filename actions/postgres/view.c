@@ -199,6 +199,9 @@ bool view_take(struct agent *a, const PGresult *result, struct instant asked)
                 return false;
         if (is_outdated(v, is_true(result, "in_recovery"), asked))
                 return true;
+        /* Only a crash makes a standby of a running primary, and the recovery can be over before we look. */
+        if (v->known && !v->in_recovery && is_true(result, "in_recovery"))
+                crash_report_note(a);
         snprintf(v->system_id, sizeof(v->system_id), "%s", text_of(result, "system_id"));
         v->version = number_of(result, "version");
         if (is_true(result, "in_recovery"))

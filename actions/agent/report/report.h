@@ -63,8 +63,6 @@ struct crash_report {
 
 /* The server, or one of its processes, has died without a shutdown. */
 void crash_report_note(struct agent *a);
-/* Comes after the database has described itself in @s. */
-void crash_report_fill(struct agent *a, struct status *s);
 
 /* --- health.c */
 

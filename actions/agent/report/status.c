@@ -121,6 +121,17 @@ static void fill_listeners(struct agent *a, struct status *s)
         }
 }
 
+static void fill_crash(struct agent *a, struct status *s)
+{
+        bool runs = strcmp(s->state, "running") == 0;
+
+        if (runs && (a->database->role(a) == ROLE_PRIMARY || s->streaming))
+                a->crash = (struct crash_report){ 0 };
+        a->crash.has_run |= runs;
+        s->facts.crashed_at = a->crash.wall;
+        s->facts.crashed_epoch = a->crash.epoch;
+}
+
 static struct status status_now(struct agent *a)
 {
         struct status s;
@@ -147,7 +158,7 @@ static struct status status_now(struct agent *a)
                                a->password_warning);
         if (a->watch.stuck)
                 fill_stuck(a, &s);
-        crash_report_fill(a, &s);
+        fill_crash(a, &s);
         fill_listeners(a, &s);
         return s;
 }

@@ -81,6 +81,19 @@ def test_a_server_that_was_restarted_before_the_agent_noticed_is_not_killed(w):
     a2.wait_status(postmaster=new, streaming=True)
 
 
+def test_a_crash_is_reported_although_the_server_recovered_before_the_agent_noticed(w):
+    one, a1, _, _ = w.pair()
+    wait_for("the guard", lambda: os.path.exists(one.data + "/standby.signal"))
+    checkpointer = int(one.sql("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'"))
+    os.kill(a1.process.pid, signal.SIGSTOP)
+    os.kill(checkpointer, signal.SIGKILL)
+    wait_for("the recovery", lambda: one.sql("SELECT pg_is_in_recovery()", ok=False) == "t")
+    os.kill(a1.process.pid, signal.SIGCONT)
+    a1.wait_status(role="standby", crashed_epoch=1)
+    a1.run("restart", 1)
+    wait_for("the end of the report", lambda: "crashed_at_usec" not in a1.status())
+
+
 @pytest.mark.per_version
 def test_standby_restarted_by_others_takes_over_the_files(w):
     one, a1, two, a2 = w.pair()
