@@ -50,11 +50,10 @@ def wait_copied(node, *names):
 def look(*nodes):
     """Has each agent judge all slots twice, which a new slot does at once. A master also sees its standbys'."""
     for node in nodes:
-        names = ["sign_%s" % os.urandom(4).hex() for _ in range(2)]
-        for name in names:
+        for _ in range(2):
+            name = "sign_" + os.urandom(4).hex()
             create(node, name)
             wait_for("the agent's look", lambda: tag(node, name), poll=0.05)
-        for name in names:
             drop(node, name)
 
 
@@ -120,6 +119,11 @@ def wait_moved(node, name, end):
 
 def test_dropped_slot_stays_dropped(w):
     one, _, two, _ = w.pair()
+    for node in one, two:
+        node.sql("ALTER SYSTEM SET max_replication_slots = 30")
+        node.agent.run("demote", 1, mode="fast")
+    one.agent.run("restart", 1)
+    rejoin(two, one, 1)
     names = "kept", "away", "again", "unseen", "unseen_again", "last"
     create(one, *names)
     wait_copied(two, *names)
