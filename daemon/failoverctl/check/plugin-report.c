@@ -139,6 +139,22 @@ static size_t fit_words(const struct buffer *text, size_t room)
         return n;
 }
 
+/* Appends as much of the first of @findings as fits into @room, and its code, which scripts look for. */
+static void put_shortened(struct buffer *line, const struct buffer *findings, size_t room)
+{
+        const char *text = chars_of(findings), *end = memchr(text, '\n', findings->n), *code;
+        size_t n_code = 0;
+
+        if (!end)
+                end = text + findings->n;
+        code = memrchr(text, ' ', (size_t)(end - text));
+        if (code && end[-1] == ']' && code[1] == '[' && (size_t)(end - code) < room / 2)
+                n_code = (size_t)(end - code);
+        buffer_put(line, text, fit_words(findings, room - n_code));
+        buffer_put_text(line, " ...");
+        buffer_put(line, end - n_code, n_code);
+}
+
 /* Appends the @findings that fit. Returns where the rest begins, which includes one that was cut. */
 static size_t put_summary(struct buffer *line, const struct buffer *findings)
 {
@@ -147,8 +163,7 @@ static size_t put_summary(struct buffer *line, const struct buffer *findings)
         const char *end = findings->n <= room ? text + findings->n : memrchr(text, '\n', room);
 
         if (!end) {
-                buffer_put(line, text, fit_words(findings, room));
-                buffer_put_text(line, " ...");
+                put_shortened(line, findings, room);
                 return 0;
         }
         put_list(line, text, (size_t)(end - text));

@@ -243,7 +243,7 @@ static void what_does_not_fit_into_the_first_line_follows_below(void **state)
                        "CRITICAL: s: " NINETY "b [x]\nWARNING: s: LOST\nIt failed over.\n");
         assert_service("service", "[" FAULT(NINETY NINETY "a") "]", served(""),
                        "FAILOVERD CRITICAL: s: " NINETY TEN TEN TEN TEN TEN TEN
-                       "... | s_lease_left=0s;;\n"
+                       "... [x] | s_lease_left=0s;;\n"
                        "CRITICAL: s: " NINETY NINETY "a [x]\ns is served by a. It failed over.\n");
 }
 
