@@ -199,9 +199,9 @@ static enum failover_certainty certainty_of(const struct failover *f, const stru
                 return CERTAINTY_HANDOVER;
         if (v->holder == f->config.self && !rank_is_behind_record(v, f->config.self))
                 return unless(f->change.unflushed, CERTAINTY_SAME_NODE, a);
-        if (is_promised(f, v))
-                return unless(find_gap_in_promise(f, v), CERTAINTY_SYNC, a);
-        return unless(v->reports[v->holder].facts.unflushed, CERTAINTY_NONE, a);
+        if (v->reports[v->holder].facts.unflushed[0] || !is_promised(f, v))
+                return unless(v->reports[v->holder].facts.unflushed, CERTAINTY_NONE, a);
+        return unless(find_gap_in_promise(f, v), CERTAINTY_SYNC, a);
 }
 
 static void set_bound(const struct failover *f, const struct failover_view *v,

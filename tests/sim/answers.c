@@ -10,6 +10,8 @@
 #include "election/service/service-internal.h"
 #include "tests/sim/sim.h"
 
+#define NOTE_STAYS (30 * USEC_PER_SEC) /* as in actions/agent/report/unflushed.c */
+
 enum setting {
         SETTING_SAFE,
         SETTING_LOCAL, /* commits do not wait for a standby */
@@ -57,9 +59,9 @@ void answers_write(struct sim *s, struct machine *m, size_t service)
         struct database *d = &m->hands[service].database;
         enum setting setting = setting_of(s, m);
 
-        d->is_unflushed &= setting == SETTING_UNFLUSHED;
+        d->is_unflushed &= setting == SETTING_UNFLUSHED || s->now < d->note_stays_until;
         if (setting != SETTING_SAFE || s->plan.sync.mode == SYNC_ASYNC)
-                answers_acknowledge(s, m, service, d->lsn + d->is_unflushed);
+                answers_acknowledge(s, m, service, d->lsn + (setting == SETTING_UNFLUSHED));
 }
 
 void answers_shut_down(struct sim *s, struct machine *m, size_t service)
@@ -67,7 +69,7 @@ void answers_shut_down(struct sim *s, struct machine *m, size_t service)
         struct database *d = &m->hands[service].database;
         struct told_clients *told = &s->told[service];
 
-        d->is_unflushed = false;
+        d->is_unflushed &= s->now < d->note_stays_until;
         if (told->by == m->id && told->data.lsn > d->lsn)
                 told->data.lsn = d->lsn;
 }
@@ -82,7 +84,8 @@ void answers_open(struct sim *s, struct machine *m, size_t service)
         if (told->by != NODE_NOBODY && !database_has_all(s, service, d, &told->data))
                 told->lost_of |= node_set_of(told->by);
         told->by = NODE_NOBODY;
-        d->is_unflushed = setting_of(s, m) == SETTING_UNFLUSHED;
+        d->note_stays_until = d->is_unflushed ? s->now + NOTE_STAYS : 0;
+        d->is_unflushed |= setting_of(s, m) == SETTING_UNFLUSHED;
 }
 
 void answers_moved(struct sim *s, const struct node_note *note)

@@ -266,6 +266,7 @@ struct database {
         enum { STRANGER_NONE, STRANGER_CONNECTED, STRANGER_ACKNOWLEDGES } stranger;
         bool differs; /* from its master, by a comparison of their data */
         bool is_unflushed; /* its agent has noted that commits do not wait for the disk */
+        usec_t note_stays_until; /* that of a crash is not replaced at once */
 };
 
 /* All that clients were told, however early; see answers.c. */

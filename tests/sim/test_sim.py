@@ -95,6 +95,12 @@ def test_seed_in_which_orders_once_left_no_master(build, options):
     simulate(build + "/sim", "--orders", "--sync", "--seed", *options.split())
 
 
+@pytest.mark.parametrize("options", ["7776724 --seconds 15 --sync", "7772802 --sync --orders",
+                                     "7784786 --sync --fence --orders", "7786876 --orders"])
+def test_seed_that_once_raised_a_false_alarm(build, options):
+    simulate(build + "/sim", "--seed", *options.split())
+
+
 def test_members_come_and_go(build):
     simulate(build + "/sim", "--seeds", "100001-100100", "--seconds", "60", "--changes", "500")
 

@@ -11,6 +11,7 @@
 #include "system/files.h"
 
 #define NOTE "unflushed"
+#define ACCOUNT_TIME (30 * USEC_PER_SEC) /* for a new primary's change to reach the history */
 
 static void print_path(const struct agent *a, char ret[static PATH_SIZE + sizeof(NOTE)])
 {
@@ -80,6 +81,14 @@ static void on_examined(struct agent *a, struct task *t, const struct work_resul
         status_send(a, false);
 }
 
+/* The rest of a promotion may fail, and the next one must still find the note of the crash. */
+static bool may_replace_note(const struct agent *a)
+{
+        return a->unflushed.setting[0] == '\0' || a->unflushed.is_current ||
+               a->commits.opened.usec == INSTANT_NEVER.usec ||
+               instant_reached(instant_after(a->commits.opened, ACCOUNT_TIME), clock_now());
+}
+
 /* changes_probe hurries it when a setting changes. */
 const struct task_kind unflushed_task = {
         .job = examine,
@@ -87,5 +96,6 @@ const struct task_kind unflushed_task = {
         .calm_interval = PROOF_CALM_INTERVAL,
         .limit = PROOF_LIMIT,
         .borrows = true,
+        .is_due = may_replace_note,
         .on_done = on_examined,
 };
