@@ -165,7 +165,7 @@ bool look_at_preparation(struct failover *f, const struct failover_view *v);
 enum patience_verdict { PATIENCE_WAIT, PATIENCE_RESTART, PATIENCE_FAIL_OVER };
 void patience_look(struct failover *f, const struct failover_view *v);
 /* For a master whose database does not run. */
-enum patience_verdict patience_judge(const struct failover *f, const struct failover_view *v);
+enum patience_verdict patience_judge(struct failover *f, const struct failover_view *v);
 
 /* Whether this node has been serving, and means to go on. */
 static inline bool patience_applies(const struct failover *f)

@@ -502,6 +502,8 @@ usec_t failover_outage(const struct failover *f, const struct failover_view *v);
 uint64_t failover_followed(const struct failover *f);
 /* For whom a candidate or a new holder waits, and why; empty if it does not. */
 const char *failover_waits(const struct failover *f);
+/* Why a master waits for its failed database although a standby could take over; or NULL. */
+const char *failover_patience(const struct failover *f);
 /* Why this node is no candidate for a while (CONDITION_BARRED), or empty. */
 const char *failover_bar(const struct failover *f);
 /* Whether the database here has what its master lacks: the one or the other is of no use. */

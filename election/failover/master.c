@@ -93,7 +93,7 @@ static void promote(struct failover *f, const struct failover_view *v)
         assert(holds_lease(v)); /* L11 */
         /* Without a campaign, the process before this one had the lease: was it through with it? */
         f->change.is_resuming = !f->change.cause[0];
-        if (f->change.is_resuming && is_known_not_to_be_primary(own))
+        if (f->change.is_resuming && (is_known_not_to_be_primary(own) || own->facts.crashed_at != 0))
                 set_cause(f, FAILOVER_CAUSE_UNKNOWN, CHANGE_AFTER_RESTART);
         care_drop(f);
         f->stream.apart_since = INSTANT_NEVER;

@@ -6,13 +6,11 @@
 
 #define BACKLOG_MAX (5 * USEC_PER_SEC) /* more would keep clients waiting for the standby too */
 
-static bool loses_data(const struct failover *f, const struct failover_view *v, node_id other)
+static bool loses_commits(const struct failover *f, const struct failover_view *v, node_id other)
 {
         const struct failover_report *own = own_report(f, v), *there = &v->reports[other];
         struct failover_position needed = own->position;
 
-        if (own->facts.local_slots[0] || f->primary.failover_slots > there->facts.failover_slots)
-                return true;
         /* In MariaDB and MySQL a setting can skip the master's disk, but not the standby. */
         if (v->follows || (v->sync.copies > 0 && (position_counts_transactions(&there->position) ||
                                                   !account_bypass(f, v, other))))
@@ -22,6 +20,15 @@ static bool loses_data(const struct failover *f, const struct failover_view *v, 
                 return sync_exists(&v->sync) || position_missing(&there->position, &v->moments_ago);
         needed.lsn = own->facts.commits_end ? own->facts.commits_end : needed.lsn;
         return !position_is_known(&needed) || position_missing(&there->position, &needed);
+}
+
+/* For people; NULL if a failover to @other loses nothing. */
+static const char *loss_of(const struct failover *f, const struct failover_view *v, node_id other)
+{
+        if (own_report(f, v)->facts.local_slots[0] ||
+            f->primary.failover_slots > v->reports[other].facts.failover_slots)
+                return "a failover would lose a logical slot";
+        return loses_commits(f, v, other) ? "a failover could lose commits" : NULL;
 }
 
 /* The load of a busy server would follow a failover, and a start without a crash is no failure. */
@@ -37,6 +44,7 @@ void patience_look(struct failover *f, const struct failover_view *v)
         const struct failover_report *own = own_report(f, v);
         bool runs = own->database == FAILOVER_DATABASE_RUNNING;
 
+        f->primary.cost = NULL;
         if (runs)
                 f->primary.failover_slots = own->facts.failover_slots;
         if (runs || v->paused || !patience_applies(f))
@@ -50,27 +58,30 @@ void patience_look(struct failover *f, const struct failover_view *v)
                 f->wake = instant_earlier(f->wake, f->primary.patient_until);
 }
 
-enum patience_verdict patience_judge(const struct failover *f, const struct failover_view *v)
+enum patience_verdict patience_judge(struct failover *f, const struct failover_view *v)
 {
         const struct failover_report *own = own_report(f, v);
+        enum failover_database_state state = own->database;
         bool is_late = instant_reached(f->primary.patient_until, v->now);
-        bool recovers = own->database == FAILOVER_DATABASE_STARTING;
+        bool recovers = state == FAILOVER_DATABASE_STARTING;
         node_id other;
         bool has_other = f->config.options.automatic && rank_finds_other(f, v, &other);
+        const char *cost = has_other ? loss_of(f, v, other) : NULL;
 
-        if (has_other && !f->config.options.crash_restart) {
-                if (is_late || (!loses_data(f, v, other) && !may_be_sound(own) &&
-                                v->reports[other].facts.replay_left <= BACKLOG_MAX))
+        if (!has_other || f->config.options.crash_restart) {
+                if (has_other && recovers && is_late && !cost)
                         return PATIENCE_FAIL_OVER;
-                if (own->database == FAILOVER_DATABASE_ABSENT ||
-                    own->database == FAILOVER_DATABASE_FOREIGN)
-                        return PATIENCE_FAIL_OVER;
-                return own->database == FAILOVER_DATABASE_CRASHED ||
-                                       own->database == FAILOVER_DATABASE_DOWN
-                               ? PATIENCE_RESTART
-                               : PATIENCE_WAIT;
+                return recovers || (may_be_sound(own) && !is_late) ? PATIENCE_WAIT
+                                                                   : PATIENCE_RESTART;
         }
-        if (has_other && recovers && is_late && !loses_data(f, v, other))
+        if (!cost && v->reports[other].facts.replay_left > BACKLOG_MAX)
+                cost = "the standby has much left to replay";
+        if (is_late || (!cost && !may_be_sound(own)) || state == FAILOVER_DATABASE_ABSENT ||
+            state == FAILOVER_DATABASE_FOREIGN)
                 return PATIENCE_FAIL_OVER;
-        return recovers || (may_be_sound(own) && !is_late) ? PATIENCE_WAIT : PATIENCE_RESTART;
+        /* A start without a crash is not worth a word, and a restart would kill what still runs. */
+        f->primary.cost = recovers && may_be_sound(own) ? NULL : cost ? cost : "it is only busy";
+        return state == FAILOVER_DATABASE_CRASHED || state == FAILOVER_DATABASE_DOWN
+                       ? PATIENCE_RESTART
+                       : PATIENCE_WAIT;
 }

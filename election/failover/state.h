@@ -123,6 +123,8 @@ struct failover_preparation {
 /* Is the database recovering, outdated, or just out of a pause? See patience.c, handover.c and triggers.c. */
 struct failover_primary {
         struct instant patient_until; /* with a database that has failed; NEVER: it has not */
+        const char *cost; /* why no standby takes over meanwhile; or NULL */
+        const char *cost_told; /* the last one that the journal has */
         uint64_t failover_slots; /* that it had when it last ran */
         /* a hand-over for new programs is not tried before; NEVER: no need */
         struct instant upgrade_at;

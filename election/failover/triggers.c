@@ -1,5 +1,6 @@
 /* Finds the events for the table in master.c: in the view, and at the end of each step. */
 #include <assert.h>
+#include <inttypes.h>
 #include <string.h>
 
 #include "election/failover/failover-internal.h"
@@ -197,7 +198,23 @@ static bool look_at_recovery(struct failover *f, const struct failover_view *v)
                              (f->state == FAILOVER_RESTARTING && own->database == FAILOVER_DATABASE_CRASHED);
 
         return is_on_its_way && patience_is_tried(f) && patience_judge(f, v) == PATIENCE_FAIL_OVER &&
-               happen(f, v, MASTER_RECOVERY_LONG, own->reason);
+               happen(f, v, MASTER_RECOVERY_LONG, own->facts.findings.list[0].text);
+}
+
+static void tell_of_patience(struct failover *f, const struct failover_view *v)
+{
+        struct failover_primary *p = &f->primary;
+
+        if (p->cost && p->cost != p->cost_told)
+                failover_note(f, "waiting up to %" PRIu64 " s for the database, because %s",
+                              (instant_until(p->patient_until, v->now) + USEC_PER_SEC - 1) / USEC_PER_SEC, p->cost);
+        if (p->cost || !patience_is_tried(f))
+                p->cost_told = p->cost;
+}
+
+const char *failover_patience(const struct failover *f)
+{
+        return f->primary.cost;
 }
 
 static const struct failover_verdict *verdict_of(const struct failover_verdict *verdicts,
@@ -321,6 +338,7 @@ static void look(struct failover *f, const struct failover_view *v)
 
         /* The state is final: none of these changes it. */
         ask_for_addresses_again(f, v);
+        tell_of_patience(f, v);
         outage_look(f, v);
         arrival_look(f, v); /* this and the next one tell what outage_look() has found */
         restart_look(f, v);

@@ -96,6 +96,10 @@ static void explain(const struct service_node *n, const struct node_service *s, 
                             "it is not started until its node can read the cluster's store");
         else if (failover_waits(s->failover)[0] != '\0')
                 memcpy(r->reason, failover_waits(s->failover), sizeof(r->reason));
+        else if (failover_patience(s->failover))
+                words_print(r->reason, sizeof(r->reason),
+                            "it has until recovery_timeout, because %s%s%s",
+                            failover_patience(s->failover), d->reason[0] ? "; " : "", d->reason);
         else if (failover_is_stale(s->failover, &s->view))
                 put_reason(r, REASON_STALE, s->why_apart);
         else if (r->conditions & CONDITION_AHEAD)

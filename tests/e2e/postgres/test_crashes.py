@@ -111,9 +111,11 @@ def test_a_logical_slot_is_worth_a_recovery(lab, crash):
 def test_the_wait_has_a_limit(lab):
     primary, standby = pair_with(lab, "replication = sync", "recovery_timeout = 2s")
     with logical_slot(lab, primary):
+        journal = Journal(primary)
         with next_change(lab) as change:
             crash_and_never_recover(primary)
         equal(change["node"], standby.name)
+        assert "because a failover would lose a logical slot" in journal.text()
 
 
 @pytest.mark.parametrize("crash", [kill_backend, kill_server])
