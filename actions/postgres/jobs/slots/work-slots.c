@@ -12,14 +12,15 @@
 
 #include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/jobs/slots/slots.h"
+#include "system/clock.h"
 
 static uint64_t new_id(void)
 {
         uint64_t id = 0;
 
-        while (id <= SLOT_ID_OF_1_1)
-                (void)getrandom(&id, sizeof(id), 0); /* only a signal can make it fail */
-        return id;
+        if (getrandom(&id, sizeof(id), 0) != sizeof(id))
+                id = clock_wall(); /* it only has to differ from earlier slots of that name */
+        return MAX(id, SLOT_ID_OF_1_1 + 1);
 }
 
 /* --- Changing a slot. One that fails must not keep the others from moving, so it is only noted. */
