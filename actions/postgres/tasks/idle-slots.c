@@ -6,6 +6,7 @@
 #include "actions/postgres/server.h"
 #include "actions/postgres/tasks/tasks.h"
 #include "election/base/crc32c.h"
+#include "election/base/words.h"
 
 /* A reader that only reconnects is back sooner. */
 #define VACUUM_PATIENCE (25 * USEC_PER_SEC)
@@ -40,8 +41,8 @@ static void warn(struct agent *a, enum slot_harm harm, const struct names *names
 
         if (names->n_left_out > 0)
                 (void)snprintf(more, sizeof(more), " and %u more", names->n_left_out);
-        (void)snprintf(subject, sizeof(subject), "%s %s%s", is_one ? "slot" : "slots", names->text,
-                       more);
+        words_print(subject, sizeof(subject), "%s %s%s", is_one ? "slot" : "slots", names->text,
+                    more);
         if (names->n > 0 && harm == HARM_INVALID)
                 (void)snprintf(text, sizeof(text),
                                "the %s %s invalidated; drop %s, and set the reader up again",
