@@ -91,7 +91,8 @@ struct view {
 
 struct pulse {
         unsigned ticks;
-        char news[64]; /* changes with each reload, and with the set of streaming standbys */
+        char news
+                [80]; /* changes with each reload, the roles' settings, and the streaming standbys */
         bool probe_bad; /* the last new connection got no answer */
         bool probe_shut; /* see PROBE_SHUT */
         bool probe_starved; /* see PROBE_STARVED */

@@ -31,15 +31,15 @@ const char view_sql[] =
         " CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn() END AS flushed,"
         " pg_last_wal_receive_lsn() AS received, pg_last_wal_replay_lsn() AS replayed,"
         " CASE WHEN NOT pg_is_in_recovery() THEN"
-        "  ('x' || substr(pg_walfile_name(pg_current_wal_insert_lsn()), 1, 8))::bit(32)::int8"
+         " ('x' || substr(pg_walfile_name(pg_current_wal_insert_lsn()), 1, 8))::bit(32)::int8"
         " END AS write_timeline,"
         " (SELECT timeline_id FROM pg_control_checkpoint()) AS checkpoint_timeline,"
         " (SELECT min_recovery_end_timeline FROM pg_control_recovery()) AS recovery_timeline,"
         " CASE WHEN pg_is_in_recovery() AND w.received_tli IS NULL THEN"
-        "  (SELECT max(('x' || substr(name, 1, 8))::bit(32)::int8) FROM pg_ls_waldir()"
-        "   WHERE name ~ '^[0-9A-F]{24}$')"
+         " (SELECT max(('x' || substr(name, 1, 8))::bit(32)::int8) FROM pg_ls_waldir()"
+          " WHERE name ~ '^[0-9A-F]{24}$')"
         " END AS files_timeline,"
-        " (SELECT system_identifier FROM pg_control_system()) AS system_id,"
+        " (pg_control_system()).system_identifier AS system_id,"
         " w.pid AS receiver, w.status AS receiver_status, w.received_tli AS received_timeline,"
         /* The host may be a name. After a change of timeline, conninfo is as we wrote it, with quotes. */
         " coalesce(substring(w.conninfo, ' hostaddr=''?([0-9a-f.:]+)['' ]'), w.sender_host) AS sender_host,"
@@ -50,32 +50,33 @@ const char view_sql[] =
         " current_setting('primary_conninfo') = '' AS frozen, current_setting('restore_command') <> '' AS has_archive,"
         " current_setting('primary_conninfo') <> '' AND NOT starts_with(current_setting('primary_slot_name'), 'failoverd_') AS is_set_by_others,"
         " CASE WHEN pg_is_in_recovery() AND concat(current_setting('recovery_target'),"
-        "  current_setting('recovery_target_lsn'), current_setting('recovery_target_name'),"
-        "  current_setting('recovery_target_time'), current_setting('recovery_target_xid')) <> '' THEN"
-        "  (pg_stat_file('recovery.signal', true)).size IS NOT NULL"
+         " current_setting('recovery_target_lsn'), current_setting('recovery_target_name'),"
+         " current_setting('recovery_target_time'), current_setting('recovery_target_xid')) <> '' THEN"
+         " (pg_stat_file('recovery.signal', true)).size IS NOT NULL"
         " END AS has_target,"
         " CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END AS paused,"
         " CASE WHEN pg_is_in_recovery() AND pg_last_wal_receive_lsn() IS NULL THEN NOT EXISTS"
-        "  (SELECT FROM pg_stat_get_activity(NULL)"
-        "   WHERE wait_event IN ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream'))"
+         " (SELECT FROM pg_stat_get_activity(NULL)"
+          " WHERE wait_event IN ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream'))"
         " END AS has_more,"
         " (extract(epoch FROM current_setting('recovery_min_apply_delay')::interval) * 1000)::int8 AS delay_msec,"
         " CASE WHEN pg_is_in_recovery() AND current_setting('recovery_min_apply_delay') <> '0' THEN EXISTS"
-        "  (SELECT FROM pg_stat_get_activity(NULL) WHERE wait_event = 'RecoveryApplyDelay')"
+         " (SELECT FROM pg_stat_get_activity(NULL) WHERE wait_event = 'RecoveryApplyDelay')"
         " END AS awaits_delay,"
         /* After half of this timeout, a receiver asks its sender for a sign of life. */
         " now() - w.last_msg_receipt_time > interval '2 s' +"
-        "  nullif(current_setting('wal_receiver_timeout'), '0')::interval / 2 AS sender_is_silent,"
+         " nullif(current_setting('wal_receiver_timeout'), '0')::interval / 2 AS sender_is_silent,"
         " current_setting('server_version_num') AS version, current_setting('" WORK_LEADER_SETTING
         "', true) = 'on' AS leads,"
         " CASE WHEN NOT pg_is_in_recovery() AND current_setting('synchronous_standby_names') <> '' THEN"
-        "  (" SENDERS_SQL ")"
+         " (" SENDERS_SQL ")"
         " END AS senders,"
         " current_setting('session_preload_libraries') AS preloads,"
-        " concat(pg_conf_load_time(), (SELECT sum(pid) FROM pg_stat_get_wal_senders() WHERE state = 'streaming')) AS news,"
+        " concat(pg_conf_load_time(), (SELECT sum(xmin::text::int8) FROM pg_db_role_setting),"
+         " (SELECT sum(pid) FROM pg_stat_get_wal_senders() WHERE state = 'streaming')) AS news,"
         " EXISTS (SELECT FROM pg_get_replication_slots() WHERE slot_name = '" WORK_DEPOSED_SLOT
         "' AND temporary) AS deposed,"
-        " (extract(epoch FROM pg_last_xact_replay_timestamp()) * 1000000)::int8 AS replayed_time, " USER_SLOTS_SQL
+        " (extract(epoch FROM pg_last_xact_replay_timestamp()) * 1e6)::int8 AS replayed_time, " USER_SLOTS_SQL
         " FROM pg_stat_get_wal_receiver() w";
 
 static const char *text_of(const PGresult *result, const char *column)
@@ -264,7 +265,7 @@ static void judge_shut(struct agent *a)
         judge(a, false, reason);
 }
 
-/* A reload or a new standby need not wait for the next search for changes. */
+/* A reload, a role's setting or a new standby need not wait for the next search for changes. */
 static void look_for_news(struct agent *a, const char *news)
 {
         struct task *t = task_of(a, &changes_probe);
@@ -275,6 +276,8 @@ static void look_for_news(struct agent *a, const char *news)
         t->again = clock_now();
         snprintf(p->news, sizeof(p->news), "%s", news);
         task_look(a, &changes_probe);
+        if (!a->server->view.in_recovery)
+                sync_hurry(a); /* a new setting may bypass the standbys */
 }
 
 static void on_answer(const PGresult *result, int error, const char *why, void *userdata)

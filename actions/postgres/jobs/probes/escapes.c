@@ -26,21 +26,18 @@ enum {
 #define NOTE "escaped"
 #define LOG_OFFSET_FILE "log-read"
 
-#define OFF "(off|false|no|0)"
 #define BELOW_ON "(off|local|remote_write|false|no|0)"
 
+static const struct commit_search skips_standby = { BELOW_ON, "roles-skip-standby" };
+static const struct commit_search skips_disk = { "(off|false|no|0)", "roles-skip-disk" };
+
 /* Our own sessions have another synchronous_commit than the server's, so that is taken from the files. */
-#define SETTINGS_SQL(values)                                                                                 \
+#define SETTINGS_SQL                                                                                         \
         "SELECT string_agg(text, '; ') FROM ("                                                               \
         " SELECT 'synchronous_commit = ' || setting || ' for the server' AS text FROM (SELECT setting"       \
         "  FROM pg_file_settings WHERE lower(name) = 'synchronous_commit' ORDER BY seqno DESC LIMIT 1) last" \
-        "  WHERE setting ~* '^" values "$'"                                                                  \
-        " UNION ALL SELECT 'fsync = off' WHERE NOT current_setting('fsync')::bool"                           \
-        " UNION ALL SELECT replace(line, '=', ' = ') || ' for ' ||"                                          \
-        "  coalesce(nullif(concat_ws(' in ', 'role ' || rolname, 'database ' || datname), ''), 'all roles')" \
-        "  FROM pg_db_role_setting LEFT JOIN pg_roles r ON r.oid = setrole"                                  \
-        "  LEFT JOIN pg_database d ON d.oid = setdatabase, unnest(setconfig) line"                           \
-        "  WHERE line ~* '^synchronous_commit=" values "$' AND NOT pg_is_in_recovery()) escapes"
+        "  WHERE setting ~* '^%s$'"                                                                          \
+        " UNION ALL SELECT 'fsync = off' WHERE NOT current_setting('fsync')::bool) escapes"
 
 /* The server shows no settings of other sessions, so this searches their last statements. */
 static const char sessions_sql[] =
@@ -132,6 +129,13 @@ void escapes_begin(struct work *w, PGconn *conn)
                 (void)look_at_log(w, conn); /* on failure, the first search saves the offset */
 }
 
+static int find_settings(struct work *w, PGconn *conn, const struct commit_search *search,
+                         char ret[static TEXT_SIZE])
+{
+        TRY(work_ask(w, conn, work_text(SETTINGS_SQL, search->values), ret));
+        return role_settings_find(w, conn, search, ret);
+}
+
 int escapes_find(struct work *w, PGconn *conn)
 {
         char *escape = w->sync_found.escape;
@@ -140,7 +144,7 @@ int escapes_find(struct work *w, PGconn *conn)
         if (escape[0] != '\0')
                 escapes_note(w, escape);
         TRY(look_at_log(w, conn));
-        TRY(work_ask(w, conn, SETTINGS_SQL(BELOW_ON), escape));
+        TRY(find_settings(w, conn, &skips_standby, escape));
         add_note(w, escape);
         charset_make_plain(escape);
         return 0;
@@ -151,5 +155,5 @@ int escapes_find_unflushed(struct work *w, char ret[static TEXT_SIZE])
         _cleanup_(PQfinishp) PGconn *conn = NULL;
 
         TRY(work_connect_locally(w, NULL, NULL, &conn));
-        return work_ask(w, conn, SETTINGS_SQL(OFF), ret);
+        return find_settings(w, conn, &skips_disk, ret);
 }

@@ -16,3 +16,14 @@ int escapes_find(struct work *w, PGconn *conn);
 
 /* The settings among these that do not even wait for the server's own disk. Returns 0, or fails the job. */
 int escapes_find_unflushed(struct work *w, char ret[static TEXT_SIZE]);
+
+/* --- role-settings.c */
+
+struct commit_search {
+        const char *values; /* of synchronous_commit, as a regular expression */
+        const char *memory; /* the name of a file in the state directory */
+};
+
+/* Appends to @ret the roles and databases whose sessions may have such a value. Returns 0, or fails the job. */
+int role_settings_find(struct work *w, PGconn *conn, const struct commit_search *search,
+                       char ret[static TEXT_SIZE]);
