@@ -117,7 +117,7 @@ picture: all $(BUILD)/e2e/writer
 	$(Q)$(SCRIPT) tests/harness/init.py $(PYTHON) tests/e2e/page/screenshots.py $(BUILD) readme
 	$(Q)cp $(BUILD)/screenshots/readme.png docs/status-page.png
 
-machines-shell:
+machines-shell: all
 	$(Q)$(SCRIPT) tests/machines/shell.py $(BUILD)
 
 # Writes tests/fixtures/$(COMMIT) with the programs of that commit.
