@@ -147,7 +147,7 @@ static void describe_alive(const struct agent *a, struct status *s)
         s->healthy = s->healthy && !a->server->fitness.is_short && !v->has_target &&
                      !is_unchecked(a);
         list_findings(a, s);
-        if (!v->known && a->server->crash.end != 0) {
+        if (!v->known && a->server->crash.end != 0 && !a->server->crash.is_of_hang) {
                 s->role = "primary";
                 snprintf(s->system_id, sizeof(s->system_id), "%s", a->server->crash.system_id);
                 s->timeline = a->server->crash.timeline;
@@ -179,6 +179,11 @@ static void describe_alive(const struct agent *a, struct status *s)
         snprintf(s->system_id, sizeof(s->system_id), "%s", v->system_id);
         s->timeline = v->timeline;
         s->lsn = v->lsn;
+        if (crash_is_silent(a)) {
+                s->facts.has_more = a->server->crash.end == 0;
+                s->facts.commits_end = a->server->crash.commits_end;
+                s->lsn = a->server->crash.end > v->lsn ? a->server->crash.end : v->lsn;
+        }
         s->replayed = v->replayed;
         s->version = v->version;
         snprintf(s->upstream, sizeof(s->upstream), "%s", upstream_name(a));

@@ -217,6 +217,8 @@ static void look(struct agent *a)
         latch_look(a);
         view_look(a);
         recovery_look(a);
+        if (crash_is_silent(a))
+                crash_look(a);
         step_background_look(a);
 }
 

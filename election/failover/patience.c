@@ -19,7 +19,8 @@ static bool loses_commits(const struct failover *f, const struct failover_view *
         if (failover_database_has_exited(own->database))
                 return sync_exists(&v->sync) || position_missing(&there->position, &v->moments_ago);
         needed.lsn = own->facts.commits_end ? own->facts.commits_end : needed.lsn;
-        return !position_is_known(&needed) || position_missing(&there->position, &needed);
+        return own->facts.has_more || !position_is_known(&needed) ||
+               position_missing(&there->position, &needed);
 }
 
 /* For people; NULL if a failover to @other loses nothing. */

@@ -1,5 +1,5 @@
 /*
- * Finds the end of a crashed primary's WAL while it recovers. Its last reported position can be a second
+ * Finds the end of a primary's WAL while it recovers or hangs. Its last reported position can be a second
  * older than its last commit, so only the WAL tells whether a standby has everything and can take over
  * without loss.
  */
@@ -65,6 +65,7 @@ static void prepare(struct agent *a, struct work_order *order, struct details *d
         details->timeline = a->server->crash.timeline;
         details->lsn = a->server->crash.lsn;
         a->server->crash.is_read = true;
+        a->server->crash.is_of_hang = a->server->view.known;
 }
 
 const struct task_kind crash_task = {
@@ -92,8 +93,27 @@ const struct task_kind last_commit_task = {
         .on_done = on_commit_found,
 };
 
+/* Its backends may go on answering while only the postmaster stands still. */
+bool crash_is_silent(const struct agent *a)
+{
+        const struct view *v = &a->server->view;
+
+        return a->health.hung && v->known && !v->in_recovery &&
+               instant_reached(instant_after(v->taken, 2 * a->settings.health_interval),
+                               clock_now());
+}
+
 void crash_look(struct agent *a)
 {
-        if (a->server->crash.timeline != 0 && !a->server->crash.is_read && !a->server->view.known)
+        struct crash *c = &a->server->crash;
+
+        /* It may have written more between the hang and its end. */
+        if (c->is_of_hang && !a->server->view.known) {
+                task_reset(a, &crash_task);
+                task_reset(a, &last_commit_task);
+                c->end = c->commits_end = 0;
+                c->is_read = c->is_of_hang = false;
+        }
+        if (c->timeline != 0 && !c->is_read && (!a->server->view.known || crash_is_silent(a)))
                 task_start(a, &crash_task);
 }

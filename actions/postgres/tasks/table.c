@@ -26,8 +26,8 @@ const struct task_rule postgres_tasks[] = {
         { &archive_keep_task,   ON_STANDBY,  FINISH,   CANCEL,   FINISH,   FINISH,    FINISH,    false },
 
         { &archive_task,        ON_ANYTHING, FINISH,   START,    FINISH,   START,     START,     false },
-        { &crash_task,          ON_STARTING, FINISH,   START,    FINISH,   START,     START,     false },
-        { &last_commit_task,    ON_STARTING, CANCEL,   START,    CANCEL,   START,     START,     false },
+        { &crash_task,          ON_RUNNING,  FINISH,   START,    FINISH,   START,     START,     false },
+        { &last_commit_task,    ON_RUNNING,  CANCEL,   START,    CANCEL,   START,     START,     false },
         { &unit_task,           ON_ANYTHING, FINISH,   START,    START,    START,     START,     false },
         { &log_task,            ON_RUNNING,  FINISH,   START,    START,    START,     START,     false },
         { &starters_task,       ON_ANYTHING, FINISH,   START,    START,    START,     START,     false },

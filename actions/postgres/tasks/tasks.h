@@ -74,13 +74,16 @@ struct crash {
         uint64_t redo; /* where the recovery begins */
         uint32_t segment_size;
         bool is_read;
+        bool is_of_hang; /* the server was still there then */
 };
 
 extern const struct task_kind crash_task, last_commit_task;
 
 /* The server has said that it is the primary. */
 void crash_note_primary(struct agent *a);
-/* Looks for the end, once, when a server that was the primary recovers. */
+/* Whether the primary hangs, so that its last answer is out of date. */
+bool crash_is_silent(const struct agent *a);
+/* Looks for the end, once, when a server that was the primary recovers or hangs. */
 void crash_look(struct agent *a);
 /* Notes how far that recovery has come. */
 void crash_measure(struct agent *a);

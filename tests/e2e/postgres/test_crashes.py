@@ -4,12 +4,12 @@ import signal
 
 import pytest
 
-from expect import equal, kill_pids, wait_for
+from expect import equal, kill_pids, run, wait_for
 from harness.labs import shared_lab
 from lab import PORT, SERVICE, Lab
 from observer import unused_numbers
-from pairlab import Journal, firewall, fit_pair
-from synclab import POLL, configure, get, wait_protected, wait_until_told
+from pairlab import Journal, firewall, fit_pair, hold_fault, reported
+from synclab import POLL, configure, get, service, wait_protected, wait_until_told
 
 pytestmark = pytest.mark.needs("postgresql-common", "nftables")
 NO_LIMIT = "recovery_timeout = 3600s"
@@ -35,6 +35,7 @@ def pair_with(lab, *options):
     configure(lab, options)
     if "replication = sync" in options:
         wait_protected(primary)
+        wait_for("the end of earlier findings", lambda: not service(standby)["replication"]["escapes"], poll=POLL)
     return primary, standby
 
 
@@ -70,6 +71,12 @@ def crash_and_never_recover(node):
     kill_pids([postmaster], signal.SIGSTOP)
 
 
+def cut_when_caught_up(primary, standby):
+    written = primary.sql("CHECKPOINT; SELECT pg_current_wal_flush_lsn()").split()[-1]
+    wait_for("the standby", lambda: standby.sql("SELECT pg_last_wal_receive_lsn() >= '%s'" % written) == "t", poll=POLL)
+    firewall(standby, "input tcp sport %d drop" % PORT)
+
+
 @contextlib.contextmanager
 def logical_slot(lab, primary):
     primary.sql("SELECT pg_create_logical_replication_slot('debezium', 'pgoutput')")
@@ -88,14 +95,45 @@ def test_a_standby_with_every_commit_takes_over_from_a_recovery(lab):
 
 def test_wal_without_commits_is_not_worth_a_wait(lab):
     primary, standby = pair_with(lab, NO_LIMIT)
-    written = primary.sql("SELECT pg_current_wal_flush_lsn()")
-    wait_for("the standby", lambda: standby.sql("SELECT pg_last_wal_receive_lsn() >= '%s'" % written) == "t", poll=POLL)
-    firewall(standby, "input tcp sport %d drop" % PORT)
+    cut_when_caught_up(primary, standby)
     primary.sql("SELECT pg_logical_emit_message(false, 'no commit', repeat('x', 100000)); SELECT pg_switch_wal()")
     with next_change(lab) as change:
         crash_and_never_recover(primary)
     firewall(standby)
     equal(change["node"], standby.name)
+
+
+def test_a_hung_server_is_waited_for_if_the_standby_lacks_its_last_commit(lab):
+    """The server stops itself, so that no health check sees that commit."""
+    primary, standby = pair_with(lab, NO_LIMIT)
+    number, journal = unused_numbers(), Journal(primary)
+    cut_when_caught_up(primary, standby)
+    pids = primary.database_pids()
+    stop = "\\! kill -STOP " + " ".join(map(str, pids))
+    try:
+        run(*primary.inside("psql", "-h", primary.socket_dir, "postgres", "app", "-c",
+                            "INSERT INTO ledger VALUES (%d)" % number, "-c", stop), check=False)
+        journal.wait("a failover could lose commits", "another node can take over")
+        hold_fault(2, until=standby.is_primary)
+    finally:
+        kill_pids(pids, signal.SIGCONT)
+        firewall(standby)
+    equal(lab.wait_whole()[0].name, primary.name)
+
+
+def test_a_removed_setting_counts_while_its_sessions_last(lab):
+    primary, standby = pair_with(lab, "replication = sync")
+    primary.sql("ALTER ROLE app SET synchronous_commit = off")
+    wait_for("the finding", lambda: reported(standby, primary).get("unflushed"), poll=POLL)
+    wait_until_told(standby, "off for role app", "why-not", SERVICE)
+    lab.follow_program(primary.namespace, "psql", "-h", primary.socket_dir, "postgres", "app", "-c",
+                       "SELECT pg_sleep(600)")
+    session = wait_for("the session", lambda: primary.sql("SELECT pid FROM pg_stat_activity WHERE usename = 'app'"))
+    primary.sql("ALTER ROLE app RESET synchronous_commit")
+    wait_until_told(standby, "off for older sessions of role app", "why-not", SERVICE)
+    wait_for("the same finding", lambda: "older" in reported(standby, primary)["unflushed"], poll=POLL)
+    primary.sql("SELECT pg_terminate_backend(%s), pg_reload_conf()" % session)
+    wait_for("its end", lambda: not service(standby)["replication"]["escapes"], poll=POLL)
 
 
 @pytest.mark.parametrize("crash", [kill_backend, kill_server])

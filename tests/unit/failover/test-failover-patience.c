@@ -19,6 +19,7 @@ enum circumstance {
         ON_CRASH_RESTART = 1 << 10,
         ALONE = 1 << 11,
         GTIDS = 1 << 12,
+        UNREAD = 1 << 13, /* the agent has not found the end of the log yet */
 };
 
 struct situation {
@@ -53,6 +54,7 @@ static const struct situation situations[] = {
         { "a stopped server",                 HANGS,    0,                                0,   0,     false },
         { "a busy server",                    HANGS,    WORKS,                            0,   LIMIT, false },
         { "a hang that would cost commits",   HANGS,    LACKS,                            0,   LIMIT, false },
+        { "or might",                         HANGS,    UNREAD,                           0,   LIMIT, false },
         { "or a slot",                        HANGS,    SYNC | LOCAL_SLOT,                0,   LIMIT, false },
         { "a dead server",                    IS_GONE,  SYNC | LACKS,                     0,   0,     false },
         { "its last moment, under async",     IS_GONE,  LACKS,                            0,   0,     false },
@@ -98,6 +100,7 @@ static void break_down(struct world *w, const struct situation *s)
         own->facts.failover_slots = 0;
         own->facts.crashed_at = s->circumstances & CRASHED;
         own->facts.working = s->circumstances & WORKS;
+        own->facts.has_more = s->circumstances & UNREAD;
         own->facts.replay_left = s->estimate * USEC_PER_SEC;
         own->facts.commits_end = s->circumstances & NO_COMMITS ? own->position.lsn - 1 : 0;
         look(w);
