@@ -49,8 +49,11 @@ def as_owner(program, *words, sql=None):
 
 
 def make_stopped_database_with_unlogged_table(node):
-    as_owner("initdb", "-D", node.data, "-k", "--auth=peer", "--no-sync")
-    as_owner("postgres", "--single", "-D", node.data, "postgres", sql="CREATE UNLOGGED TABLE carts AS SELECT 1\n")
+    """It is made elsewhere, because a running agent would shut down the single-user servers."""
+    new = node.data + "-new"
+    as_owner("initdb", "-D", new, "-k", "--auth=peer", "--no-sync")
+    as_owner("postgres", "--single", "-D", new, "postgres", sql="CREATE UNLOGGED TABLE carts AS SELECT 1\n")
+    os.rename(new, node.data)
 
 
 def adopt_and_promote(agent, epoch, **args):
@@ -74,7 +77,7 @@ def test_adoption_keeps_unlogged_tables_unless_the_timeline_must_change(w):
     assert adopt_and_promote(agent, 1, sync={"id": 1, "number": 1, "standbys": ["db-2"]}) == 1
     assert node.sql("SELECT count(*) FROM carts") == "1"
     assert node.sql("SHOW synchronous_standby_names") == 'ANY 1 ("db-2")'
-    assert os.path.islink(node.data + "/standby.signal")
+    wait_for("the guard", lambda: os.path.islink(node.data + "/standby.signal"))
 
     # Another database takes its place, as after pg_upgrade.
     wait_for("the note of the timeline", Path(node.state, "own-timeline").exists)
