@@ -97,6 +97,8 @@ def test_wal_without_commits_is_not_worth_a_wait(lab):
     primary, standby = pair_with(lab, NO_LIMIT)
     cut_when_caught_up(primary, standby)
     primary.sql("SELECT pg_logical_emit_message(false, 'no commit', repeat('x', 100000)); SELECT pg_switch_wal()")
+    wait_for("a position in the next file",
+             lambda: reported(primary, primary)["lsn"][:-6] != reported(primary, standby)["lsn"][:-6], poll=POLL)
     with next_change(lab) as change:
         crash_and_never_recover(primary)
     firewall(standby)

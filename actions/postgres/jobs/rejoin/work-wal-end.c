@@ -51,8 +51,12 @@ int work_find_end(struct work *w)
         work_path(w, "pg_wal", folder);
         lsn_print(w->order.details->lsn, from);
         snprintf(timeline, sizeof(timeline), "%" PRIu32, w->order.details->timeline);
+        /* After a switch of files, as by archive_timeout, the next one may still be missing or empty. */
+        if (control->segment_size > 0 && !args[7] && span.begin % control->segment_size == 0 &&
+            control->checkpoint < span.begin)
+                end = span.begin;
         /* It fails where the WAL ends, unless that is the end of the last file. */
-        if (work_run(w, "pg_waldump", args, NULL, &output) == 0 && args[8])
+        else if (work_run(w, "pg_waldump", args, NULL, &output) == 0 && args[8])
                 end = lsn_of_segment(args[8], control->segment_size) + control->segment_size;
         else if (!output)
                 return -EIO;
