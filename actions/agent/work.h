@@ -34,6 +34,7 @@ struct work_order {
         uint64_t epoch;
         struct instant deadline;
         bool is_repair; /* a rejoin, which no operator has asked for */
+        bool is_forced; /* a switchover that the operator wants even at the price of an outage */
         bool has_primary;
         struct member primary;
         pid_t server; /* for environment_task */

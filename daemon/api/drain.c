@@ -115,6 +115,7 @@ static bool take_services(const struct api *a, struct http_request *r, const cha
 static void begin(struct api *a, struct http_request *r, const struct form *form)
 {
         const char *stop = form_value(form, "stop"), *patient = form_value(form, "patient");
+        const char *force = form_value(form, "force");
         struct node_order order = { .type = NODE_ORDER_DRAIN,
                                     .drain = FAILOVER_DRAIN_MOVE,
                                     .length = WITHIN_DEFAULT };
@@ -126,6 +127,7 @@ static void begin(struct api *a, struct http_request *r, const struct form *form
         if (stop && strcmp(stop, "true") == 0)
                 order.drain = FAILOVER_DRAIN_STOP;
         order.is_patient = patient && strcmp(patient, "true") == 0;
+        order.is_forced = force && strcmp(force, "true") == 0;
         c = call_new(a, r, on_begun, NULL, NULL);
         if (c && !call_started(c, engine_order(a->engine, &order, call_answered, c)))
                 on_begun(c, &(struct node_effect){ .outcome = NODE_OVERLOADED });

@@ -79,7 +79,8 @@ static json_t *step_arguments(const struct conf *conf, const struct conf_service
                 return json_pack("{s:s*}", "target", name_of(conf, run->peer));
         case FAILOVER_STEP_CHECKPOINT:
                 return run->for_restart ? json_pack("{s:b}", "restart", 1)
-                                        : json_pack("{s:s*}", "target", name_of(conf, run->peer));
+                                        : json_pack("{s:s*, s:o*}", "target", name_of(conf, run->peer), "force",
+                                                    run->is_forced ? json_true() : NULL);
         case FAILOVER_STEP_BOOTSTRAP:
                 return json_pack("{s:s, s:o*}", "method", failover_bootstrap_name(run->bootstrap), "stale",
                                  run->is_stale ? json_true() : NULL);

@@ -68,7 +68,7 @@ static const struct ctl_command moving[] = {
           "Use --master-is-off only if the master really is off. If it is running but cut off, there will be two "
           "masters. Commits that no standby has received are lost." },
         { "drain", "", "switch over all services that this node is master of",
-          0, 0, CTL_OPTION_FOR_STOP | CTL_OPTION_DRY_RUN, false, true, ctl_drain, "drain --dry-run",
+          0, 0, CTL_OPTION_FOR_STOP | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_drain, "drain --dry-run",
           "Also transfers the cluster's leadership. Waits until it is done, and prints what stays and why. Use "
           "--for-stop just before failoverd stops: a service that no other node can take over is shut down cleanly; "
           "if the service manager only restarts failoverd, the leases are extended.\n"

@@ -69,7 +69,8 @@ enum node_order_type {
 struct node_order {
         enum node_order_type type;
         bool is_dry_run; /* only answer whether it would be accepted */
-        bool is_forced; /* MASTER_IS_OFF: although a standby says that it streams */
+        /* SWITCHOVER, DRAIN: despite an outage. MASTER_IS_OFF: although a standby says that it streams */
+        bool is_forced;
         bool master_is_off; /* BOOTSTRAP: the last one of a removed service, says the operator */
         size_t service;
         node_id target;
@@ -102,6 +103,7 @@ struct node_run {
         bool follows; /* the service is a standby cluster */
         bool is_stale; /* the data here must be replaced by a clone */
         bool for_restart;
+        bool is_forced;
         node_id peer;
 };
 

@@ -424,6 +424,14 @@ static inline bool order_forces(const struct failover_view *v, node_id node)
         return order_is_current(v, FAILOVER_ORDER_FAILOVER) && v->order.target == node;
 }
 
+/* Whether the switchover or drain was ordered with --force: it may cause an outage, but no loss. */
+static inline bool operator_insists(const struct failover_view *v)
+{
+        if (v->drain != FAILOVER_DRAIN_NONE && v->drain_is_forced)
+                return true;
+        return order_is_current(v, FAILOVER_ORDER_SWITCHOVER) && v->order.is_forced;
+}
+
 /* What the hands have done that is not yet in the newest report of ourselves is not guessed. */
 static inline const struct failover_report *own_report(const struct failover *f,
                                                        const struct failover_view *v)

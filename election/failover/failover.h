@@ -252,6 +252,7 @@ struct failover_order {
         uint64_t epoch; /* of the mastership that shall end */
         node_id target;
         uint64_t id; /* tells it from an order of the same words before */
+        bool is_forced; /* a switchover that may cause an outage, but still no loss */
 };
 
 /* The lease that this process holds or held last, as far as a suspension depends on it. */
@@ -310,6 +311,7 @@ struct failover_view {
         uint64_t drain_id; /* tells it from the one before */
         struct instant drain_until; /* all should be closed by then */
         bool drain_is_patient; /* that is put off while failover_is_flushing() */
+        bool drain_is_forced; /* like a forced switchover */
         struct failover_order order;
         struct failover_report reports[MEMBERS_MAX + 1]; /* by node; own one included */
 };
@@ -366,6 +368,7 @@ struct failover_effect {
         enum failover_mode mode;
         enum failover_bootstrap bootstrap;
         bool for_restart; /* of a checkpoint: the server is to be closed and started next */
+        bool is_forced; /* of a checkpoint: @peer need only receive, not apply */
         const char *history_kind; /* of a move or a note: it is also an event of that kind */
         struct failover_account account;
         node_id peer;
@@ -515,9 +518,10 @@ uint64_t failover_errant(const struct failover *f, const char **ret_text);
 
 /* The node whose restore a failover would undo, or NODE_NOBODY. */
 node_id failover_find_restore(const struct failover_config *c, const struct failover_view *v);
-/* Whether the master would begin a switchover to @target, or to anybody. Any member may ask. */
+/* Whether the master would begin that switchover, whatever its epoch. Any member may ask. */
 bool failover_would_switch(const struct failover_config *c, const struct failover_view *v,
-                           node_id target, char ret_why_not[static FAILOVER_REASON_SIZE]);
+                           const struct failover_order *order,
+                           char ret_why_not[static FAILOVER_REASON_SIZE]);
 /* Which of CONDITION_UNCONFIRMED and CONDITION_FOREIGN_ACKS are the case. */
 unsigned failover_sync_conditions(const struct failover *f);
 /* Whether CONDITION_REJOIN_FAILS is the case. */

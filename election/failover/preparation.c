@@ -28,6 +28,7 @@ void preparation_begin(struct failover *f, const struct failover_view *v)
         *p = (struct failover_preparation){ .limit = instant_after(v->now, limit) };
         p->step = failover_run(f, FAILOVER_STEP_CHECKPOINT, p->limit,
                                order_forces(v, target) ? NODE_NOBODY : target);
+        f->effects[f->n_effects - 1].is_forced = operator_insists(v);
 }
 
 void preparation_drop(struct failover *f)

@@ -77,7 +77,7 @@ static bool is_fit(const struct failover *f, const struct failover_view *v,
                               "%s has %" PRIu64 " of %" PRIu64
                               " failover slots ready; see \"failoverctl why-not\"",
                               name, r->facts.failover_slots, own->facts.failover_slots);
-        if (!is_far_behind(f, &r->position, &own->position))
+        if (operator_insists(v) || !is_far_behind(f, &r->position, &own->position))
                 return true;
         position_print_distance(&own->position, position_missing(&r->position, &own->position),
                                 distance);
@@ -121,18 +121,19 @@ bool target_find(const struct failover *f, const struct failover_view *v, node_i
 }
 
 bool failover_would_switch(const struct failover_config *c, const struct failover_view *v,
-                           node_id target, char ret_why_not[static FAILOVER_REASON_SIZE])
+                           const struct failover_order *order,
+                           char ret_why_not[static FAILOVER_REASON_SIZE])
 {
         /* With an order, the choice depends on nothing that only the master knows. */
         struct failover master = { .config = *c };
         struct failover_view ordered = *v;
+        node_id target = order->target;
 
         if (v->holder == NODE_NOBODY || !rank_is_fresh(c, v, v->holder))
                 return object(ret_why_not, "the master does not answer");
         master.config.self = v->holder;
-        ordered.order = (struct failover_order){ .type = FAILOVER_ORDER_SWITCHOVER,
-                                                 .epoch = v->epoch,
-                                                 .target = target };
+        ordered.order = *order;
+        ordered.order.epoch = v->epoch;
         return target == NODE_NOBODY ? target_find(&master, &ordered, &target, ret_why_not)
                                      : target_is_fit(&master, &ordered, target, ret_why_not);
 }

@@ -25,6 +25,7 @@ void service_drain_begin(struct service_node *n, const struct node_event *event)
         n->drain.id++;
         n->drain.spared = event->order.spared;
         n->drain.reserve = event->order.is_patient ? event->order.length / 2 : 0;
+        n->drain.is_forced = event->order.is_forced;
         n->drain.began = n->now;
         n->drain.until = instant_after(n->now, event->order.length);
         n->drain.ends_at = instant_after(n->drain.until, NOT_STOPPED);

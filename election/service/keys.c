@@ -11,6 +11,7 @@
 #define ACCOUNT_MARK " [from="
 #define DOUBT_MARK " doubt="
 #define CRASH_MARK " crashed"
+#define FORCE_MARK " force"
 
 void service_key_path(enum service_key key, const char *service,
                       char ret[static SERVICE_KEY_PATH_SIZE])
@@ -44,9 +45,9 @@ void service_key_path(enum service_key key, const char *service,
 void service_order_print(const struct failover_order *order,
                          char ret[static SERVICE_KEY_VALUE_SIZE])
 {
-        (void)snprintf(ret, SERVICE_KEY_VALUE_SIZE, "%s %" PRIu64 " %u",
+        (void)snprintf(ret, SERVICE_KEY_VALUE_SIZE, "%s %" PRIu64 " %u%s",
                        order->type == FAILOVER_ORDER_FAILOVER ? "failover" : "switchover",
-                       order->epoch, order->target);
+                       order->epoch, order->target, order->is_forced ? FORCE_MARK : "");
 }
 
 bool service_order_parse(const char *value, struct failover_order *ret)
@@ -65,6 +66,7 @@ bool service_order_parse(const char *value, struct failover_order *ret)
         else
                 return false;
         order.target = (node_id)target;
+        order.is_forced = strstr(value, FORCE_MARK);
         *ret = order;
         return true;
 }
@@ -93,8 +95,8 @@ bool service_result_parse(const char *value, struct service_result *ret)
 void service_schedule_print(const struct service_schedule *schedule,
                             char ret[static SERVICE_KEY_VALUE_SIZE])
 {
-        (void)snprintf(ret, SERVICE_KEY_VALUE_SIZE, "%" PRIu64 " %u %" PRIu64, schedule->epoch,
-                       schedule->target, schedule->wall);
+        (void)snprintf(ret, SERVICE_KEY_VALUE_SIZE, "%" PRIu64 " %u %" PRIu64 "%s", schedule->epoch,
+                       schedule->target, schedule->wall, schedule->is_forced ? FORCE_MARK : "");
 }
 
 bool service_schedule_parse(const char *value, struct service_schedule *ret)
@@ -105,6 +107,7 @@ bool service_schedule_parse(const char *value, struct service_schedule *ret)
             sscanf(value, "%" SCNu64 " %" SCNu8 " %" SCNu64, &s.epoch, &s.target, &s.wall) != 3 ||
             s.target > MEMBERS_MAX)
                 return false;
+        s.is_forced = strstr(value, FORCE_MARK);
         *ret = s;
         return true;
 }

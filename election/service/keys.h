@@ -2,9 +2,9 @@
  * The keys below STORE_SYSTEM_DIRECTORY in which a service's orders and history are, and what stands in them. Members
  * of all versions read them, and so does whoever looks at the store: this is a format.
  *
- *      order/SERVICE           TYPE EPOCH TARGET               switchover or failover; a target of 0 is the best node
+ *      order/SERVICE           TYPE EPOCH TARGET [force]       switchover or failover; a target of 0 is the best node
  *      result/SERVICE          EPOCH ok|failed TEXT            how the last order ended; see base/status/outcome.h
- *      schedule/SERVICE        EPOCH TARGET WALL               a switchover from that mastership at that time
+ *      schedule/SERVICE        EPOCH TARGET WALL [force]       a switchover from that mastership at that time
  *      restart/SERVICE         NODE STAGE TEXT                 asked, running, ok or failed: a restart ordered elsewhere
  *      paused/SERVICE          1|keep|alone                    only while the service is paused
  *      follows/SERVICE         1                               only while the service is a standby cluster
@@ -80,6 +80,7 @@ struct service_schedule {
         uint64_t epoch;
         node_id target;
         uint64_t wall; /* since 1970 */
+        bool is_forced;
 };
 
 enum service_restart_stage {

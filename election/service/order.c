@@ -233,7 +233,8 @@ static void store_order(struct service_node *n, const struct node_event *event,
         const struct node_service *s = &n->services[event->order.service];
         const struct failover_order order = { .type = type,
                                               .epoch = s->view.epoch,
-                                              .target = event->order.target };
+                                              .target = event->order.target,
+                                              .is_forced = event->order.is_forced };
         char value[SERVICE_KEY_VALUE_SIZE];
 
         service_order_print(&order, value);
@@ -358,7 +359,8 @@ static void store_schedule(struct service_node *n, const struct node_event *even
         const struct node_service *s = &n->services[event->order.service];
         const struct service_schedule schedule = { .epoch = s->view.epoch,
                                                    .target = event->order.target,
-                                                   .wall = event->order.due };
+                                                   .wall = event->order.due,
+                                                   .is_forced = event->order.is_forced };
         char value[SERVICE_KEY_VALUE_SIZE];
 
         service_schedule_print(&schedule, value);
@@ -388,7 +390,7 @@ static void look_at_schedule(struct service_node *n, size_t service)
         if (!is_void && !s->view.paused && !is_late) {
                 store_order(n,
                             &(struct node_event){
-                                    .order = { .service = service, .target = d->schedule.target } },
+                                    .order = { .service = service, .target = d->schedule.target, .is_forced = d->schedule.is_forced } },
                             FAILOVER_ORDER_SWITCHOVER);
                 return;
         }
@@ -509,10 +511,12 @@ static const char *promote_objection(struct service_node *n, size_t service)
 /* What the store and the master would say to a move that this member accepts. */
 static const char *foresee_move(struct node_service *s, const struct node_order *order)
 {
+        const struct failover_order wish = { .type = FAILOVER_ORDER_SWITCHOVER, .target = order->target, .is_forced = order->is_forced };
+
         if (order->due != 0 ? s->deferred.schedule_id != 0 : s->view.order.type != FAILOVER_ORDER_NONE)
                 return "another operation is in progress";
         if (order->type == NODE_ORDER_SWITCHOVER && order->due == 0 &&
-            !failover_would_switch(&s->config.failover, &s->view, order->target, s->objection))
+            !failover_would_switch(&s->config.failover, &s->view, &wish, s->objection))
                 return s->objection;
         return NULL;
 }

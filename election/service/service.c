@@ -42,6 +42,7 @@ void service_refresh(struct service_node *n, size_t service)
         v->drain_id = n->drain.id;
         v->drain_until = n->drain.until;
         v->drain_is_patient = n->drain.reserve > 0;
+        v->drain_is_forced = n->drain.is_forced;
         v->deposed = service_is_deposed(n, s);
         v->lease = service_lease_state(n, service);
         v->is_of_other_boot = service_lease_is_of_other_boot(n, l);
@@ -173,6 +174,7 @@ static void run_step(struct service_node *n, size_t service, const struct failov
                                    .mode = f->mode,
                                    .bootstrap = f->bootstrap,
                                    .for_restart = f->for_restart,
+                                   .is_forced = f->is_forced,
                                    .follows = s->view.follows,
                                    .is_stale = failover_is_stale(s->failover, &s->view) || is_attached(s, f),
                                    .peer = f->peer };

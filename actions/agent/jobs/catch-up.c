@@ -68,7 +68,7 @@ static int await_mark(struct work *w, struct chase *c)
                 struct backlog b = { 0 };
 
                 TRY(c->how->measure(w, c->how->userdata, &b));
-                if (b.unreceived == 0 && (b.unapplied == 0 || b.is_held))
+                if (b.unreceived == 0 && (b.unapplied == 0 || b.is_held || w->order.is_forced))
                         return 0;
                 if (b.unreceived == 0 || b.unreceived < unreceived)
                         received = now;

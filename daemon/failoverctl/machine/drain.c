@@ -256,6 +256,8 @@ static enum ctl_exit drain(struct draining *d)
                 ctl_url_add(url, "patient", "true");
         if (d->is_shutdown)
                 ctl_url_add(url, "shutdown", "true");
+        if (d->c->options.force)
+                ctl_url_add(url, "force", "true");
         if (d->only[0])
                 ctl_url_add(url, "services", d->only);
         ask_here(d, CTL_POST, url, &a);

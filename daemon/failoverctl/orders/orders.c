@@ -50,7 +50,7 @@ void order_url_by_options(char url[static CTL_URL_SIZE], const struct ctl *c, co
         }
         if (c->options.master_is_off)
                 ctl_url_add(url, "master", "off");
-        if (c->options.master_is_off && c->options.force)
+        if (c->options.force)
                 ctl_url_add(url, "force", "true");
 }
 

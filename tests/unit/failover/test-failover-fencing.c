@@ -148,10 +148,10 @@ static void a_successor_that_waits_tries_again_until_the_operator_decides(void *
         assert_int_equal(w.view.fencing.n_failures, 1);
         end_step(&w, FAILOVER_STEP_POWER_OFF, false, 0);
 
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_FAILOVER, OLD_EPOCH, 1, 5 };
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_FAILOVER, OLD_EPOCH, 1, 5, false };
         look(&w);
         assert_null(find(&w, FAILOVER_FENCING_RECORD));
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_FAILOVER, EPOCH, 1, 6 };
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_FAILOVER, EPOCH, 1, 6, false };
         look(&w);
         commit(&w);
         end_step(&w, FAILOVER_STEP_ADDRESS_ADD, true, 0);
@@ -170,7 +170,7 @@ static void the_operator_ends_a_retry_that_is_running(void **state)
         commit(&w);
         assert_non_null(find_step(&w, FAILOVER_STEP_POWER_OFF));
 
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_FAILOVER, EPOCH, 1, 6 };
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_FAILOVER, EPOCH, 1, 6, false };
         look(&w);
         assert_non_null(find(&w, FAILOVER_CANCEL));
         commit(&w);
@@ -187,7 +187,7 @@ static void a_failover_during_the_first_attempt_waits_for_it_and_succeeds(void *
               FENCING_END_NONE);
         acquire(&w);
         commit(&w);
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_FAILOVER, EPOCH, 1, 6 };
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_FAILOVER, EPOCH, 1, 6, false };
         end_step(&w, FAILOVER_STEP_POWER_OFF, true, 0);
         commit(&w);
         end_step(&w, FAILOVER_STEP_ADDRESS_ADD, true, 0);

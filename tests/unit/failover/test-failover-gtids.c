@@ -70,6 +70,7 @@ static void options_say_how_far_behind_the_target_of_a_switchover_may_be(void **
         struct failover_view v = { .now = { USEC_PER_SEC },
                                    .lease = FAILOVER_LEASE_OURS,
                                    .holder = SELF };
+        struct failover_order wish = { .type = FAILOVER_ORDER_SWITCHOVER, .target = OTHER };
         struct failover_config c = config;
         char why[FAILOVER_REASON_SIZE];
 
@@ -77,16 +78,19 @@ static void options_say_how_far_behind_the_target_of_a_switchover_may_be(void **
         v.reports[SELF] = standby(NODE_NOBODY, 5000);
         v.reports[OTHER] = standby(SELF, 4000);
         c.options.max_switchover_lag = 1000;
-        assert_true(failover_would_switch(&c, &v, OTHER, why));
+        assert_true(failover_would_switch(&c, &v, &wish, why));
         c.options.max_switchover_lag = 999;
-        assert_false(failover_would_switch(&c, &v, OTHER, why));
+        wish.is_forced = true;
+        assert_true(failover_would_switch(&c, &v, &wish, why));
+        wish.is_forced = false;
+        assert_false(failover_would_switch(&c, &v, &wish, why));
 
         v.reports[SELF].position = with(2, "0-1-20100");
         v.reports[OTHER].position = with(2, "0-1-100");
-        assert_false(failover_would_switch(&c, &v, OTHER, why));
+        assert_false(failover_would_switch(&c, &v, &wish, why));
         assert_string_equal(why, "db2 is 20000 transactions behind");
         c.options.max_switchover_transactions = 20000;
-        assert_true(failover_would_switch(&c, &v, OTHER, why));
+        assert_true(failover_would_switch(&c, &v, &wish, why));
 }
 
 /* It has as many as the last master, but 20 of them are others. */

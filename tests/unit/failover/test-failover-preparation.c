@@ -3,7 +3,7 @@
 
 #include "tests/lib/failover-pair.h"
 
-static const struct failover_order order = { FAILOVER_ORDER_SWITCHOVER, 20, 2, 100 };
+static const struct failover_order order = { FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false };
 
 static void make_watched_master(struct world *w)
 {

@@ -218,7 +218,7 @@ static void operators_choice_ends_it(void **state)
         struct world *w = suspend(*state);
 
         w->view.lease = FAILOVER_LEASE_FREE;
-        w->view.order = (struct failover_order){ FAILOVER_ORDER_FAILOVER, EPOCH, 2, 1 };
+        w->view.order = (struct failover_order){ FAILOVER_ORDER_FAILOVER, EPOCH, 2, 1, false };
         assert_gives_up(w);
 }
 

@@ -38,6 +38,10 @@ static void order_is_written_and_read(void **state)
         assert_int_equal(order.target, 2);
         service_order_print(&order, value);
         assert_string_equal(value, "switchover 17 2");
+        assert_true(service_order_parse("switchover 17 2 force", &order));
+        assert_true(order.is_forced);
+        service_order_print(&order, value);
+        assert_string_equal(value, "switchover 17 2 force");
         assert_true(service_order_parse("failover 18446744073709551615 9", &order));
         assert_int_equal(order.type, FAILOVER_ORDER_FAILOVER);
         service_order_print(&order, value);
