@@ -59,21 +59,6 @@ static bool is_name_of_member(const struct conf *conf, const char *name)
         return conf_member_by_name(conf, name) != NULL;
 }
 
-static int certify_self(const struct conf *conf, char problem[static TLS_PROBLEM_SIZE])
-{
-        char host_name[HOST_SIZE];
-        const struct tls_subject self = { .name = conf->node.name,
-                                          .host_name = host_name,
-                                          .address = &conf_member_by_id(conf, conf->self)->address,
-                                          .days = TLS_LIFETIME_DAYS };
-        _cleanup_(tls_bundle_done) struct tls_bundle bundle = { 0 };
-        int r;
-
-        tls_host_name(host_name);
-        r = tls_authority_issue(conf, &self, &bundle, problem);
-        return r < 0 ? r : tls_bundle_install(&bundle, conf, problem);
-}
-
 /* Adds to @tokens, or prints them if that is NULL. */
 static int invite_others(const struct conf *conf, json_t *tokens,
                          char problem[static TLS_PROBLEM_SIZE])
@@ -134,7 +119,8 @@ int certifying_init(const struct conf *conf, const struct arguments *a)
                         EXIT_FAILURE,
                         "the key of the cluster's CA is not on this node; run this command on a "
                         "member that has it. If the key is lost, run failoverd --replace-ca");
-        if ((is_new && tls_authority_create(conf, problem) < 0) || certify_self(conf, problem) < 0)
+        if ((is_new && tls_authority_create(conf, problem) < 0) ||
+            tls_authority_certify_self(conf, problem) < 0)
                 return log_error(EXIT_FAILURE, "%s", problem);
         if (!a->output)
                 printf("%s has a new certificate from the cluster's %sCA, %s\n", conf->node.name,

@@ -227,3 +227,18 @@ int tls_authority_issue(const struct conf *conf, const struct tls_subject *subje
         };
         return 0;
 }
+
+int tls_authority_certify_self(const struct conf *conf, char problem[static TLS_PROBLEM_SIZE])
+{
+        char host_name[HOST_SIZE];
+        const struct tls_subject self = { .name = conf->node.name,
+                                          .host_name = host_name,
+                                          .address = &conf_member_by_id(conf, conf->self)->address,
+                                          .days = TLS_LIFETIME_DAYS };
+        _cleanup_(tls_bundle_done) struct tls_bundle bundle = { 0 };
+        int r;
+
+        tls_host_name(host_name);
+        r = tls_authority_issue(conf, &self, &bundle, problem);
+        return r < 0 ? r : tls_bundle_install(&bundle, conf, problem);
+}

@@ -41,6 +41,8 @@ struct tls_subject {
 
 int tls_authority_issue(const struct conf *conf, const struct tls_subject *subject,
                         struct tls_bundle *ret, char problem[static TLS_PROBLEM_SIZE]);
+/* Issues and installs this member's own certificate. */
+int tls_authority_certify_self(const struct conf *conf, char problem[static TLS_PROBLEM_SIZE]);
 
 /* invitation.c */
 

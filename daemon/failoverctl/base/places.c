@@ -93,18 +93,14 @@ static struct endpoint find_member(const struct conf_member *m, const struct con
 }
 
 /* This machine first, by loopback: there orders are accepted. */
-static enum ctl_exit take_configuration(struct ctl *c)
+void ctl_use_members(struct ctl *c)
 {
         struct conf_place places[MEMBERS_MAX];
         const struct conf_member *self;
-        struct conf_complaint complaint;
         struct endpoint here;
         size_t n;
 
-        if (!ctl_load_conf(c))
-                return CTL_USAGE;
-        if (member_names_resolve(c->conf, NAMES_FOR_CLIENT, NULL, &complaint) < 0)
-                fprintf(stderr, "failoverctl: %s\n", complaint.text);
+        c->n_endpoints = c->preferred = 0;
         n = member_list_read(c->conf, places);
         self = conf_member_by_id(c->conf, c->conf->self);
         here = find_member(self, places, n);
@@ -117,6 +113,17 @@ static enum ctl_exit take_configuration(struct ctl *c)
                 if (m != self && at.address.family != AF_UNSPEC)
                         add_endpoint(c, m->name, &at, conf_tls_is_required_of_clients(c->conf));
         }
+}
+
+static enum ctl_exit take_configuration(struct ctl *c)
+{
+        struct conf_complaint complaint;
+
+        if (!ctl_load_conf(c))
+                return CTL_USAGE;
+        if (member_names_resolve(c->conf, NAMES_FOR_CLIENT, NULL, &complaint) < 0)
+                fprintf(stderr, "failoverctl: %s\n", complaint.text);
+        ctl_use_members(c);
         return CTL_YES;
 }
 

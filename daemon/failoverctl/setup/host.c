@@ -1,0 +1,143 @@
+/* What root does on this machine: it writes files, runs programs, and starts the unit. */
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <limits.h>
+#include <stdarg.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "daemon/failoverctl/machine/manager.h"
+#include "daemon/failoverctl/setup/internal.h"
+#include "election/base/memory.h"
+#include "election/base/try.h"
+#include "election/base/words.h"
+#include "system/files.h"
+#include "system/io.h"
+#include "system/program.h"
+
+#define RUN_TIMEOUT (120 * USEC_PER_SEC)
+
+void setup_act_as(const struct user *user)
+{
+        if (user ? setegid(user->gid) < 0 || seteuid(user->uid) < 0
+                 : seteuid(getuid()) < 0 || setegid(getgid()) < 0)
+                abort(); /* root may always do this, and must not go on as the wrong user */
+}
+
+enum ctl_exit setup_start_daemon(struct ctl *c)
+{
+        if ((manager_is_enabled(SETUP_DAEMON_UNIT) || manager_enable(SETUP_DAEMON_UNIT)) &&
+            manager_start(SETUP_DAEMON_UNIT))
+                return CTL_YES;
+        return ctl_fail(c, CTL_NO, "failoverd does not start; see \"journalctl -u failoverd\"");
+}
+
+/* The directory may belong to the database's user, so no link in it is followed. */
+static int write_beside(const struct setup_file *file, const struct user *owner, char *temporary)
+{
+        _cleanup_(closep) int fd = mkostemp(temporary, O_CLOEXEC);
+
+        if (fd < 0)
+                return -errno;
+        TRY(write_all(fd, file->text, strlen(file->text)));
+        if (fchown(fd, owner->uid, owner->gid) < 0 || fchmod(fd, file->mode) < 0 || fsync(fd) < 0 ||
+            rename(temporary, file->path) < 0)
+                return -errno;
+        return file_sync_parent(file->path);
+}
+
+int setup_make_parent(const char *path)
+{
+        char copy[PATH_MAX];
+        const char *dir;
+
+        words_print(copy, sizeof(copy), "%s", path);
+        dir = dirname(copy);
+        if (file_exists(dir))
+                return 0;
+        TRY(setup_make_parent(dir));
+        TRY(dir_make(dir, 0755));
+        return chmod(dir, 0755) < 0 ? -errno : 0; /* whatever the umask is */
+}
+
+enum ctl_exit setup_write_file(struct ctl *c, const struct setup_file *file)
+{
+        char temporary[PATH_MAX];
+        struct user owner = { .uid = geteuid(), .gid = getegid() };
+        int r = file->owner ? user_lookup(file->owner, &owner) : 0;
+
+        if (r < 0)
+                return ctl_fail(c, CTL_NO, "there is no user %s", file->owner);
+        words_print(temporary, sizeof(temporary), "%s.XXXXXX", file->path);
+        r = setup_make_parent(file->path);
+        if (r == 0)
+                r = write_beside(file, &owner, temporary);
+        if (r == 0)
+                return CTL_YES;
+        (void)unlink(temporary); /* it may not have been made */
+        return ctl_fail(c, CTL_NO, "cannot write %s: %s", file->path, strerror(-r));
+}
+
+static int become(const struct program *p)
+{
+        if (chdir("/") < 0)
+                return -errno;
+        return user_become(p->userdata);
+}
+
+static void complain_of_start(const struct program *p, int r)
+{
+        (void)dprintf(STDERR_FILENO, "cannot run %s: %s\n", p->argv[1], strerror(-r));
+}
+
+static char *text_of(const struct buffer *b)
+{
+        const char *text = b->bytes ? (const char *)b->bytes : "";
+        size_t n = strlen(text);
+
+        return must_copy(text, n > 0 && text[n - 1] == '\n' ? n - 1 : n);
+}
+
+bool setup_run(const struct setup_command *command, char **ret)
+{
+        _cleanup_(buffer_done) struct buffer output = { 0 }, errors = { 0 };
+        const char *argv[CTL_ARGUMENTS_MAX] = { "env" };
+        char home[USER_HOME_SIZE + sizeof("HOME=")];
+        const char *const environment[] = { PROGRAM_SEARCH_PATH, "LC_ALL=C", home, NULL };
+        struct user user;
+        int r = command->user ? user_lookup(command->user, &user) : user_self(&user);
+
+        if (r < 0) {
+                *ret = setup_print("there is no user %s", command->user ? command->user : "root");
+                return false;
+        }
+        for (size_t i = 0; command->argv[i] && i + 2 < CTL_ARGUMENTS_MAX; i++)
+                argv[i + 1] = command->argv[i];
+        words_print(home, sizeof(home), "HOME=%s", user.home);
+        r = program_run(
+                &(struct program){ "/usr/bin/env", argv, environment, become, complain_of_start,
+                                   &user },
+                &(struct program_io){ .input = command->input,
+                                      .n_input = command->input ? strlen(command->input) : 0,
+                                      .output = &output,
+                                      .errors = &errors,
+                                      .timeout = RUN_TIMEOUT });
+        *ret = r < 0 ? setup_print("%s: %s", argv[1], strerror(-r))
+                     : text_of(r == 0 ? &output : &errors);
+        return r == 0;
+}
+
+char *setup_print(const char *format, ...)
+{
+        va_list args;
+        char *text;
+        int n;
+
+        va_start(args, format);
+        n = vasprintf(&text, format, args);
+        va_end(args);
+        if (n < 0)
+                memory_end(0);
+        return text;
+}

@@ -1,0 +1,100 @@
+/* The pieces of the guided set-up that need no running machine. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "daemon/failoverctl/setup/internal.h"
+#include "election/base/words.h"
+#include "system/files.h"
+#include "tests/lib/scratch.h"
+
+#define FINGERPRINT "0123456789ABCDEF0123456789ABCDEF0123456789ABCDEF0123456789ABCDEF"
+#define SECRET "00112233445566778899AABBCCDDEEFF"
+
+struct rig {
+        struct ctl c;
+        char dir[SCRATCH_PATH_SIZE], path[SCRATCH_PATH_SIZE];
+};
+
+static int rig_new(void **state)
+{
+        struct rig *r = test_calloc(1, sizeof(*r));
+
+        assert_int_equal(scratch_new(r->dir), 0);
+        words_print(r->path, sizeof(r->path), "%s/failoverd.conf", r->dir);
+        r->c.options.config = r->path;
+        *state = r;
+        return 0;
+}
+
+static int rig_free(void **state)
+{
+        struct rig *r = *state;
+
+        conf_free(r->c.conf);
+        scratch_remove(r->dir);
+        test_free(r);
+        return 0;
+}
+
+static void any_value_is_read_back_as_it_was_written(void **state)
+{
+        static const char odd[] = "/srv/a \"b\" \\c ${HOME} # d";
+        _cleanup_(setup_text_done) struct setup_text t = { 0 };
+        struct rig *r = *state;
+
+        setup_text_line(&t, "node \"a\" {");
+        setup_text_option(&t, "data_dir", odd);
+        setup_text_line(&t, "}");
+        setup_text_line(&t, "cluster \"c\" { member \"a\" { address = \"10.0.0.1\" } }");
+        assert_int_equal(setup_config_try(&r->c, setup_text_get(&t)), CTL_YES);
+        assert_string_equal(r->c.conf->node.data_dir, odd);
+        assert_false(file_exists(r->path));
+}
+
+static void another_configuration_is_never_replaced(void **state)
+{
+        _cleanup_(freep) char *text = NULL;
+        struct rig *r = *state;
+
+        assert_int_equal(setup_config_install(&r->c, "one\n"), CTL_YES);
+        assert_int_equal(setup_config_install(&r->c, "one\n"), CTL_YES);
+        assert_int_equal(setup_config_install(&r->c, "two\n"), CTL_REFUSED);
+        assert_int_equal(file_read(r->path, &text), 0);
+        assert_string_equal(text, "one\n");
+}
+
+static void token_that_was_cut_or_extended_is_refused(void **state)
+{
+        char token[] = "db2@fd00::1/4001/" FINGERPRINT "/" SECRET;
+        struct tls_invitation i;
+
+        (void)state;
+        assert_true(setup_token_parse(token, &i));
+        assert_string_equal(i.name, "db2");
+        assert_int_equal(i.issuer.port, 4001);
+        assert_string_equal(i.secret, SECRET);
+        assert_false(setup_token_parse("db2@10.0.0.1/4001/" FINGERPRINT "/" SECRET "0", &i));
+        assert_false(setup_token_parse("db2@10.0.0.1/70000/" FINGERPRINT "/" SECRET, &i));
+        for (size_t n = strlen(token); n-- > 0;) {
+                token[n] = '\0';
+                assert_false(setup_token_parse(token, &i));
+        }
+}
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                cmocka_unit_test_setup_teardown(any_value_is_read_back_as_it_was_written, rig_new,
+                                                rig_free),
+                cmocka_unit_test_setup_teardown(another_configuration_is_never_replaced, rig_new,
+                                                rig_free),
+                cmocka_unit_test(token_that_was_cut_or_extended_is_refused),
+        };
+
+        return cmocka_run_group_tests(tests, NULL, NULL);
+}
