@@ -54,7 +54,13 @@ void backend_test(struct node *n)
 
 bool backend_all_spare_kept(const struct node *n)
 {
-        return node_presence_of_all(n);
+        for (unsigned i = 0; i < n->members.n; i++) {
+                node_id id = n->members.list[i].id;
+
+                if (id != n->config.self && !n->presences[id].spares_kept)
+                        return false;
+        }
+        return true;
 }
 
 bool backend_is_lasting(const struct node *n, uint64_t version)

@@ -97,6 +97,7 @@ struct node_presence {
         struct node_link link;
         struct instant started; /* when it first connected */
         bool is_told; /* it has announced itself, so it confirms direct renewals */
+        bool spares_kept; /* it has done so to this process or an earlier one, so it obeys rule K1 */
         bool rests; /* it understands the pauses of an idle leader */
         bool disk_hangs;
         bool has_etcd;
@@ -275,6 +276,7 @@ struct node_memo {
         bool is_writing;
         bool has_news; /* that must not wait for the next look */
         bool has_tally; /* the disk may have one */
+        bool has_failed; /* a write has, so the memo is kept empty if it can be: that needs no space */
         struct instant look_at;
 };
 

@@ -1,7 +1,7 @@
 /*
- * What a member learns while the log stands still, and must still know after a restart: its tally,
- * the masters' last positions, its pledges, and that it is deposed. The memo is text, with one fact
- * on each line. It is empty while the store works.
+ * What a member learns outside the log, and must still know after a restart: which members obey
+ * rule K1, that it is deposed, and while the log stands still its tally, the masters' last positions
+ * and its pledges. The memo is text, with one fact on each line.
  */
 #include <assert.h>
 #include <inttypes.h>
@@ -36,6 +36,19 @@ static void put_position(const struct node_promise *p, struct buffer *b)
         buffer_put_u8(b, '\n');
 }
 
+/* A member that is down cannot say so again, and without that a master gets no respite. */
+static void put_sparing(const struct node *n, struct buffer *b)
+{
+        char text[LINE_SIZE];
+
+        for (node_id id = 1; id <= MEMBERS_MAX && !n->memo.has_failed; id++) {
+                if (!n->presences[id].spares_kept)
+                        continue;
+                (void)snprintf(text, sizeof(text), "spares %u\n", id);
+                buffer_put_text(b, text);
+        }
+}
+
 /* Returns the length of the part that others rely on. The positions follow it. */
 static size_t compose(const struct node *n, struct buffer *b)
 {
@@ -62,6 +75,7 @@ static size_t compose(const struct node *n, struct buffer *b)
                                pledge.gives_up_sync);
                 buffer_put_text(b, text);
         }
+        put_sparing(n, b);
         n_binding = b->n;
         for (const struct node_promise *p = n->promises.list; p < n->promises.list + n->promises.n;
              p++)
@@ -112,6 +126,7 @@ void node_memo_stored(struct node *n, bool ok)
         m->is_writing = false;
         buffer_clear(&m->stored);
         m->has_news = ok;
+        m->has_failed |= !ok;
         if (ok)
                 buffer_put(&m->stored, m->written.bytes, m->written.n);
 }
@@ -171,6 +186,8 @@ static void recall(struct node *n, const char *line)
                 recall_position(n, name, line + used);
         else if (sscanf(line, "pledge %63s%n", name, &used) == 1)
                 recall_pledge(n, name, line + used);
+        else if (sscanf(line, "spares %" SCNu64, &by) == 1 && by >= 1 && by <= MEMBERS_MAX)
+                n->presences[by].spares_kept = true;
         else if (sscanf(line, "deposed %" SCNu64, &by) == 1 && by >= 1 && by <= MEMBERS_MAX)
                 node_depose(n, (node_id)by);
 }

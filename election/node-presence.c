@@ -296,7 +296,7 @@ void node_presence_told(struct node *n, node_id from, struct reader *r)
         get_more(r, &faults);
         if (r->failed)
                 return;
-        n->presences[from].is_told = true;
+        n->presences[from].is_told = n->presences[from].spares_kept = true;
         n->presences[from].rests = flags & PRESENCE_RESTS;
         n->presences[from].has_etcd = flags & PRESENCE_ETCD;
         n->presences[from].faults = faults;

@@ -326,6 +326,13 @@ class Node:
         with open(self.log_path, encoding="utf-8", errors="replace") as file:
             return file.read()
 
+    def memo(self):
+        try:
+            with open(self.dir + "/lib/raft/memo", encoding="utf-8") as file:
+                return file.read()
+        except FileNotFoundError:
+            return ""
+
 
 class Lab:
     make_node = Node

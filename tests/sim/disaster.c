@@ -5,6 +5,8 @@
  *
  * A secession forks the log, so the judges of the one log and of the one history rest from then on.
  */
+#include <string.h>
+
 #include "tests/sim/sim.h"
 
 #define LOOK_EVERY (20 * USEC_PER_MSEC)
@@ -116,7 +118,7 @@ static void call_survivor(struct sim *s)
                         if (*told_at == 0)
                                 *told_at = s->now;
                 }
-                if (!m->engine.running && m->disk.memo[0] == '\0' &&
+                if (!m->engine.running && !strstr(m->disk.memo, "deposed ") &&
                     s->now < *told_at + s->plan.ttl)
                         *told_at = 0; /* it has died before its disk had that */
                 for (size_t k = 0; *told_at != 0 && k < s->plan.n_services; k++)

@@ -222,7 +222,7 @@ def test_standby_that_has_lost_its_memo_cannot_vouch_for_a_suspended_master(lab)
     lab.etcd.kill()
     outlast_ttl(lab, observer)
     memo = standby.dir + "/lib/raft/memo"
-    wait_for("the standby to store its tally", lambda: os.path.exists(memo), poll=0.1)
+    wait_for("the standby to store its tally", lambda: "tally" in standby.memo(), poll=0.1)
     standby.die()
     os.remove(memo)
     journal.wait("master -> suspended")

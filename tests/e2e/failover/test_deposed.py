@@ -1,5 +1,4 @@
 """A master that the service has gone on without does not become writable again by booting."""
-import os
 import re
 import shutil
 from pathlib import Path
@@ -54,7 +53,7 @@ def test_members_that_boot_after_a_secession_never_serve(build, database, sandbo
 
         # They remember it when they reach only each other.
         for node in old, lab.witness:
-            wait_for("the mark on the disk", lambda: os.path.exists(node.dir + "/lib/raft/memo"))
+            wait_for("the mark on the disk", lambda: "deposed" in node.memo())
             node.die()
         run("ip", "-n", new.namespace, "route", "add", "blackhole", old.address)
         run("ip", "-n", new.namespace, "route", "add", "blackhole", lab.witness.address)

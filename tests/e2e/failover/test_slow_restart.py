@@ -1,6 +1,7 @@
 """A master that has announced a restart of failoverd serves for longer than its TTL, but not for ever."""
 
 import json
+import os
 
 from expect import now, run, wait_for
 from harness.labs import shared_lab
@@ -54,11 +55,27 @@ def test_master_whose_failoverd_stays_away_is_closed_and_then_replaced(lab):
     primary.start()
 
 
-@databases(long=["postgres"])
-def test_master_that_gets_no_respite_says_how_little_time_it_has(lab):
+def restart_without_the_witness(lab, forgets):
     primary, standby, _ = stop_for_a_restart(lab)
-    lab.witness.stop()  # so the new failoverd cannot know that all members would spare the lease
+    lab.witness.stop()
+    if forgets:
+        os.remove(primary.dir + "/lib/raft/memo")
     primary.start()
     wait_for("the usual TTL", lambda: not service(standby).get("respite"), poll=0.2)
+    return primary
+
+
+@databases(long=["postgres"])
+def test_master_gets_a_respite_though_a_member_has_been_down_since_it_started(lab):
+    primary = restart_without_the_witness(lab, forgets=False)
+    assert "the lease is extended" in announce_restart(primary)
+    lab.witness.start()
+    primary.stop()
+    primary.start()
+
+
+@databases(long=["postgres"])
+def test_master_that_gets_no_respite_says_how_little_time_it_has(lab):
+    primary = restart_without_the_witness(lab, forgets=True)  # that all members would spare the lease
     assert "could not be extended, so failoverd must be back within 2." in announce_restart(primary)
     lab.witness.start()

@@ -202,6 +202,47 @@ static void request_of_an_earlier_boot_does_not_come_due(void **state)
         bench_done(&b);
 }
 
+/* Restarts the master with the memo that it has asked to write, while member 3 is down. */
+static void restart_without_a_member(struct bench *b, bool keeps_memo)
+{
+        char memo[BENCH_TEXT_SIZE];
+
+        start(b);
+        bench_lead(b, 2);
+        bench_feed(b, 1, (struct node_event){ .type = NODE_MEMO_STORED, .ok = true });
+        words_print(memo, sizeof(memo), "%s",
+                    (const char *)b->machines[1].node->memo.written.bytes);
+        bench_stop(b, 3);
+        bench_stop(b, 1);
+        b->config.memo = keeps_memo ? memo : NULL;
+        bench_run(b, 1, true);
+        b->config.memo = NULL;
+        bench_wait(b, BENCH_TTL);
+        assert_true(bench_view(b, 1).holds);
+        announce(b);
+}
+
+static void member_that_is_down_is_remembered_to_spare_the_lease(void **state)
+{
+        struct bench b;
+
+        (void)state;
+        restart_without_a_member(&b, true);
+        assert_true(bench_view(&b, 1).is_restart_secured);
+        bench_done(&b);
+}
+
+/* It may run a version that would expire the lease. */
+static void member_that_was_never_heard_prevents_a_respite(void **state)
+{
+        struct bench b;
+
+        (void)state;
+        restart_without_a_member(&b, false);
+        assert_false(bench_view(&b, 1).is_restart_secured);
+        bench_done(&b);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -213,6 +254,8 @@ int main(void)
                 cmocka_unit_test(lasting_hold_needs_a_renewal_behind_its_key),
                 cmocka_unit_test(respite_needs_a_renewal_behind_its_key),
                 cmocka_unit_test(request_of_an_earlier_boot_does_not_come_due),
+                cmocka_unit_test(member_that_is_down_is_remembered_to_spare_the_lease),
+                cmocka_unit_test(member_that_was_never_heard_prevents_a_respite),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
