@@ -173,12 +173,15 @@ static void take_run(struct agent *a, const json_t *message)
         status_send(a, false);
 }
 
-/* A checkpoint has no deadline. Other steps would leave their work half done. */
+/* A checkpoint has no deadline, and a clone can be undone. Other steps would leave their work half done. */
 static void take_cancel(struct agent *a, const json_t *message)
 {
-        if (a->step && a->step->type == FAILOVER_STEP_CHECKPOINT &&
-            a->step->id == json_integer_value(json_object_get(message, "id")))
+        if (!a->step || a->step->id != json_integer_value(json_object_get(message, "id")))
+                return;
+        if (a->step->type == FAILOVER_STEP_CHECKPOINT)
                 step_cancel(a, "it is no longer wanted");
+        else if (a->step->type == FAILOVER_STEP_CLONE)
+                step_undo(a);
 }
 
 static void take_sync(struct agent *a, const json_t *message)

@@ -4,9 +4,11 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "actions/agent/agent.h"
 #include "election/base/charset.h"
+#include "election/base/status/conditions.h"
 #include "election/base/words.h"
 #include "system/clock.h"
 
@@ -115,9 +117,47 @@ void step_interrupt(struct agent *a, const char *why)
                 end(a, why);
 }
 
+void step_make_final(struct agent *a, struct step *s)
+{
+        s->is_final = true;
+        status_send(a, false);
+}
+
+void step_undo(struct agent *a)
+{
+        struct step *s = a->step;
+
+        if (s->is_final)
+                agent_log(a, "warning", "too late to cancel the %s", s->name);
+        if (!s->kind->undo || s->is_final || s->is_undoing)
+                return;
+        process_cancel(TAKE_PTR(s->worker));
+        a->progress = (struct progress_line){ 0 };
+        agent_log(a, "info", "cancelling the %s", s->name);
+        s->is_undoing = s->fresh = true;
+        s->lines[0] = 0;
+        s->error[0] = '\0';
+        a->moved = clock_now();
+        step_poll(a);
+}
+
+/* However that ends, the step has not done what it was ordered to. */
+static enum progress run_undo(struct agent *a, struct step *s)
+{
+        enum progress progress = s->kind->undo(a, s);
+        char trouble[TEXT_SIZE];
+
+        if (progress == STEP_NEXT || progress == STEP_DONE)
+                return step_fail(s, ERROR_CANCELLED_PREFIX);
+        if (progress != STEP_FAILED)
+                return progress;
+        memcpy(trouble, s->error, sizeof(trouble));
+        return step_fail(s, ERROR_CANCELLED_PREFIX ", but then: %s", trouble);
+}
+
 static enum progress run_stage(struct agent *a, struct step *s)
 {
-        enum progress progress = s->kind->run(a, s);
+        enum progress progress = s->is_undoing ? run_undo(a, s) : s->kind->run(a, s);
 
         assert(a->step == s && s->depth == 0);
         /* From the request on, the server counts as writable, so that the end of the hold closes it. */

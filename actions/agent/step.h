@@ -74,6 +74,8 @@ enum { STEP_DEPTH_MAX = 8 }; /* of stages within stages */
 struct step_kind {
         const char *name; /* only for a step of TYPE_OWN */
         step_stage *run;
+        /* Runs instead once the operator has cancelled the step, and takes its work back; or NULL. */
+        step_stage *undo;
         usec_t limit; /* for a step without a deadline */
         /* the limit is for the time without progress instead (headway.h) */
         bool is_patient;
@@ -104,6 +106,8 @@ struct step {
         struct work_result result;
         struct findings *found;
         struct notes *notes; /* what the database's stages remember; all zero at first */
+        bool is_final; /* a stage has begun what kind->undo could not take back */
+        bool is_undoing;
         bool is_taken_over; /* cancelled in favor of a step that starts the server too */
         char error[TEXT_SIZE];
 };
@@ -115,7 +119,9 @@ void step_run(struct agent *a, const json_t *message);
 void step_poll(struct agent *a);
 /* Ends the running step, if any, without success. */
 void step_cancel(struct agent *a, const char *why);
-/* The same, if the step may only run under a hold: there is none any more. */
+/* For the operator: unless it is too late, the running step takes its work back, and then fails. */
+void step_undo(struct agent *a);
+/* The same as step_cancel(), if the step may only run under a hold: there is none any more. */
 void step_hold_lost(struct agent *a);
 /* The same, unless the step is what closes the database. */
 void step_interrupt(struct agent *a, const char *why);
@@ -139,6 +145,9 @@ enum progress step_fail(struct step *s, const char *format, ...)
 /* For ATTEMPT() only. step_leave() returns whether the caller of the stage goes on. */
 enum progress step_enter(struct step *s, unsigned line);
 bool step_leave(struct step *s, enum progress progress);
+
+/* From here on, the step can no longer be undone. */
+void step_make_final(struct agent *a, struct step *s);
 
 /* Runs @job with the step's order; STEP_NEXT when it has succeeded. */
 enum progress step_work(struct agent *a, struct step *s, work_job *job);

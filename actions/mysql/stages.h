@@ -24,6 +24,7 @@ struct notes {
         char why[TEXT_SIZE]; /* why a clone is needed */
         enum remedy remedy;
         bool retries; /* the round has failed, and has chosen the remedy for another one */
+        bool was_receiving; /* before an operator's clone */
         bool has_diverged;
         bool has_tried_flashback;
         bool has_asked_others; /* the other standbys, for transactions that this one lacks */

@@ -54,6 +54,7 @@ static enum progress copy_stages(struct agent *a, struct step *s)
 {
         STAGES(s) {
                 RUN(s, copy_make(a, s));
+                step_make_final(a, s);
                 RUN(s, stage_close(a, s));
                 RUN(s, copy_take(a, s));
                 RUN(s, stage_start_and_wait(a, s));
@@ -82,6 +83,7 @@ static enum progress clone_stages(struct agent *a, struct step *s)
 {
         STAGES(s) {
                 RUN(s, clone_check(a, s));
+                s->notes->was_receiving = a->watch.state == WATCH_ALIVE && a->server->view.receives;
                 /* The operator wants the clone even if the transactions that it loses cannot be saved. */
                 RUN(s, stage_try(a, s, work_evidence));
                 RUN(s, copy_stages(a, s));
@@ -90,9 +92,20 @@ static enum progress clone_stages(struct agent *a, struct step *s)
         return STEP_NEXT;
 }
 
-const struct step_kind step_clone = { .run = clone_stages,
-                                      .limit = REJOIN_LIMIT,
-                                      .is_patient = true };
+/* The server has kept running, but was told to receive nothing if commits can wait for it. */
+static enum progress clone_undo(struct agent *a, struct step *s)
+{
+        STAGES(s) {
+                if (s->notes->was_receiving)
+                        RUN(s, stage_try(a, s, work_follow));
+                RUN(s, stage_work(a, s, work_abandon));
+        }
+        return STEP_NEXT;
+}
+
+const struct step_kind step_clone = {
+        .run = clone_stages, .undo = clone_undo, .limit = REJOIN_LIMIT, .is_patient = true
+};
 
 /* --- rejoin */
 

@@ -44,6 +44,7 @@ struct notes {
         struct instant checked; /* when the ancestry was compared */
         bool leaves_upstream; /* the server that is promoted has led a standby cluster */
         bool is_checking_wal; /* whether the primary has what the recovery waits for */
+        bool was_running; /* before the server was closed for an operator's clone */
         bool cloned;
         bool from_backup; /* by clone_command */
         bool started_again; /* a server that ended was started once more */

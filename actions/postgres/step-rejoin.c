@@ -369,12 +369,27 @@ const struct step_kind step_rejoin = {
 /* While the server that is here still runs: what is missing costs nothing then. */
 static enum progress clone_check(struct agent *a, struct step *s)
 {
+        if (s->fresh && s->notes->crossed == 0) {
+                s->notes->was_running = a->watch.state == WATCH_ALIVE;
+                s->notes->details.was_streaming = s->notes->was_running && a->server->view.streaming;
+        }
         return stage_work(a, s, work_check_clone);
+}
+
+static enum progress clone_copy_and_take(struct agent *a, struct step *s)
+{
+        STAGES(s) {
+                RUN(s, stage_work(a, s, work_clone_copy));
+                s->notes->details.takes_backup = s->found->from_backup;
+                step_make_final(a, s);
+                RUN(s, stage_work(a, s, work_clone_take));
+        }
+        return STEP_NEXT;
 }
 
 static enum progress clone_work(struct agent *a, struct step *s)
 {
-        enum progress progress = stage_work(a, s, work_clone);
+        enum progress progress = clone_copy_and_take(a, s);
 
         if (progress == STEP_NEXT) {
                 s->notes->cloned = true;
@@ -456,8 +471,25 @@ static enum progress clone_stages(struct agent *a, struct step *s)
         return STEP_NEXT;
 }
 
+/* The server comes first: the primary keeps its WAL no longer, and a large copy takes a while to remove. */
+static enum progress clone_undo(struct agent *a, struct step *s)
+{
+        STAGES(s) {
+                if (s->notes->was_running) {
+                        ATTEMPT(s, stage_start(a, s));
+                        if (s->outcome == STEP_FAILED)
+                                agent_log(a, "warning", "%s", s->error);
+                }
+                RUN(s, stage_work(a, s, work_clone_abandon));
+                if (s->notes->details.was_streaming)
+                        RUN(s, stage_known(a, s));
+        }
+        return STEP_NEXT;
+}
+
 const struct step_kind step_clone = {
         .run = clone_stages,
+        .undo = clone_undo,
         .limit = REJOIN_LIMIT,
         .is_patient = true,
 };

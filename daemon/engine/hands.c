@@ -133,8 +133,8 @@ void hands_tell(struct link *l, const struct conf *conf, const struct node_effec
                                   sync_object(conf, &effect->sync)));
                 break;
         case NODE_CANCEL:
-                tell(l, json_pack("{s:s, s:s, s:I}", "type", "cancel", "service", s->name, "id",
-                                  integer(effect->id)));
+                tell(l, json_pack("{s:s, s:s, s:I, s:b}", "type", "cancel", "service", s->name, "id",
+                                  integer(effect->id), "clone", effect->run.step == FAILOVER_STEP_CLONE));
                 break;
         default:
                 break;

@@ -155,7 +155,9 @@ static void on_cancel(struct executor *x, struct service *s, json_t *message)
         uint64_t id;
 
         (void)x;
-        if (message_get_u64(message, "id", &id))
+        if (message_is_true(message, "clone") && service_database(s))
+                agent_cancel_clone(service_database(s));
+        else if (message_get_u64(message, "id", &id))
                 step_cancel(s, id);
 }
 

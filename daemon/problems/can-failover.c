@@ -84,6 +84,16 @@ const char *problems_switchover_hazard(const json_t *status, const char *service
         return NULL;
 }
 
+/* A rejoin that reports progress may have to copy everything. */
+static json_t *describe_rejoin(const json_t *service, const json_t *problem)
+{
+        const char *name = text_at(problem, "node");
+        const char *progress = text_at(problems_node_named(service, name), "progress");
+
+        return json_sprintf("%s is still rejoining%s%s", name,
+                            progress[0] ? ": " : ", which normally takes a few seconds", progress);
+}
+
 json_t *problems_can_failover(const json_t *list, const json_t *service)
 {
         const json_t *prospect = json_object_get(service, "can_failover");
@@ -106,10 +116,7 @@ json_t *problems_can_failover(const json_t *list, const json_t *service)
         if (problem_is_planned(problem))
                 (void)json_object_set_new(answer, "planned", json_true());
         if (problem_is(problem, PROBLEM_REJOINING))
-                (void)json_object_set_new(
-                        answer, "reason",
-                        json_sprintf("%s is still rejoining, which normally takes a few seconds",
-                                     text_at(problem, "node")));
+                (void)json_object_set_new(answer, "reason", describe_rejoin(service, problem));
         else if (!is_false_at(prospect, "possible") || json_is_null(possible))
                 /* If it said no already, its reason has the details of each standby. */
                 (void)json_object_set(answer, "reason", json_object_get(problem, "text"));

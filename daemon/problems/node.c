@@ -444,6 +444,23 @@ static void judge_findings(const struct subject *s, const json_t *node)
                                     text_at(f, "code"));
 }
 
+/* The usual advice for these is to clone the node, or to look for a fault. */
+static void advise_during_clone(const struct subject *s)
+{
+        json_t *problem;
+        size_t i;
+
+        json_array_foreach(s->list, i, problem)
+                if (is_at(problem, "node", s->node) && is_at(problem, "service", s->service) &&
+                    (problem_is(problem, PROBLEM_DATABASE_ABSENT) ||
+                     problem_is(problem, PROBLEM_DATABASE_DOWN) ||
+                     problem_is(problem, PROBLEM_DATABASE_UNHEALTHY) ||
+                     problem_is(problem, PROBLEM_NOT_STREAMING)))
+                        problem_advise(problem,
+                                       "wait for the clone, or run \"failoverctl cancel %s\" on %s",
+                                       s->service, s->node);
+}
+
 void problems_of_node(const struct subject *s, const json_t *status, const json_t *service,
                       const json_t *node)
 {
@@ -484,6 +501,8 @@ void problems_of_node(const struct subject *s, const json_t *status, const json_
         else if (!needs_no_database_yet(service, node))
                 judge_database(s, service, node, reason);
         judge_findings(s, node);
+        if (bool_at(node, "cloning"))
+                advise_during_clone(s);
         if (problems_node_has(node, CONDITION_REJOIN_FAILS))
                 problem_add(s, PROBLEM_REJOIN_FAILS,
                             "the repair of the database on %s keeps failing or does not last, so "

@@ -220,7 +220,7 @@ enum node_effect_type {
         NODE_HOLD, /* the lease of @service, @epoch is ours: deadlines in @hold */
         NODE_LET_GO, /* the lease of @service, @epoch is over and all is closed: disarm */
         NODE_RUN, /* step @run of @service under @epoch */
-        NODE_CANCEL, /* step @id of @service is no longer wanted */
+        NODE_CANCEL, /* step @id of @service is no longer wanted; or, by @run.step, its clone */
         NODE_SYNC, /* the database of @service is to follow @sync, which each NODE_RUN has, too */
         NODE_WOKEN, /* @watchers of the store have something to take */
         NODE_MEMBERS, /* node_members() or node_contacts() has changed; also in the first step */

@@ -399,6 +399,7 @@ bool failover_is_rejoining(const struct failover *f, const struct failover_view 
 
         return f->config.has_database && f->state == FAILOVER_STANDBY && v->lease == FAILOVER_LEASE_THEIRS &&
                f->stream.apart_since.usec != INSTANT_NEVER.usec && f->repair.n_failures == 0 && !v->paused &&
+               !failover_is_cloning(f, v) &&
                own->database != FAILOVER_DATABASE_ABSENT && own->role != FAILOVER_ROLE_PRIMARY &&
                rank_is_fresh(&f->config, v, v->holder) &&
                !instant_reached(instant_after(f->stream.apart_since, REJOIN_QUIET), v->now);
@@ -459,4 +460,28 @@ void care_clone(struct failover *f, const struct failover_view *v)
                 return; /* what is being closed here must be closed first */
         care_drop(f);
         care_run(f, v, FAILOVER_STEP_CLONE, FAILOVER_CLONE_LIMIT, v->holder);
+}
+
+bool failover_is_cloning(const struct failover *f, const struct failover_view *v)
+{
+        return f->repair.clone_wanted || f->repair.kind == FAILOVER_STEP_CLONE || own_report(f, v)->facts.cloning;
+}
+
+const char *failover_clone_goes_on(const struct failover *f, const struct failover_view *v)
+{
+        if (!f->config.watches_progress)
+                return "the agent of this database cannot cancel a clone";
+        if (f->repair.clone_wanted)
+                return "the database here is being shut down for a clone; repeat this when the copy has begun";
+        if (own_report(f, v)->facts.replacing)
+                return "too late to cancel the clone: the copy is complete, and is taking the place of the old data";
+        return NULL;
+}
+
+void care_cancel_clone(struct failover *f)
+{
+        struct failover_effect *e = failover_add(f, FAILOVER_CANCEL);
+
+        e->step = FAILOVER_STEP_CLONE;
+        e->id = f->repair.kind == FAILOVER_STEP_CLONE ? f->repair.step : 0;
 }

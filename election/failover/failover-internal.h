@@ -237,6 +237,8 @@ void care_drop(struct failover *f);
 /* Whether the master is far enough for others to follow it. */
 bool care_master_serves(const struct failover *f, const struct failover_view *v);
 void care_clone(struct failover *f, const struct failover_view *v);
+/* The step goes on until the agent has undone it, and then fails. */
+void care_cancel_clone(struct failover *f);
 
 void care_run(struct failover *f, const struct failover_view *v, enum failover_step step,
               usec_t limit, node_id peer);

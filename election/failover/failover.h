@@ -342,7 +342,8 @@ enum failover_effect_type {
         FAILOVER_RELEASE, /* give it back, @peer is meant to follow or nobody */
         FAILOVER_TEST_STORE, /* settle is_store_doubted */
         FAILOVER_RUN, /* a step: @step, @id, @deadline, @mode, @bootstrap, @peer */
-        FAILOVER_CANCEL, /* step @id is no longer wanted */
+        /* step @id is no longer wanted; if @step is a clone, the operator wants that undone */
+        FAILOVER_CANCEL,
         FAILOVER_REPORT, /* tell the others about us at once */
         /* @record replaces the version that it names; one without members removes it */
         FAILOVER_RECORD,
@@ -497,7 +498,11 @@ bool failover_is_flushing(const struct failover *f);
 bool failover_is_preparing(const struct failover *f);
 /* Whether this master is working on the order in the view, which must not expire meanwhile. */
 bool failover_carries_order(const struct failover *f);
-/* Whether a restart is being prepared here, or a hand-over that neither an order nor a stop asks for. */
+/* Whether an operator's clone is under way here. It may have been ordered before this engine started. */
+bool failover_is_cloning(const struct failover *f, const struct failover_view *v);
+/* Why that clone cannot be cancelled, or NULL. */
+const char *failover_clone_goes_on(const struct failover *f, const struct failover_view *v);
+/* Whether a clone runs or a restart is being prepared here, or a hand-over that neither an order nor a stop asks for. */
 bool failover_may_cancel(const struct failover *f, const struct failover_view *v);
 /* On the last holder of the lease: for how long the service has not been known to commit; or 0. */
 usec_t failover_outage(const struct failover *f, const struct failover_view *v);

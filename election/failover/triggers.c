@@ -445,6 +445,7 @@ static void step_ended(struct failover *f, const struct failover_event *event,
 bool failover_may_cancel(const struct failover *f, const struct failover_view *v)
 {
         return f->restart.stage == RESTART_PREPARING ||
+               (failover_is_cloning(f, v) && !failover_clone_goes_on(f, v)) ||
                (failover_is_preparing(f) && !f->handover.is_ordered && !is_stopping(f, v));
 }
 
@@ -452,6 +453,10 @@ static void cancel(struct failover *f, const struct failover_view *v)
 {
         if (!failover_may_cancel(f, v) || preparation_call_off(f, PREPARATION_CANCELLED, ""))
                 return;
+        if (failover_is_cloning(f, v)) {
+                care_cancel_clone(f);
+                return;
+        }
         restart_fail(f, "the operator has cancelled it");
         care_drop(f);
 }

@@ -460,6 +460,13 @@ void service_order_look(struct service_node *n, size_t service)
         leave_stale(n, &n->services[service]);
 }
 
+static const char *cancel_objection(const struct node_service *s)
+{
+        if (s->view.order.type != FAILOVER_ORDER_NONE || !s->failover || !failover_is_cloning(s->failover, &s->view))
+                return NULL;
+        return failover_clone_goes_on(s->failover, &s->view);
+}
+
 /* What is under way comes first. */
 static void cancel(struct service_node *n, const struct node_event *event)
 {
@@ -535,6 +542,10 @@ static const char *objection_to(struct service_node *n, const struct node_event 
         case NODE_ORDER_FAILOVER:
                 objection = move_objection(n, event);
                 return objection || !order->is_dry_run ? objection : foresee_move(s, order);
+        case NODE_ORDER_CANCEL:
+                if (!n->current && s->status.facts.cloning)
+                        return "this node has not caught up with the cluster yet";
+                return cancel_objection(s);
         case NODE_ORDER_RESUME:
                 return resume_objection(s);
         case NODE_ORDER_MASTER_IS_OFF:

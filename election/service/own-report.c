@@ -100,6 +100,8 @@ static void explain(const struct service_node *n, const struct node_service *s, 
                 words_print(r->reason, sizeof(r->reason),
                             "it has until recovery_timeout, because %s%s%s",
                             failover_patience(s->failover), d->reason[0] ? "; " : "", d->reason);
+        else if (d->facts.cloning && !d->streaming)
+                words_print(r->reason, sizeof(r->reason), "it is being cloned");
         else if (failover_is_stale(s->failover, &s->view))
                 put_reason(r, REASON_STALE, s->why_apart);
         else if (r->conditions & CONDITION_AHEAD)

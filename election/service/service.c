@@ -237,7 +237,8 @@ static bool carry_out(struct service_node *n, size_t service, const struct failo
         case FAILOVER_CANCEL:
                 backend_effect(n->node, &(struct node_effect){ .type = NODE_CANCEL,
                                                                .service = service,
-                                                               .id = f->id });
+                                                               .id = f->id,
+                                                               .run.step = f->step });
                 return false;
         case FAILOVER_REPORT:
                 return true;

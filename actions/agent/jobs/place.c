@@ -20,6 +20,8 @@
 #include "system/files.h"
 #include "system/io.h"
 
+enum { ABANDON_TRIES = 100 };
+
 /* Whether @data cannot be renamed: it is a mount point, or we may not write to its parent. */
 static bool must_stay(const char *data)
 {
@@ -70,6 +72,20 @@ int place_clear(struct work *w, const struct place *p)
                         r = work_fail_errno(w, r, "cannot remove %s", found.gl_pathv[i]);
         }
         globfree(&found);
+        return r;
+}
+
+/* A killed program still completes its last system call, which may create a file. */
+int place_abandon(struct work *w)
+{
+        struct place p;
+        int r;
+
+        TRY(place_find(w, &p));
+        work_log("info", "removing the partial copy");
+        r = place_clear(w, &p);
+        for (unsigned i = 0; r == -ENOTEMPTY && i < ABANDON_TRIES && work_wait(w); i++)
+                r = place_clear(w, &p);
         return r;
 }
 

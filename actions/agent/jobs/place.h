@@ -30,6 +30,9 @@ int place_find(struct work *w, struct place *ret);
 /* Removes copies that were never finished. */
 int place_clear(struct work *w, const struct place *p);
 
+/* The same after the programs that made one were killed. */
+int place_abandon(struct work *w);
+
 /* Fails if a copy could not take the place. After place_clear(); a server may be running. */
 int place_check(struct work *w, const struct place *p);
 

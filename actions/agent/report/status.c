@@ -141,6 +141,8 @@ static struct status status_now(struct agent *a)
         s.role = role_of(a);
         s.epoch = a->epoch.highest;
         s.facts.needs_rewind = a->needs_rewind;
+        s.facts.cloning = a->step && a->step->type == FAILOVER_STEP_CLONE;
+        s.facts.replacing = s.facts.cloning && a->step->is_final;
         s.disk = disk_name_of_state(a->disk.state);
         if (a->watch.state != WATCH_NONE)
                 fill_alive(a, &s);

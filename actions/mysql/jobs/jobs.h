@@ -99,7 +99,8 @@ work_job work_keep_settled; /* the same later, but respects the administrator's 
 work_job work_evidence; /* saves the transactions that order.primary does not have */
 work_job work_flashback; /* undoes them */
 work_job work_copy; /* makes a copy of order.primary, beside what is here */
-work_job work_take; /* lets it take the place of the data directory */
+work_job work_abandon; /* removes what a killed work_copy has left, here and on the primary */
+work_job work_take; /* lets the copy take the place of the data directory */
 work_job work_tidy; /* puts the replaced data away, once the clone replicates */
 work_job work_send; /* gives a copy to the member that has asked for one first */
 work_job work_create; /* makes a new, empty database */

@@ -36,6 +36,8 @@ struct details {
         bool clone;
         bool copy; /* a copy is asked for, needed or not */
         bool from_primary; /* and not by clone_command */
+        bool was_streaming; /* before the server was closed for an operator's clone */
+        bool takes_backup; /* the copy that is to take the place is from clone_command */
         bool clone_now; /* a rewind did not help */
         struct instant copy_at; /* no automatic clone begins before */
         unsigned n_rewinds; /* that have failed in a row */
@@ -156,7 +158,10 @@ work_job work_hidden_limits; /* whether a primary that others have started has w
 work_job work_lost; /* tells which transactions the running standby has and order.primary has not */
 work_job work_rejoin; /* makes a stopped server a startable standby of order.primary */
 work_job work_check_clone; /* whether a copy can work; changes nothing */
-work_job work_clone; /* the same by a copy */
+work_job work_clone; /* the same by a copy, in these two parts: */
+work_job work_clone_copy; /* changes nothing of the data here */
+work_job work_clone_take;
+work_job work_clone_abandon; /* removes what the first part has left, here and on the primary */
 work_job work_compare_copy; /* whether the running copy has the databases of order.primary */
 work_job work_tidy; /* puts the replaced data away, once the clone streams */
 work_job work_find_any_unit; /* the distribution's unit for the database */

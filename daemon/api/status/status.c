@@ -166,9 +166,10 @@ static json_t *step_json(const struct api_step *s)
 {
         if (s->n_ended == 0)
                 return json_null();
-        return json_pack("{s:o, s:s, s:b, s:o, s:o}", "number", api_json_u64(s->n_ended), "name",
+        return json_pack("{s:o, s:s, s:b, s:o, s:o, s:o*}", "number", api_json_u64(s->n_ended), "name",
                          failover_step_name(s->step), "ok", s->ok, "took_ms",
-                         api_json_msec(s->took), "text", api_json_string(s->text));
+                         api_json_msec(s->took), "text", api_json_string(s->text), "cancelled",
+                         text_after(s->text, ERROR_CANCELLED_PREFIX) ? json_true() : NULL);
 }
 
 /* Whose databases accept writes beside the master's, or without any. */

@@ -153,6 +153,14 @@ void agent_run(struct agent *a, const struct step *step, json_t *args)
         send_steps(a);
 }
 
+void agent_cancel_clone(struct agent *a)
+{
+        uint64_t id;
+
+        if (steps_cancel_clone(&a->steps, &id))
+                tell(a, json_pack("{s:s, s:I}", "type", "cancel", "id", (json_int_t)id));
+}
+
 void agent_cancel(struct agent *a, uint64_t id)
 {
         if (steps_cancel(&a->steps, id) && conf_database_is_ours(a->conf))

@@ -61,6 +61,8 @@ void agent_run(struct agent *a, const struct step *step, json_t *args);
 
 /* The engine does not want step @id any more. */
 void agent_cancel(struct agent *a, uint64_t id);
+/* The operator wants the clone undone, also if an earlier engine has ordered it. */
+void agent_cancel_clone(struct agent *a);
 
 /* Has the agent close the database until @deadline: "fast", "immediate" or "kill". */
 void agent_demote(struct agent *a, const char *mode, uint64_t epoch, struct instant deadline);

@@ -6,6 +6,7 @@
 
 #include "daemon/base/journal.h"
 #include "daemon/executor/internal.h"
+#include "election/base/status/conditions.h"
 #include "system/clock.h"
 
 #define ANSWER_GRACE USEC_PER_SEC /* how long after its deadline an agent may still answer */
@@ -147,6 +148,26 @@ bool steps_cancel(struct steps *q, uint64_t id)
         log_debug("step %s of %s was cancelled, and ends by itself", step->name,
                   q->service->conf->name);
         return false;
+}
+
+bool steps_cancel_clone(struct steps *q, uint64_t *ret_id)
+{
+        bool is_running = false;
+
+        /* The oldest counts: the agent refuses a second one. */
+        for (size_t i = q->n; i-- > 0;) {
+                struct step *step = &q->list[i];
+
+                if (strcmp(step->name, "clone") != 0)
+                        continue;
+                if (step->is_sent) {
+                        *ret_id = step->id;
+                        is_running = true;
+                } else {
+                        fail(q, step, ERROR_CANCELLED_PREFIX);
+                }
+        }
+        return is_running;
 }
 
 bool steps_has(const struct steps *q, const char *name)

@@ -62,6 +62,8 @@ bool steps_done(struct steps *q, json_t *message, struct step *ret);
 
 /* The engine does not want @id any more. Returns whether the agent is running it, and could end it early. */
 bool steps_cancel(struct steps *q, uint64_t id);
+/* Fails the clones that wait. Returns whether the agent is running one, and its id. */
+bool steps_cancel_clone(struct steps *q, uint64_t *ret_id);
 
 /* Whether one named @name is under way or waits. */
 bool steps_has(const struct steps *q, const char *name);

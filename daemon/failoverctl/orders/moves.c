@@ -281,6 +281,8 @@ enum ctl_exit ctl_cancel(struct ctl *c)
         bool is_moving = json_is_object(order);
         char url[CTL_URL_SIZE];
 
+        if (clone_is_here(c, ctl_service_in(c->status.body, w.service)))
+                return clone_cancel(c);
         w.epoch = integer_at(order, "epoch");
         order_url(url, w.service, "cancel");
         order_ask(c, CTL_POST, url, &a);

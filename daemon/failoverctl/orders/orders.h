@@ -75,6 +75,13 @@ struct need need_of_clone(const struct ctl *c, const json_t *service);
 bool need_await(struct waiting *w, struct need (*judge)(const struct ctl *c, const json_t *service),
                 enum ctl_exit *ret);
 
+/* cancel-clone.c. Both go by the status that was fetched last. */
+
+/* Whether a cancellation that is sent to the member here is about a clone. */
+bool clone_is_here(const struct ctl *c, const json_t *service);
+/* Returns when the clone is undone. */
+enum ctl_exit clone_cancel(struct ctl *c);
+
 /* elsewhere.c */
 
 /* Sets the risk if the database @here would become the service's in the place of another one. */

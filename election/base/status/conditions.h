@@ -47,6 +47,7 @@ enum condition {
 
 /* Labels of the agent protocol. */
 #define REASON_NOTE_PREFIX "note: " /* the reason explains no fault */
+#define ERROR_CANCELLED_PREFIX "the operator has cancelled it" /* the step was undone */
 #define ERROR_REFUSAL_PREFIX "refused: " /* the checkpoint calls a switchover off */
 
 /* etcd's API has no code for this error. */

@@ -36,6 +36,8 @@ const struct fact fact_table[] = {
         { FACT(disk_used_permille, NUMBER), .tag = 91 },
         { FACT(group_id, NUMBER),       .tag = 92 },
         { FACT(unflushed, TEXT),        .tag = 110, .is_news = true },
+        { FACT(cloning, FLAG),          .tag = 125, .is_news = true },
+        { FACT(replacing, FLAG),        .tag = 126, .is_news = true },
         { FACT(commits_end, NUMBER),               .is_news = false },
         { FACT(working, FLAG),                     .is_news = false },
         { FACT(since_commit, DURATION),            .is_news = false },

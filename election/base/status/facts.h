@@ -21,6 +21,8 @@ struct database_facts {
         bool deposed; /* a standby cluster of this primary has been promoted, and has told it so */
         bool has_more; /* perhaps, than its position says: it has not read all since its start */
         bool restoring; /* somebody puts a backup in its place */
+        bool cloning; /* by an operator's order, */
+        bool replacing; /* and the copy is complete, so that it can no longer be cancelled */
         bool needs_rewind; /* the last attempt to follow has found that it has diverged */
         bool differs; /* from its master, as "verify" has found */
         bool awaits_commit; /* it was made writable, and no test commit has completed since */

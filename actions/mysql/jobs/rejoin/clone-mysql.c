@@ -20,6 +20,7 @@
 #include "actions/mysql/jobs/jobs.h"
 #include "election/base/cleanup.h"
 #include "election/base/words.h"
+#include "system/clock.h"
 #include "system/files.h"
 #include "system/io.h"
 
@@ -27,6 +28,7 @@ enum {
         ASK_MSEC = 1000, /* how often the operator hears of the progress */
 };
 
+#define DONOR_PATIENCE (30 * USEC_PER_SEC)
 #define HELPER "copying" /* the folder of its files */
 #define INSTALL "INSTALL PLUGIN clone SONAME 'mysql_clone.so'"
 
@@ -187,4 +189,26 @@ int clone_mysql(struct work *w, MYSQL *there, const char *dir)
         end(&h);
         /* again: a table may have been created meanwhile */
         return r < 0 ? r : hazards_check_donor(w, there);
+}
+
+/* A donor waits minutes for a recipient that has vanished, and keeps its backup lock meanwhile. */
+int clone_mysql_abandon(struct work *w, MYSQL *there)
+{
+        static const char sql[] =
+                "SELECT coalesce(min(id), 0) FROM information_schema.processlist WHERE command = 'clone'"
+                " AND locate(concat(user(), ':'), concat(user, '@', host, ':')) = 1";
+        struct instant end = instant_after(clock_now(), DONOR_PATIENCE);
+        char scratch[PATH_SIZE], id[24];
+
+        TRY(apparmor_find_scratch(w, scratch));
+        (void)dir_remove(work_text("%s/" HELPER, scratch)); /* or the next clone removes it */
+        for (;;) {
+                TRY(sql_get(w, there, sql, id, sizeof(id)));
+                if (strcmp(id, "0") == 0)
+                        return 0;
+                (void)sql_run(w, there, "KILL %s", id); /* it may have ended by itself */
+                if (!work_wait(w) || instant_reached(end, clock_now()))
+                        return work_fail(w, "connection %s on %s still serves the clone", id,
+                                         w->order.primary.name);
+        }
 }

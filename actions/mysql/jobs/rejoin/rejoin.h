@@ -52,6 +52,9 @@ place_rest belongings_replace_logs;
  */
 int clone_mysql(struct work *w, MYSQL *there, const char *dir);
 
+/* Ends what a killed clone_mysql() has left here and @there. */
+int clone_mysql_abandon(struct work *w, MYSQL *there);
+
 /* Lets a MySQL server be copied. */
 int clone_mysql_offer(struct work *w, MYSQL *m);
 

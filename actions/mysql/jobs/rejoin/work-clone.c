@@ -9,6 +9,7 @@
 
 #include "actions/agent/jobs/place.h"
 #include "actions/agent/jobs/swap.h"
+#include "actions/mysql/base/base.h"
 #include "actions/mysql/jobs/base/base.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "actions/mysql/jobs/rejoin/rejoin.h"
@@ -157,6 +158,19 @@ int work_copy(struct work *w)
         if (r == 0)
                 r = stop_acknowledging(w);
         return r < 0 ? r : make(w, there, &p);
+}
+
+int work_abandon(struct work *w)
+{
+        _cleanup_(sql_closep) MYSQL *there = NULL;
+
+        TRY(place_abandon(w));
+        TRY(sql_connect_member(w, &w->order.primary, &there));
+        if (sql_dialect(there)->family == FAMILY_MYSQL)
+                return clone_mysql_abandon(w, there);
+        /* A sender that has begun stops when its connection ends. This is for a request that still waits. */
+        return sql_run(w, there, "DELETE FROM " TABLE_COPIES " WHERE member = '%s'",
+                       w->settings->node);
 }
 
 int work_take(struct work *w)

@@ -252,6 +252,12 @@ int source_make_slot(struct work *w, struct source *s);
 /* The same, but an existing slot gives up the WAL that it has kept. */
 int source_renew_slot(struct work *w, struct source *s);
 
+/* Keeps the WAL that this node's slot keeps now, for as long as the returned connection lasts. NULL if it cannot. */
+PGconn *source_hold_wal(struct work *w);
+
+/* Drops this node's slot on the primary, once its reader is gone. */
+int source_drop_slot(struct work *w, struct source *s);
+
 /*
  * Waits until the primary has completed a checkpoint on its timeline: pg_rewind before 16 reads
  * the timeline from the control file, and would find the old one.

@@ -210,6 +210,34 @@ int source_renew_slot(struct work *w, struct source *s)
         return make_slot(w, s, slot);
 }
 
+PGconn *source_hold_wal(struct work *w)
+{
+        char slot[SLOT_NAME_SIZE];
+        PGconn *conn = NULL;
+
+        if (work_slot_on(w, &w->order.primary, slot) && connect_to(w, &conn) == 0)
+                PQclear(PQexec(conn, work_text("SELECT pg_catalog.pg_copy_physical_replication_slot('%s',"
+                                               " 'failoverd_held_' || pg_catalog.pg_backend_pid(), true)", slot)));
+        w->error[0] = '\0';
+        return conn;
+}
+
+int source_drop_slot(struct work *w, struct source *s)
+{
+        _cleanup_(PQclearp)
+        PGresult *result = NULL;
+        char slot[SLOT_NAME_SIZE];
+        const char *state;
+
+        if (!work_slot_on(w, &w->order.primary, slot))
+                return 0;
+        result = PQexec(s->replication, work_text("DROP_REPLICATION_SLOT \"%s\" WAIT", slot));
+        state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+        if (PQresultStatus(result) == PGRES_COMMAND_OK || (state && strcmp(state, "42704") == 0))
+                return 0; /* or undefined_object: there was none yet */
+        return work_fail(w, "cannot drop slot %s on %s: %s", slot, w->order.primary.name, PQresultErrorMessage(result));
+}
+
 /* A refusal is the first answer to what a receiver would ask, where others would get WAL, or silence. */
 static bool is_refused(struct work *w, PGconn *conn)
 {

@@ -163,11 +163,12 @@ static int take_place(struct work *w, const struct place *p)
         return place_take(w, p, parts_settle);
 }
 
-int work_clone(struct work *w)
+int work_clone_copy(struct work *w)
 {
         _cleanup_(source_done)
         struct source s = { 0 };
-        char mark[PATH_SIZE];
+        _cleanup_(PQfinishp)
+        PGconn *held = NULL;
         struct parts parts;
         struct outside o;
         struct place p;
@@ -183,6 +184,9 @@ int work_clone(struct work *w)
                 r = place_find(w, &p);
         if (r == 0)
                 r = carried_note(w);
+        /* The slot moves on with the copy, but the old standby needs its WAL if the operator cancels. */
+        if (r == 0 && w->order.details->was_streaming)
+                held = source_hold_wal(w);
         if (r == 0)
                 r = source_renew_slot(w, &s);
         if (r == 0)
@@ -202,8 +206,22 @@ int work_clone(struct work *w)
                 w->found->from_backup = backup_restore(w, &s, &p, &parts);
                 r = make(w, &p, &parts, &s, &o);
         }
-        if (r == 0)
-                r = take_place(w, &p);
+        if (r < 0)
+                work_let_servers_in(w, p.data);
+        return r;
+}
+
+int work_clone_take(struct work *w)
+{
+        _cleanup_(source_done)
+        struct source s = { 0 };
+        char mark[PATH_SIZE];
+        struct place p;
+        int r;
+
+        w->found->from_backup |= w->order.details->takes_backup;
+        TRY(place_find(w, &p));
+        r = take_place(w, &p);
         if (r < 0) {
                 work_let_servers_in(w, p.data);
                 return r;
@@ -222,9 +240,34 @@ int work_clone(struct work *w)
         w->found->cloned = true;
         w->found->absent = false;
         /* It is older than the checkpoint with which the copy began, and may have lost its WAL to that. */
-        if (source_make_slot(w, &s) < 0)
+        if (source_open_any(w, &s) < 0 || source_make_slot(w, &s) < 0)
                 w->error[0] = '\0'; /* the new server says what it cannot use */
         return 0;
+}
+
+int work_clone(struct work *w)
+{
+        TRY(work_clone_copy(w));
+        return work_clone_take(w);
+}
+
+int work_clone_abandon(struct work *w)
+{
+        _cleanup_(source_done)
+        struct source s = { 0 };
+        struct parts parts;
+        int r;
+
+        work_let_servers_in(w, w->settings->data_dir);
+        TRY(place_abandon(w));
+        TRY(work_look(w, w->settings->data_dir));
+        TRY(source_open_any(w, &s));
+        /* Without a standby here, nobody would ever read the slot. */
+        if (!w->found->has_control || s.is_other)
+                TRY(source_drop_slot(w, &s));
+        TRY(parts_find(w, &parts));
+        r = place_is_unfinished(w) ? 0 : parts_clear(&parts);
+        return r < 0 ? work_fail_errno(w, r, "cannot remove the partial copy of a tablespace or of pg_wal") : 0;
 }
 
 int work_tidy(struct work *w)
