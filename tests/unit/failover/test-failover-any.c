@@ -36,7 +36,9 @@ static bool toss(struct world *w)
 /* Of a small world, where much is the same by chance; sometimes with the names of transactions. */
 static struct failover_position draw_position(struct world *w)
 {
-        struct failover_position p = { .system_id = draw(w, 3), .timeline = draw(w, 3), .lsn = draw(w, 3) };
+        struct failover_position p = { .system_id = draw(w, 3),
+                                       .timeline = draw(w, 3),
+                                       .lsn = draw(w, 3) };
 
         for (uint64_t n = toss(w) ? draw(w, 4) : 0; n > 0; n--) {
                 struct gtid_range r = { .first = 1 + draw(w, 4) };
@@ -93,7 +95,8 @@ static void draw_view(struct world *w)
         v->doubted = toss(w);
         v->closed_by.usec = v->now.usec + draw(w, USEC_PER_SEC) - draw(w, USEC_PER_SEC);
         v->order = (struct failover_order){ (enum failover_order_type)draw(w, 3), draw(w, 4),
-                                            (node_id)draw(w, MEMBERS_MAX + 1), draw(w, 6) };
+                                            (node_id)draw(w, MEMBERS_MAX + 1), draw(w, 6),
+                                            draw(w, 2) == 0 };
         for (unsigned i = 1; i <= 3; i++)
                 draw_report(w, &v->reports[i]);
 }
