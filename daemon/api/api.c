@@ -6,6 +6,7 @@
 
 #include "daemon/api/auth/gate.h"
 #include "daemon/api/etcd/members.h"
+#include "daemon/api/procedures/procedures.h"
 #include "daemon/api/routes.h"
 #include "daemon/api/status/history.h"
 #include "daemon/api/tls.h"
@@ -105,6 +106,7 @@ static void api_second(struct api *a)
         for (size_t i = 0; i < a->conf->n_services; i++) {
                 tally_look(&a->tallies[i], engine_node(a->engine), i, clock_now());
                 api_sample_lag(a, i, clock_now());
+                api_procedure_look(a, i);
         }
 }
 

@@ -54,6 +54,10 @@ void api_order(struct api *a, struct http_request *r, enum node_order_type verb,
 service_handler api_drill;
 service_handler api_acknowledge_lost;
 
+/* procedures/ */
+service_handler api_procedure;
+form_handler api_procedure_runner;
+
 /* maintenance.c */
 form_handler api_maintenance_begin, api_maintenance_restart, api_maintenance_end;
 

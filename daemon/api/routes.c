@@ -109,6 +109,9 @@ const struct route routes[] = {
         { SERVICE "/resume",        POST,        ASK(READ),    ORDER(OPERATE), .order = DO(RESUME) },
         { SERVICE "/restart",       POST,        ASK(READ),    ORDER(OPERATE), .order = DO(RESTART) },
         { SERVICE "/clone",         POST,        ASK(READ),    ORDER(OPERATE), .order = DO(CLONE) },
+        /* Bookkeeping, and so not audited: the orders of a procedure are. */
+        { SERVICE "/procedure",     POST,        ASK(READ),    ASK(OPERATE),   .service = api_procedure },
+        { "/v1/runner",             POST,        ASK(READ),    ASK(OPERATE),   .form = api_procedure_runner },
         { SERVICE "/lost/acknowledge", POST,     ASK(READ),    ORDER(OPERATE), .service = api_acknowledge_lost },
         { SERVICE "/promote",       POST,        ASK(READ),    ORDER(ADMIN),   .order = DO(PROMOTE) },
         { SERVICE "/remove",        POST,        ASK(READ),    ORDER(ADMIN),   .order = DO(REMOVE) },

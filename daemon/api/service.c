@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "daemon/api/handlers.h"
+#include "daemon/api/procedures/procedures.h"
 #include "daemon/problems/problems.h"
 #include "election/base/memory.h"
 #include "election/base/status/outcome.h"
@@ -180,6 +181,7 @@ static void reply_ordered(struct call *c)
         struct node_service_view v;
 
         node_service_view(engine_node(c->api->engine), c->target.service, clock_now(), &v);
+        api_procedure_note_order(c->api, c->request, c->data);
         api_reply_json(c->request, 202,
                        json_pack("{s:b, s:o, s:o*, s:o*}", "ok", 1, "epoch", api_json_u64(v.epoch), "hooks_ms",
                                  v.hooks_limit > 0 ? api_json_msec(v.hooks_limit) : NULL, "hazard", hazard_json(c)));
@@ -312,6 +314,7 @@ void api_order(struct api *a, struct http_request *r, enum node_order_type verb,
                 return;
         }
         if (take_target(a, r, t, form_value(form, "to"), &order) &&
-            take_method(r, t, form, &order) && take_time(r, form_value(form, "at"), &order))
+            take_method(r, t, form, &order) && take_time(r, form_value(form, "at"), &order) &&
+            !api_procedure_intercepts(a, r, &order, form))
                 begin_order(a, r, t, &order);
 }

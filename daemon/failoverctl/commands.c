@@ -53,11 +53,12 @@ static const struct ctl_command moving[] = {
           "failover orders --to db2",
           "Use this if the master is lost and no node can take over automatically. Run why-not first. Asks for "
           "confirmation." },
-        { "cancel", "SERVICE", "cancel a clone, or a switchover that has not begun",
-          1, 1, 0, false, true, ctl_cancel, "cancel orders",
+        { "cancel", "SERVICE", "cancel a switchover, a clone or another command",
+          1, 1, CTL_OPTION_FORCE, false, true, ctl_cancel, "cancel orders",
           "Works until the master begins to shut down, so also during its checkpoints and the wait for the target. "
-          "On the node concerned, it also cancels a drain, a failback or a restart that has not come so far, and a "
-          "clone until its copy is complete." },
+          "On the node concerned, it also cancels a drain, a failback or a restart that has not come so far. A clone "
+          "can be cancelled until its copy is complete. --force forgets an unfinished command that cannot be undone.\n"
+          "Exit status: 0 cancelled, or nothing was running, 1 too late, 4 it cannot be cancelled." },
         { "pause", "SERVICE", "suspend automatic failover and repairs of the service",
           1, 1, CTL_OPTION_KEEP_MASTER | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_pause_service, "pause orders",
           "With --keep-master, waits until the master has confirmed it. No other node can then take over until the "

@@ -79,6 +79,10 @@ const struct problem_kind problem_kinds[PROBLEM_CODES] = {
                                           "The node's last report is older than the TTL, so nothing is known about its database." },
         [PROBLEM_REPEATED_CRASHES]    = { "repeated_crashes",    NOTICE,   "read the database's log on that node, and look for the OOM killer in the kernel's log",
                                           "The master's database has crashed three times or more within the last hour. The plugin warns, and an alert fires." },
+        [PROBLEM_PROCEDURE_RUNNING]   = { "procedure_running",   NOTICE,   "repeat that command to follow it",
+                                          "A bootstrap, clone, restart, restore or removal is running. Commands that would disturb it are refused." },
+        [PROBLEM_PROCEDURE_UNFINISHED] = { "procedure_unfinished", WARNING, "repeat that command to finish it, or run \"failoverctl cancel\"",
+                                          "A command of several steps was interrupted, and nothing finishes it by itself." },
 
         [PROBLEM_DATABASE_ABSENT]     = { "database_absent",     BY_ROLE,  "clone it from the master",
                                           "The node has no database." },
@@ -294,7 +298,18 @@ json_t *problems_find(const json_t *status)
         problems_excuse_kept(list, status);
         problems_of_maintenance(list, status);
         problems_name_causes(list, status);
-        json_array_foreach(json_object_get(status, "removed_services"), i, service)
+        json_array_foreach(json_object_get(status, "services"), i, service)
+                problems_of_procedures(list, status, service);
+        json_array_foreach(json_object_get(status, "removed_services"), i, service) {
                 problems_of_removed_service(list, service);
+                problems_of_procedures(list, status, service);
+        }
         return list;
+}
+
+const json_t *problems_service_named(const json_t *status, const char *name)
+{
+        const json_t *service = find_by(value_at(status, "services"), "name", name);
+
+        return service ? service : find_by(value_at(status, "removed_services"), "name", name);
 }

@@ -48,6 +48,8 @@ enum problem_code {
         PROBLEM_CANNOT_FAIL_OVER,
         PROBLEM_NODE_SILENT,
         PROBLEM_REPEATED_CRASHES,
+        PROBLEM_PROCEDURE_RUNNING,
+        PROBLEM_PROCEDURE_UNFINISHED,
 
         PROBLEM_DATABASE_ABSENT,
         PROBLEM_DATABASE_DOWN,
@@ -218,6 +220,32 @@ bool problems_restarts_in_place(const json_t *service);
 
 /* Why a switchover to @node is unwise by the problems in @status, although the master would try it; or NULL. */
 const char *problems_switchover_hazard(const json_t *status, const char *service, const char *node);
+
+/* The service of that @name, removed or not; or NULL. */
+const json_t *problems_service_named(const json_t *status, const char *name);
+
+/* procedures.c */
+
+enum { PROBLEM_TEXT_SIZE = 512 };
+
+#define PROBLEM_BOOTSTRAP_BINDS "a database that is set up halfway would not start"
+
+/* What a command needs for itself. */
+struct problem_claim {
+        const char *node; /* or "" */
+        bool covers_service; /* all other nodes too */
+        bool is_procedure; /* and not a switchover */
+        const char *runner; /* of its own record; or NULL */
+};
+
+/* Appends those of the "procedures" of @service. Without a @status, their age is not told. */
+void problems_of_procedures(json_t *list, const json_t *status, const json_t *service);
+/* Whether something runs that @claim would disturb. If so, @ret names it, and who has ordered it. */
+bool problems_find_conflict(const json_t *status, const json_t *service,
+                            const struct problem_claim *claim, char ret[static PROBLEM_TEXT_SIZE]);
+/* The command of an entry of a service's "procedures", with its node, author and age. Returns @ret. */
+const char *problems_name_procedure(const json_t *status, const json_t *record,
+                                    char ret[static PROBLEM_TEXT_SIZE]);
 
 /* For an entry of a service's "nodes". */
 bool problems_node_has(const json_t *node, enum condition condition);

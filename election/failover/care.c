@@ -453,6 +453,16 @@ void care_look(struct failover *f, const struct failover_view *v)
         }
 }
 
+enum failover_step failover_ordered_work(const struct failover *f, const struct failover_view *v)
+{
+        if (f->repair.kind == FAILOVER_STEP_BOOTSTRAP ||
+            ((f->first.is_wanted || f->first.is_ready) && f->first.epoch == v->epoch))
+                return FAILOVER_STEP_BOOTSTRAP;
+        if (failover_is_cloning(f, v))
+                return FAILOVER_STEP_CLONE;
+        return f->restart.stage == RESTART_NONE ? FAILOVER_STEP_NONE : FAILOVER_STEP_RESTART;
+}
+
 void care_clone(struct failover *f, const struct failover_view *v)
 {
         f->repair.clone_wanted = f->repair.kind == FAILOVER_STEP_DEMOTE;

@@ -504,6 +504,8 @@ bool failover_is_cloning(const struct failover *f, const struct failover_view *v
 const char *failover_clone_goes_on(const struct failover *f, const struct failover_view *v);
 /* Whether a clone runs or a restart is being prepared here, or a hand-over that neither an order nor a stop asks for. */
 bool failover_may_cancel(const struct failover *f, const struct failover_view *v);
+/* The bootstrap, clone or restart that an operator has ordered of this node, until it ends; or none. */
+enum failover_step failover_ordered_work(const struct failover *f, const struct failover_view *v);
 /* On the last holder of the lease: for how long the service has not been known to commit; or 0. */
 usec_t failover_outage(const struct failover *f, const struct failover_view *v);
 /* The last mastership that the database here has caught up with since it was started, or 0. */

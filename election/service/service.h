@@ -79,6 +79,9 @@ struct node_service_view {
         uint64_t unapplied; /* what it has received, but not yet replayed */
         char stays[FAILOVER_REASON_SIZE]; /* why the last drain has left it here, or empty */
         struct failover_order order;
+        enum failover_step work; /* see failover_ordered_work() */
+        bool may_cancel; /* see failover_may_cancel() */
+        struct failover_position recorded; /* of the holder, with its lease in the store */
         usec_t hooks_limit; /* by so much an order lives longer */
         struct sync_record sync;
         struct fencing_record fencing;

@@ -88,8 +88,13 @@ void service_view(const struct service_node *n, size_t service, struct instant n
         ret->holds = ret->lease == FAILOVER_LEASE_OURS && !instant_reached(ret->valid_until, now);
         if (s->status.replayed > 0 && s->status.replayed < s->status.position.lsn)
                 ret->unapplied = s->status.position.lsn - s->status.replayed;
-        if (s->failover)
+        if (s->view.has_recorded)
+                ret->recorded = s->view.recorded;
+        if (s->failover) {
                 memcpy(ret->stays, failover_stays(s->failover), sizeof(ret->stays));
+                ret->work = failover_ordered_work(s->failover, &s->view);
+                ret->may_cancel = failover_may_cancel(s->failover, &s->view);
+        }
         memcpy(ret->reports, s->view.reports, sizeof(ret->reports));
         for (unsigned id = 0; id <= MEMBERS_MAX; id++)
                 ret->intruders[id] = s->intruders[id].certain && !s->intruders[id].is_unrelated;

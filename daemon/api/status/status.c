@@ -185,27 +185,30 @@ static json_t *intruders_json(const struct api *a, const struct api_target *t,
         return list;
 }
 
-static const char *system_value(const struct api *a, enum service_key key, const struct api_target *t)
+static struct store_view system_key(const struct api *a, enum service_key key, const struct api_target *t)
 {
         const struct store_node *node;
         char path[SERVICE_KEY_PATH_SIZE];
 
         service_key_path(key, t->conf->name, path);
-        return store_get(node_store(engine_node(a->engine)), path, &node) == STORE_OK ? store_node_view(node).value : NULL;
+        return store_get(node_store(engine_node(a->engine)), path, &node) == STORE_OK ? store_node_view(node)
+                                                                                      : (struct store_view){ 0 };
 }
 
 static void put_deferred_orders(const struct api *a, const struct api_target *t, json_t *service)
 {
+        struct store_view key = system_key(a, SERVICE_KEY_RESTART, t);
         struct service_schedule schedule;
         struct service_restart restart;
 
-        if (service_schedule_parse(system_value(a, SERVICE_KEY_SCHEDULE, t), &schedule))
+        if (service_schedule_parse(system_key(a, SERVICE_KEY_SCHEDULE, t).value, &schedule))
                 (void)json_object_set_new(service, "scheduled_switchover",
                                           json_pack("{s:o, s:o}", "at", api_json_time(schedule.wall), "to",
                                                     api_json_string(api_member_name(a, schedule.target))));
-        if (service_restart_parse(system_value(a, SERVICE_KEY_RESTART, t), &restart))
+        if (service_restart_parse(key.value, &restart))
                 (void)json_object_set_new(service, "restart",
-                                          json_pack("{s:o, s:s, s:o}", "node", api_json_string(api_member_name(a, restart.node)),
+                                          json_pack("{s:o, s:o, s:s, s:o}", "node", api_json_string(api_member_name(a, restart.node)),
+                                                    "index", api_json_u64(key.modified),
                                                     "stage", service_restart_stage_names[restart.stage], "text",
                                                     api_json_string(restart.text)));
 }

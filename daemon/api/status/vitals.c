@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <sys/statvfs.h>
 
+#include "daemon/api/procedures/procedures.h"
 #include "daemon/api/status/history.h"
 #include "election/base/version.h"
 #include "election/service/keys.h"
@@ -210,6 +211,7 @@ static void add_to_service(struct api *a, size_t index, json_t *status, struct i
                 set(service, "disk_here", database_disk_json(agent));
         set(service, "server_here", server_json(agent));
         set(service, "drills", api_drills_json(a, conf->name));
+        api_put_procedures(a, &(struct api_target){ index, conf }, service);
         if (engine_has_stray_vip(a->engine, index))
                 set(service, "addresses_here", json_true());
         compare_vips(a, conf, &v, json_object_get(service, "nodes"));

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "daemon/failoverctl/ctl.h"
+#include "daemon/problems/problems.h"
 #include "election/base/words.h"
 
 void ctl_answer_done(struct ctl_answer *a)
@@ -17,9 +18,7 @@ bool ctl_is_good(const struct ctl_answer *a)
 
 const json_t *ctl_service_in(const json_t *status, const char *name)
 {
-        const json_t *service = find_by(value_at(status, "services"), "name", name);
-
-        return service ? service : find_by(value_at(status, "removed_services"), "name", name);
+        return problems_service_named(status, name);
 }
 
 const json_t *ctl_node_in(const json_t *service, const char *name)

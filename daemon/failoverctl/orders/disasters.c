@@ -74,7 +74,7 @@ enum ctl_exit ctl_promote(struct ctl *c)
         enum ctl_exit exit_status;
 
         order_url(url, w.service, "promote");
-        waiting_for_cluster(&w);
+        waiting_for_cluster(&w, false);
         exit_status = plan_make(&plan, describe_promotion);
         if (exit_status != CTL_YES || !plan_approve(&plan, &exit_status))
                 return exit_status;
@@ -165,7 +165,7 @@ static bool needs_order(struct waiting *w, const json_t *status, char url[static
 /* The node may take the free lease by itself before the order arrives, so only a lease that stays free is a failure. */
 static enum ctl_exit take_over_alone(struct waiting *w)
 {
-        char url[CTL_URL_SIZE], text[256];
+        char url[CTL_URL_SIZE], text[PROBLEM_TEXT_SIZE];
         enum ctl_exit exit_status = CTL_YES;
 
         for (; !waiting_is_late(w); ctl_pause(POLL_INTERVAL)) {
@@ -175,7 +175,7 @@ static enum ctl_exit take_over_alone(struct waiting *w)
                 if (needs_order(w, status, url))
                         exit_status = order_post(w->c, url);
                 else if (has_value(status, "raft.leader") &&
-                         setup_is_master_here(status, service, text))
+                         bootstrap_is_master_here(status, service, text))
                         return waiting_end(w, CTL_YES, text);
                 if (exit_status != CTL_YES ||
                     (is_at(service, "lease", "free") && move_has_ended(w, &exit_status)))
@@ -215,7 +215,7 @@ enum ctl_exit ctl_secede(struct ctl *c)
                 return waiting_end(
                         &w, CTL_REFUSED,
                         "this cluster uses etcd, so its last node needs no secession; see docs/integrate/etcd.md");
-        waiting_for_cluster(&w);
+        waiting_for_cluster(&w, false);
         exit_status = describe_secession(&w, &plan);
         if (exit_status != CTL_YES)
                 return exit_status;

@@ -1,7 +1,7 @@
 /* switchover, failover and cancel. The result of a move is a key with an index of its own. */
 #include <string.h>
 
-#include "daemon/failoverctl/orders/orders.h"
+#include "daemon/failoverctl/procedure/procedure.h"
 #include "daemon/problems/problems.h"
 #include "election/base/status/outcome.h"
 #include "election/base/words.h"
@@ -142,7 +142,7 @@ static enum ctl_exit move(struct ctl *c, const char *verb,
         enum ctl_exit exit_status;
 
         order_url_by_options(url, c, verb);
-        waiting_for_cluster(&w);
+        waiting_for_cluster(&w, false);
         exit_status = plan_make(&plan, describe);
         if (exit_status != CTL_YES)
                 return exit_status;
@@ -280,14 +280,21 @@ enum ctl_exit ctl_cancel(struct ctl *c)
         const json_t *order = value_at(waiting_fetch(&w), "order");
         bool is_moving = json_is_object(order);
         char url[CTL_URL_SIZE];
+        enum ctl_exit local;
 
         if (clone_is_here(c, ctl_service_in(c->status.body, w.service)))
                 return clone_cancel(c);
         w.epoch = integer_at(order, "epoch");
+        if (!is_moving && procedure_cancel_local(c, &local))
+                return local;
         order_url(url, w.service, "cancel");
+        if (c->options.force)
+                ctl_url_add(url, "force", "true");
         order_ask(c, CTL_POST, url, &a);
         if (!order_was_accepted(&a))
                 return ctl_complain(c, &a);
+        if (has_value(a.body, "procedure"))
+                return procedure_follow_cancel(c, value_at(a.body, "procedure"));
         if (is_moving && goes_on_after_cancel(&w))
                 return ctl_fail(
                         c, CTL_NO,

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "daemon/problems/problems.h"
@@ -102,6 +103,16 @@ bool waiting_is_late(const struct waiting *w)
         return waiting_elapsed(w) >= w->timeout;
 }
 
+bool waiting_until(struct waiting *w, waiting_look *look, void *userdata)
+{
+        for (;; ctl_pause(POLL_INTERVAL)) {
+                if (look(w, w->is_offline ? NULL : waiting_fetch(w), userdata))
+                        return true;
+                if (waiting_is_late(w))
+                        return false;
+        }
+}
+
 void waiting_begin_line(struct waiting *w)
 {
         if (w->is_open)
@@ -192,18 +203,19 @@ static bool awaits_position(const json_t *service)
         return false;
 }
 
-void waiting_for_cluster(struct waiting *w)
+static bool is_informed(struct waiting *w, const json_t *service, void *needs_positions)
 {
-        for (usec_t end = ctl_now() + START_MAX; !waiting_is_late(w) && ctl_now() < end;
-             ctl_pause(POLL_INTERVAL)) {
-                const json_t *service = waiting_fetch(w), *status = w->c->status.body;
+        return w->c->status.status != 200 ||
+               (bool_at(w->c->status.body, "raft.current") &&
+                !(*(bool *)needs_positions && awaits_position(service)));
+}
 
-                if (w->c->status.status != 200)
-                        return;
-                if (bool_at(status, "raft.current") &&
-                    !(w->needs_positions && awaits_position(service)))
-                        return;
-        }
+void waiting_for_cluster(struct waiting *w, bool needs_positions)
+{
+        struct waiting start = *w;
+
+        start.timeout = MIN(w->timeout, waiting_elapsed(w) + START_MAX);
+        (void)waiting_until(&start, is_informed, &needs_positions);
 }
 
 enum ctl_exit waiting_end(struct waiting *w, enum ctl_exit exit_status, const char *text)

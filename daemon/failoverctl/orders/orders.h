@@ -14,20 +14,13 @@ struct waiting {
         usec_t began;
         usec_t timeout;
         int64_t epoch; /* of the mastership when it was ordered */
-        int64_t before; /* number of the last result, or of the last step, before the order */
-        const char *step; /* that carries it out, and may end another one; NULL: any */
-        const char *command; /* the name for that step in a failure; NULL: its own */
+        int64_t before; /* index of the last result before the order */
         json_t *changed; /* true or false for the result, or NULL */
-        int64_t started; /* of the member's process that took it */
-        bool has_waited; /* before it could be sent */
-        usec_t retries_until; /* a step that fails before then is ordered again */
-        bool needs_positions; /* of the databases, to compare them before the order */
+        bool is_offline; /* no member runs, so no status is fetched */
         char seen[512]; /* states as they were last shown */
-        int64_t said; /* number of the agent's last line that was shown */
         bool is_open; /* the cursor stands behind a figure that will be replaced */
         bool has_told_of_cancel;
         usec_t figure_at; /* when one was last shown */
-        usec_t unhealthy_since; /* of the restarted database, or 0 */
 };
 
 /* orders.c */
@@ -47,6 +40,10 @@ enum ctl_exit order_send(struct ctl *c, const char *verb, const char *done);
 struct waiting waiting_begin(struct ctl *c, usec_t timeout);
 /* Fetches the status here. Returns the service in it, or NULL; see ctl_fetch_status_here(). */
 const json_t *waiting_fetch(struct waiting *w);
+/* @service is that of a fresh status; NULL if the member here does not answer. Returns whether the wait is over. */
+typedef bool waiting_look(struct waiting *w, const json_t *service, void *userdata);
+/* The loop of every wait for the member here. It looks at least once. Returns false if the time is up. */
+bool waiting_until(struct waiting *w, waiting_look *look, void *userdata);
 usec_t waiting_elapsed(const struct waiting *w);
 bool waiting_is_late(const struct waiting *w);
 /* Begins a line of progress, with the time. */
@@ -57,23 +54,10 @@ void waiting_show_figure(struct waiting *w, const char *text);
 /* A line whenever the states of the nodes have changed. */
 void waiting_show_progress(struct waiting *w, const json_t *service);
 /* The member here may have been started by the command before this one. If it takes longer, its answer says why. */
-void waiting_for_cluster(struct waiting *w);
+void waiting_for_cluster(struct waiting *w, bool needs_positions);
 /* Prints the last line, and returns @exit_status. */
 enum ctl_exit waiting_end(struct waiting *w, enum ctl_exit exit_status, const char *text);
 enum ctl_exit waiting_end_late(struct waiting *w);
-
-/* need.c */
-
-struct need {
-        bool is_met;
-        bool may_last; /* the node reports trouble, so a long wait is unlikely to help */
-        const char *text; /* why it is met, or else what to wait for; NULL: go ahead */
-};
-struct need need_of_bootstrap(const struct ctl *c, const json_t *service);
-struct need need_of_clone(const struct ctl *c, const json_t *service);
-/* Returns whether to go ahead. If not, all is said, and @ret is the exit status. */
-bool need_await(struct waiting *w, struct need (*judge)(const struct ctl *c, const json_t *service),
-                enum ctl_exit *ret);
 
 /* cancel-clone.c. Both go by the status that was fetched last. */
 
@@ -87,9 +71,9 @@ enum ctl_exit clone_cancel(struct ctl *c);
 /* Sets the risk if the database @here would become the service's in the place of another one. */
 void elsewhere_find_risk(struct plan *p, const json_t *service, const char *here);
 
-/* restart-all.c */
+/* restart.c, restart-all.c */
 
-void restart_describe_node(struct plan *p, const json_t *service, const char *name);
+#define RESTART_TEXT "check the configuration of the database on {node}, and restart it"
 
 /* moves.c */
 
@@ -100,10 +84,15 @@ bool move_has_ended(struct waiting *w, enum ctl_exit *ret);
 
 /* pause.c */
 
-/* Returns once the master is kept, or complains. With @is_alone, even strict replication is suspended. */
-enum ctl_exit pause_keep_master(struct waiting *w, bool is_alone);
+#define PAUSE_NOT_KEPT                                                                             \
+        "paused, but --keep-master is not confirmed yet, so the master may stop if it loses the quorum; check that all members are up"
 
-/* setup.c */
+/* Sends the order, or complains. With @is_alone, even strict replication is suspended. */
+enum ctl_exit pause_keep_master(struct ctl *c, bool is_alone);
+bool pause_is_kept(const json_t *service);
+
+/* bootstrap.c */
 
 /* Whether this node serves as the master; @text says so in either case. */
-bool setup_is_master_here(const json_t *status, const json_t *service, char text[static 256]);
+bool bootstrap_is_master_here(const json_t *status, const json_t *service,
+                              char text[static PROBLEM_TEXT_SIZE]);

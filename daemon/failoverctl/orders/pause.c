@@ -6,27 +6,26 @@
 
 #define KEEP_TIMEOUT (10 * USEC_PER_SEC)
 
-enum ctl_exit pause_keep_master(struct waiting *w, bool is_alone)
+enum ctl_exit pause_keep_master(struct ctl *c, bool is_alone)
 {
         char url[CTL_URL_SIZE];
-        enum ctl_exit exit_status;
 
-        order_url(url, w->service, "pause");
+        order_url(url, c->options.arguments[0], "pause");
         ctl_url_add(url, "master", is_alone ? "alone" : "keep");
-        exit_status = order_post(w->c, url);
-        if (exit_status != CTL_YES)
-                return exit_status;
-        for (; !waiting_is_late(w); ctl_pause(POLL_INTERVAL)) {
-                const json_t *service = waiting_fetch(w);
+        return order_post(c, url);
+}
 
-                if (bool_at(service, "paused") && bool_at(service, "master_kept") &&
-                    !bool_at(service, "master_kept_pending"))
-                        return CTL_YES;
-        }
-        return waiting_end(
-                w, CTL_TIMED_OUT,
-                "paused, but --keep-master is not confirmed yet, so the master may stop if it loses the quorum; "
-                "check that all members are up");
+bool pause_is_kept(const json_t *service)
+{
+        return bool_at(service, "paused") && bool_at(service, "master_kept") &&
+               !bool_at(service, "master_kept_pending");
+}
+
+static bool is_kept(struct waiting *w, const json_t *service, void *userdata)
+{
+        (void)w;
+        (void)userdata;
+        return pause_is_kept(service);
 }
 
 static const char *caveat_of(const json_t *service)
@@ -74,9 +73,13 @@ enum ctl_exit ctl_pause_service(struct ctl *c)
                               stderr);
                 return exit_status;
         }
-        exit_status = pause_keep_master(&w, c->options.force);
+        exit_status = pause_keep_master(c, c->options.force);
         if (exit_status != CTL_YES)
                 return exit_status;
+        ctl_on_interrupt("the service stays paused; to end that, run: failoverctl resume %s",
+                         w.service);
+        if (!waiting_until(&w, is_kept, NULL))
+                return waiting_end(&w, CTL_TIMED_OUT, PAUSE_NOT_KEPT);
         service = ctl_service_in(c->status.body, w.service);
         if (caveat_of(service))
                 fprintf(stderr, "failoverctl: warning: %s\n", caveat_of(service));

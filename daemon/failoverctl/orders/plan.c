@@ -132,8 +132,9 @@ enum ctl_exit plan_judge(const struct plan *p)
         const struct ctl_options *o = &p->c->options;
         bool is_refused = p->hazard[0] && !o->force, asks = p->risk[0] && !o->yes;
         /* Otherwise the order itself is next, and its refusal belongs in the audit log. */
-        enum ctl_exit tried = p->order && (o->dry_run || is_refused || asks) ? try_order(p)
-                                                                             : CTL_YES;
+        enum ctl_exit tried = p->order && (o->dry_run || is_refused || asks || p->must_try)
+                                      ? try_order(p)
+                                      : CTL_YES;
 
         if (tried != CTL_YES)
                 return tried;

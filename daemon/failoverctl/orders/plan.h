@@ -12,8 +12,10 @@ enum { PLAN_TEXT_SIZE = 512, PLAN_STEPS_SIZE = 16 * 1024 };
 
 struct plan {
         struct ctl *c;
+        void *userdata;
         bool is_of_node; /* no service is named, so plan_make() passes the whole status */
         const char *order; /* its URL, so that the member can object beforehand; or NULL */
+        bool must_try; /* that order first, even if nothing else is asked */
         char hazard[PLAN_TEXT_SIZE]; /* why clients could suffer an outage, or "" */
         char risk[PLAN_TEXT_SIZE]; /* what the operator must confirm, or "" */
         const char *question; /* on a terminal; NULL: the risk, and whether to go on */

@@ -5,81 +5,37 @@
  */
 #include <string.h>
 
-#include "daemon/failoverctl/orders/orders.h"
-#include "daemon/problems/problems.h"
+#include "daemon/failoverctl/procedure/procedure.h"
 #include "election/base/status/facts.h"
 #include "election/base/words.h"
 
 #define RESTART_TIMEOUT (3600 * USEC_PER_SEC) /* of one node, with its checkpoint */
 #define RETURN_TIMEOUT (60 * USEC_PER_SEC) /* until a restarted standby is fit again */
+#define RESUME_WITHIN (3600 * USEC_PER_SEC) /* after that, a repeated command starts over */
 
-/* NULL if the member here does not answer, or has no such service. */
-static const json_t *fetch_service(struct ctl *c)
+/* Scripts get one line, or one object, for each node. */
+static enum ctl_exit tell(struct run *r, enum ctl_exit exit_status, const char *text)
 {
-        return ctl_service_in(ctl_fetch_status_here(c), c->options.arguments[0]);
-}
+        const char *node = r->node[0] ? r->node : r->here;
+        json_auto_t *o = json_pack("{s:s, s:b, s:s}", "node", node, "ok", exit_status == CTL_YES,
+                                   "text", text);
 
-static enum ctl_exit tell(const struct ctl *c, const char *node, enum ctl_exit exit_status,
-                          const char *text)
-{
-        json_t *o = json_pack("{s:s, s:b, s:s}", "node", node, "ok", exit_status == CTL_YES, "text",
-                              text);
-
-        if (c->options.json)
+        if (r->c->options.json)
                 ctl_print_json(o);
         else if (exit_status == CTL_YES)
                 printf("%s: %s\n", node, text);
         else
                 fprintf(stderr, "failoverctl: %s: %s; no further node was restarted\n", node, text);
         (void)fflush(stdout); /* for people who watch */
-        json_decref(o);
+        *(bool *)r->userdata = true;
         return exit_status;
 }
 
-/* Returns whether the restart of @name has ended. @deadline moves up when only its return is left to wait for. */
-static bool look(struct ctl *c, const json_t *service, const char *name, usec_t *deadline,
-                 enum ctl_exit *ret)
+static enum ctl_exit tell_end(struct run *r, enum ctl_exit exit_status, const char *text)
 {
-        const json_t *restart = json_object_get(service, "restart");
-        const json_t *node = ctl_node_in(service, name);
-        const char *stage = text_at(restart, "stage");
-        bool is_back = bool_at(node, "healthy") &&
-                       (bool_at(node, "streaming") || is_at(service, "holder", name));
+        bool has_told = *(bool *)r->userdata;
 
-        if (!is_at(restart, "node", name))
-                *ret = tell(c, name, CTL_NO,
-                            "no answer; check that failoverd runs there and has the same version");
-        else if (problems_node_is_silent(service, node))
-                *ret = tell(c, name, CTL_NO, "failoverd has stopped answering there");
-        else if (strcmp(stage, "failed") == 0)
-                *ret = tell(c, name, CTL_NO, text_at(restart, "text"));
-        else if (strcmp(stage, "ok") == 0 && is_back)
-                *ret = tell(c, name, CTL_YES, text_at(restart, "text"));
-        else if (strcmp(stage, "ok") == 0 && *deadline > ctl_now() + RETURN_TIMEOUT)
-                *deadline = ctl_now() + RETURN_TIMEOUT;
-        return *ret != CTL_TIMED_OUT;
-}
-
-static enum ctl_exit restart_one(struct ctl *c, const char *name)
-{
-        usec_t deadline = ctl_now() + (c->options.timeout ? c->options.timeout : RESTART_TIMEOUT);
-        char url[CTL_URL_SIZE];
-        enum ctl_exit exit_status;
-
-        order_url(url, c->options.arguments[0], "restart");
-        ctl_url_add(url, "to", name);
-        exit_status = order_post(c, url);
-        if (exit_status != CTL_YES)
-                return exit_status;
-        exit_status = CTL_TIMED_OUT;
-        while (ctl_now() < deadline) {
-                const json_t *service = fetch_service(c);
-
-                if (service && look(c, service, name, &deadline, &exit_status))
-                        return exit_status;
-                ctl_pause(POLL_INTERVAL);
-        }
-        return tell(c, name, CTL_TIMED_OUT, "timed out; see \"failoverctl status\"");
+        return exit_status == CTL_YES && has_told ? CTL_YES : tell(r, exit_status, text);
 }
 
 /* NULL for a standby that is restarted. */
@@ -114,69 +70,22 @@ static bool awaits_limit(const json_t *node)
         return false;
 }
 
-/* Whether that still holds by a probe of @name that is newer than @since, while it streams. */
-static bool still_awaits_limit(struct ctl *c, const char *name, usec_t since)
+/* --- Whether to begin */
+
+static enum step_state admit(struct run *r)
 {
-        usec_t deadline = ctl_now() + RETURN_TIMEOUT;
-
-        for (; ctl_now() < deadline; ctl_pause(POLL_INTERVAL)) {
-                usec_t passed = ctl_now() - since;
-                const json_t *node = ctl_node_in(fetch_service(c), name);
-                const json_t *probe = value_at(node, "proofs.settings");
-
-                if (bool_at(node, "streaming") && !is_at(probe, "state", "pending") &&
-                    (usec_t)integer_at(probe, "age_ms") * USEC_PER_MSEC < passed)
-                        return awaits_limit(node);
-        }
-        return false;
+        if (!r->service || (bool_at(r->service, "database") && has_text(r->service, "holder")))
+                return STEP_READY;
+        return run_end_told(
+                r,
+                ctl_fail(
+                        r->c, CTL_REFUSED,
+                        "%s is not a database service, or has no master; see \"failoverctl status\"",
+                        r->waiting.service));
 }
 
-static enum ctl_exit restart_master(struct ctl *c, const char *master)
+static void find_hazards(struct plan *p, const json_t *service)
 {
-        json_t *service = json_deep_copy(fetch_service(c)); /* outlives the next status */
-        const json_t *nodes = json_object_get(service, "nodes"), *node;
-        const json_t *before = find_by(nodes, "node", master);
-        bool may_lower = has_value(before, "settings") && awaits_limit(before);
-        enum ctl_exit exit_status = restart_one(c, master);
-        usec_t since = ctl_now();
-        size_t i;
-
-        json_array_foreach(nodes, i, node) {
-                const char *name = text_at(node, "node");
-
-                if (exit_status == CTL_YES && may_lower && node != before &&
-                    !why_skipped(service, node) && still_awaits_limit(c, name, since))
-                        exit_status = restart_one(c, name);
-        }
-        json_decref(service);
-        return exit_status;
-}
-
-static bool is_protected(const json_t *service)
-{
-        return bool_at(service, "replication.protected");
-}
-
-/* A standby that has restarted cannot take over until it is synchronous again. */
-static bool await_protection(struct ctl *c)
-{
-        for (usec_t deadline = ctl_now() + RETURN_TIMEOUT; ctl_now() < deadline;
-             ctl_pause(POLL_INTERVAL)) {
-                if (is_protected(fetch_service(c)))
-                        return true;
-        }
-        return false;
-}
-
-void restart_describe_node(struct plan *p, const json_t *service, const char *name)
-{
-        plan_step(p, "check the configuration of the database on %s, and restart it%s", name,
-                  is_at(service, "holder", name) ? "; clients pause" : "");
-}
-
-static void describe(struct plan *p, const json_t *service)
-{
-        const char *master = text_at(service, "holder");
         const json_t *node;
         size_t i;
 
@@ -194,65 +103,204 @@ static void describe(struct plan *p, const json_t *service)
                 }
                 plan_avoid(p, name, PROBLEM_SETTINGS_INVALID);
                 plan_avoid(p, name, PROBLEM_CREDENTIALS_FAIL);
-                if (!ctl_is_holder(service, node))
-                        restart_describe_node(p, service, name);
         }
-        restart_describe_node(p, service, master);
 }
 
-/* The standbys may have taken long, so the checks are made again. */
-static enum ctl_exit check_again(struct ctl *c, const char *master)
+static void assess(struct run *r, struct plan *p)
 {
-        struct plan plan = { .c = c };
-        enum ctl_exit exit_status = plan_make(&plan, describe);
-
-        if (exit_status != CTL_YES)
-                return exit_status;
-        if (!is_at(fetch_service(c), "holder", master))
-                return tell(c, master, CTL_NO, "it is no longer the master");
-        return plan.hazard[0] && !c->options.force ? tell(c, master, CTL_NO, plan.hazard) : CTL_YES;
+        find_hazards(p, r->service);
+        (void)json_object_set_new(r->notes, "was_protected",
+                                  json_boolean(bool_at(r->service, "replication.protected")));
+        (void)json_object_set(r->notes, "master", value_at(r->service, "holder"));
 }
 
-static enum ctl_exit restart_each(struct ctl *c, const json_t *service)
+/* Since the interruption, the settings may have changed again, and so may the master. */
+static void resume(struct run *r)
 {
-        const char *master = text_at(service, "holder");
-        enum ctl_exit exit_status = CTL_YES;
+        int64_t passed = integer_at(r->status, "time_ms") - integer_at(r->notes, "ordered_ms");
+        bool is_stale = has_text(r->service, "holder") &&
+                        (passed > (int64_t)(RESUME_WITHIN / USEC_PER_MSEC) ||
+                         !is_at(r->service, "holder", text_at(r->notes, "master")));
         const json_t *node;
         size_t i;
 
-        json_array_foreach(json_object_get(service, "nodes"), i, node) {
-                const char *name = text_at(node, "node");
-
-                if (strcmp(name, master) == 0)
-                        continue;
-                if (why_skipped(service, node))
-                        (void)tell(c, name, CTL_YES, why_skipped(service, node));
-                else
-                        exit_status = restart_one(c, name);
-                if (exit_status != CTL_YES)
-                        return exit_status;
-        }
-        if (is_protected(service) && !await_protection(c))
-                return tell(c, master, CTL_TIMED_OUT,
-                            "not restarted, because no standby has become synchronous again");
-        exit_status = check_again(c, master);
-        return exit_status == CTL_YES ? restart_master(c, master) : exit_status;
+        json_array_foreach(value_at(r->service, "nodes"), i, node)
+                if (is_stale || (has_text(node, "pending_restart") && !awaits_limit(node)))
+                        run_undo_mark(r, "restart", text_at(node, "node"));
+        if (!is_stale)
+                return;
+        (void)json_object_del(r->notes, "may_lower"); /* if it is there */
+        (void)json_object_del(r->notes, "ordered");
+        (void)json_object_set(r->notes, "master", value_at(r->service, "holder"));
 }
+
+/* --- The steps */
+
+static const json_t *node_of(const struct run *r)
+{
+        return ctl_node_in(r->service, r->node);
+}
+
+/* A node that falls silent during its restart is a failure, and is not skipped. */
+static bool is_skipped(const struct run *r)
+{
+        return why_skipped(r->service, node_of(r)) && !is_at(r->notes, "ordered", r->node);
+}
+
+static bool is_restarted(const struct run *r)
+{
+        return !is_skipped(r);
+}
+
+static enum step_state look_skipped(struct run *r)
+{
+        (void)tell(r, CTL_YES, why_skipped(r->service, node_of(r)));
+        return STEP_DONE;
+}
+
+/* The key of the order has a new index once that has been sent. */
+static enum step_state look_restarted(struct run *r)
+{
+        const json_t *restart = value_at(r->service, "restart"), *node = node_of(r);
+        bool is_back = bool_at(node, "healthy") &&
+                       (bool_at(node, "streaming") || is_at(r->service, "holder", r->node));
+
+        if (!r->has_acted && (!r->is_begun || !is_at(r->notes, "ordered", r->node) ||
+                              !is_at(restart, "node", r->node) ||
+                              integer_at(restart, "index") <= integer_at(r->notes, "index"))) {
+                (void)json_object_update_new(
+                        r->notes, json_pack("{s:s, s:O, s:I}", "ordered", r->node, "ordered_ms",
+                                            value_at(r->status, "time_ms"), "index",
+                                            (json_int_t)integer_at(restart, "index")));
+                return STEP_READY;
+        }
+        if (!is_at(restart, "node", r->node))
+                return run_end(
+                        r, CTL_NO,
+                        "no answer; check that failoverd runs there and has the same version");
+        if (problems_node_is_silent(r->service, node))
+                return run_end(r, CTL_NO, "failoverd has stopped answering there");
+        if (is_at(restart, "stage", "failed"))
+                return run_end(r, CTL_NO, "%s", text_at(restart, "text"));
+        if (!is_at(restart, "stage", "ok"))
+                return STEP_WAITS;
+        if (is_back) {
+                (void)tell(r, CTL_YES, text_at(restart, "text"));
+                return STEP_DONE;
+        }
+        if (r->deadline > ctl_now() + RETURN_TIMEOUT)
+                r->deadline = ctl_now() + RETURN_TIMEOUT;
+        return run_wait(r, "%s has restarted, but is not fit yet", r->node);
+}
+
+static enum ctl_exit send_order(struct run *r)
+{
+        char url[CTL_URL_SIZE];
+
+        order_url(url, r->waiting.service, "restart");
+        ctl_url_add(url, "to", r->node);
+        return run_post(r, url);
+}
+
+static bool was_protected(const struct run *r)
+{
+        return bool_at(r->notes, "was_protected");
+}
+
+/* A standby that has restarted cannot take over until it is synchronous again. */
+static enum step_state look_protected(struct run *r)
+{
+        if (bool_at(r->service, "replication.protected"))
+                return STEP_DONE;
+        return run_wait(r, "no standby has become synchronous again");
+}
+
+/* A new master has not been checked for this, and the old one has not been restarted in its turn. */
+static enum step_state look_same_master(struct run *r)
+{
+        words_print(r->node, sizeof(r->node), "%s", text_at(r->notes, "master"));
+        return run_end(r, CTL_NO, "it is no longer the master");
+}
+
+/* The standbys may have taken long, so the checks are made again. */
+static enum step_state look_at_master(struct run *r)
+{
+        struct plan plan = { .c = r->c };
+        enum ctl_exit exit_status;
+
+        if (r->is_begun && is_at(r->notes, "ordered", r->node))
+                return look_restarted(r);
+        exit_status = plan_make(&plan, find_hazards);
+        if (exit_status != CTL_YES)
+                return run_end_told(r, exit_status);
+        if (!run_fetch(r))
+                return STEP_WAITS;
+        if (!is_at(r->service, "holder", r->node))
+                return look_same_master(r);
+        if (plan.hazard[0] && !r->c->options.force)
+                return run_end(r, CTL_NO, "%s", plan.hazard);
+        (void)json_object_set_new(
+                r->notes, "may_lower",
+                json_boolean(has_value(node_of(r), "settings") && awaits_limit(node_of(r))));
+        return look_restarted(r);
+}
+
+static bool has_other_master(const struct run *r)
+{
+        const char *master = text_at(r->notes, "master");
+
+        return has_text(r->service, "holder") && !is_at(r->service, "holder", master) &&
+               !has_value(r->notes,
+                          "may_lower"); /* which is noted as the master's restart begins */
+}
+
+static bool may_be_lowered(const struct run *r)
+{
+        return bool_at(r->notes, "may_lower") && is_restarted(r);
+}
+
+/* It takes a probe of the standby's settings that is newer than the master's restart. */
+static enum step_state look_lowered(struct run *r)
+{
+        const json_t *node = node_of(r), *probe = value_at(node, "proofs.settings");
+        int64_t passed;
+
+        if (!has_value(r->notes, "lowered_ms"))
+                (void)json_object_set(r->notes, "lowered_ms", value_at(r->status, "time_ms"));
+        if (r->is_begun && is_at(r->notes, "ordered", r->node))
+                return look_restarted(r);
+        passed = integer_at(r->status, "time_ms") - integer_at(r->notes, "lowered_ms");
+        if (!bool_at(node, "streaming") || is_at(probe, "state", "pending") ||
+            integer_at(probe, "age_ms") >= passed)
+                return passed < (int64_t)(RETURN_TIMEOUT / USEC_PER_MSEC) ? STEP_WAITS : STEP_DONE;
+        if (!awaits_limit(node))
+                return STEP_DONE;
+        r->is_begun = false;
+        return look_restarted(r);
+}
+
+/* clang-format off */
+static const struct step steps[] = {
+        { "same",    NULL,         .applies = has_other_master, .look = look_same_master },
+        { "restart", NULL,         STEP_ON_STANDBYS, is_skipped,   look_skipped, .limit = 0 },
+        { "restart", RESTART_TEXT, STEP_ON_STANDBYS, is_restarted, look_restarted, send_order, .limit = RESTART_TIMEOUT },
+        { "protect", "wait until a standby is synchronous again", STEP_ON_MASTER, was_protected, look_protected,
+          .limit = RETURN_TIMEOUT },
+        { "restart", RESTART_TEXT "; clients pause", STEP_ON_MASTER, NULL, look_at_master, send_order, .limit = RESTART_TIMEOUT },
+        { "lower",   "restart the database on {node} again, if it waits to lower a limit", STEP_ON_STANDBYS, may_be_lowered,
+          look_lowered, send_order, .limit = RESTART_TIMEOUT },
+};
+/* clang-format on */
+
+const struct procedure restart_all = { "restart-all",       "restart {service} --all",
+                                       STEPS(steps),        .covers_service = true,
+                                       .is_anywhere = true, .admit = admit,
+                                       .assess = assess,    .resume = resume,
+                                       .tell_end = tell_end };
 
 enum ctl_exit ctl_restart_all(struct ctl *c)
 {
-        const char *name = c->options.arguments[0];
-        struct plan plan = { .c = c };
-        enum ctl_exit exit_status = plan_make(&plan, describe);
-        json_auto_t *service = json_deep_copy(
-                ctl_service_in(c->status.body, name)); /* outlives the next status */
+        bool has_told = false;
 
-        if (exit_status != CTL_YES)
-                return exit_status;
-        if (!bool_at(service, "database") || !has_text(service, "holder"))
-                return ctl_fail(
-                        c, CTL_REFUSED,
-                        "%s is not a database service, or has no master; see \"failoverctl status\"",
-                        name);
-        return plan_approve(&plan, &exit_status) ? restart_each(c, service) : exit_status;
+        return procedure_run(c, &restart_all, &has_told);
 }

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "daemon/failoverctl/ctl.h"
+#include "daemon/failoverctl/procedure/procedure.h"
 #include "daemon/failoverctl/services/services.h"
 #include "daemon/problems/problems.h"
 #include "election/base/units.h"
@@ -484,6 +485,7 @@ static enum ctl_exit show(struct ctl *c, json_t *status)
                 narrow(problems, "service", c->options.arguments[0]);
         }
         add_refused_files(c, problems);
+        procedure_add_local_problem(c, problems);
         ctl_fetch_recent(c, &c->status);
         problems_add_headlines(status, problems);
         complaints = complaints_of(problems);
@@ -508,8 +510,14 @@ enum ctl_exit ctl_status(struct ctl *c)
 {
         json_t *status = ctl_fetch_status(c);
 
-        if (!ctl_is_good(&c->status))
+        if (!ctl_is_good(&c->status)) {
+                json_auto_t *problems = json_array();
+
+                procedure_add_local_problem(c, problems);
+                if (!c->options.json)
+                        ctl_print_problems(c, problems);
                 return ctl_complain(c, &c->status);
+        }
         if (c->options.n_arguments > 0 && !ctl_service_in(status, c->options.arguments[0]))
                 return ctl_fail(c, CTL_USAGE, "unknown service \"%s\"", c->options.arguments[0]);
         return show(c, status);

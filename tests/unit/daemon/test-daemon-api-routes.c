@@ -34,6 +34,7 @@ static const struct {
           "/v1/gossip /v1/gossip/members /v1/gossip/rtt /v1/gossip/monitor "
           "/v2/stats/self /v2/stats/leader /v2/stats/store /v2/stats/other" },
         { "ask read", "order none", "/v1/tls/certificate" },
+        { "ask read", "ask operate", "/v1/runner " WEB "/procedure" },
         { "ask read", "order operate",
           "/v1/maintenance/begin /v1/maintenance/restart /v1/maintenance/end "
           "/v1/drain /v1/gossip/event /v1/gossip/query /v1/gossip/tags " WEB "/switchover " WEB "/failover "

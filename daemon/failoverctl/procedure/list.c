@@ -1,0 +1,26 @@
+/* All procedures. The tests kill each of them at every step, and run each pair at once. */
+#include "daemon/failoverctl/procedure/procedure.h"
+
+extern const struct procedure bootstrap_initdb, bootstrap_adopt, bootstrap_adopt_restart,
+        bootstrap_standby, bootstrap_standby_adopt, restore_recover, restore_open;
+extern const struct procedure clone_here, restart_here, restart_all, remove_service;
+
+static const struct procedure *const procedures[] = {
+        &bootstrap_initdb,
+        &bootstrap_adopt,
+        &bootstrap_adopt_restart,
+        &bootstrap_standby,
+        &bootstrap_standby_adopt,
+        &restore_recover,
+        &restore_open,
+        &clone_here,
+        &restart_here,
+        &restart_all,
+        &remove_service,
+        NULL,
+};
+
+const struct procedure *procedure_at(size_t i)
+{
+        return procedures[i];
+}
