@@ -148,7 +148,9 @@ def nobody_complains(lab, *expected):
     """Except about the agents that we have ended, and the trust that the earlier version has set up unasked."""
     allowed = "|".join(["the agent of orders has ended", "has no password: anyone who can connect", *expected])
     for node in lab.nodes.values():
-        for line in node.log().splitlines():
+        # Between the end of the first agent's link and the end of its process, be3d06c takes it for one that starts.
+        first, ended, later = node.log().partition("the agent of orders has ended")
+        for line in (re.sub(r".*it did not become ready\n", "", first) + ended + later).splitlines():
             if re.search(r"\] (warning|error|ALARM):", line) and not re.search(allowed, line):
                 raise Failure("%s says: %s" % (node.name, line))
 
