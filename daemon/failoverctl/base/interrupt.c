@@ -16,7 +16,7 @@ static void on_signal(int number)
         (void)raise(number);
 }
 
-static void catch (int number)
+static void listen_for(int number)
 {
         /* A job in the background, or under nohup, has been told to ignore it. */
         if (signal(number, on_signal) == SIG_IGN)
@@ -39,7 +39,7 @@ void ctl_on_interrupt(const char *format, ...)
         (void)sigprocmask(SIG_BLOCK, &both, &before);
         words_print(last_words, sizeof(last_words),
                     text[0] ? "\nfailoverctl: interrupted; %s\n" : "%s", text);
-        catch (SIGINT);
-        catch (SIGTERM);
+        listen_for(SIGINT);
+        listen_for(SIGTERM);
         (void)sigprocmask(SIG_SETMASK, &before, NULL);
 }

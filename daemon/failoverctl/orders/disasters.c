@@ -3,45 +3,65 @@
 #include <string.h>
 
 #include "daemon/failoverctl/orders/orders.h"
+#include "election/base/words.h"
 
 #define PROMOTION_PATIENCE (60 * USEC_PER_SEC) /* for a dead replication connection to end */
 #define PROMOTION_RETRY USEC_PER_SEC /* each attempt is in the audit log */
 
-/* A leader takes some seconds to notice that its upstream is gone, and a lost leader to be replaced. */
-static enum ctl_exit request_promotion(struct waiting *w)
+struct promotion {
+        struct ctl_answer answer;
+        bool has_told;
+};
+
+static bool is_answered(struct waiting *w, const json_t *service, void *promotion)
 {
+        struct promotion *p = promotion;
         char url[CTL_URL_SIZE];
 
         order_url(url, w->service, "promote");
-        for (bool is_first = true;; is_first = false) {
-                _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+        ctl_answer_done(&p->answer);
+        order_ask(w->c, CTL_POST, url, &p->answer);
+        if (!bool_at(p->answer.body, "refused") || !bool_at(service, "standby_cluster"))
+                return true;
+        if (!p->has_told)
+                waiting_tell(w, text_at(p->answer.body, "error"));
+        p->has_told = true;
+        return false;
+}
 
-                order_ask(w->c, CTL_POST, url, &a);
-                if (!bool_at(a.body, "refused") || waiting_elapsed(w) >= PROMOTION_PATIENCE ||
-                    waiting_is_late(w) || !bool_at(waiting_fetch(w), "standby_cluster"))
-                        return order_was_accepted(&a) ? CTL_YES : ctl_complain(w->c, &a);
-                if (is_first)
-                        waiting_tell(w, text_at(a.body, "error"));
-                ctl_pause(PROMOTION_RETRY);
-        }
+/* A leader takes some seconds to notice that its upstream is gone, and a lost leader to be replaced. */
+static enum ctl_exit request_promotion(struct waiting *w)
+{
+        struct waiting patience = waiting_at_most(w, PROMOTION_PATIENCE);
+        struct promotion p = { 0 };
+        enum ctl_exit exit_status;
+
+        patience.interval = PROMOTION_RETRY;
+        (void)waiting_until(&patience, is_answered, &p); /* the last answer stands */
+        exit_status = order_was_accepted(&p.answer) ? CTL_YES : ctl_complain(w->c, &p.answer);
+        ctl_answer_done(&p.answer);
+        return exit_status;
+}
+
+static bool is_writable(struct waiting *w, const json_t *service, void *text)
+{
+        const json_t *master = ctl_node_in(service, text_at(service, "holder"));
+
+        waiting_show_progress(w, service);
+        words_print(text, PROBLEM_TEXT_SIZE, "%s is the master of %s, on timeline %" PRId64,
+                    text_at(master, "node"), w->service, integer_at(master, "timeline"));
+        return is_at(master, "state", "master") && bool_at(master, "may_write");
 }
 
 static enum ctl_exit await_writable(struct waiting *w)
 {
-        char text[256];
+        char text[PROBLEM_TEXT_SIZE];
 
-        for (; !waiting_is_late(w); ctl_pause(POLL_INTERVAL)) {
-                const json_t *service = waiting_fetch(w);
-                const json_t *master = ctl_node_in(service, text_at(service, "holder"));
-
-                waiting_show_progress(w, service);
-                if (!is_at(master, "state", "master") || !bool_at(master, "may_write"))
-                        continue;
-                (void)snprintf(text, sizeof(text), "%s is the master of %s, on timeline %" PRId64,
-                               text_at(master, "node"), w->service, integer_at(master, "timeline"));
-                return waiting_end(w, CTL_YES, text);
-        }
-        return waiting_end_late(w);
+        ctl_on_interrupt(
+                "the promotion goes on, and cannot be cancelled.\nTo follow it, run: failoverctl wait master %s",
+                w->service);
+        return waiting_until(w, is_writable, text) ? waiting_end(w, CTL_YES, text)
+                                                   : waiting_end_late(w);
 }
 
 /* What only the operator can do about the old side. */
@@ -163,51 +183,49 @@ static bool needs_order(struct waiting *w, const json_t *status, char url[static
 }
 
 /* The node may take the free lease by itself before the order arrives, so only a lease that stays free is a failure. */
+static bool has_taken_over(struct waiting *w, const json_t *service, void *exit_status)
+{
+        const json_t *status = w->c->status.body;
+        char url[CTL_URL_SIZE], text[PROBLEM_TEXT_SIZE];
+        enum ctl_exit *ret = exit_status;
+
+        waiting_show_progress(w, service);
+        if (needs_order(w, status, url)) {
+                *ret = order_post(w->c, url);
+        } else if (has_value(status, "raft.leader") &&
+                   bootstrap_is_master_here(status, service, text)) {
+                *ret = waiting_end(w, CTL_YES, text);
+                return true;
+        }
+        return *ret != CTL_YES || (is_at(service, "lease", "free") && move_has_ended(w, ret));
+}
+
 static enum ctl_exit take_over_alone(struct waiting *w)
 {
-        char url[CTL_URL_SIZE], text[PROBLEM_TEXT_SIZE];
         enum ctl_exit exit_status = CTL_YES;
 
-        for (; !waiting_is_late(w); ctl_pause(POLL_INTERVAL)) {
-                const json_t *service = waiting_fetch(w), *status = w->c->status.body;
-
-                waiting_show_progress(w, service);
-                if (needs_order(w, status, url))
-                        exit_status = order_post(w->c, url);
-                else if (has_value(status, "raft.leader") &&
-                         bootstrap_is_master_here(status, service, text))
-                        return waiting_end(w, CTL_YES, text);
-                if (exit_status != CTL_YES ||
-                    (is_at(service, "lease", "free") && move_has_ended(w, &exit_status)))
-                        return exit_status;
-        }
-        return waiting_end_late(w);
+        ctl_on_interrupt(
+                "the other members are removed, which cannot be undone.\nIf \"failoverctl status\" shows no master, resume the service, and run \"failoverctl failover\" to this node");
+        return waiting_until(w, has_taken_over, &exit_status) ? exit_status : waiting_end_late(w);
 }
 
-/* With a quorum that is as it should be, and the daemon refuses. */
-static bool streams_without_quorum(struct waiting *w)
+/*
+ * A master that still feeds this database is not off, though a dead connection takes some seconds to end. With a
+ * quorum that is as it should be, and the daemon refuses.
+ */
+static bool is_master_gone(struct waiting *w, const json_t *service, void *userdata)
 {
-        const json_t *service = waiting_fetch(w), *status = w->c->status.body;
+        const json_t *status = w->c->status.body;
         const json_t *own = ctl_node_in(service, text_at(status, "node"));
 
-        return bool_at(own, "streaming") && has_value(own, "upstream") &&
-               !has_value(status, "raft.leader");
-}
-
-/* A master that still feeds this database is not off. A dead connection takes some seconds to end. */
-static bool is_master_gone(struct waiting *w)
-{
-        while (streams_without_quorum(w)) {
-                if (waiting_elapsed(w) >= PROMOTION_PATIENCE || waiting_is_late(w))
-                        return false;
-                ctl_pause(POLL_INTERVAL);
-        }
-        return true;
+        (void)userdata;
+        return !bool_at(own, "streaming") || !has_value(own, "upstream") ||
+               has_value(status, "raft.leader");
 }
 
 enum ctl_exit ctl_secede(struct ctl *c)
 {
-        struct waiting w = waiting_begin(c, SETUP_TIMEOUT);
+        struct waiting w = waiting_begin(c, SETUP_TIMEOUT), patience;
         struct plan plan = { .c = c, .order = "/v1/secede" };
         enum ctl_exit exit_status;
 
@@ -220,7 +238,8 @@ enum ctl_exit ctl_secede(struct ctl *c)
         if (exit_status != CTL_YES)
                 return exit_status;
         w.began = ctl_now();
-        if (!is_master_gone(&w))
+        patience = waiting_at_most(&w, PROMOTION_PATIENCE);
+        if (!waiting_until(&patience, is_master_gone, NULL))
                 return waiting_end(
                         &w, CTL_REFUSED,
                         "this database still replicates from the master; power the master off, and try again");

@@ -90,7 +90,9 @@ struct waiting waiting_begin(struct ctl *c, usec_t timeout)
 
 const json_t *waiting_fetch(struct waiting *w)
 {
-        return ctl_service_in(ctl_fetch_status_here(w->c), w->service);
+        const json_t *status = ctl_fetch_status_here(w->c);
+
+        return w->service ? ctl_service_in(status, w->service) : NULL;
 }
 
 usec_t waiting_elapsed(const struct waiting *w)
@@ -103,10 +105,18 @@ bool waiting_is_late(const struct waiting *w)
         return waiting_elapsed(w) >= w->timeout;
 }
 
+struct waiting waiting_at_most(const struct waiting *w, usec_t limit)
+{
+        struct waiting shorter = *w;
+
+        shorter.timeout = MIN(w->timeout, waiting_elapsed(w) + limit);
+        return shorter;
+}
+
 bool waiting_until(struct waiting *w, waiting_look *look, void *userdata)
 {
-        for (;; ctl_pause(POLL_INTERVAL)) {
-                if (look(w, w->is_offline ? NULL : waiting_fetch(w), userdata))
+        for (;; ctl_pause(w->interval ? w->interval : POLL_INTERVAL)) {
+                if (look(w, w->skips_status ? NULL : waiting_fetch(w), userdata))
                         return true;
                 if (waiting_is_late(w))
                         return false;
@@ -212,9 +222,8 @@ static bool is_informed(struct waiting *w, const json_t *service, void *needs_po
 
 void waiting_for_cluster(struct waiting *w, bool needs_positions)
 {
-        struct waiting start = *w;
+        struct waiting start = waiting_at_most(w, START_MAX);
 
-        start.timeout = MIN(w->timeout, waiting_elapsed(w) + START_MAX);
         (void)waiting_until(&start, is_informed, &needs_positions);
 }
 

@@ -13,10 +13,11 @@ struct waiting {
         const char *service;
         usec_t began;
         usec_t timeout;
+        usec_t interval; /* between two looks; 0: POLL_INTERVAL */
         int64_t epoch; /* of the mastership when it was ordered */
         int64_t before; /* index of the last result before the order */
         json_t *changed; /* true or false for the result, or NULL */
-        bool is_offline; /* no member runs, so no status is fetched */
+        bool skips_status; /* the look asks for what it needs, so no status is fetched */
         char seen[512]; /* states as they were last shown */
         bool is_open; /* the cursor stands behind a figure that will be replaced */
         bool has_told_of_cancel;
@@ -40,6 +41,8 @@ enum ctl_exit order_send(struct ctl *c, const char *verb, const char *done);
 struct waiting waiting_begin(struct ctl *c, usec_t timeout);
 /* Fetches the status here. Returns the service in it, or NULL; see ctl_fetch_status_here(). */
 const json_t *waiting_fetch(struct waiting *w);
+/* A copy of @w whose time is up after @limit from now, if not before. */
+struct waiting waiting_at_most(const struct waiting *w, usec_t limit);
 /* @service is that of a fresh status; NULL if the member here does not answer. Returns whether the wait is over. */
 typedef bool waiting_look(struct waiting *w, const json_t *service, void *userdata);
 /* The loop of every wait for the member here. It looks at least once. Returns false if the time is up. */

@@ -473,7 +473,7 @@ enum ctl_exit procedure_run(struct ctl *c, const struct procedure *p, void *user
 
         (void)!getrandom(&number, sizeof(number), 0); /* the pid will do otherwise */
         words_print(r.runner, sizeof(r.runner), "r%llx", number);
-        r.waiting.is_offline = p->is_local;
+        r.waiting.skips_status = p->is_local;
         run_adopt(&r, new_record(&r));
         is_begun = begin(&r);
         if (is_begun) {

@@ -6,13 +6,13 @@
 #include <unistd.h>
 
 #include "daemon/failoverctl/ctl.h"
+#include "daemon/failoverctl/orders/orders.h"
 #include "daemon/failoverctl/services/services.h"
 #include "daemon/problems/problems.h"
 #include "election/base/charset.h"
 #include "system/clock.h"
 
 #define RECORD_PATIENCE (10 * USEC_PER_SEC)
-#define RECORD_POLL (50 * USEC_PER_MSEC)
 
 /* NULL if it is not here. It belongs to the database's user, and we may be root: only a plain file will do. */
 static FILE *open_list(const struct ctl *c, const json_t *event)
@@ -200,21 +200,23 @@ static void show_losses(const struct ctl *c, const json_t *body)
         json_decref(answer);
 }
 
+static bool is_recorded(struct waiting *w, const json_t *unused, void *last)
+{
+        const json_t *service = ctl_service_in(ctl_fetch_status(w->c), w->service);
+
+        (void)unused;
+        return has_value(service, "recent") &&
+               !has_open_loss(value_at(service, "recent"), *(int64_t *)last);
+}
+
 /* The member writes to the history in the background. @times are those of the losses. */
 static bool wait_until_recorded(struct ctl *c, const json_t *times)
 {
-        usec_t deadline = ctl_now() + (c->options.timeout ? c->options.timeout : RECORD_PATIENCE);
         int64_t last = json_integer_value(json_array_get(times, json_array_size(times) - 1));
+        struct waiting w = waiting_begin(c, RECORD_PATIENCE);
 
-        for (; ctl_time_until(deadline) > 0; ctl_pause(RECORD_POLL)) {
-                const json_t *service = ctl_service_in(ctl_fetch_status(c),
-                                                       c->options.arguments[0]);
-
-                if (has_value(service, "recent") &&
-                    !has_open_loss(value_at(service, "recent"), last))
-                        return true;
-        }
-        return false;
+        w.skips_status = true;
+        return waiting_until(&w, is_recorded, &last);
 }
 
 static enum ctl_exit acknowledge(struct ctl *c)

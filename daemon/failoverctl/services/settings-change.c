@@ -1,9 +1,10 @@
 /* Propose, wait for the members' trials, apply, and wait again. */
+#include "daemon/failoverctl/orders/orders.h"
 #include "daemon/failoverctl/services/services.h"
 
 #include <string.h>
 
-#define POLL_INTERVAL (200 * USEC_PER_MSEC)
+#define VERDICT_INTERVAL (200 * USEC_PER_MSEC)
 #define VERDICT_TIMEOUT (150 * USEC_PER_SEC)
 #define SIGN_TIMEOUT (10 * USEC_PER_SEC) /* a member of this version shows itself within a second */
 
@@ -90,31 +91,47 @@ static bool awaits_verdict(const json_t *settings, const char *key, usec_t waite
         return is_awaited || (has_pending && !has_verdict);
 }
 
+struct verdicts {
+        const char *key;
+        int64_t revision;
+        json_t *settings; /* the answer that has ended the wait */
+};
+
+static bool has_verdicts(struct waiting *w, const json_t *service, void *verdicts)
+{
+        struct verdicts *v = verdicts;
+        json_auto_t *settings = poll_settings(w->c);
+
+        (void)service;
+        if (!settings ||
+            (integer_at(json_object_get(settings, v->key), "revision") == v->revision &&
+             awaits_verdict(settings, v->key, waiting_elapsed(w))))
+                return false;
+        v->settings = TAKE_PTR(settings);
+        return true;
+}
+
 /* @ret is the last answer. It has another revision under @key if somebody else has come in between. */
 static enum ctl_exit wait_for_verdicts(struct ctl *c, const char *key, int64_t revision,
                                        json_t **ret)
 {
-        usec_t begun = ctl_now(), limit = c->options.timeout ? c->options.timeout : VERDICT_TIMEOUT;
+        const char *state =
+                strcmp(key, "current") == 0
+                        ? "the settings are stored, and \"failoverctl status\" shows which nodes have not applied them"
+                        : "not every member has checked the settings, and nothing was changed";
+        struct waiting w = waiting_begin(c, VERDICT_TIMEOUT);
+        struct verdicts v = { .key = key, .revision = revision };
 
-        for (;;) {
-                json_auto_t *settings = poll_settings(c);
-                usec_t waited = ctl_now() - begun;
-
-                if (settings &&
-                    (integer_at(json_object_get(settings, key), "revision") != revision ||
-                     !awaits_verdict(settings, key, waited))) {
-                        *ret = TAKE_PTR(settings);
-                        return CTL_YES;
-                }
-                if (waited >= limit) {
-                        fprintf(stderr, "failoverctl: timed out; %s\n",
-                                strcmp(key, "current") == 0
-                                        ? "the settings are stored, and \"failoverctl status\" shows which nodes have not applied them"
-                                        : "not every member has checked the settings, and nothing was changed");
-                        return CTL_TIMED_OUT;
-                }
-                ctl_pause(POLL_INTERVAL);
+        w.skips_status = true;
+        w.interval = VERDICT_INTERVAL;
+        ctl_on_interrupt("%s", state);
+        if (!waiting_until(&w, has_verdicts, &v)) {
+                fprintf(stderr, "failoverctl: timed out; %s\n", state);
+                return CTL_TIMED_OUT;
         }
+        ctl_on_interrupt("%s", "");
+        *ret = v.settings;
+        return CTL_YES;
 }
 
 static enum ctl_exit tell_trials(const struct ctl *c, const json_t *settings)

@@ -73,29 +73,50 @@ static const char *find_obstacle(const struct waiting *w, const struct goal *goa
         return NULL;
 }
 
-static enum ctl_exit await(struct ctl *c, const struct goal *goal)
+struct progress {
+        const struct goal *goal;
+        enum ctl_exit exit_status;
+};
+
+static bool is_over(struct waiting *w, const json_t *service, void *progress)
 {
-        struct waiting w = waiting_begin(c, WAIT_TIMEOUT);
+        struct progress *p = progress;
+        struct ctl *c = w->c;
+        usec_t asked_after = waiting_elapsed(w);
+        const json_t *status = ctl_fetch_status_here(c);
+        json_auto_t *problems = ctl_is_good(&c->status) ? ctl_problems(status) : NULL;
+        const char *obstacle = find_obstacle(w, p->goal, problems, asked_after);
         char text[PLAN_TEXT_SIZE + 16];
 
-        w.service = c->options.arguments[1];
-        for (;; ctl_pause(WAIT_INTERVAL)) {
-                usec_t asked_after = waiting_elapsed(&w);
-                const json_t *status = ctl_fetch_status_here(c);
-                json_auto_t *problems = ctl_is_good(&c->status) ? ctl_problems(status) : NULL;
-                const char *obstacle = find_obstacle(&w, goal, problems, asked_after);
+        (void)service;
+        words_print(text, sizeof(text), "timed out: %s", obstacle ? obstacle : "");
+        if (c->status.status / 100 == 4)
+                p->exit_status = ctl_complain(c, &c->status);
+        else if (problems && w->service && !ctl_service_in(status, w->service))
+                p->exit_status = ctl_fail(c, CTL_USAGE, "unknown service \"%s\"", w->service);
+        else if (!obstacle)
+                p->exit_status = waiting_end(w, CTL_YES, p->goal->reached);
+        /* However short the timeout, a master gets the time for its next report. */
+        else if (waiting_elapsed(w) >= (c->options.timeout ? c->options.timeout : WAIT_TIMEOUT) &&
+                 find_obstacle(w, p->goal, problems, USEC_INFINITY))
+                p->exit_status = waiting_end(w, CTL_TIMED_OUT, text);
+        else
+                return false;
+        return true;
+}
 
-                if (c->status.status / 100 == 4)
-                        return ctl_complain(c, &c->status);
-                if (problems && w.service && !ctl_service_in(status, w.service))
-                        return ctl_fail(c, CTL_USAGE, "unknown service \"%s\"", w.service);
-                if (!obstacle)
-                        return waiting_end(&w, CTL_YES, goal->reached);
-                words_print(text, sizeof(text), "timed out: %s", obstacle);
-                /* However short the timeout, a master gets the time for its next report. */
-                if (waiting_is_late(&w) && find_obstacle(&w, goal, problems, USEC_INFINITY))
-                        return waiting_end(&w, CTL_TIMED_OUT, text);
-        }
+static enum ctl_exit await(struct ctl *c, const struct goal *goal)
+{
+        struct waiting w = { .c = c,
+                             .service = c->options.arguments[1],
+                             .began = ctl_now(),
+                             .timeout = USEC_INFINITY,
+                             .interval = WAIT_INTERVAL,
+                             .skips_status = true };
+        struct progress p = { .goal = goal };
+
+        (void)waiting_until(&w, is_over, &p); /* the look has the limit */
+        return p.exit_status;
 }
 
 enum ctl_exit ctl_wait(struct ctl *c)
