@@ -26,6 +26,12 @@ json_t *records_author(const struct api *a, const struct http_request *r);
 /* Puts a new @record in the place of its node's last one, and of the unfinished ones that it makes obsolete. */
 void records_begin(struct records *all, json_t *record, const struct http_request *r);
 void record_end(json_t *record, bool ok, const char *text);
+/* As in the status. "silent": its member will end the record when it is back. */
+const char *record_state(struct api *a, const json_t *record);
+/* Without @r, nobody is answered. */
+void records_set_attended(struct api *a, struct http_request *r, const char *runner, bool is_there);
+/* The client reads the records again, and decides anew. */
+void records_reply_outdated(struct http_request *r);
 bool record_is_attended(struct api *a, const json_t *record);
 /*
  * Stores @all with the next revision of @record, which is one of them, unless somebody else was faster. Answers @r

@@ -1,9 +1,8 @@
-/* The records of procedures in the store, in the status, and at /v1/services/X/procedure. */
+/* The records of procedures in the store, and in the status. */
 #include <string.h>
 
 #include "daemon/api/auth/gate.h"
 #include "daemon/api/procedures/procedures.h"
-#include "daemon/problems/problems.h"
 #include "election/base/charset.h"
 #include "election/base/cleanup.h"
 #include "election/base/words.h"
@@ -13,8 +12,6 @@
 #define RECORDS_KEY STORE_SYSTEM_DIRECTORY "/procedures/%s"
 #define ATTENDED_KEY STORE_SYSTEM_DIRECTORY "/attended/%s"
 #define ATTENDED_TTL (10 * USEC_PER_SEC)
-
-enum { RECORD_BYTES_MAX = 16 * 1024 };
 
 /* --- In the store */
 
@@ -49,8 +46,7 @@ static void ignore_answer(void *userdata, const struct node_effect *answer)
         (void)answer;
 }
 
-/* The caller reads the records again, and decides anew. */
-static void reply_outdated(struct http_request *r)
+void records_reply_outdated(struct http_request *r)
 {
         api_reply_json(r, 412, json_pack("{s:s}", "error", "the record has changed meanwhile"));
 }
@@ -64,7 +60,7 @@ static void on_written(struct call *c, const struct node_effect *answer)
                                json_pack("{s:b, s:O}", "ok", 1, "procedure", c->data));
         else if (answer->result->error == STORE_TEST_FAILED ||
                  answer->result->error == STORE_NODE_EXIST)
-                reply_outdated(c->request);
+                records_reply_outdated(c->request);
         else
                 api_reply_error(c->request, HTTP_INTERNAL, "%s",
                                 store_error_message(answer->result->error));
@@ -101,8 +97,7 @@ void records_write(const struct records *all, json_t *record, struct http_reques
                 on_written(c, &(struct node_effect){ .outcome = NODE_OVERLOADED });
 }
 
-/* Without @r, nobody is answered. */
-static void set_attended(struct api *a, struct http_request *r, const char *runner, bool is_there)
+void records_set_attended(struct api *a, struct http_request *r, const char *runner, bool is_there)
 {
         char path[HISTORY_PATH_SIZE];
         const struct store_key_command command = { .action = is_there ? STORE_SET : STORE_DELETE,
@@ -131,8 +126,7 @@ bool record_is_attended(struct api *a, const json_t *record)
 
 /* --- Their life */
 
-/* "silent": its member will end the record when it is back, and until then there is nothing to do. */
-static const char *state_of(struct api *a, const json_t *record)
+const char *record_state(struct api *a, const json_t *record)
 {
         if (has_value(record, "end"))
                 return "ended";
@@ -170,7 +164,7 @@ void records_begin(struct records *all, json_t *record, const struct http_reques
         json_object_foreach(all->by_node, node, other)
                 if (is_at(other, "name", text_at(record, "name")) &&
                     bool_at(record, "covers_service") && !is_at(record, "name", "remove") &&
-                    strcmp(state_of(all->api, other), "unfinished") == 0)
+                    strcmp(record_state(all->api, other), "unfinished") == 0)
                         record_end(other, false, "it was begun again on another node");
         (void)json_object_set(all->by_node, text_at(record, "node"), record);
 }
@@ -200,9 +194,9 @@ void api_put_procedures(struct api *a, const struct api_target *t, json_t *servi
         json_object_foreach(all.by_node, node, record) {
                 if (!conf_member_by_name(a->conf, node))
                         continue;
-                (void)json_object_update_new(record,
-                                             json_pack("{s:s, s:b}", "state", state_of(a, record),
-                                                       "attended", record_is_attended(a, record)));
+                (void)json_object_update_new(record, json_pack("{s:s, s:b}", "state",
+                                                               record_state(a, record), "attended",
+                                                               record_is_attended(a, record)));
                 (void)json_array_append(list, record);
         }
         node_service_view(engine_node(a->engine), t->service, clock_now(), &v);
@@ -211,96 +205,4 @@ void api_put_procedures(struct api *a, const struct api_target *t, json_t *servi
                                    v.work == FAILOVER_STEP_NONE ? NULL : failover_step_name(v.work),
                                    "recorded_timeline", api_json_timeline(&v.recorded)));
         name_author_of_order(a, t, service);
-}
-
-/* --- Over HTTP */
-
-/* Texts of a record reach other operators' terminals. */
-static bool is_plain(const json_t *record, const char *path)
-{
-        for (const char *s = text_at(record, path); *s; s++)
-                if ((unsigned char)*s < ' ' || *s == 0x7f)
-                        return false;
-        return true;
-}
-
-static bool is_record(const struct api *a, const json_t *record)
-{
-        return name_is_valid(text_at(record, "name")) && name_is_valid(text_at(record, "runner")) &&
-               conf_member_by_name(a->conf, text_at(record, "node")) &&
-               has_text(record, "command") && is_plain(record, "command") &&
-               is_plain(record, "text") && is_plain(record, "binds") &&
-               is_plain(record, "end.text");
-}
-
-static bool refuse_conflict(struct api *a, struct http_request *r, const struct api_target *t,
-                            const json_t *record)
-{
-        const struct problem_claim claim = { .node = text_at(record, "node"),
-                                             .covers_service = bool_at(record, "covers_service"),
-                                             .is_procedure = true,
-                                             .runner = text_at(record, "runner") };
-        json_auto_t *status = api_status_json(a);
-        char why[PROBLEM_TEXT_SIZE];
-
-        if (!problems_find_conflict(status, problems_service_named(status, t->conf->name), &claim,
-                                    why))
-                return false;
-        api_reply_outcome(r, &(struct node_effect){ .outcome = NODE_REFUSED, .text = why });
-        return true;
-}
-
-/* What only a member may say stays as it was. */
-static void keep_own_fields(json_t *record, const json_t *stored)
-{
-        static const char *const keys[] = { "ordered_by",     "began_ms", "cancelled_by",
-                                            "cancel_refused", "state",    "attended" };
-
-        for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
-                if (json_object_set(record, keys[i], json_object_get(stored, keys[i])) < 0)
-                        (void)json_object_del(record, keys[i]); /* it is not stored */
-}
-
-void api_procedure(struct api *a, struct http_request *r, const struct api_target *t)
-{
-        json_auto_t *record = r->form || r->n_body > RECORD_BYTES_MAX
-                                      ? NULL
-                                      : json_loadb(r->body, r->n_body, 0, NULL);
-        _cleanup_(records_done) struct records all = records_read(a, t);
-        const json_t *stored = json_object_get(all.by_node, text_at(record, "node"));
-        bool is_new = !has_value(record, "revision");
-
-        if (!is_record(a, record)) {
-                api_reply_error(
-                        r, HTTP_BADREQUEST,
-                        "send application/json with the strings \"name\", \"command\", \"node\" and \"runner\"");
-                return;
-        }
-        if (!is_new && (integer_at(record, "revision") != integer_at(stored, "revision") ||
-                        has_value(stored, "end"))) {
-                reply_outdated(r);
-                return;
-        }
-        /* Whoever takes an unfinished procedure up must get the lock like a new one. */
-        if ((is_new || strcmp(state_of(a, stored), "running") != 0) && !has_value(record, "end") &&
-            refuse_conflict(a, r, t, record))
-                return;
-        keep_own_fields(record, is_new ? NULL : stored);
-        if (is_new)
-                records_begin(&all, record, r);
-        else
-                (void)json_object_set(all.by_node, text_at(record, "node"), record);
-        if (!record_is_attended(a, record) && !has_value(record, "end"))
-                set_attended(a, NULL, text_at(record, "runner"), true);
-        records_write(&all, record, r);
-}
-
-void api_procedure_runner(struct api *a, struct http_request *r, const struct form *form)
-{
-        const char *runner = form_value(form, "runner");
-
-        if (runner && name_is_valid(runner))
-                set_attended(a, r, runner, !form_value(form, "gone"));
-        else
-                api_reply_error(r, HTTP_BADREQUEST, "add ?runner=NAME");
 }

@@ -20,8 +20,12 @@ struct keeper {
 
 extern const struct keeper keeper_in_store, keeper_in_file;
 
-/* procedure.c */
+/* run.c */
 
+enum { STEP_KEY_SIZE = 2 * NAME_SIZE }; /* NAME or NAME/NODE, in the record */
+
+/* Points @r to the status that was fetched last. */
+void run_take_status(struct run *r);
 /* Takes @record, which may be NULL. */
 void run_adopt(struct run *r, json_t *record);
 /* Whether another process carries the procedure out. */

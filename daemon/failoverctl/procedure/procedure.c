@@ -8,87 +8,6 @@
 
 #define WAIT_QUIET USEC_PER_SEC /* a wait that ends by then is not worth a line */
 
-enum { KEY_SIZE = 2 * NAME_SIZE };
-
-/* --- For the steps */
-
-enum step_state run_wait(struct run *r, const char *format, ...)
-{
-        va_list ap;
-
-        va_start(ap, format);
-        words_vprint(r->text, sizeof(r->text), format, ap);
-        va_end(ap);
-        return STEP_WAITS;
-}
-
-enum step_state run_end(struct run *r, enum ctl_exit exit_status, const char *format, ...)
-{
-        va_list ap;
-
-        va_start(ap, format);
-        words_vprint(r->text, sizeof(r->text), format, ap);
-        va_end(ap);
-        r->exit_status = exit_status;
-        return STEP_ENDS;
-}
-
-enum step_state run_end_told(struct run *r, enum ctl_exit exit_status)
-{
-        r->has_complained = true;
-        return run_end(r, exit_status, "it has failed at this step: %s",
-                       text_at(r->record, "text"));
-}
-
-static void take_status(struct run *r)
-{
-        r->status = r->c->status.body;
-        r->service = r->waiting.service ? ctl_service_in(r->status, r->waiting.service) : NULL;
-        if (has_text(r->status, "node"))
-                words_print(r->here, sizeof(r->here), "%s", text_at(r->status, "node"));
-}
-
-bool run_fetch(struct run *r)
-{
-        (void)ctl_fetch_status_here(r->c);
-        take_status(r);
-        return r->service != NULL;
-}
-
-enum ctl_exit run_post(struct run *r, const char *url)
-{
-        char own[CTL_URL_SIZE];
-
-        words_print(own, sizeof(own), "%s", url);
-        ctl_url_add(own, "runner", r->runner);
-        return order_post(r->c, own);
-}
-
-void run_undo_mark(struct run *r, const char *step, const char *node)
-{
-        json_t *done = value_at(r->record, "done");
-        char key[KEY_SIZE];
-
-        words_print(key, sizeof(key), "%s/%s", step, node);
-        for (size_t i = json_array_size(done); i-- > 0;)
-                if (is_at(json_array_get(done, i), "", key))
-                        (void)json_array_remove(done, i); /* it is there */
-}
-
-void run_adopt(struct run *r, json_t *record)
-{
-        json_decref(r->record);
-        r->record = record;
-        r->notes = value_at(record, "notes");
-        if (record && !r->notes) /* a member has made it */
-                (void)json_object_set_new(record, "notes", r->notes = json_object());
-}
-
-bool run_is_follower(const struct run *r)
-{
-        return bool_at(r->record, "attended") && !is_at(r->record, "runner", r->runner);
-}
-
 /* --- The table */
 
 static const char *fill_in(const struct run *r, const char *text,
@@ -141,7 +60,7 @@ static bool take_node(struct run *r, const struct step *s, size_t i)
 
 struct cursor {
         size_t step, node;
-        char key[KEY_SIZE]; /* in the record */
+        char key[STEP_KEY_SIZE]; /* in the record */
 };
 
 /* The next step that is left to do, from @at on; NULL after the last. Sets @r->node. */
@@ -169,7 +88,7 @@ static void describe(struct plan *p, const json_t *service)
         struct cursor at = { 0 };
 
         (void)service;
-        take_status(r);
+        run_take_status(r);
         if (r->procedure->assess && !has_value(r->record, "began_ms"))
                 r->procedure->assess(r, p);
         for (const struct step *s; (s = next_step(r, &at));)
@@ -297,7 +216,7 @@ static enum step_state take_steps(struct run *r)
         for (const struct step *s; (s = next_step(r, &at));) {
                 enum step_state state = take_step(r, s, at.key);
 
-                take_status(r); /* the step may have renewed it */
+                run_take_status(r); /* the step may have renewed it */
                 if (state != STEP_DONE)
                         return state;
                 if (!value_at(r->record, "done"))
@@ -345,7 +264,7 @@ static bool is_over(struct waiting *w, const json_t *service, void *run)
 
         (void)w;
         (void)service;
-        take_status(r);
+        run_take_status(r);
         state = advance(r);
         if (state != STEP_WAITS)
                 return state == STEP_ENDS;
@@ -362,7 +281,7 @@ static bool is_admitted(struct waiting *w, const json_t *service, void *run)
 
         (void)w;
         (void)service;
-        take_status(r);
+        run_take_status(r);
         r->keeper->refresh(r);
         if (has_value(r->record, "began_ms"))
                 state = STEP_READY;
