@@ -23,13 +23,13 @@ static const struct ctl_command daily[] = {
           "A majority of the members confirms the answer.\n"
           "Exit status: 0 there is a master, 1 there is none, 3 unknown, because no majority answers." },
         { "switchover", "[SERVICE] [--to NODE] [--at TIME]", "move the master without losing data",
-          0, 1, CTL_OPTION_TO | CTL_OPTION_AT | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_switchover,
+          1, 1, CTL_OPTION_TO | CTL_OPTION_AT | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_switchover,
           "switchover orders --to db2",
           "Without --to, the best candidate becomes master. Waits until it is done, refused or undone. With --at, "
           "the master switches over at that time, unless \"failoverctl cancel\" is run before.\n"
           "Exit status: 0 done, 1 failed and undone, 4 refused for safety, 5 timed out." },
-        { "why-not", "[SERVICE [NODE]]", "show which nodes could take over, and why others could not",
-          0, 2, 0, false, true, ctl_why_not, "why-not orders",
+        { "why-not", "[SERVICE] [NODE]", "show which nodes could take over, and why others could not",
+          1, 2, 0, false, true, ctl_why_not, "why-not orders",
           "Exit status with NODE: 0 it could take over, 1 it could not." },
         { "history", "[SERVICE]", "list past changes of master and other events",
           0, 1, CTL_OPTION_AUDIT, false, true, ctl_history, "history orders",
@@ -40,7 +40,7 @@ static const struct ctl_command daily[] = {
           "cannot do without the node. end first waits up to 5 min until the node is ready.\n"
           "Exit status: 0 done, 1 a service has stayed, 4 refused, 5 timed out." },
         { "restart", "[SERVICE] [--all]", "restart this node's database without a failover",
-          0, 1, CTL_OPTION_ALL | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_restart,
+          1, 1, CTL_OPTION_ALL | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_restart,
           "restart orders --all",
           "Applies settings that need a restart. A checkpoint runs first, so a master is unavailable for only a "
           "fraction of a second. If the server's configuration has an error, nothing is stopped. Also restarts the "
@@ -48,23 +48,23 @@ static const struct ctl_command daily[] = {
 };
 
 static const struct ctl_command moving[] = {
-        { "failover", "SERVICE --to NODE", "make NODE the master, even if that loses data",
+        { "failover", "[SERVICE] --to NODE", "make NODE the master, even if that loses data",
           1, 1, CTL_OPTION_TO | CTL_OPTION_YES | CTL_OPTION_DRY_RUN, false, true, ctl_failover,
           "failover orders --to db2",
           "Use this if the master is lost and no node can take over automatically. Run why-not first. Asks for "
           "confirmation." },
-        { "cancel", "SERVICE", "cancel a switchover, a clone or another command",
+        { "cancel", "[SERVICE]", "cancel a switchover, a clone or another command",
           1, 1, CTL_OPTION_FORCE, false, true, ctl_cancel, "cancel orders",
           "Works until the master begins to shut down, so also during its checkpoints and the wait for the target. "
           "On the node concerned, it also cancels a drain, a failback or a restart that has not come so far. A clone "
           "can be cancelled until its copy is complete. --force forgets an unfinished command that cannot be undone.\n"
           "Exit status: 0 cancelled, or nothing was running, 1 too late, 4 it cannot be cancelled." },
-        { "pause", "SERVICE", "suspend automatic failover and repairs of the service",
+        { "pause", "[SERVICE]", "suspend automatic failover and repairs of the service",
           1, 1, CTL_OPTION_KEEP_MASTER | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_pause_service, "pause orders",
           "With --keep-master, waits until the master has confirmed it. No other node can then take over until the "
           "master has also confirmed the end of the pause. The master serves even while failoverd is stopped. Its "
           "commits wait for no standby; with replication = strict, that needs --force." },
-        { "resume", "SERVICE", "end a pause",
+        { "resume", "[SERVICE]", "end a pause",
           1, 1, CTL_OPTION_MASTER_OFF | CTL_OPTION_YES | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_resume_service,
           "resume orders",
           "Use --master-is-off only if the master really is off. If it is running but cut off, there will be two "
@@ -83,11 +83,11 @@ static const struct ctl_command checking[] = {
           "Considers the standbys, the quorum without the master, and whether the service is paused or manual.\n"
           "Exit status: 0 yes, 1 no for at least one service, 3 the member cannot tell." },
         { "safety", "[SERVICE]", "show the protection, outage and loss for each kind of failure",
-          0, 1, 0, false, true, ctl_safety, "safety orders",
+          1, 1, 0, false, true, ctl_safety, "safety orders",
           "Judges by the running state, and changes nothing.\n"
           "Exit status: 0 the old master is stopped in every failure and another node would take over, 1 there is a "
           "gap, 3 the member cannot tell." },
-        { "drill", "SERVICE crash|isolate|blip", "cause a real fault, and measure the outage and the loss",
+        { "drill", "[SERVICE] crash|isolate|blip", "cause a real fault, and measure the outage and the loss",
           2, 2, CTL_OPTION_YES | CTL_OPTION_LOSS | CTL_OPTION_DRY_RUN, false, true, ctl_drill,
           "drill orders crash --dry-run",
           "Run it as root on the master. crash kills the database server. isolate cuts this machine off from the "
@@ -121,7 +121,7 @@ static const struct ctl_command checking[] = {
           "master\tin addition, each service has a master that is serving\n"
           "well\tstatus knows of no fault\n"
           "Exit status: 0 reached, 5 not reached within --timeout, by default 5 min." },
-        { "verify", "SERVICE", "compare the tables of the standbys with the master's",
+        { "verify", "[SERVICE]", "compare the tables of the standbys with the master's",
           1, 1, 0, false, true, ctl_verify, "verify shop",
           "For MariaDB and MySQL. Run it as root on the master. It reads every row while the servers are in use, "
           "and pauses half of the time.\n"
@@ -139,28 +139,28 @@ static const struct ctl_command setup[] = {
           "Needs root; systemctl reload failoverd does the same. Prints what has changed, and what needs a restart.\n"
           "Exit status: 0 done, 1 refused, nothing has changed, 3 failoverd is not running." },
         { "preflight", "[SERVICE]", "check that this node has what the service needs",
-          0, 1, 0, false, true, ctl_preflight, "preflight orders",
+          1, 1, 0, false, true, ctl_preflight, "preflight orders",
           "Checks the database's accounts, settings, programs, units, disk and ports, and logs in to every member's "
           "database. Changes nothing, and also works before failoverd has been started. Needs root. Prints ok, warn "
           "or missing, and what to run.\n"
           "Exit status: 0 the service could start here, 1 something is missing." },
         { "grants", "[SERVICE]", "print the statements that create failoverd's database accounts",
-          0, 1, 0, false, true, ctl_grants, "grants shop | mariadb",
+          1, 1, 0, false, true, ctl_grants, "grants shop | mariadb",
           "They grant only what failoverd needs. Run them on the master as a database administrator. They contain "
           "the password for replication. Needs root." },
-        { "bootstrap", "SERVICE --initdb|--adopt|--standby", "make this node the first master",
+        { "bootstrap", "[SERVICE] --initdb|--adopt|--standby", "make this node the first master",
           1, 1, CTL_OPTION_BOOTSTRAP | CTL_OPTION_MASTER_OFF | CTL_OPTION_YES | CTL_OPTION_DRY_RUN | CTL_OPTION_IF_NEEDED, false, true, ctl_bootstrap,
           "bootstrap orders --initdb",
           "Waits until this node is the master. If another node's database has seen more writes, it asks first. In "
           "a paused PostgreSQL service, --adopt replaces the service's database, as after pg_upgrade. A removed "
           "service returns on its last master, or with --master-is-off on another node. A standby cluster begins "
           "with a clone of its upstream or, with --adopt, with the database that is here." },
-        { "clone", "SERVICE", "make this node a standby by cloning the master's database",
+        { "clone", "[SERVICE]", "make this node a standby by cloning the master's database",
           1, 1, CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE | CTL_OPTION_IF_NEEDED, false, true, ctl_clone,
           "clone orders",
           "Waits until the local database streams from the master, or prints what failed." },
-        { "settings", "[SERVICE [COMMAND]]", "show or change the PostgreSQL settings of all nodes",
-          0, CTL_ARGUMENTS_MAX, CTL_OPTION_YES | CTL_OPTION_DRY_RUN, false, true, ctl_settings,
+        { "settings", "[SERVICE] [edit|set|unset|load|check]", "show or change the PostgreSQL settings of all nodes",
+          1, CTL_ARGUMENTS_MAX, CTL_OPTION_YES | CTL_OPTION_DRY_RUN, false, true, ctl_settings,
           "settings orders set work_mem=64MB",
           "edit\topen $EDITOR on the lines for postgresql.conf and pg_hba.conf\n"
           "set NAME=VALUE...\tchange settings\n"
@@ -170,7 +170,7 @@ static const struct ctl_command setup[] = {
           "Prints the difference. Each node tries the change on a test server first.\n"
           "Exit status: 0 applied, 1 a running database has not applied it, 4 refused, nothing has changed, 5 timed "
           "out." },
-        { "remove", "SERVICE", "remove a service, and leave its database running by itself",
+        { "remove", "[SERVICE]", "remove a service, and leave its database running by itself",
           1, 1, CTL_OPTION_YES | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_remove_service,
           "remove orders --dry-run",
           "Run it as root on the master, then on each standby that you keep. The database restarts once, under its "
@@ -196,18 +196,18 @@ static const struct ctl_command setup[] = {
 
 static const struct ctl_command recovery[] = {
         { "lost", "[SERVICE]", "show the transactions that failovers have lost",
-          0, 1, CTL_OPTION_ACKNOWLEDGE, false, true, ctl_lost, "lost orders",
+          1, 1, CTL_OPTION_ACKNOWLEDGE, false, true, ctl_lost, "lost orders",
           "Says for each failover that nothing was lost, what was lost, or that it is not known. Run this as root on "
           "the old master to list each transaction." },
-        { "promote", "SERVICE", "make a standby cluster accept writes",
+        { "promote", "[SERVICE]", "make a standby cluster accept writes",
           1, 1, CTL_OPTION_YES | CTL_OPTION_DRY_RUN, false, true, ctl_promote, "promote orders",
           "Refused while the leader streams from its upstream. Asks for confirmation.\n"
           "Exit status: 0 the service accepts writes, 4 refused, 5 timed out." },
-        { "secede", "SERVICE", "make the last surviving node the master of its own cluster",
+        { "secede", "[SERVICE]", "make the last surviving node the master of its own cluster",
           1, 1, CTL_OPTION_YES | CTL_OPTION_DRY_RUN, false, true, ctl_secede, "secede orders --dry-run",
           "Removes all other members without a quorum, and ends a pause. If one of them still runs, there will be "
           "two masters. Prints what will be lost, and asks for confirmation." },
-        { "restore", "SERVICE [--open]", "recover a restored PostgreSQL backup to a point in time",
+        { "restore", "[SERVICE] [--open]", "recover a restored PostgreSQL backup to a point in time",
           1, 1, CTL_OPTION_OPEN | CTL_OPTION_YES | CTL_OPTION_DRY_RUN, false, true, ctl_restore,
           "restore orders",
           "Pause the service, stop the master's database, and put the backup with its recovery settings in place. "

@@ -28,7 +28,9 @@ static enum ctl_exit run(struct ctl *c, const struct ctl_command *command)
         if (command->needs_cluster)
                 exit_status = ctl_find_endpoints(c);
         if (exit_status == CTL_YES) {
-                exit_status = command->run(c);
+                exit_status = ctl_supply_service(c, command);
+                if (exit_status == CTL_YES)
+                        exit_status = command->run(c);
                 if (exit_status == CTL_USAGE && command->needs_cluster)
                         ctl_offer_services(c, command);
         }

@@ -73,6 +73,7 @@ static void print_overview(FILE *file)
               file);
         print_options(file, 0);
         fputs("\n"
+              "If there is only one service, SERVICE can be left out.\n"
               "Exit status: 0 yes or done, 1 no, 2 wrong usage, 3 unknown or no quorum,\n"
               "4 refused for safety, 5 timed out.\n",
               file);

@@ -418,10 +418,12 @@ static int check_options(const struct ctl_options *o, const struct ctl_command *
 
 static int check_arguments(const struct ctl_options *o, const struct ctl_command *command)
 {
-        if (o->n_arguments >= command->arguments_min && o->n_arguments <= command->arguments_max)
+        size_t n_min = command->arguments_min - ctl_command_needs_service(command);
+
+        if (o->n_arguments >= n_min && o->n_arguments <= command->arguments_max)
                 return 0;
         fprintf(stderr, "failoverctl: too %s arguments\nusage: failoverctl %s %s\n",
-                o->n_arguments < command->arguments_min ? "few" : "many", command->name,
+                o->n_arguments < n_min ? "few" : "many", command->name,
                 command->arguments);
         return -EINVAL;
 }

@@ -263,8 +263,6 @@ static enum ctl_exit begin(struct ctl *c, const char *word, struct question *ret
                         word);
                 return CTL_USAGE;
         }
-        if (!ctl_choose_service(c, NULL))
-                return CTL_USAGE;
         ret->service = conf_service_by_name(c->conf, c->options.arguments[0]);
         if (!ret->service) {
                 fprintf(stderr, "failoverctl: unknown service \"%s\"\n", c->options.arguments[0]);

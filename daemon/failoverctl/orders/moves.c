@@ -230,9 +230,7 @@ static void describe_switchover(struct plan *p, const json_t *service)
 
 enum ctl_exit ctl_switchover(struct ctl *c)
 {
-        enum ctl_exit exit_status = ctl_ask_for_service(c);
-
-        return exit_status == CTL_YES ? move(c, "switchover", describe_switchover) : exit_status;
+        return move(c, "switchover", describe_switchover);
 }
 
 /* A failover to a node that waits for a fence device states that the old master is off (F6). */

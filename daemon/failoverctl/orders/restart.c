@@ -85,11 +85,8 @@ const struct procedure restart_here = { "restart",          "restart {service}",
 
 enum ctl_exit ctl_restart(struct ctl *c)
 {
-        enum ctl_exit exit_status = ctl_ask_for_service(c);
         struct restarting x = { 0 };
 
-        if (exit_status != CTL_YES)
-                return exit_status;
         if (c->options.all)
                 return ctl_restart_all(c);
         order_url_by_options(x.url, c, "restart");

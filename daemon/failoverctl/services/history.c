@@ -235,11 +235,9 @@ static enum ctl_exit print_verdicts(struct ctl *c, const json_t *body, const cha
 enum ctl_exit ctl_why_not(struct ctl *c)
 {
         const char *node = c->options.n_arguments > 1 ? c->options.arguments[1] : NULL;
-        enum ctl_exit exit_status = ctl_ask_for_service(c);
+        enum ctl_exit exit_status = CTL_YES;
         struct ctl_answer a;
 
-        if (exit_status != CTL_YES)
-                return exit_status;
         ask_service(c, c->options.arguments[0], "/why-not", &a);
         if (a.status == 200 && a.body)
                 exit_status = print_verdicts(c, a.body, node);

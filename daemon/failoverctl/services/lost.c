@@ -222,11 +222,8 @@ static bool wait_until_recorded(struct ctl *c, const json_t *times)
 static enum ctl_exit acknowledge(struct ctl *c)
 {
         _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
-        enum ctl_exit exit_status = ctl_ask_for_service(c);
         char url[CTL_URL_SIZE] = "/v1/services/";
 
-        if (exit_status != CTL_YES)
-                return exit_status;
         ctl_url_append(url, c->options.arguments[0], false);
         ctl_url_append(url, "/lost/acknowledge", true);
         ctl_ask(c,

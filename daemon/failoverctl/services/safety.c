@@ -117,8 +117,6 @@ enum ctl_exit ctl_safety(struct ctl *c)
 
         if (!ctl_is_good(&c->status))
                 return ctl_complain(c, &c->status);
-        if (!ctl_choose_service(c, status))
-                return CTL_USAGE;
         service = ctl_service_in(status, c->options.arguments[0]);
         if (service)
                 return tell(c, status, service);

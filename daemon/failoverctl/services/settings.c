@@ -264,14 +264,12 @@ enum ctl_exit ctl_settings(struct ctl *c)
         enum ctl_exit exit_status;
 
         if (c->options.n_arguments > 1 && !verb) {
-                fputs("usage: failoverctl settings SERVICE [edit | set NAME=VALUE... | unset NAME... | "
+                fputs("usage: failoverctl settings [SERVICE] [edit | set NAME=VALUE... | unset NAME... | "
                       "load FILE | check FILE]\n",
                       stderr);
                 return CTL_USAGE;
         }
-        exit_status = ctl_ask_for_service(c);
-        if (exit_status == CTL_YES)
-                exit_status = settings_ask(c, &settings);
+        exit_status = settings_ask(c, &settings);
         if (exit_status != CTL_YES || !verb)
                 return exit_status == CTL_YES ? show(c, settings) : exit_status;
         e.current = json_object_get(settings, "current");

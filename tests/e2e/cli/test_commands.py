@@ -35,7 +35,12 @@ def test_who_is_master_is_one_line_for_scripts(d):
 def test_the_only_service_needs_no_name(d):
     for command in ("why-not", "safety", "settings", "preflight", "grants", "history", "lost", "can-failover"):
         wait_for(command + " to choose x", lambda: d.ctl(command, "--json") == d.ctl(command, "x", "-o", "json"))
-    equal(d.ctl("pause")[0], 2)
+    for command, rest in (("pause", "--dry-run"), ("resume", "--dry-run"), ("clone", "--dry-run"), ("cancel", ""),
+                          ("promote", ""), ("verify", ""), ("why-not", "a"), ("settings", "unset work_mem"),
+                          ("drill", "crash --dry-run"), ("failover", "--to b")):
+        equal(d.ctl(command, *rest.split()), d.ctl(command, "x", *rest.split()))
+    status, _, err = d.ctl("drill", "x")
+    check(status == 2 and "too few arguments" in err, err)
 
 
 @pytest.mark.quick
@@ -55,6 +60,16 @@ def test_one_of_several_services_must_be_named(d, tmp_path):
         'service "s%d" { vip { address = "10.9.0.%d/24" } }\n' % (i, i) for i in (1, 2)))
     status, _, err = d.ctl("-c", str(path), "grants")
     check(status == 2 and "name one" in err and "the services are s1, s2" in err, err)
+
+
+@pytest.mark.quick
+def test_a_service_may_be_named_like_an_argument(d, tmp_path):
+    """No member runs at that port, so a command line that is understood ends with 3, and another with 2."""
+    path = tmp_path / "set.conf"
+    path.write_text('node "a" { }\ncluster "c" { api_port = 1  member "a" { address = "127.0.0.1" } }\n'
+                    'service "set" { vip { address = "10.9.0.1/24" } }\n')
+    for line, status in (("set", 3), ("set set a=b", 3), ("unset a", 3), ("unset", 2)):
+        equal(d.ctl("-c", str(path), "settings", *line.split())[0], status)
 
 
 @pytest.mark.quick

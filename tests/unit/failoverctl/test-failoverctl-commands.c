@@ -64,7 +64,7 @@ static void wrong_lines_are_refused(void **state)
         static const char *const lines[] = {
                 "nonsense",
                 "status x y",
-                "clone",
+                "drill",
                 "switchover a b",
                 "status --to b",
                 "who-is-master --yes",
