@@ -47,7 +47,7 @@ static json_t *service_json(const struct api *a, size_t service, struct instant 
                          own->facts.progress[0] ? api_json_string(own->facts.progress) : NULL);
 }
 
-static void reply_progress(const struct api *a, struct http_request *r, int status)
+static void reply_progress(const struct api *a, struct http_request *r, int status, json_t *hazards)
 {
         struct node_drain_view drain = node_drain_view(engine_node(a->engine));
         json_t *services = json_array();
@@ -57,17 +57,17 @@ static void reply_progress(const struct api *a, struct http_request *r, int stat
                 if (!(drain.spared & UINT64_C(1) << i))
                         (void)json_array_append_new(services, service_json(a, i, now));
         api_reply_json(r, status,
-                       json_pack("{s:o, s:s, s:b, s:b, s:o, s:o}", "number", api_json_u64(drain.id),
-                                 "drain", drain_name(drain.drain), "settled", drain.is_settled,
-                                 "flushing", drain.is_flushing, "node",
+                       json_pack("{s:o, s:s, s:b, s:b, s:o, s:o, s:O*}", "number",
+                                 api_json_u64(drain.id), "drain", drain_name(drain.drain),
+                                 "settled", drain.is_settled, "flushing", drain.is_flushing, "node",
                                  api_json_string(api_member_name(a, a->conf->self)), "services",
-                                 services));
+                                 services, "hazards", hazards));
 }
 
 static void on_begun(struct call *c, const struct node_effect *answer)
 {
         if (answer->outcome == NODE_OK)
-                reply_progress(c->api, c->request, 202);
+                reply_progress(c->api, c->request, 202, c->data);
         else
                 api_reply_outcome(c->request, answer);
         call_end(c);
@@ -115,7 +115,6 @@ static bool take_services(const struct api *a, struct http_request *r, const cha
 static void begin(struct api *a, struct http_request *r, const struct form *form)
 {
         const char *stop = form_value(form, "stop"), *patient = form_value(form, "patient");
-        const char *force = form_value(form, "force");
         struct node_order order = { .type = NODE_ORDER_DRAIN,
                                     .drain = FAILOVER_DRAIN_MOVE,
                                     .length = WITHIN_DEFAULT };
@@ -127,8 +126,13 @@ static void begin(struct api *a, struct http_request *r, const struct form *form
         if (stop && strcmp(stop, "true") == 0)
                 order.drain = FAILOVER_DRAIN_STOP;
         order.is_patient = patient && strcmp(patient, "true") == 0;
-        order.is_forced = force && strcmp(force, "true") == 0;
-        c = call_new(a, r, on_begun, NULL, NULL);
+        order.is_forced = api_is_forced(form);
+        c = call_new(a, r, on_begun,
+                     api_find_hazards(
+                             a, &(struct hazard_order){ .verb = order.drain == FAILOVER_DRAIN_STOP
+                                                                        ? "stop"
+                                                                        : "drain" }),
+                     call_free_json);
         if (c && !call_started(c, engine_order(a->engine, &order, call_answered, c)))
                 on_begun(c, &(struct node_effect){ .outcome = NODE_OVERLOADED });
 }
@@ -138,5 +142,5 @@ void api_drain(struct api *a, struct http_request *r, const struct form *form)
         if (r->method == HTTP_POST)
                 begin(a, r, form);
         else
-                reply_progress(a, r, HTTP_OK);
+                reply_progress(a, r, HTTP_OK, NULL);
 }

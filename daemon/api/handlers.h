@@ -4,6 +4,7 @@
 #include "daemon/access/edit.h"
 #include "daemon/api/internal.h"
 #include "daemon/api/monitoring/health.h"
+#include "daemon/hazards/hazards.h"
 
 struct gossiper;
 
@@ -49,6 +50,15 @@ form_handler api_who_is_master;
 service_handler api_reply_why_not, api_result, api_progress;
 void api_order(struct api *a, struct http_request *r, enum node_order_type verb,
                const struct api_target *t, const struct form *form);
+
+/* hazards.c */
+#define API_HOW_TO_FORCE "; to go on anyway, add --force, or force=true over HTTP"
+form_handler api_hazards;
+/* Returns a new array; see hazards_find(). */
+json_t *api_find_hazards(struct api *a, const struct hazard_order *order);
+bool api_is_forced(const struct form *form);
+/* Refuses an order because the first of its @hazards needs force=true. */
+void api_reply_hazardous(struct http_request *r, json_t *hazards);
 
 /* drill.c */
 service_handler api_drill;

@@ -120,6 +120,11 @@ void call_answered(void *call, const struct node_effect *answer);
 bool call_started(struct call *c, uint64_t number);
 /* Sets or deletes a key below STORE_SYSTEM_DIRECTORY, and answers @r with an empty object. */
 void call_write_own_key(struct api *a, struct http_request *r, struct store_key_command command);
+/* The same; takes @hazards, and adds them to the answer unless they are NULL. */
+void call_write_judged_key(struct api *a, struct http_request *r, struct store_key_command command,
+                           json_t *hazards);
+/* For call_new(), if the data are JSON. */
+void call_free_json(void *data);
 void call_end(struct call *c);
 
 /* Takes @body, which may be NULL without memory. */

@@ -12,24 +12,27 @@
 
 #define RESTART_LIMIT (15 * USEC_PER_SEC)
 
-static void announce(struct api *a, struct http_request *r, enum service_key key, const char *value)
+static void announce(struct api *a, struct http_request *r, enum service_key key, const char *value,
+                     json_t *hazards)
 {
         usec_t ttl = key == SERVICE_KEY_RESTARTING ? RESTART_LIMIT : 0;
         char path[SERVICE_KEY_PATH_SIZE];
 
         service_key_path(key, a->conf->node.name, path);
-        call_write_own_key(a, r,
-                           (struct store_key_command){ .action = STORE_SET,
-                                                       .path = path,
-                                                       .value = value,
-                                                       .has_ttl = ttl > 0,
-                                                       .ttl = ttl });
+        call_write_judged_key(a, r,
+                              (struct store_key_command){ .action = STORE_SET,
+                                                          .path = path,
+                                                          .value = value,
+                                                          .has_ttl = ttl > 0,
+                                                          .ttl = ttl },
+                              hazards);
 }
 
 void api_maintenance_begin(struct api *a, struct http_request *r, const struct form *form)
 {
         (void)form;
-        announce(a, r, SERVICE_KEY_MAINTENANCE, "1");
+        announce(a, r, SERVICE_KEY_MAINTENANCE, "1",
+                 api_find_hazards(a, &(struct hazard_order){ .verb = "maintenance" }));
 }
 
 void api_maintenance_restart(struct api *a, struct http_request *r, const struct form *form)
@@ -39,7 +42,7 @@ void api_maintenance_restart(struct api *a, struct http_request *r, const struct
 
         if (respite && strcmp(respite, "true") == 0)
                 words_print(value, sizeof(value), "%" PRIu64, clock_now().usec);
-        announce(a, r, SERVICE_KEY_RESTARTING, value);
+        announce(a, r, SERVICE_KEY_RESTARTING, value, NULL);
 }
 
 void api_maintenance_end(struct api *a, struct http_request *r, const struct form *form)

@@ -91,6 +91,7 @@ const struct route routes[] = {
         { "/v1/live",               GET,         ASK(READ),    CLOSED,         .form = api_live },
         { "/v1/history",            GET_HEAD,    ASK(READ),    CLOSED,         .form = api_cluster_history },
         { "/v1/who-is-master",      GET_HEAD,    ASK(READ),    CLOSED,         .form = api_who_is_master },
+        { "/v1/hazards",            GET_HEAD,    ASK(READ),    CLOSED,         .form = api_hazards },
         { "/v1/drain",              GET_POST,    ASK(READ),    ORDER(OPERATE), .form = api_drain },
         { "/v1/maintenance/begin",  POST,        ASK(READ),    ORDER(OPERATE), .form = api_maintenance_begin },
         { "/v1/maintenance/restart", POST,       ASK(READ),    ORDER(OPERATE), .form = api_maintenance_restart },

@@ -17,7 +17,8 @@ static bool reaches_quorum(const struct api *a)
 static void on_answer(struct call *c, const struct node_effect *answer)
 {
         if (answer->outcome == NODE_OK)
-                api_reply_json(c->request, 202, json_pack("{s:b}", "ok", 1));
+                api_reply_json(c->request, 202,
+                               json_pack("{s:b, s:O}", "ok", 1, "hazards", c->data));
         else
                 api_reply_outcome(c->request, answer);
         call_end(c);
@@ -39,7 +40,9 @@ void api_secede(struct api *a, struct http_request *r, const struct form *form)
                                 .text = "this member is connected to a quorum; use failoverctl failover" });
                 return;
         }
-        c = call_new(a, r, on_answer, NULL, NULL);
+        c = call_new(a, r, on_answer,
+                     api_find_hazards(a, &(struct hazard_order){ .verb = "secede" }),
+                     call_free_json);
         if (c && !call_started(c, engine_order(a->engine, &order, call_answered, c)))
                 on_answer(c, &(struct node_effect){ .outcome = NODE_OVERLOADED });
 }

@@ -6,7 +6,6 @@
 
 #include "daemon/api/handlers.h"
 #include "daemon/api/procedures/procedures.h"
-#include "daemon/problems/problems.h"
 #include "election/base/memory.h"
 #include "election/base/status/outcome.h"
 #include "election/base/units.h"
@@ -162,29 +161,67 @@ void api_result(struct api *a, struct http_request *r, const struct api_target *
 
 /* Orders. */
 
-/* NULL unless the order is the dry run of a switchover to a named node. */
-static json_t *hazard_json(struct call *c)
-{
-        const struct node_order *order = c->data;
-        const char *to = api_member_name(c->api, order->target), *hazard;
-        json_auto_t *status = NULL;
+/* An order that waits for the core's answer. */
+struct judged_order {
+        struct node_order order; /* first, so that a call's data are also just that */
+        json_t *hazards;
+        bool is_refused; /* because of them; the core only looks for an objection of its own */
+};
 
-        if (!order->is_dry_run || order->type != NODE_ORDER_SWITCHOVER || order->due != 0 || !to)
+static void judged_order_free(void *data)
+{
+        struct judged_order *j = data;
+
+        json_decref(j->hazards);
+        free(j);
+}
+
+static struct hazard_order describe_order(const struct api *a, const struct api_target *t, const struct node_order *order)
+{
+        static const struct hazard_order words[] = {
+                [NODE_ORDER_SWITCHOVER] = { .verb = "switchover" },
+                [NODE_ORDER_FAILOVER] = { .verb = "failover" },
+                [NODE_ORDER_PAUSE] = { .verb = "pause" },
+                [NODE_ORDER_KEEP_MASTER] = { .verb = "pause", .master = "keep" },
+                [NODE_ORDER_KEEP_ALONE] = { .verb = "pause", .master = "alone" },
+                [NODE_ORDER_RESUME] = { .verb = "resume" },
+                [NODE_ORDER_MASTER_IS_OFF] = { .verb = "resume", .master = "off" },
+                [NODE_ORDER_BOOTSTRAP] = { .verb = "bootstrap" },
+                [NODE_ORDER_CLONE] = { .verb = "clone" },
+                [NODE_ORDER_RESTART] = { .verb = "restart" },
+                [NODE_ORDER_PROMOTE] = { .verb = "promote" },
+                [NODE_ORDER_REMOVE] = { .verb = "remove" },
+        };
+        struct hazard_order o = order->type < sizeof(words) / sizeof(words[0]) ? words[order->type] : (struct hazard_order){ 0 };
+
+        o.service = t->conf->name;
+        o.node = api_member_name(a, order->target);
+        o.method = order->type == NODE_ORDER_BOOTSTRAP ? failover_bootstrap_name(order->bootstrap) : NULL;
+        o.is_scheduled = order->due != 0;
+        return o;
+}
+
+/* NULL unless the order is the dry run of a switchover to a named node. */
+static json_t *hazard_json(const struct judged_order *j)
+{
+        const struct node_order *order = &j->order;
+
+        if (!order->is_dry_run || order->type != NODE_ORDER_SWITCHOVER || order->due != 0 || order->target == NODE_NOBODY)
                 return NULL;
-        status = api_status_json(c->api);
-        hazard = problems_switchover_hazard(status, c->target.conf->name, to);
-        return api_json_string(hazard);
+        return api_json_string(hazards_first(j->hazards, HAZARD_OUTAGE));
 }
 
 static void reply_ordered(struct call *c)
 {
+        const struct judged_order *j = c->data;
         struct node_service_view v;
 
         node_service_view(engine_node(c->api->engine), c->target.service, clock_now(), &v);
         api_procedure_note_order(c->api, c->request, c->data);
         api_reply_json(c->request, 202,
-                       json_pack("{s:b, s:o, s:o*, s:o*}", "ok", 1, "epoch", api_json_u64(v.epoch), "hooks_ms",
-                                 v.hooks_limit > 0 ? api_json_msec(v.hooks_limit) : NULL, "hazard", hazard_json(c)));
+                       json_pack("{s:b, s:o, s:o*, s:o*, s:O}", "ok", 1, "epoch", api_json_u64(v.epoch), "hooks_ms",
+                                 v.hooks_limit > 0 ? api_json_msec(v.hooks_limit) : NULL, "hazard", hazard_json(j),
+                                 "hazards", j->hazards));
 }
 
 /* What the store says of an order that is a key: another one stands there, or there is none. */
@@ -206,8 +243,12 @@ static void reply_store_error(struct call *c, enum store_error error)
 
 static void on_ordered(struct call *c, const struct node_effect *answer)
 {
+        const struct judged_order *j = c->data;
+
         if (answer->outcome != NODE_OK)
                 api_reply_outcome(c->request, answer);
+        else if (j->is_refused)
+                api_reply_hazardous(c->request, j->hazards);
         else if (answer->result && answer->result->error != STORE_OK)
                 reply_store_error(c, answer->result->error);
         else
@@ -218,12 +259,18 @@ static void on_ordered(struct call *c, const struct node_effect *answer)
 static void begin_order(struct api *a, struct http_request *r, const struct api_target *t,
                         const struct node_order *order)
 {
-        struct call *c = call_new(a, r, on_ordered, must_copy(order, sizeof(*order)), free);
+        const struct hazard_order described = describe_order(a, t, order);
+        struct judged_order *j = must_alloc(1, sizeof(*j));
+        struct call *c;
 
+        *j = (struct judged_order){ .order = *order, .hazards = api_find_hazards(a, &described) };
+        j->is_refused = !order->is_forced && hazards_first(j->hazards, HAZARD_REFUSED);
+        j->order.is_dry_run |= j->is_refused;
+        c = call_new(a, r, on_ordered, j, judged_order_free);
         if (!c)
                 return;
         c->target = *t;
-        if (!call_started(c, engine_order(a->engine, order, call_answered, c)))
+        if (!call_started(c, engine_order(a->engine, &j->order, call_answered, c)))
                 on_ordered(c, &(struct node_effect){ .outcome = NODE_OVERLOADED });
 }
 
@@ -305,9 +352,9 @@ void api_order(struct api *a, struct http_request *r, enum node_order_type verb,
 {
         struct node_order order = { .type = variant_of(verb, form), .service = t->service,
                                     .is_dry_run = r->method != HTTP_POST };
-        const char *master = form_value(form, "master"), *force = form_value(form, "force");
+        const char *master = form_value(form, "master");
 
-        order.is_forced = force && strcmp(force, "true") == 0;
+        order.is_forced = api_is_forced(form);
         order.master_is_off = verb == NODE_ORDER_BOOTSTRAP && master && strcmp(master, "off") == 0;
         if (master && order.type == verb && !order.master_is_off) {
                 api_reply_error(r, HTTP_BADREQUEST, "use pause?master=keep, pause?master=alone, resume?master=off or bootstrap?master=off");

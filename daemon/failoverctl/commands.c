@@ -35,12 +35,12 @@ static const struct ctl_command daily[] = {
           0, 1, CTL_OPTION_AUDIT, false, true, ctl_history, "history orders",
           "OUTAGE is the time from the last known commit on the old master to the first test commit on the new one. With -o json, --audit is implied." },
         { "maintenance", "begin|end [NODE]", "keep all services away from this node, or end that",
-          1, 2, CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_maintenance, "maintenance begin",
+          1, 2, CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE | CTL_OPTION_YES, false, true, ctl_maintenance, "maintenance begin",
           "begin drains this node, and keeps it from taking over, even after a reboot. It is refused if the cluster "
           "cannot do without the node. end first waits up to 5 min until the node is ready.\n"
           "Exit status: 0 done, 1 a service has stayed, 4 refused, 5 timed out." },
         { "restart", "[SERVICE] [--all]", "restart this node's database without a failover",
-          1, 1, CTL_OPTION_ALL | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_restart,
+          1, 1, CTL_OPTION_ALL | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE | CTL_OPTION_YES, false, true, ctl_restart,
           "restart orders --all",
           "Applies settings that need a restart. A checkpoint runs first, so a master is unavailable for only a "
           "fraction of a second. If the server's configuration has an error, nothing is stopped. Also restarts the "
@@ -73,7 +73,8 @@ static const struct ctl_command moving[] = {
           0, 0, CTL_OPTION_FOR_STOP | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_drain, "drain --dry-run",
           "Also transfers the cluster's leadership. Waits until it is done, and prints what stays and why. Use "
           "--for-stop just before failoverd stops: a service that no other node can take over is shut down cleanly; "
-          "if the service manager only restarts failoverd, the leases are extended.\n"
+          "if the service manager only restarts failoverd, the leases are extended. With --dry-run, it prints "
+          "what a stop would do to each service.\n"
           "Exit status: 0 everything has moved or was shut down, 1 something stays, 3 no answer, 5 timed out." },
 };
 
@@ -156,9 +157,10 @@ static const struct ctl_command setup[] = {
           "service returns on its last master, or with --master-is-off on another node. A standby cluster begins "
           "with a clone of its upstream or, with --adopt, with the database that is here." },
         { "clone", "[SERVICE]", "make this node a standby by cloning the master's database",
-          1, 1, CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE | CTL_OPTION_IF_NEEDED, false, true, ctl_clone,
+          1, 1, CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE | CTL_OPTION_IF_NEEDED | CTL_OPTION_YES, false, true, ctl_clone,
           "clone orders",
-          "Waits until the local database streams from the master, or prints what failed." },
+          "Waits until the local database streams from the master, or prints what failed. On a terminal, it asks "
+          "before it replaces a healthy standby." },
         { "settings", "[SERVICE] [edit|set|unset|load|check]", "show or change the PostgreSQL settings of all nodes",
           1, CTL_ARGUMENTS_MAX, CTL_OPTION_YES | CTL_OPTION_DRY_RUN, false, true, ctl_settings,
           "settings orders set work_mem=64MB",
@@ -177,7 +179,7 @@ static const struct ctl_command setup[] = {
           "own systemd unit. A service without a database loses its addresses. Asks for confirmation. Repeat it "
           "after an interruption." },
         { "member", "list|add|token|promote|remove|update ...", "list or change the members of the cluster",
-          1, 4, CTL_OPTION_IF_NEEDED | CTL_OPTION_DRY_RUN | CTL_OPTION_KEEP_CERTIFICATE, false, true, ctl_member,
+          1, 4, CTL_OPTION_IF_NEEDED | CTL_OPTION_DRY_RUN | CTL_OPTION_KEEP_CERTIFICATE | CTL_OPTION_YES | CTL_OPTION_FORCE, false, true, ctl_member,
           "member add db3 10.0.0.4",
           "list\tprint one line for each member\n"
           "add NAME ADDRESS [witness|observer]\tprint a token for \"failoverd --join\" on the new node\n"

@@ -36,6 +36,7 @@ SUITES = {
                            "e2e/failover/test_drill e2e/monitoring/test_healthy",
     "daemon/gossip/": "unit/daemon/ e2e/gossip/",
     "daemon/peers/": "unit/daemon/ e2e/network/ e2e/security/test_tls",
+    "daemon/hazards/": "unit/daemon/ e2e/failover/test_checked_commands e2e/failover/test_guards",
     "daemon/problems/": "unit/daemon/ e2e/monitoring/ e2e/failover/test_story e2e/soak/ package/test_alerts",
     "daemon/tls/": "unit/daemon/ e2e/security/test_tls e2e/upgrade/test_tls",
     "docs/": "docs/",

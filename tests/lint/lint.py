@@ -41,6 +41,7 @@ PUBLIC = {
     "engine": ["engine.h", "joining.h", "settings.h"],
     "access": ["edit.h", "logins.h", "peer.h", "policy.h"],
     "problems": ["problems.h"],
+    "hazards": ["hazards.h"],
     "api": ["api.h"],
 }
 # A room: its folder, its public headers, what it may include besides itself.
@@ -53,7 +54,7 @@ with open(GRAPH, encoding="utf-8") as graph:
 LIBRARIES = {
     "event2/": ["checks", "cloud", "system", "agent", "postgres", "mysql", "ground", "disk", "http", "peers", "pool", "executor", "engine"],
     "jansson.h": ["checks", "access", "cloud", "system", "agent", "ground", "tls", "etcd", "pool", "executor", "engine", "problems", "api",
-                  "daemon", "failoverctl"],
+                  "hazards", "daemon", "failoverctl"],
     "curl/": ["cloud", "etcd", "failoverctl"],
     "curses.h": ["failoverctl"],
     "libpq-fe.h": ["postgres"],

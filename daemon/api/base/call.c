@@ -78,15 +78,20 @@ bool call_started(struct call *c, uint64_t number)
         return true;
 }
 
+void call_free_json(void *data)
+{
+        json_decref(data);
+}
+
 static void on_written(struct call *c, const struct node_effect *answer)
 {
         if (answer->outcome != NODE_OK || !answer->result)
                 api_reply_outcome(c->request, answer);
         else if (answer->result->error == STORE_OK || answer->result->error == STORE_KEY_NOT_FOUND)
                 api_reply_json(c->request, HTTP_OK,
-                               answer->result->error == STORE_OK
-                                       ? json_object()
-                                       : json_pack("{s:b}", "changed", 0));
+                               json_pack("{s:o*, s:O*}", "changed",
+                                         answer->result->error == STORE_OK ? NULL : json_false(),
+                                         "hazards", c->data));
         else
                 api_reply_error(c->request, HTTP_INTERNAL, "%s",
                                 store_error_message(answer->result->error));
@@ -95,7 +100,13 @@ static void on_written(struct call *c, const struct node_effect *answer)
 
 void call_write_own_key(struct api *a, struct http_request *r, struct store_key_command command)
 {
-        struct call *c = call_new(a, r, on_written, NULL, NULL);
+        call_write_judged_key(a, r, command, NULL);
+}
+
+void call_write_judged_key(struct api *a, struct http_request *r, struct store_key_command command,
+                           json_t *hazards)
+{
+        struct call *c = call_new(a, r, on_written, hazards, call_free_json);
 
         command.system = true;
         if (c && !call_started(c, engine_write(a->engine, &command, call_answered, c)))

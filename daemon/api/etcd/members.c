@@ -11,6 +11,7 @@
 #include "daemon/api/handlers.h"
 #include "election/base/memory.h"
 #include "election/base/status/conditions.h"
+#include "election/base/words.h"
 
 #define MEMBERS_METHODS "GET,POST,DELETE,PUT"
 #define JSON_TYPE "application/json"
@@ -481,6 +482,24 @@ static void on_changed(struct call *call, const struct node_effect *answer)
         call_end(call);
 }
 
+/* etcd's answer has no body, so the gravest hazard is a header. Returns false after a refusal. */
+static bool may_remove(struct api *a, struct http_request *r, const char *name)
+{
+        json_auto_t *hazards = api_find_hazards(a, &(struct hazard_order){ .verb = "member-remove", .node = name });
+        const char *refusal = hazards_first(hazards, HAZARD_REFUSED), *warning = hazards_first(hazards, HAZARD_NOTE);
+        char text[API_MESSAGE_SIZE], cause[FORM_CAUSE_SIZE];
+        struct form form;
+
+        if (refusal && (form_parse(NULL, 0, r->query, &form, cause) < 0 || !api_is_forced(&form))) {
+                words_print(text, sizeof(text), "%s" API_HOW_TO_FORCE, refusal);
+                reply_message(a, r, 409, text);
+                return false;
+        }
+        if (warning)
+                http_header(r, "X-Failoverd-Warning", warning);
+        return true;
+}
+
 static void change(struct api *a, struct http_request *r, enum node_change_type type,
                    const char *id)
 {
@@ -488,7 +507,7 @@ static void change(struct api *a, struct http_request *r, enum node_change_type 
         struct call *call;
 
         c->type = type;
-        if (understand(a, r, id, c)) {
+        if (understand(a, r, id, c) && (type != NODE_CHANGE_REMOVE || may_remove(a, r, c->name))) {
                 call = call_new(a, r, on_changed, c, free);
                 if (call && !call_started(call, engine_change(a->engine, c, call_answered, call)))
                         on_changed(call, &(struct node_effect){ .outcome = NODE_OVERLOADED });

@@ -77,7 +77,8 @@ static bool may_be_left_out(const struct ctl_options *o, const struct ctl_comman
 }
 
 /* A word that names a service is that service, whatever else it could be. */
-static bool is_left_out(const struct ctl *c, const struct ctl_command *command, const json_t *status)
+static bool is_left_out(const struct ctl *c, const struct ctl_command *command,
+                        const json_t *status)
 {
         const char *first = c->options.arguments[0];
 

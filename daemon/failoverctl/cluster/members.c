@@ -134,8 +134,6 @@ static enum ctl_exit change(struct ctl *c, const struct ctl_question *q, const c
                 struct plan plan = { .c = c };
 
                 plan_step(&plan, "ask the leader, which may still refuse, to %s member %s", c->options.arguments[0], who);
-                if (q->method == CTL_DELETE && !c->options.keep_certificate)
-                        plan_step(&plan, "revoke its certificate, if it has one");
                 return plan_judge(&plan);
         }
         ctl_ask(c, q, &a);
@@ -358,7 +356,7 @@ static enum ctl_exit remove_member(struct ctl *c)
 {
         _cleanup_(ctl_answer_done) struct ctl_answer members = { 0 };
         _cleanup_(ctl_answer_done) struct ctl_answer tls = { 0 };
-        const json_t *held;
+        struct plan plan = { .c = c, .is_of_node = true };
         char path[CTL_URL_SIZE] = "/v2/members/", id[NAME_SIZE];
         enum ctl_exit exit_status;
 
@@ -369,15 +367,19 @@ static enum ctl_exit remove_member(struct ctl *c)
                 return exit_status;
         ctl_url_append(path, id, false);
         ask_members(c, "/v1/members", &members);
-        held = c->options.dry_run ? find_by(value_at(ctl_fetch_status(c), "services"), "holder", name_of(members.body, id))
-                                  : NULL;
-        if (held)
-                return ctl_fail(c, CTL_REFUSED, "refused: \"%s\" is master of %s; switch over first", text_at(held, "holder"),
-                                text_at(held, "name"));
+        (void)ctl_fetch_status(c); /* without it, the member still refuses what it must */
+        plan_consult(&plan, (struct hazard_order){ .verb = "member-remove", .node = name_of(members.body, id) });
+        plan_step(&plan, "ask the leader, which may still refuse, to remove member %s", c->options.arguments[1]);
+        if (!c->options.keep_certificate)
+                plan_step(&plan, "revoke its certificate, if it has one");
+        if (!plan_approve(&plan, &exit_status))
+                return exit_status;
+        if (c->options.force)
+                ctl_url_add(path, "force", "true");
         ask_members(c, "/v1/tls", &tls);
         exit_status = change(c, &(struct ctl_question){ .method = CTL_DELETE, .path = path, .timeout = c->options.timeout },
                              "removed member", c->options.arguments[1]);
-        if (exit_status == CTL_YES && !c->options.dry_run && !c->options.keep_certificate && tls.status != 404)
+        if (exit_status == CTL_YES && !c->options.keep_certificate && tls.status != 404)
                 ctl_revoke_member(c, tls.body, name_of(members.body, id));
         return exit_status;
 }

@@ -435,20 +435,6 @@ static bool plan_restart(struct draining *d)
         return has_short_lease || d->is_stop;
 }
 
-const char *ctl_drain_obstacle(const json_t *service)
-{
-        const json_t *node;
-        size_t i;
-
-        if (bool_at(service, "paused") || integer_at(service, "can_failover.candidates") == 0)
-                return text_at(service, "can_failover.reason");
-        /* A failover can do with a standby that has stopped receiving, but a switchover cannot. */
-        json_array_foreach(value_at(service, "nodes"), i, node)
-                if (!ctl_is_holder(service, node) && bool_at(node, "streaming"))
-                        return NULL;
-        return bool_at(service, "database") ? "no standby streams from the master" : NULL;
-}
-
 static void describe(struct plan *p, const json_t *status)
 {
         const json_t *service;
@@ -459,8 +445,8 @@ static void describe(struct plan *p, const json_t *status)
 
                 if (!is_at(service, "holder", text_at(status, "node")))
                         continue;
-                if (ctl_drain_obstacle(service))
-                        plan_step(p, "leave %s here: %s", name, ctl_drain_obstacle(service));
+                if (hazards_drain_obstacle(service))
+                        plan_step(p, "leave %s here: %s", name, hazards_drain_obstacle(service));
                 else
                         plan_step(p, "switch %s over to the best standby", name);
         }
@@ -468,35 +454,40 @@ static void describe(struct plan *p, const json_t *status)
                 plan_step(p, "let another member lead the cluster");
 }
 
+static void describe_stop(struct plan *p, const json_t *status)
+{
+        json_auto_t *hazards = plan_fetch_hazards(p->c, &(struct hazard_order){ .verb = "stop" });
+        const json_t *hazard;
+        size_t i;
+
+        (void)status;
+        json_array_foreach(hazards, i, hazard)
+                plan_step(p, "%s", text_at(hazard, "text"));
+}
+
 static enum ctl_exit run_dry(struct ctl *c)
 {
         struct plan plan = { .c = c, .is_of_node = true };
-        enum ctl_exit exit_status;
+        enum ctl_exit exit_status = plan_make(&plan,
+                                              c->options.for_stop ? describe_stop : describe);
 
-        if (c->options.for_stop)
-                return ctl_fail(c, CTL_USAGE, "--dry-run and --for-stop cannot be combined");
-        exit_status = plan_make(&plan, describe);
         return exit_status == CTL_YES ? plan_judge(&plan) : exit_status;
 }
 
+/* A member that does not answer must not hold the stop up. */
 static void warn_of_shutdowns(struct ctl *c)
 {
-        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
-        const json_t *service;
+        json_auto_t *hazards = NULL;
+        const json_t *hazard;
         size_t i;
 
+        ctl_answer_done(&c->status);
         ctl_ask_one(c, 0, &(struct ctl_question){ .path = "/v1/status", .timeout = ABSENCE_MAX },
-                    &a);
-        json_array_foreach(json_object_get(a.body, "services"), i, service)
-                if (is_at(service, "holder", text_at(a.body, "node")) &&
-                    !bool_at(service, "master_independent") &&
-                    !bool_at(service, "can_failover.possible"))
-                        fprintf(stderr,
-                                "failoverctl: warning: this stop shuts %s down%s; \"failoverctl pause %s --keep-master\" before a stop keeps it serving\n",
-                                text_at(service, "name"),
-                                bool_at(service, "paused") ? " until it is resumed"
-                                                           : ", unless another node can take over",
-                                text_at(service, "name"));
+                    &c->status);
+        hazards = plan_fetch_hazards(c, &(struct hazard_order){ .verb = "stop" });
+        json_array_foreach(hazards, i, hazard)
+                if (hazard_kind(hazard) <= HAZARD_OUTAGE)
+                        fprintf(stderr, "failoverctl: warning: %s\n", text_at(hazard, "text"));
 }
 
 enum ctl_exit ctl_drain(struct ctl *c)
@@ -504,7 +495,7 @@ enum ctl_exit ctl_drain(struct ctl *c)
         struct draining d = { .c = c, .began = ctl_now(), .is_stop = c->options.for_stop };
         struct manager_intent intent = { 0 };
         enum ctl_exit exit_status;
-        int r = c->options.for_stop ? manager_ask(&intent) : 0;
+        int r = c->options.for_stop && !c->options.dry_run ? manager_ask(&intent) : 0;
 
         if (c->options.dry_run)
                 return run_dry(c);

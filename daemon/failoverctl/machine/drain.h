@@ -21,6 +21,3 @@ enum { CTL_SERVICE_LIST_SIZE = SERVICES_MAX * NAME_SIZE };
  */
 void ctl_list_abandoned(const json_t *status, const struct conf *next,
                         char ret[static CTL_SERVICE_LIST_SIZE]);
-
-/* Why a drain would leave this @service of the status where it is, or NULL. */
-const char *ctl_drain_obstacle(const json_t *service);

@@ -95,8 +95,10 @@ static void assess_recovery(struct run *r, struct plan *p)
 
 static void assess(struct run *r, struct plan *p)
 {
-        p->order = ((struct choice *)r->userdata)->url;
-        elsewhere_find_risk(p, r->service, r->here);
+        const struct choice *choice = r->userdata;
+
+        p->order = choice->url;
+        plan_consult(p, (struct hazard_order){ .verb = "bootstrap", .method = choice->method });
 }
 
 /* --- The steps */

@@ -66,21 +66,8 @@ static enum step_state admit(struct run *r)
 
 static void assess(struct run *r, struct plan *p)
 {
-        const json_t *own = ctl_node_in(r->service, r->here), *node;
-        bool has_other = false;
-        size_t i;
-
         p->order = ((struct cloning *)r->userdata)->url;
-        json_array_foreach(value_at(r->service, "nodes"), i, node)
-                has_other |= node != own && bool_at(node, "streaming") &&
-                             !problems_node_is_silent(r->service, node) &&
-                             !problems_node_has(node, CONDITION_NEVER_SYNCHRONOUS);
-        if (is_at(r->service, "replication.mode", "strict") && bool_at(own, "synchronous") &&
-            bool_at(own, "streaming") && !has_other)
-                plan_hazard(
-                        p,
-                        "with replication = strict, all commits would wait until %s is a standby again",
-                        r->here);
+        plan_consult(p, (struct hazard_order){ .verb = "clone" });
 }
 
 /* --- The steps */

@@ -79,9 +79,7 @@ static void describe_promotion(struct plan *p, const json_t *service)
                 p->order = NULL;
         plan_step(p, "record that %s no longer follows its upstream", text_at(service, "name"));
         plan_step(p, "promote the database on %s", text_at(service, "holder"));
-        plan_risk(
-                p,
-                "this loses all commits that have not arrived here, and the old primary must stay off");
+        plan_consult(p, (struct hazard_order){ .verb = "promote" });
         p->question =
                 "Commits that have not arrived here will be lost. Is the old primary off, and will it stay off?";
 }
@@ -151,7 +149,7 @@ static enum ctl_exit describe_secession(struct waiting *w, struct plan *p)
         plan_step(p, "remove all other members");
         plan_step(p, "end any pause, and make %s the master of %s", text_at(status, "node"),
                   w->service);
-        plan_risk(p, "there will be two masters if another member still runs");
+        plan_consult(p, (struct hazard_order){ .verb = "secede" });
         p->question = "Are all other members off, and will they stay off?";
         return exit_status;
 }

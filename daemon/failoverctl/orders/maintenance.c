@@ -1,7 +1,6 @@
 /* maintenance: takes this node out of service, and gives it back when it is ready. */
 #include <string.h>
 
-#include "daemon/failoverctl/machine/drain.h"
 #include "daemon/failoverctl/orders/orders.h"
 #include "election/base/words.h"
 
@@ -10,50 +9,7 @@
 
 static const json_t *member_named(const json_t *status, const char *name)
 {
-        const json_t *member;
-        size_t i;
-
-        json_array_foreach(value_at(status, "members"), i, member)
-                if (is_at(member, "name", name))
-                        return member;
-        return NULL;
-}
-
-/* A member in maintenance may go down at any moment. */
-static bool is_vote_needed(const json_t *status)
-{
-        json_int_t margin = integer_at(status, "raft.quorum_margin");
-        const json_t *member;
-        size_t i;
-
-        json_array_foreach(value_at(status, "members"), i, member)
-                if (bool_at(member, "up") &&
-                    (is_at(member, "role", "member") || is_at(member, "role", "witness")))
-                        margin -= bool_at(member, "maintenance") ||
-                                  is_at(member, "name", text_at(status, "node"));
-        return margin < 0;
-}
-
-static bool is_standby_needed(const json_t *status, const json_t *service)
-{
-        json_int_t n_left = -1; /* one of the others is the master */
-        const json_t *node;
-        size_t i;
-
-        if (!is_at(service, "replication.mode", "strict") ||
-            !ctl_node_in(service, text_at(status, "node")))
-                return false;
-        json_array_foreach(value_at(service, "nodes"), i, node) {
-                const char *name = text_at(node, "node");
-
-                if (is_at(status, "node", name) || problems_node_is_silent(service, node) ||
-                    bool_at(member_named(status, name), "maintenance"))
-                        continue;
-                n_left += ctl_is_holder(service, node) ||
-                          (bool_at(node, "streaming") &&
-                           !problems_node_has(node, CONDITION_NEVER_SYNCHRONOUS));
-        }
-        return n_left < integer_at(service, "replication.wanted");
+        return find_by(value_at(status, "members"), "name", name);
 }
 
 static void describe_begin(struct plan *p, const json_t *status)
@@ -62,29 +18,12 @@ static void describe_begin(struct plan *p, const json_t *status)
         const json_t *service;
         size_t i;
 
-        if (!bool_at(status, "raft.current"))
-                plan_hazard(p, "%s has not caught up with the cluster", here);
-        if (is_vote_needed(status))
-                plan_hazard(
-                        p,
-                        "without %s, too few members are up and out of maintenance to form a quorum",
-                        here);
+        plan_consult(p, (struct hazard_order){ .verb = "maintenance" });
         plan_step(p, "keep %s from taking over any service", here);
-        json_array_foreach(value_at(status, "services"), i, service) {
-                const char *name = text_at(service, "name");
-
-                if (is_standby_needed(status, service))
-                        plan_hazard(
-                                p,
-                                "service %s has replication = strict, so its commits would wait while %s is down",
-                                name, here);
-                if (!is_at(service, "holder", here))
-                        continue;
-                if (ctl_drain_obstacle(service))
-                        plan_hazard(p, "service %s cannot move: %s", name,
-                                    ctl_drain_obstacle(service));
-                plan_step(p, "switch %s over to the best standby", name);
-        }
+        json_array_foreach(value_at(status, "services"), i, service)
+                if (is_at(service, "holder", here))
+                        plan_step(p, "switch %s over to the best standby",
+                                  text_at(service, "name"));
 }
 
 static enum ctl_exit begin(struct ctl *c)
@@ -98,7 +37,9 @@ static enum ctl_exit begin(struct ctl *c)
         if (exit_status != CTL_YES)
                 return exit_status;
         /* Of two nodes that begin at the same moment, at least the later one sees the other now. */
-        describe_begin(&p, ctl_fetch_status_here(c));
+        if (!ctl_fetch_status_here(c))
+                plan_hazard(&p, "failoverd no longer answers here");
+        plan_consult(&p, (struct hazard_order){ .verb = "maintenance" });
         if (p.hazard[0] && !c->options.force) {
                 (void)order_post(c, "/v1/maintenance/end"); /* it complains by itself */
                 return ctl_fail(c, CTL_REFUSED, "refused: %s", p.hazard);

@@ -122,16 +122,6 @@ static enum ctl_exit schedule(struct ctl *c)
         return order_send(c, "switchover", done);
 }
 
-static void warn_of_slots(const struct ctl *c)
-{
-        const json_t *slots = problems_local_slots(
-                value_at(c->status.body, "problems"),
-                ctl_service_in(c->status.body, c->options.arguments[0]));
-
-        if (slots)
-                fprintf(stderr, "failoverctl: warning: %s\n", text_at(slots, "text"));
-}
-
 static enum ctl_exit move(struct ctl *c, const char *verb,
                           void (*describe)(struct plan *p, const json_t *service))
 {
@@ -146,7 +136,6 @@ static enum ctl_exit move(struct ctl *c, const char *verb,
         exit_status = plan_make(&plan, describe);
         if (exit_status != CTL_YES)
                 return exit_status;
-        warn_of_slots(c);
         if (!plan_approve(&plan, &exit_status))
                 return exit_status;
         if (c->options.at != 0)
@@ -191,37 +180,19 @@ static void find_best(struct ctl *c, const json_t *service, char ret[static NAME
         }
 }
 
-/* A member of an earlier version names no hazard, and neither does a refusal; the status has it then. */
-static void ask_for_hazard(struct plan *p, const char *service, const char *to)
-{
-        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
-        char url[CTL_URL_SIZE];
-        const char *hazard;
-
-        order_url(url, service, "switchover");
-        ctl_url_add(url, "to", to);
-        ctl_url_add(url, "dry_run", "true");
-        order_ask(p->c, CTL_GET, url, &a);
-        hazard = json_object_get(a.body, "hazard")
-                         ? text_at(a.body, "hazard")
-                         : problems_switchover_hazard(p->c->status.body, service, to);
-        if (hazard && hazard[0])
-                plan_hazard(p, "%s", hazard);
-}
-
 static void describe_switchover(struct plan *p, const json_t *service)
 {
         const struct ctl_options *o = &p->c->options;
         char best[NAME_SIZE] = "the best candidate", at[WALL_TEXT_SIZE];
         const char *to = o->to ? o->to : best, *master = text_at(service, "holder");
 
-        if (o->at != 0) {
+        if (o->at != 0)
                 plan_step(p, "wait until %s", clock_print_wall(o->at * USEC_PER_SEC, at));
-        } else {
-                if (!o->to)
-                        find_best(p->c, service, best);
-                ask_for_hazard(p, text_at(service, "name"), to);
-        }
+        else if (!o->to)
+                find_best(p->c, service, best);
+        plan_consult(p, (struct hazard_order){ .verb = "switchover",
+                                               .node = ctl_node_in(service, to) ? to : NULL,
+                                               .is_scheduled = o->at != 0 });
         if (bool_at(service, "database"))
                 plan_step(p, "wait until %s has caught up with %s", to, master);
         plan_step(p, "stop serving on %s; clients pause", master);
@@ -233,14 +204,12 @@ enum ctl_exit ctl_switchover(struct ctl *c)
         return move(c, "switchover", describe_switchover);
 }
 
-/* A failover to a node that waits for a fence device states that the old master is off (F6). */
 static void describe_failover(struct plan *p, const json_t *service)
 {
         const char *to = p->c->options.to, *victim = text_at(service, "fencing.powering_off");
 
-        plan_risk(p, LOSS);
+        plan_consult(p, (struct hazard_order){ .verb = "failover", .node = to });
         if (victim[0] && is_at(service, "holder", to)) {
-                plan_risk(p, "unless %s is off, this can make two masters; also, " LOSS, victim);
                 plan_step(p, "stop waiting for the fence device of %s", victim);
         } else if (has_text(service, "holder")) {
                 plan_step(p, "wait until %s has stopped serving, or its lease has expired",

@@ -5,7 +5,6 @@
 
 #define SETUP_TIMEOUT (USEC_PER_SEC * 3600 * 24)
 #define POLL_INTERVAL (50 * USEC_PER_MSEC)
-#define LOSS "this can lose data that the new master does not have"
 
 /* An order that is being carried out, as this program follows it. */
 struct waiting {
@@ -68,11 +67,6 @@ enum ctl_exit waiting_end_late(struct waiting *w);
 bool clone_is_here(const struct ctl *c, const json_t *service);
 /* Returns when the clone is undone. */
 enum ctl_exit clone_cancel(struct ctl *c);
-
-/* elsewhere.c */
-
-/* Sets the risk if the database @here would become the service's in the place of another one. */
-void elsewhere_find_risk(struct plan *p, const json_t *service, const char *here);
 
 /* restart.c, restart-all.c */
 

@@ -28,32 +28,30 @@ static bool is_kept(struct waiting *w, const json_t *service, void *userdata)
         return pause_is_kept(service);
 }
 
-static const char *caveat_of(const json_t *service)
+static void describe_pause(struct plan *p, const json_t *service)
 {
-        if (!bool_at(service, "master_independent"))
-                return "the master may run an earlier version: then it shuts down if its failoverd stops, and its commits still wait for a synchronous standby";
-        if (integer_at(service, "replication.awaited") > 0)
-                return "with \"replication = strict\", no commit completes without a standby; to do without one until the resume, add --force";
-        if (is_at(service, "replication.mode", "sync") ||
-            is_at(service, "replication.mode", "strict"))
-                return "until the resume, commits wait for no standby, and are safe on the master only";
-        return NULL;
+        const struct ctl_options *o = &p->c->options;
+        const char *master = !o->keep_master ? NULL : o->force ? "alone" : "keep";
+
+        (void)service;
+        plan_consult(p, (struct hazard_order){ .verb = "pause", .master = master });
+        plan_step(p, "turn automatic failover and repairs off");
+        if (master)
+                plan_step(
+                        p,
+                        "let the master serve without a quorum, and while its failoverd is stopped");
 }
 
-static enum ctl_exit try_pause(struct ctl *c)
+static bool approve_pause(struct ctl *c, enum ctl_exit *ret)
 {
         char url[CTL_URL_SIZE];
         struct plan plan = { .c = c, .order = url };
 
         order_url(url, c->options.arguments[0], "pause");
-        plan_step(&plan, "turn automatic failover and repairs off");
-        if (c->options.keep_master) {
+        if (c->options.keep_master)
                 ctl_url_add(url, "master", c->options.force ? "alone" : "keep");
-                plan_step(
-                        &plan,
-                        "let the master serve without a quorum, and while its failoverd is stopped");
-        }
-        return plan_judge(&plan);
+        *ret = plan_make(&plan, describe_pause);
+        return *ret == CTL_YES && plan_approve(&plan, ret);
 }
 
 enum ctl_exit ctl_pause_service(struct ctl *c)
@@ -64,15 +62,10 @@ enum ctl_exit ctl_pause_service(struct ctl *c)
 
         if (c->options.force && !c->options.keep_master)
                 return ctl_fail(c, CTL_USAGE, "pause takes --force only with --keep-master");
-        if (c->options.dry_run)
-                return try_pause(c);
-        if (!c->options.keep_master) {
-                exit_status = order_send(c, "pause", "is paused");
-                if (exit_status == CTL_YES && !c->options.json)
-                        fputs("failoverctl: warning: the master shuts down until the resume if its failoverd stops or loses the quorum; --keep-master avoids that\n",
-                              stderr);
+        if (!approve_pause(c, &exit_status))
                 return exit_status;
-        }
+        if (!c->options.keep_master)
+                return order_send(c, "pause", "is paused");
         exit_status = pause_keep_master(c, c->options.force);
         if (exit_status != CTL_YES)
                 return exit_status;
@@ -81,47 +74,21 @@ enum ctl_exit ctl_pause_service(struct ctl *c)
         if (!waiting_until(&w, is_kept, NULL))
                 return waiting_end(&w, CTL_TIMED_OUT, PAUSE_NOT_KEPT);
         service = ctl_service_in(c->status.body, w.service);
-        if (caveat_of(service))
-                fprintf(stderr, "failoverctl: warning: %s\n", caveat_of(service));
+        if (!bool_at(service, "master_independent"))
+                fputs("failoverctl: warning: the master may run an earlier version: then it shuts down if its failoverd stops, and its commits still wait for a synchronous standby\n",
+                      stderr);
         return waiting_end(&w, CTL_YES, "paused; the master continues even without a quorum");
 }
 
-/* Scripts are warned, not asked. */
-static void describe_master_is_off(struct plan *p)
+/* While there is a hazard, plan_make() gives a standby the time to notice the death of its master. */
+static void describe_master_is_off(struct plan *p, const json_t *service)
 {
-        fputs("failoverctl: warning: if the master is still running, even without failoverd, there will be two masters\n"
-              "failoverctl: warning: a standby that takes over lacks all commits that it has not received, "
-              "regardless of max_loss\n",
-              stderr);
+        (void)service;
+        plan_consult(p, (struct hazard_order){ .verb = "resume", .master = "off" });
         plan_step(p, "stop waiting for the master, so that a standby can take over");
-        if (isatty(STDIN_FILENO))
-                plan_risk(p, LOSS);
+        if (!isatty(STDIN_FILENO))
+                p->risk[0] = '\0'; /* scripts are warned, not asked */
         p->question = "Is the master's machine off, and do you accept that loss?";
-}
-
-static bool has_stepped_down(const json_t *service, const char *master)
-{
-        const json_t *node = ctl_node_in(service, master);
-
-        return !problems_node_is_silent(service, node) && is_at(node, "role", "standby");
-}
-
-/*
- * A kept master whose failoverd is stopped looks just like a dead one. The member objects too, but a
- * hazard gives the standby time to notice a death.
- */
-static void find_live_master(struct plan *p, const json_t *service)
-{
-        const char *master = text_at(service, "holder");
-        const json_t *node;
-        size_t i;
-
-        if (!bool_at(service, "master_kept") || has_stepped_down(service, master))
-                return;
-        json_array_foreach(value_at(service, "nodes"), i, node)
-                if (problems_streams_from_master(service, node))
-                        plan_hazard(p, "%s still streams from %s, so there would be two masters",
-                                    text_at(node, "node"), master);
 }
 
 enum ctl_exit ctl_resume_service(struct ctl *c)
@@ -130,13 +97,11 @@ enum ctl_exit ctl_resume_service(struct ctl *c)
         struct plan plan = { .c = c, .order = url };
         enum ctl_exit exit_status;
 
-        exit_status = c->options.master_is_off ? plan_make(&plan, find_live_master) : CTL_YES;
+        exit_status = c->options.master_is_off ? plan_make(&plan, describe_master_is_off) : CTL_YES;
         if (exit_status != CTL_YES)
                 return exit_status;
         order_url_by_options(url, c, "resume");
         plan_step(&plan, "turn automatic failover and repairs on again");
-        if (c->options.master_is_off)
-                describe_master_is_off(&plan);
         if (!plan_approve(&plan, &exit_status))
                 return exit_status;
         if (!c->options.master_is_off &&

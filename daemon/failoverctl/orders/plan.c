@@ -1,6 +1,7 @@
 /* Checks, --force, --dry-run and confirmation, in the same order for all commands. */
 #include "daemon/failoverctl/orders/plan.h"
 
+#include <poll.h>
 #include <string.h>
 #include <sys/param.h>
 #include <unistd.h>
@@ -9,7 +10,10 @@
 #include "election/base/words.h"
 
 #define HAZARD_PATIENCE (10 * USEC_PER_SEC) /* a failed probe has run again by then */
+#define CONSULT_TIMEOUT (2 * USEC_PER_SEC)
 #define HAZARD_INTERVAL (250 * USEC_PER_MSEC)
+
+enum { ANSWER_PATIENCE_SEC = 30 };
 
 void plan_step(struct plan *p, const char *format, ...)
 {
@@ -33,24 +37,65 @@ void plan_hazard(struct plan *p, const char *format, ...)
         va_end(ap);
 }
 
-void plan_risk(struct plan *p, const char *format, ...)
+static void add_parameter(char url[static CTL_URL_SIZE], const char *name, const char *value)
 {
-        va_list ap;
-
-        va_start(ap, format);
-        words_vprint(p->risk, sizeof(p->risk), format, ap);
-        va_end(ap);
+        if (value)
+                ctl_url_add(url, name, value);
 }
 
-void plan_avoid(struct plan *p, const char *node, enum problem_code code)
+json_t *plan_fetch_hazards(struct ctl *c, const struct hazard_order *order)
 {
-        const json_t *problem;
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+        char url[CTL_URL_SIZE] = "/v1/hazards";
+
+        if (!ctl_is_good(&c->status))
+                return json_array();
+        add_parameter(url, "order", order->verb);
+        add_parameter(url, "service", order->service);
+        add_parameter(url, "node", order->node);
+        add_parameter(url, "master", order->master);
+        add_parameter(url, "method", order->method);
+        add_parameter(url, "at", order->is_scheduled ? "later" : NULL);
+        ctl_ask_one(c, c->status.endpoint,
+                    &(struct ctl_question){ .path = url, .timeout = CONSULT_TIMEOUT }, &a);
+        if (ctl_is_good(&a) && json_is_array(value_at(a.body, "hazards")))
+                return json_incref(value_at(a.body, "hazards"));
+        return hazards_find(c->status.body, c->conf, order); /* such as for an earlier version */
+}
+
+static void append(char *text, size_t size, const char *separator, const char *more)
+{
+        size_t n = strlen(text);
+
+        words_print(text + n, size - n, "%s%s", n > 0 ? separator : "", more);
+}
+
+void plan_consult(struct plan *p, struct hazard_order order)
+{
+        json_auto_t *hazards = NULL;
+        const json_t *hazard;
         size_t i;
 
-        json_array_foreach(value_at(p->c->status.body, "problems"), i, problem)
-                if (problem_is(problem, code) && is_at(problem, "node", node) &&
-                    is_at(problem, "service", p->c->options.arguments[0]))
-                        plan_hazard(p, "%s", text_at(problem, "text"));
+        if (!p->is_of_node)
+                order.service = p->c->options.arguments[0];
+        hazards = plan_fetch_hazards(p->c, &order);
+        json_array_foreach(hazards, i, hazard) {
+                enum hazard_kind kind = hazard_kind(hazard);
+                const char *text = text_at(hazard, "text");
+
+                if (bool_at(hazard, "rechecked") && !p->c->options.dry_run)
+                        continue;
+                if (kind <= HAZARD_OUTAGE && !p->hazard[0])
+                        p->is_forecast = bool_at(hazard, "rechecked");
+                if (kind <= HAZARD_OUTAGE)
+                        plan_hazard(p, "%s", text);
+                else if (kind == HAZARD_LOSS)
+                        append(p->risk, sizeof(p->risk), "; ", text);
+                else if (kind == HAZARD_WEAKER)
+                        append(p->weakening, sizeof(p->weakening), "; ", text);
+                else
+                        append(p->notes, sizeof(p->notes), "\n", text);
+        }
 }
 
 enum ctl_exit plan_make(struct plan *p, void (*describe)(struct plan *p, const json_t *service))
@@ -66,7 +111,7 @@ enum ctl_exit plan_make(struct plan *p, void (*describe)(struct plan *p, const j
                         return ctl_complain(p->c, &p->c->status);
                 if (!service)
                         return ctl_fail(p->c, CTL_USAGE, "unknown service \"%s\"", w.service);
-                p->hazard[0] = p->risk[0] = p->steps[0] = '\0';
+                p->hazard[0] = p->risk[0] = p->weakening[0] = p->notes[0] = p->steps[0] = '\0';
                 describe(p, service);
                 if (!p->hazard[0] || o->force ||
                     waiting_elapsed(&w) >= MIN(HAZARD_PATIENCE, w.timeout / 2))
@@ -83,6 +128,8 @@ static enum ctl_exit try_order(const struct plan *p)
         words_print(url, sizeof(url), "%s", p->order);
         ctl_url_add(url, "dry_run", "true");
         order_ask(p->c, CTL_GET, url, &a);
+        if (a.status == 409 && has_value(a.body, "hazards") && p->hazard[0])
+                return CTL_YES; /* the plan has the same, and says it in the words of the command line */
         if (a.status != 405)
                 return order_was_accepted(&a) ? CTL_YES : ctl_complain(p->c, &a);
         if (p->c->options.dry_run)
@@ -127,26 +174,67 @@ bool ctl_is_confirmed(const struct ctl *c, const char *question, const char *ris
         return fgets(line, sizeof(line), stdin) && strcmp(line, "yes\n") == 0;
 }
 
+/* Ansible leaves a terminal on standard input only, and a job in the background would be stopped by reading it. */
+static bool has_operator(const struct ctl_options *o)
+{
+        pid_t foreground = tcgetpgrp(STDIN_FILENO);
+
+        return !o->json && isatty(STDIN_FILENO) && isatty(STDERR_FILENO) &&
+               (foreground <= 0 || foreground == getpgrp());
+}
+
+/* A script under "ssh -t" has a terminal too, and has never needed --yes. So silence is consent. */
+static bool operator_agrees(void)
+{
+        struct pollfd input = { .fd = STDIN_FILENO, .events = POLLIN };
+        char line[16];
+
+        fprintf(stderr, "Go on? Type \"yes\" or \"no\"; without an answer, this goes on in %d s: ",
+                ANSWER_PATIENCE_SEC);
+        if (poll(&input, 1, ANSWER_PATIENCE_SEC * 1000) == 0) {
+                fputs("\nfailoverctl: no answer, so going on; --yes skips the question\n", stderr);
+                return true;
+        }
+        return fgets(line, sizeof(line), stdin) &&
+               (strcmp(line, "yes\n") == 0 || strcmp(line, "y\n") == 0);
+}
+
+static void print_warnings(const char *lines)
+{
+        (void)fflush(stdout); /* what was printed comes before them */
+        for (const char *s = lines; *s; s += *s == '\n') {
+                int n = (int)strcspn(s, "\n");
+
+                fprintf(stderr, "failoverctl: warning: %.*s\n", n, s);
+                s += n;
+        }
+}
+
 enum ctl_exit plan_judge(const struct plan *p)
 {
         const struct ctl_options *o = &p->c->options;
         bool is_refused = p->hazard[0] && !o->force, asks = p->risk[0] && !o->yes;
+        bool offers = p->weakening[0] && !o->yes && has_operator(o);
         /* Otherwise the order itself is next, and its refusal belongs in the audit log. */
-        enum ctl_exit tried = p->order && (o->dry_run || is_refused || asks || p->must_try)
+        enum ctl_exit tried = p->order && (o->dry_run || is_refused || asks || offers ||
+                                           p->must_try)
                                       ? try_order(p)
                                       : CTL_YES;
 
         if (tried != CTL_YES)
                 return tried;
         if (is_refused)
-                return ctl_fail(p->c, CTL_REFUSED, "refused: %s; to go on anyway, add --force",
-                                p->hazard);
-        if (p->hazard[0])
-                fprintf(stderr, "failoverctl: warning: %s\n", p->hazard);
+                return ctl_fail(p->c, CTL_REFUSED, "refused: %s%s", p->hazard,
+                                p->is_forecast ? "" : "; to go on anyway, add --force");
+        print_warnings(p->hazard);
+        print_warnings(p->weakening);
+        print_warnings(p->notes);
         if (o->dry_run)
                 print_steps(p);
         else if (asks && !ctl_is_confirmed(p->c, p->question, p->risk))
                 return CTL_REFUSED;
+        else if (!asks && offers && !operator_agrees())
+                return ctl_fail(p->c, CTL_REFUSED, "not confirmed, so nothing has changed");
         return CTL_YES;
 }
 

@@ -1,11 +1,12 @@
 /*
  * What a command does before it changes roles or data: it describes the change in a plan, and goes
- * on only if plan_approve() agrees. Such a command has CTL_OPTION_DRY_RUN, and CTL_OPTION_FORCE if
- * it knows a hazard.
+ * on only if plan_approve() agrees. Such a command has CTL_OPTION_DRY_RUN, and CTL_OPTION_FORCE and
+ * CTL_OPTION_YES if its hazards call for them. What is hazardous, the member says: see plan_consult().
  */
 #pragma once
 
 #include "daemon/failoverctl/ctl.h"
+#include "daemon/hazards/hazards.h"
 #include "daemon/problems/problems.h"
 
 enum { PLAN_TEXT_SIZE = 512, PLAN_STEPS_SIZE = 16 * 1024 };
@@ -19,6 +20,10 @@ struct plan {
         char hazard[PLAN_TEXT_SIZE]; /* why clients could suffer an outage, or "" */
         char risk[PLAN_TEXT_SIZE]; /* what the operator must confirm, or "" */
         const char *question; /* on a terminal; NULL: the risk, and whether to go on */
+        bool is_forecast; /* the hazard is why the order itself would fail, even with --force */
+        char weakening
+                [PLAN_TEXT_SIZE]; /* what only an operator at a terminal is asked about, or "" */
+        char notes[4 * PLAN_TEXT_SIZE]; /* one warning on each line */
         char steps[PLAN_STEPS_SIZE]; /* one on each line */
 };
 
@@ -26,9 +31,11 @@ struct plan {
 void plan_step(struct plan *p, const char *format, ...) PLAN_PRINTF;
 /* Only the first hazard is kept. */
 void plan_hazard(struct plan *p, const char *format, ...) PLAN_PRINTF;
-void plan_risk(struct plan *p, const char *format, ...) PLAN_PRINTF;
-/* Makes it a hazard if the last status has this problem for @node in the command's service. */
-void plan_avoid(struct plan *p, const char *node, enum problem_code code);
+
+/* A new array: the hazards of @order, according to the member that has sent the last status. */
+json_t *plan_fetch_hazards(struct ctl *c, const struct hazard_order *order);
+/* Adds them to the plan. Unless the plan is of the node, @order is about the command's service. */
+void plan_consult(struct plan *p, struct hazard_order order);
 
 /*
  * Fetches the status here, and lets @describe fill the plan for the service that the command line
@@ -40,7 +47,7 @@ enum ctl_exit plan_make(struct plan *p, void (*describe)(struct plan *p, const j
 /*
  * Returns whether to go on. If not, all is said, and @ret is the exit status. In this order: the
  * member objects to the order or its arguments; there is a hazard and no --force; --dry-run prints
- * the steps; the risk is not confirmed.
+ * the steps; the risk is not confirmed; an operator objects to the weakening.
  */
 bool plan_approve(const struct plan *p, enum ctl_exit *ret);
 /* The same for a command that makes a plan only for --dry-run. Returns the exit status. */

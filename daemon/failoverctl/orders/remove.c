@@ -19,37 +19,6 @@ struct removal {
 
 /* --- Whether to begin */
 
-static bool shares_option_files(const struct conf_database *a, const struct conf_database *b)
-{
-        return b && a != b && strcmp(a->kind, "mysql") == 0 && strcmp(b->kind, "mysql") == 0 &&
-               strcmp(((const struct conf_mysql *)a)->config_file,
-                      ((const struct conf_mysql *)b)->config_file) == 0;
-}
-
-static void find_hazards(struct plan *p, const struct conf_service *s)
-{
-        const struct conf *conf = p->c->conf;
-
-        plan_avoid(p, conf->node.name, PROBLEM_SETTINGS_INVALID);
-        for (size_t i = 0; i < s->n_vips; i++)
-                if (s->vips[i]->routes[0] || s->vips[i]->rules[0])
-                        plan_hazard(p, "the routes and rules of the virtual IPs will be removed");
-        for (size_t i = 0; i < conf->n_services; i++) {
-                const struct conf_service *other = conf->services[i];
-
-                if (!find_by(value_at(p->c->status.body, "services"), "name", other->name))
-                        continue;
-                if (strcmp(other->reads_from, s->name) == 0)
-                        plan_hazard(p, "service %s reads from this one; remove it first",
-                                    other->name);
-                if (shares_option_files(s->database, other->database))
-                        plan_hazard(
-                                p,
-                                "service %s has the same option files, and needs their read_only",
-                                other->name);
-        }
-}
-
 static const struct conf_service *conf_of(const struct run *r)
 {
         return ((const struct removal *)r->userdata)->conf;
@@ -69,20 +38,9 @@ static enum step_state admit(struct run *r)
 
 static void assess(struct run *r, struct plan *p)
 {
-        const struct conf_service *s = conf_of(r);
-
         p->order = is_managed(r) ? ((struct removal *)r->userdata)->url : NULL;
         p->must_try = true; /* before the pause, so that a refusal changes nothing */
-        if (!s->database) {
-                plan_risk(p, "no node will have the addresses of %s", s->name);
-                return;
-        }
-        if (is_managed(r))
-                find_hazards(p, s);
-        plan_risk(
-                p,
-                "%s will have no failover, failoverd's health checks for it will fail, and the database here may restart once",
-                s->name);
+        plan_consult(p, (struct hazard_order){ .verb = "remove" });
 }
 
 /* --- The steps */

@@ -89,21 +89,10 @@ static void find_hazards(struct plan *p, const json_t *service)
         const json_t *node;
         size_t i;
 
-        json_array_foreach(value_at(service, "nodes"), i, node) {
-                const char *name = text_at(node, "node");
-
-                if (problems_node_is_silent(service, node))
-                        plan_hazard(
-                                p,
-                                "failoverd does not answer on %s, which would keep its old settings and could not take over",
-                                name);
-                if (why_skipped(service, node)) {
-                        plan_step(p, "%s is %s", name, why_skipped(service, node));
-                        continue;
-                }
-                plan_avoid(p, name, PROBLEM_SETTINGS_INVALID);
-                plan_avoid(p, name, PROBLEM_CREDENTIALS_FAIL);
-        }
+        plan_consult(p, (struct hazard_order){ .verb = "restart-all" });
+        json_array_foreach(value_at(service, "nodes"), i, node)
+                if (why_skipped(service, node))
+                        plan_step(p, "%s is %s", text_at(node, "node"), why_skipped(service, node));
 }
 
 static void assess(struct run *r, struct plan *p)

@@ -21,9 +21,7 @@ static enum step_state admit(struct run *r)
 static void assess(struct run *r, struct plan *p)
 {
         p->order = ((struct restarting *)r->userdata)->url;
-        /* A real restart reads the files as they are now. */
-        if (r->c->options.dry_run)
-                plan_avoid(p, r->here, PROBLEM_SETTINGS_INVALID);
+        plan_consult(p, (struct hazard_order){ .verb = "restart" });
 }
 
 static bool is_master(const struct run *r)

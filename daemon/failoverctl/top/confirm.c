@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "daemon/failoverctl/top/top.h"
+#include "daemon/hazards/hazards.h"
 #include "daemon/problems/problems.h"
 
 void top_order_next_target(struct top *t)
@@ -87,6 +88,21 @@ static void draw_obstacle(const struct top *t, struct sheet *s)
         sheet_wrap(s, CTL_YELLOW, obstacle(t));
 }
 
+/* A view that follows every change asks no questions, so the member's rules are applied to its status here. */
+static void draw_hazards(const struct top *t, struct sheet *s)
+{
+        json_auto_t *hazards = hazards_find(t->feed.status, NULL,
+                                            &(struct hazard_order){ .verb = "switchover",
+                                                                    .service = t->order.service,
+                                                                    .node = t->order.target });
+        const json_t *hazard;
+        size_t i;
+
+        json_array_foreach(hazards, i, hazard)
+                sheet_wrap(s, hazard_kind(hazard) <= HAZARD_OUTAGE ? CTL_RED : CTL_YELLOW,
+                           text_at(hazard, "text"));
+}
+
 static void draw_switchover(const struct top *t, struct sheet *s)
 {
         const json_t *service = top_service(t);
@@ -106,6 +122,7 @@ static void draw_switchover(const struct top *t, struct sheet *s)
                 sheet_put(s, CTL_PLAIN, "%s is %s behind%s. ", t->order.target,
                           top_print_lag(node, integer_at(node, "lag"), lag), top_replay_note(node));
         sheet_wrap(s, CTL_YELLOW, text_at(node, "reason"));
+        draw_hazards(t, s);
 }
 
 void top_draw_order(const struct top *t, struct sheet *s)

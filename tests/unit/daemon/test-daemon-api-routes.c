@@ -29,7 +29,7 @@ static const struct {
           WEB "/read-only " WEB "/health " WEB "/liveness " WEB "/readiness " WEB "/sync " WEB "/synchronous "
           WEB "/quorum " WEB "/async " WEB "/asynchronous " WEB "/read-only-sync " WEB "/read-only-quorum" },
         { "ask read", "closed",
-          "/cluster /history /metrics /v1/status /v1/history /v1/who-is-master /v1/members /v1/tls "
+          "/cluster /history /metrics /v1/status /v1/history /v1/hazards /v1/who-is-master /v1/members /v1/tls "
           WEB "/cluster " WEB "/history " WEB "/why-not " WEB "/result " WEB "/progress " WEB "/lag /v1/live "
           "/v1/gossip /v1/gossip/members /v1/gossip/rtt /v1/gossip/monitor "
           "/v2/stats/self /v2/stats/leader /v2/stats/store /v2/stats/other" },

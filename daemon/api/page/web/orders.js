@@ -18,7 +18,7 @@ export function closeOrder() {
   redraw();
 }
 
-// What the member would answer to a switchover: { refusal } or { hazard }, or neither.
+// What the member would answer to a switchover: { refusal } or { hazards }.
 async function dryRun(name, target) {
   try {
     return await ask(servicePath(name, `switchover?to=${encodeURIComponent(target)}&dry_run=true`));
@@ -147,13 +147,14 @@ export function orderDialog() {
   const service = order && feed.view?.status.services.find(({ name }) => name === order.name);
   if (!service) return null;
   const obstacle = obstacleOf(service);
-  const hazard = !order.isSent && order.answers?.[order.target]?.hazard;
+  const hazards = !order.isSent && order.answers?.[order.target]?.hazards || [];
   const isReady = isCurrent() && !obstacle && (order.verb !== "switchover" || order.target);
   return h("form", { "data-key": "order", onsubmit: send },
     h("h2", { id: "dialog-title" }, `${LABELS[order.verb]} ${order.verb === "acknowledge" ? "in " : ""}${order.name}${order.isSent ? "" : "?"}`),
     !order.isSent && explanation(service),
     obstacle && h("p", { class: "error obstacle", "aria-live": "polite" }, `Not possible: ${obstacle}.`),
-    hazard && h("p", { class: "error", "aria-live": "polite" }, `Not advisable: ${hazard}.`),
+    hazards.map(({ kind, text }) => h("p", { class: "error", "aria-live": "polite" },
+      `${kind === "note" ? "Note" : "Not advisable"}: ${text}.`)),
     order.isSent && !order.error && h("p", { role: "status" }, order.outcome ?? "Under way…"),
     order.error && h("p", { class: "error", role: "alert" }, capital(order.error)),
     h("footer", {},

@@ -1,0 +1,175 @@
+/* Each rule of what an order puts at stake, as a change to the status of a healthy cluster. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "daemon/hazards/hazards.h"
+#include "system/json.h"
+
+/* clang-format off */
+/* As the standby b sees it. */
+static const char healthy[] =
+        "{'node': 'b', 'raft': {'leader': 'a', 'current': true, 'quorum_margin': 1},"
+        " 'members': [{'name': 'a', 'role': 'member', 'up': true}, {'name': 'b', 'role': 'member', 'up': true},"
+        "             {'name': 'w', 'role': 'witness', 'up': true}],"
+        " 'services': [{'name': 's', 'mode': 'automatic', 'lease': 'held', 'holder': 'a', 'ttl_ms': 3000, 'database': true,"
+        "   'can_failover': {'possible': true, 'candidates': 1, 'successor': 'b'},"
+        "   'replication': {'mode': 'sync', 'awaited': 1, 'wanted': 1},"
+        "   'nodes': [{'node': 'a', 'known': true, 'state': 'master', 'database': 'running', 'healthy': true, 'lsn': '1/0'},"
+        "             {'node': 'b', 'known': true, 'state': 'standby', 'database': 'running', 'healthy': true,"
+        "              'streaming': true, 'synchronous': true, 'upstream': 'a'}]}]}";
+
+#define STRICT(n) "'replication': {'mode': 'strict', 'awaited': " #n ", 'wanted': 1}"
+#define THIRD "'node': 'c', 'known': true, 'streaming': true"
+#define NO_MARGIN "'raft': {'leader': 'a', 'current': true, 'quorum_margin': 0}"
+#define NO_STANDBY "'can_failover': {'possible': false, 'candidates': 0, 'reason': 'x'}"
+#define PROBLEM(code) "'problems': [{'code': '" code "', 'service': 's', 'node': 'b', 'text': 'x'}]"
+
+/* The keys to replace in each part, and those of a third node. A hazard is written KIND:CODE. */
+static const struct example {
+        const char *wanted;
+        struct hazard_order order;
+        const char *status, *service, *standby, *third;
+} examples[] = {
+        { "weaker:healthy_standby",                      .order = { .verb = "clone" } },
+        { "",                                            .order = { .verb = "clone" }, .standby = "'streaming': false" },
+        { "refused:commits_wait weaker:healthy_standby", .order = { .verb = "clone" }, .service = STRICT(1) },
+        { "",                                            .order = { .verb = "clone" }, .service = STRICT(1), .standby = "'streaming': false" },
+        { "weaker:healthy_standby",                      .order = { .verb = "clone" }, .service = STRICT(0) },
+        { "weaker:healthy_standby",                      .order = { .verb = "clone" }, .service = STRICT(1), .third = THIRD },
+        { "refused:commits_wait weaker:healthy_standby", .order = { .verb = "clone" }, .service = STRICT(2), .third = THIRD },
+        { "refused:commits_wait weaker:healthy_standby", .order = { .verb = "clone" }, .service = STRICT(1), .third = THIRD ", 'conditions': ['never_synchronous']" },
+
+        { "",                        .order = { .verb = "restart" } },
+        { "weaker:commits_wait",     .order = { .verb = "restart" }, .service = STRICT(1) },
+        { "outage:settings_invalid", .order = { .verb = "restart" }, .status = PROBLEM("settings_invalid") },
+        { "outage:node_silent",      .order = { .verb = "restart-all" }, .standby = "'known': false" },
+        { "outage:credentials_fail", .order = { .verb = "restart-all" }, .status = PROBLEM("credentials_fail") },
+        { "",                        .order = { .verb = "restart-all" }, .status = PROBLEM("credentials_fail"), .standby = "'delay_ms': 1" },
+
+        { "",                    .order = { .verb = "switchover" } },
+        { "outage:target_unfit", .order = { .verb = "switchover" }, .status = PROBLEM("replay_stalled") },
+        { "",                    .order = { .verb = "switchover", .is_scheduled = true }, .status = PROBLEM("replay_stalled") },
+        { "loss:data_loss",      .order = { .verb = "failover", .node = "b" } },
+        { "loss:two_masters",    .order = { .verb = "failover", .node = "b" }, .service = "'holder': 'b', 'fencing': {'powering_off': 'a'}" },
+        { "",                    .order = { .verb = "bootstrap", .method = "adopt" } },
+        { "loss:other_database", .order = { .verb = "bootstrap", .method = "adopt" }, .service = "'lease': 'unused'" },
+        { "",                    .order = { .verb = "bootstrap", .method = "adopt" }, .service = "'lease': 'unused'", .standby = "'lsn': '0/FFFFFF00'" },
+        { "loss:data_loss",      .order = { .verb = "bootstrap", .method = "adopt" }, .service = "'paused': true" },
+        { "",                    .order = { .verb = "bootstrap", .method = "recover" }, .service = "'paused': true" },
+
+        { "note:master_needs_quorum", .order = { .verb = "pause" } },
+        { "note:commits_wait",        .order = { .verb = "pause", .master = "keep" }, .service = STRICT(1) },
+        { "note:unprotected",         .order = { .verb = "pause", .master = "alone" }, .service = STRICT(1) },
+        { "",                         .order = { .verb = "resume" }, .service = "'master_kept': true" },
+        { "refused:two_masters loss:data_loss note:two_masters note:data_loss",
+                                      .order = { .verb = "resume", .master = "off" }, .service = "'master_kept': true" },
+        { "outage:settings_invalid loss:no_failover", .order = { .verb = "remove" }, .status = PROBLEM("settings_invalid") },
+        { "loss:no_addresses",        .order = { .verb = "remove" }, .service = "'database': false" },
+
+        { "weaker:last_standby",                     .order = { .verb = "maintenance" } },
+        { "",                                        .order = { .verb = "maintenance", .node = "w" } },
+        { "outage:no_quorum",                        .order = { .verb = "maintenance", .node = "w" }, .status = NO_MARGIN },
+        { "outage:commits_wait weaker:last_standby", .order = { .verb = "maintenance" }, .service = STRICT(1) },
+        { "outage:cannot_move",                      .order = { .verb = "maintenance", .node = "a" }, .service = NO_STANDBY },
+        { "note:cannot_move",                        .order = { .verb = "drain", .node = "a" }, .service = NO_STANDBY },
+
+        { "note:switches_over",  .order = { .verb = "stop", .node = "a" } },
+        { "outage:shuts_down",   .order = { .verb = "stop", .node = "a" }, .service = NO_STANDBY },
+        { "outage:shuts_down",   .order = { .verb = "stop", .node = "a" }, .service = "'mode': 'manual'" },
+        { "outage:shuts_down",   .order = { .verb = "stop", .node = "a" }, .status = NO_MARGIN },
+        { "weaker:last_standby", .order = { .verb = "stop" } },
+        { "weaker:last_vote",    .order = { .verb = "stop", .node = "w" } },
+        { "outage:no_quorum",    .order = { .verb = "stop", .node = "w" }, .status = NO_MARGIN },
+        { "note:unchanged",      .order = { .verb = "stop", .node = "w" }, .status = NO_MARGIN ", 'etcd': {}" },
+        { "note:unchanged",      .order = { .verb = "stop", .node = "w" }, .status = NO_MARGIN, .service = "'master_independent': true" },
+
+        { "weaker:last_vote",                  .order = { .verb = "member-remove", .node = "w" } },
+        { "",                                  .order = { .verb = "member-remove", .node = "w" }, .status = NO_MARGIN },
+        { "outage:is_master weaker:last_vote", .order = { .verb = "member-remove", .node = "a" } },
+        { "refused:commits_wait weaker:healthy_standby weaker:last_vote", .order = { .verb = "member-remove" }, .service = STRICT(1) },
+};
+/* clang-format on */
+
+static json_t *parse(const char *format, const char *keys)
+{
+        char text[2048];
+        json_t *value;
+
+        (void)snprintf(text, sizeof(text), format, keys ? keys : ""); /* NOLINT: takes one string */
+        for (char *s = text; (s = strchr(s, '\''));)
+                *s = '"';
+        value = json_loads(text, 0, NULL);
+        assert_non_null(value);
+        return value;
+}
+
+static json_t *status_of(const struct example *e)
+{
+        json_t *status = parse("%s", healthy);
+        json_t *service = json_array_get(value_at(status, "services"), 0);
+        json_t *nodes = value_at(service, "nodes");
+
+        assert_int_equal(json_object_update_new(status, parse("{%s}", e->status)), 0);
+        assert_int_equal(json_object_update_new(service, parse("{%s}", e->service)), 0);
+        assert_int_equal(
+                json_object_update_new(json_array_get(nodes, 1), parse("{%s}", e->standby)), 0);
+        if (e->third)
+                assert_int_equal(json_array_append_new(nodes, parse("{%s}", e->third)), 0);
+        return status;
+}
+
+static void each_order_has_the_hazards_of_its_situation(void **state)
+{
+        (void)state;
+        for (size_t i = 0; i < sizeof(examples) / sizeof(examples[0]); i++) {
+                struct hazard_order order = examples[i].order;
+                json_auto_t *status = status_of(&examples[i]);
+                json_auto_t *list = NULL;
+                const json_t *hazard;
+                char found[256] = "";
+                size_t k;
+
+                order.service = hazards_need_service(order.verb) ? "s" : NULL;
+                list = hazards_find(status, NULL, &order);
+                json_array_foreach(list, k, hazard)
+                        (void)snprintf(found + strlen(found), sizeof(found) - strlen(found),
+                                       "%s%s:%s", k > 0 ? " " : "", text_at(hazard, "kind"),
+                                       text_at(hazard, "code"));
+                if (strcmp(found, examples[i].wanted) != 0)
+                        fail_msg("example %zu (%s): \"%s\" instead of \"%s\"", i, order.verb, found,
+                                 examples[i].wanted);
+        }
+}
+
+static void a_status_that_lacks_every_key_refuses_nothing(void **state)
+{
+        json_auto_t *status = parse(
+                "%s", "{'services': [{'name': 's', 'nodes': [{}]}], 'members': [{}]}");
+
+        (void)state;
+        for (size_t i = 0; i < sizeof(examples) / sizeof(examples[0]); i++) {
+                struct hazard_order order = examples[i].order;
+                json_auto_t *list = NULL;
+
+                order.service = "s";
+                list = hazards_find(status, NULL, &order);
+                assert_null(hazards_first(list, HAZARD_REFUSED));
+        }
+}
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                cmocka_unit_test(each_order_has_the_hazards_of_its_situation),
+                cmocka_unit_test(a_status_that_lacks_every_key_refuses_nothing),
+        };
+
+        return cmocka_run_group_tests(tests, NULL, NULL);
+}
