@@ -163,7 +163,9 @@ def test_removal_and_purge(pair):
     master, too, it prints the commands with which PostgreSQL goes on without it."""
     primary, standby = pair.wait_whole()
     since = now()
-    primary.run("apt-get", "remove", "-y", "-q", "failoverd")
+    wait_for("a successor", lambda: "switches" in primary.run("failoverctl", "drain", "--for-stop", "--dry-run"))
+    said = primary.run("apt-get", "remove", "-y", "-q", "failoverd")
+    check(" over to " + standby.name in said, said)
     pair.wait_for_writes(since)
     equal(pair.writers_in_turn(since), [primary.name, standby.name], "who accepts writes")
     equal(primary.run("pgrep", "-l", "failoverd", check=False), "", "what still runs")
@@ -174,6 +176,7 @@ def test_removal_and_purge(pair):
     check(os.path.exists(primary.root + "/var/lib/failoverd/raft"), "the log is gone")
 
     said = standby.run("apt-get", "remove", "-y", "-q", "failoverd")
+    check("this stop shuts" in said, said)
     commands = [line for line in said.splitlines() if "pg_ctlcluster" in line]
     equal(len(commands), 1, "commands in: " + said)
     standby.run("sh", "-c", commands[0])

@@ -159,6 +159,9 @@ def type_into_bash(package, text):
     configuration = os.path.join(package.folder, "failoverd.conf")
     with open(configuration, "w", encoding="utf-8") as file:
         file.write(CONFIGURATION)
+    with open(os.path.join(package.folder, "one.conf"), "w", encoding="utf-8") as file:
+        file.write('node "a" { }\ncluster "c" { member "a" { address = "127.0.0.1" } }\n'
+                   'service "only" { vip { address = "10.9.0.1/24" } }\n')
     prepare = "\n".join([
         "PS1='$ '", "PATH=%s/usr/bin:$PATH" % package.root,
         "bind 'set show-all-if-ambiguous on' 'set bell-style none'",
@@ -198,6 +201,9 @@ def test_completion_knows_commands_options_and_names(package):
             ("failoverctl -c failoverd.conf switchover ", "billing orders", "db1"),
             ("failoverctl -c failoverd.conf switchover orders --to=d", "db1 db2", "witness"),
             ("failoverctl -c failoverd.conf failover orders --", "--to --yes --timeout", "--adopt"),
+            ("failoverctl -c one.conf drill ", "only crash blip", "edit"),
+            ("failoverctl -c one.conf drill crash ", "crash", "blip"),
+            ("failoverctl -c failoverd.conf drill ", "billing orders", "blip"),
             ("failoverctl -c failoverd", "failoverd.conf", "root"),
             ("failoverctl lock name -- failoverc", "failoverctl", "failoverd.conf"),
             ("failoverd --", "--config --join", "--to")):

@@ -8,9 +8,15 @@ static const json_t *own_node(const struct ctl *c, const json_t *service)
         return ctl_node_in(service, text_at(c->status.body, "node"));
 }
 
+/* The member knows it first, and the agent still does after a restart of the member. */
+static bool is_cloning(const struct ctl *c, const json_t *service)
+{
+        return is_at(service, "work_here", "clone") || bool_at(own_node(c, service), "cloning");
+}
+
 bool clone_is_here(const struct ctl *c, const json_t *service)
 {
-        return bool_at(own_node(c, service), "cloning") && !has_value(service, "order");
+        return is_cloning(c, service) && !has_value(service, "order");
 }
 
 enum ctl_exit clone_cancel(struct ctl *c)
@@ -30,7 +36,7 @@ enum ctl_exit clone_cancel(struct ctl *c)
                 if (bool_at(own, "replacing") || (has_ended && bool_at(step, "ok")))
                         return waiting_end(&w, CTL_NO,
                                            "too late to cancel the clone: the copy is complete");
-                if (own && !bool_at(own, "cloning"))
+                if (own && !is_cloning(c, service))
                         return waiting_end(&w, CTL_YES, "the clone is cancelled");
         }
         return waiting_end_late(&w);

@@ -88,7 +88,8 @@ static enum step_state look_copied(struct run *r)
         struct cloning *x = r->userdata;
         enum step_state state = work_look(r, "clone");
 
-        if (state != STEP_ENDS || r->exit_status != CTL_NO || ctl_now() >= x->retries_until)
+        if (state != STEP_ENDS || r->exit_status != CTL_NO || ctl_now() >= x->retries_until ||
+            bool_at(r->service, "step_here.cancelled"))
                 return state;
         r->exit_status = CTL_TIMED_OUT;
         if (ctl_now() - x->ordered_at < RETRY_PAUSE)

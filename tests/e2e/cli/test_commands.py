@@ -66,7 +66,7 @@ def test_one_of_several_services_must_be_named(d, tmp_path):
 def test_a_service_may_be_named_like_an_argument(d, tmp_path):
     """No member runs at that port, so a command line that is understood ends with 3, and another with 2."""
     path = tmp_path / "set.conf"
-    path.write_text('node "a" { }\ncluster "c" { api_port = 1  member "a" { address = "127.0.0.1" } }\n'
+    path.write_text('node "a" { }\ncluster "c" { member "a" { address = "127.0.0.1"  api_port = 1 } }\n'
                     'service "set" { vip { address = "10.9.0.1/24" } }\n')
     for line, status in (("set", 3), ("set set a=b", 3), ("unset a", 3), ("unset", 2)):
         equal(d.ctl("-c", str(path), "settings", *line.split())[0], status)

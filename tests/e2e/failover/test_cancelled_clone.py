@@ -116,9 +116,7 @@ def test_a_node_without_a_database_keeps_no_slot(lab, pair):
     primary, standby = pair
     standby.die()
     shutil.rmtree(standby.data_dir)
-    standby.boot()
-    wait_for("the agent to look", lambda: reported(standby, standby).get("database") == "absent", poll=0.1)
-    standby.ctl("wait", "master")
+    standby.boot()  # a command that has to wait for its member repeats a failed copy, but not a cancelled one
     cancel(standby, begin_clone(standby))
     wait_for("the slots to be gone", lambda: slots(primary) == [])
     assert not os.path.exists(standby.data_dir)

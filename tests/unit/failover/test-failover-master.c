@@ -1620,6 +1620,35 @@ static void intruder_is_closed_before_anything_else(void **state)
         failover_free(w.f);
 }
 
+static void clone_can_be_cancelled_until_its_copy_is_complete(void **state)
+{
+        const struct failover_event cancel = { .type = FAILOVER_EVENT_CANCEL };
+        struct failover_config c = config();
+        struct world w;
+
+        (void)state;
+        c.watches_progress = true;
+        setup_with(&w, c);
+        w.view.lease = FAILOVER_LEASE_THEIRS;
+        w.view.holder = 2;
+        w.view.reports[1] = standby(2, 5000);
+        w.view.reports[2] = primary(10, 5000);
+        failover_step(w.f, &(struct failover_event){ .type = FAILOVER_EVENT_CLONE }, &w.view, &w.effects);
+        w.view.reports[1].streaming = false;
+        w.view.reports[1].database = FAILOVER_DATABASE_DOWN;
+        failover_step(w.f, &cancel, &w.view, &w.effects);
+        assert_int_equal(find(&w, FAILOVER_CANCEL)->step, FAILOVER_STEP_CLONE);
+        /* The agent has to undo it first, and that takes more than a few seconds. */
+        assert_null(find_step(&w, FAILOVER_STEP_REJOIN));
+        assert_false(failover_is_rejoining(w.f, &w.view));
+
+        w.view.reports[1].facts.replacing = true;
+        assert_non_null(failover_clone_goes_on(w.f, &w.view));
+        failover_step(w.f, &cancel, &w.view, &w.effects);
+        assert_null(find(&w, FAILOVER_CANCEL));
+        failover_free(w.f);
+}
+
 static void copy_waits_until_the_old_database_is_closed(void **state)
 {
         struct world w;
@@ -1942,6 +1971,7 @@ int main(void)
                 cmocka_unit_test(second_best_waits_its_turn_for_the_first_grant),
                 cmocka_unit_test(intruding_primary_is_closed),
                 cmocka_unit_test(intruder_is_closed_before_anything_else),
+                cmocka_unit_test(clone_can_be_cancelled_until_its_copy_is_complete),
                 cmocka_unit_test(copy_waits_until_the_old_database_is_closed),
                 cmocka_unit_test(rejoin_is_no_matter_for_complaint_at_first),
                 cmocka_unit_test(rejoin_after_a_mastership_is_timed_afresh),
