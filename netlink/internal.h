@@ -189,6 +189,9 @@ enum { TICKLE_SIZE_MAX = 40 + 20 };
 /* Writes the IP packet of @t, and returns its size. */
 size_t tickle_packet(const struct tickle *t, uint8_t ret[static TICKLE_SIZE_MAX]);
 
+/* Does what a network card does with a segment whose checksum covers only the pseudo header. @n is even. */
+void tcp_complete_checksum(uint8_t *segment, size_t n);
+
 /* --- audit.c: netlink_gate_is_audited() with the socket @fd. */
 bool audit_records_filter(int fd);
 

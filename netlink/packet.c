@@ -169,3 +169,10 @@ size_t tickle_packet(const struct tickle *t, uint8_t ret[static TICKLE_SIZE_MAX]
         memcpy(ret + size, &tcp, sizeof(tcp));
         return size + sizeof(tcp);
 }
+
+void tcp_complete_checksum(uint8_t *segment, size_t n)
+{
+        uint16_t sum = htons(checksum_end(checksum_add(0, segment, n)));
+
+        memcpy(segment + offsetof(struct tcphdr, th_sum), &sum, sizeof(sum));
+}

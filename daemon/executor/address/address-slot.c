@@ -18,6 +18,7 @@
 #define RENEWALS_IN_LIFETIME 4 /* leases are renewed more often */
 #define KERNEL_HASTE (600 * USEC_PER_MSEC) /* it takes an address up to half a second early */
 #define ANNOUNCE_RETRY (200 * USEC_PER_MSEC) /* when one could not be sent */
+#define LOCAL_WAIT_MAX (200 * USEC_PER_MSEC)
 
 /* Whole seconds that the kernel may keep an address: never longer than the lease if it has one. */
 static uint32_t slot_lifetime(const struct service *s)
@@ -32,6 +33,13 @@ static uint32_t slot_lifetime(const struct service *s)
 
 /* The neighbours. */
 
+/* An announcement releases the packets that wait for the address, so the kernel must accept them. */
+static bool is_too_early(const struct address_slot *a)
+{
+        return a->vip.address.family == AF_INET6 && !instant_reached(a->local_by, clock_now()) &&
+               !netlink_address_is_local(slot_netlink(a), &a->vip.address);
+}
+
 static void announce(struct address_slot *a)
 {
         char text[ADDRESS_SIZE];
@@ -40,12 +48,17 @@ static void announce(struct address_slot *a)
         /* After a stall, this timer can fire before the release. No gate stops a packet socket. */
         if (!grip_allows(a->service, a->service->hold.epoch, 0))
                 return;
+        if (is_too_early(a)) {
+                loop_timer_start(&a->announce, USEC_PER_MSEC);
+                return;
+        }
         r = announcer_send(a->service->executor->announcer, &a->vip);
         if (r < 0) {
                 log_debug("cannot announce %s now: %s", slot_print(a, text), strerror(-r));
                 loop_timer_start(&a->announce, ANNOUNCE_RETRY);
                 return;
         }
+        transit_arrive(a);
         a->n_announced++;
         loop_timer_start(&a->announce, announce_wait(a->n_announced, &a->vip.address));
 }
@@ -157,6 +170,8 @@ int slot_put(struct address_slot *a)
         int r;
 
         TRY(slot_choose_interface(a));
+        if (!a->is_here)
+                transit_expect(a);
         r = a->is_ours ? netlink_vip_take(slot_netlink(a), &a->vip, lifetime)
                        : netlink_vip_set(slot_netlink(a), &a->vip, lifetime);
         /* Ours may be at another interface, or with the prefix that an earlier version gave it. */
@@ -171,6 +186,7 @@ int slot_put(struct address_slot *a)
                 return -EADDRNOTAVAIL;
         a->is_here = a->is_ours = true;
         a->renew_at = INSTANT_NEVER;
+        a->local_by = instant_after(clock_now(), LOCAL_WAIT_MAX);
         a->ends_at = instant_after(clock_now(), lifetime * USEC_PER_SEC);
         if (netlink_link_get(slot_netlink(a), a->vip.interface, &link) == 0)
                 slot_note_link(a, &link);
@@ -182,6 +198,8 @@ int slot_remove(struct address_slot *a)
         int r;
 
         loop_timer_stop(&a->announce);
+        if (a->is_here)
+                transit_leave(a);
         if (a->has_route && a->vip.interface[0] != '\0' && a->prefix < a->vip.prefix_len)
                 /* on failure, the route ends by itself */
                 (void)netlink_route_remove(slot_netlink(a), &a->vip, a->prefix);
@@ -223,6 +241,7 @@ static void on_retry(void *userdata)
 
 void slot_free(struct address_slot *a)
 {
+        transit_done(a);
         loop_timer_done(&a->announce);
         loop_timer_done(&a->retry);
         free(a->routings);
@@ -249,6 +268,7 @@ int slot_new(struct service *s, const struct conf_vip *conf, struct address_slot
         loop_timer_init(&a->announce, s->executor->base, on_announce, a);
         loop_timer_init(&a->retry, s->executor->base, on_retry, a);
         loop_timer_set_priority(&a->announce, PRIORITY_DEADLINE);
+        transit_init(a);
         *ret = a;
         return 0;
 }

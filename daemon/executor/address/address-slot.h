@@ -2,6 +2,7 @@
 #pragma once
 
 #include "daemon/executor/internal.h"
+#include "netlink/relay.h"
 #include "system/loop.h"
 
 /* Somebody else removes our address: it is put back at once so often in so long, and then later each time. */
@@ -20,6 +21,23 @@
 
 /* Of some things that are in the way the kernel does not tell when they are over. */
 #define PROBLEM_LOOK (5 * USEC_PER_SEC)
+
+enum transit_state {
+        TRANSIT_NONE,
+        TRANSIT_AWAY, /* the address has left, and nobody has announced it: requests are kept */
+        TRANSIT_ELSEWHERE, /* they are sent to the host that has announced it */
+        TRANSIT_EXPECTED, /* it is being set here: requests are kept */
+        TRANSIT_HERE, /* they are looped back */
+};
+
+/* The connection requests for an address that moves. */
+struct transit {
+        enum transit_state state;
+        struct request_filter filter;
+        struct event *requests, *announcements; /* each owns its socket; or NULL */
+        uint8_t mac[ETH_ALEN]; /* of the last announcement */
+        struct loop_timer timer; /* ends the state */
+};
 
 /* A service address. */
 struct address_slot {
@@ -49,6 +67,8 @@ struct address_slot {
 
         unsigned n_announced; /* since there was a reason to begin anew */
         struct loop_timer announce; /* the next announcement */
+        struct instant local_by; /* the first one waits for the kernel at most until then */
+        struct transit transit;
 
         bool is_removed; /* by somebody else, a moment ago, */
         struct instant restore_at; /* until when it is left so */
@@ -121,6 +141,17 @@ void slot_announce_anew(struct address_slot *a);
 /* Words for the error @r of what was to be done to the address. */
 void slot_describe_failure(const struct address_slot *a, const char *what, int r, char *ret,
                            size_t size);
+
+/* address-transit.c: clients that connect while the address moves. */
+
+void transit_init(struct address_slot *a);
+void transit_done(struct address_slot *a);
+/* Call it before the address is removed. */
+void transit_leave(struct address_slot *a);
+/* Call it before the address is set. */
+void transit_expect(struct address_slot *a);
+/* The address is here under a valid hold, and has been announced. */
+void transit_arrive(struct address_slot *a);
 
 /* address-fit.c */
 

@@ -4,6 +4,7 @@
 #include "daemon/base/client-list.h"
 #include "daemon/base/message-bytes.h"
 #include "daemon/executor/address/address-slot.h"
+#include "netlink/firewall.h"
 #include "system/io.h"
 
 static const struct address_slot *served_slot(const struct service *s, const struct address *vip)
@@ -38,6 +39,8 @@ static int tickle_all(const struct service *s, struct reader list, bool has_syn)
 {
         _cleanup_(closep) int v4 = tickle_open(AF_INET);
         _cleanup_(closep) int v6 = tickle_open(AF_INET6);
+        struct netlink_filter *filter = s->executor->gates.filter;
+        bool needs_admission = filter && netlink_has_firewall(filter);
         struct client_entry entry;
         int result = 0;
 
@@ -50,6 +53,8 @@ static int tickle_all(const struct service *s, struct reader list, bool has_syn)
                         continue;
                 if (has_syn)
                         reset_if_local(s, &entry);
+                /* A kernel that refuses is slow to do so. Many firewalls pass the tickle anyway. */
+                needs_admission = needs_admission && netlink_admit_tickle(filter, &t) == 0;
                 t.ifindex = a->ifindex;
                 r = fd < 0 ? fd : tickle_send(fd, &t);
                 if (r < 0)

@@ -1,17 +1,20 @@
-"""When a virtual IP moves, its clients learn that their connections are gone, although they only wait."""
+"""When a virtual IP moves, its clients learn that their connections are gone, although they only wait. Those that
+connect meanwhile are served without repeating their request."""
 
+import contextlib
 import os
+import select
 import signal
 import socket
 import struct
 
 import pytest
 
-from expect import check, equal, kill_pids, pids_in, run, wait_for
+from expect import LIMIT, check, equal, kill_pids, pids_in, run, wait_for
 from harness.labs import shared_lab
-from lab import SERVICE, VIP
+from lab import PORT as DATABASE_PORT, SERVICE, VIP
 from pairlab import firewall
-from scripts.scriptlab import AddressLab
+from scripts.scriptlab import AddressLab, ScriptLab, verdict, write
 from waiters import Waiters, abort, inside, listen
 
 pytestmark = pytest.mark.needs("nftables")
@@ -22,6 +25,18 @@ STATEFUL = """table inet stateful {
     chain %s { type filter hook %s priority 0; ct state invalid drop; }
 }
 """
+STRICT = """table inet adverse {
+    chain input {
+        type filter hook input priority 0; iif lo accept; ct state established accept; ct state invalid drop
+        tcp flags & (syn | ack) != syn drop; tcp dport %d counter drop
+    }
+    chain output {
+        type filter hook output priority 0; oif lo accept; ct state established accept; ct state invalid drop
+        tcp sport %d drop
+    }
+}
+""" % (PORT, PORT)
+ONCE = 81  # the mark of sockets that cannot repeat a request
 NAT = "table ip nat { chain out { type nat hook postrouting priority 100; ip saddr 10.66.0.51 masquerade; }; }"
 
 
@@ -129,6 +144,29 @@ def test_next_master_resets_the_connections_of_a_dead_machine(lab, waiters):
     check("cannot reset" not in standby.log()[said:], "the new master complains")
 
 
+def test_resets_pass_a_strict_firewall_but_a_new_connection_from_the_same_port_does_not(lab, waiters):
+    master, standby = lab.wait_whole()
+    with Waiters() as deaf, listen(master.namespace, PORT) as listener:
+        deaf.connect(lab.client, VIP, listener)
+        source = deaf.clients[0].getsockname()
+        nft(lab.client, "table inet deaf { chain in { type filter hook input priority 0; "
+                        "tcp dport %d tcp ackseq 0 counter drop; }; }" % source[1])
+        nft(standby.namespace, STRICT)
+        lab.outlast_lease()
+        die(master, deaf)
+        for backend in waiters.backends:
+            abort(backend)
+        waiters.assert_reset()
+        wait_for("a tickle", lambda: has_counted(lab.client, "deaf"))
+    with inside(lab.client), socket.socket() as client:
+        check(not has_counted(standby.namespace, "adverse"), "the firewall has dropped a request already")
+        client.bind(source)
+        client.setblocking(False)
+        client.connect_ex((VIP, PORT))
+        wait_for("the firewall to drop the request", lambda: has_counted(standby.namespace, "adverse"))
+    nft(lab.client, "delete table inet deaf")
+
+
 def test_next_master_finds_the_clients_on_its_own_machine_without_a_list(lab):
     master, standby = lab.wait_whole()
     with Waiters() as waiters, listen(master.namespace, PORT) as listener:
@@ -208,3 +246,124 @@ def test_suspension_and_restart_of_failoverd_keep_all_connections(lab, waiters):
     kill_pids(master.processes("engine"))
     lab.outlast_lease()
     waiters.assert_work()
+
+
+class Transit(contextlib.ExitStack):
+    """Keeps the virtual IPs off both nodes, by a hook that holds up the standby's promotion."""
+
+    def __init__(self, lab):
+        super().__init__()
+        self.lab, self.clients = lab, []
+        self.old, self.new = lab.wait_whole()
+        self.callback(lab.use, lab.extra)
+        write(self.new.dir + "/hold",
+              "touch $0.begun; until [ -e $0.status ]; do sleep 0.05; done; exit $(cat $0.status)")
+        write(self.old.dir + "/hold", "")
+        self.callback(run, "rm", "-f", self.new.dir + "/hold.begun", self.new.dir + "/hold.status")
+        lab.use(lab.extra + 'hook "hold" { on = before_promote  command = "/bin/sh @HERE@/hold"  user = "root"'
+                            '  timeout = 5min  must_succeed = true }')
+        wait_for("a candidate", lambda: verdict(self.old, self.new)["eligible"], poll=0.1)
+
+    def switch_over(self):
+        self.lab.follow_program(self.old.namespace, self.lab.build + "/failoverctl", "-c", self.old.conf, "switchover")
+        self.wait_begun()
+
+    def wait_begun(self):
+        wait_for("the hook", lambda: os.path.exists(self.new.dir + "/hold.begun"), poll=0.05)
+
+    def connect(self, namespace, addresses, port, count=1):
+        """The first request of each client leaves the machine, and no later one."""
+        run("ip", "netns", "exec", namespace, "sysctl", "-qw", "net.ipv4.neigh.eth0.mcast_solicit=1000",
+            "net.ipv6.neigh.eth0.mcast_solicit=1000")
+        with inside(namespace):
+            for address in addresses * count:
+                client = self.enter_context(socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET))
+                client.setsockopt(socket.SOL_SOCKET, socket.SO_MARK, ONCE)
+                client.setblocking(False)
+                client.connect_ex((address, port))
+                self.clients.append(client)
+        nft(namespace, "table inet once { chain out { type filter hook output priority -400; "
+                       "meta mark %d tcp flags syn drop; }; }" % ONCE)
+        self.callback(nft, namespace, "delete table inet once")
+
+    def end(self, status=0):
+        check(not any(map(is_answered, self.clients)), "a client has an answer while nobody has the address")
+        write(self.new.dir + "/hold.status", str(status))
+
+    def assert_connected(self):
+        for client in self.clients:
+            check(is_answered(client, LIMIT), "no answer for %s" % (client.getsockname(),))
+            equal(client.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR), 0, "a client's error")
+
+    def assert_served(self, listener):
+        self.assert_connected()
+        listener.settimeout(LIMIT)
+        for _ in self.clients:
+            self.callback(abort, listener.accept()[0])
+
+
+def is_answered(client, limit=0):
+    poll = select.poll()
+    poll.register(client, select.POLLOUT)
+    return bool(poll.poll(limit * 1000))
+
+
+def test_clients_that_connect_during_a_switchover_need_no_second_request(lab, waiters):
+    """@waiters has taught all neighbors the old master's hardware address."""
+    with Transit(lab) as transit, listen(transit.new.namespace, PORT + 2) as listener:
+        for address in VIP, VIP6:  # as an earlier master may have left it
+            ip(transit.old.namespace, "neigh replace %s dev eth0 lladdr 02:00:00:00:00:01 nud stale" % address)
+        transit.switch_over()
+        for namespace in lab.client, lab.far, transit.old.namespace, transit.new.namespace:
+            transit.connect(namespace, [VIP, VIP6], PORT + 2, 12)
+        transit.end()
+        transit.assert_served(listener)
+
+
+def test_clients_that_connect_during_an_undone_switchover_need_no_second_request(lab, waiters):
+    with Transit(lab) as transit, listen(transit.old.namespace, PORT + 2) as listener:
+        nft(transit.old.namespace, "delete table inet stateful")
+        transit.callback(nft, transit.old.namespace, STATEFUL % ("input", "input"))
+        transit.switch_over()
+        for namespace in lab.client, lab.far:
+            transit.connect(namespace, [VIP, VIP6], PORT + 2, 20)
+        transit.end(1)
+        transit.assert_served(listener)
+        transit.new.stop()  # so that it forgets the failure of its hook
+        transit.new.start()
+        lab.wait_whole()
+
+
+@pytest.mark.long
+def test_kept_request_does_not_bypass_the_firewall_when_the_address_returns(lab, waiters):
+    with Transit(lab) as transit, listen(transit.old.namespace, PORT + 2):
+        firewall(transit.old, "input iif lo accept", "input tcp dport %d drop" % (PORT + 2))
+        transit.switch_over()
+        transit.connect(lab.client, [VIP, VIP6], PORT + 2)
+        transit.end(1)
+        wait_for("the address to return", transit.old.has_address, poll=0.1)
+        lab.outlast_lease()
+        check(not any(map(is_answered, transit.clients)), "a client has got past the firewall")
+        transit.new.stop()
+        transit.new.start()
+        lab.wait_whole()
+
+
+@pytest.mark.long
+@pytest.mark.usefixtures("sandbox")
+@pytest.mark.parametrize("event", ["switchover", "crash"])
+def test_client_of_a_database_needs_no_second_request(build, event):
+    with ScriptLab(build) as pair, Transit(pair.start_pair()) as transit:
+        with inside(pair.client):
+            socket.create_connection((VIP, DATABASE_PORT), LIMIT).close()
+        if event == "crash":
+            kill_pids([transit.old.postmaster()])
+            transit.wait_begun()
+        else:
+            transit.switch_over()
+        transit.connect(pair.client, [VIP], DATABASE_PORT)
+        transit.end()
+        transit.assert_connected()
+        transit.clients[0].settimeout(LIMIT)
+        transit.clients[0].sendall(struct.pack("!II", 8, 80877103))  # SSLRequest
+        equal(transit.clients[0].recv(1), b"N", "the answer of PostgreSQL")
