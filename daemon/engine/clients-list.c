@@ -12,6 +12,10 @@
 
 /* So the others know every connection that is two seconds old. */
 #define INTERVAL (1500 * USEC_PER_MSEC)
+/* After a list that has changed, if listing then takes at most one part in BUSY_SHARE of the time. */
+#define INTERVAL_BUSY (200 * USEC_PER_MSEC)
+
+enum { BUSY_SHARE = 100 };
 
 static_assert(CLIENT_LIST_MAX * CLIENT_ENTRY_BYTES_MAX + 2 * NAME_SIZE <= PEERS_FRAME_MAX,
               "a list is one message");
@@ -20,6 +24,7 @@ struct listing_job {
         struct job job;
         struct client_listing *listing;
         int result;
+        usec_t took;
 };
 
 /* The thread. */
@@ -52,8 +57,10 @@ static void take_socket(const struct inet_diag_msg *found, void *userdata)
 static void run_listing(struct job *job)
 {
         struct listing_job *j = (struct listing_job *)job;
+        struct instant begun = clock_now();
 
         j->result = tcp_diag_list_connections(take_socket, j->listing);
+        j->took = instant_until(clock_now(), begun);
 }
 
 /* Sending. */
@@ -141,16 +148,18 @@ static void keep_previous(const struct own_clients *own, struct listed_service *
         s->list.epoch = own->list.epoch;
 }
 
-static void take_list(struct own_clients *own, struct listed_service *s)
+/* Returns whether the list has changed. */
+static bool take_list(struct own_clients *own, struct listed_service *s)
 {
         if (!own->is_served && own->list.epoch != 0)
                 keep_previous(own, s);
         if (is_same(&own->list, &s->list))
-                return;
+                return false;
         buffer_done(&own->list.entries);
         own->list = s->list;
         s->list = (struct client_list){ 0 };
         memset(own->sent_on, 0, sizeof(own->sent_on));
+        return true;
 }
 
 static void on_listed(struct job *job, void *userdata)
@@ -158,6 +167,8 @@ static void on_listed(struct job *job, void *userdata)
         struct listing_job *j = (struct listing_job *)job;
         struct engine *e = userdata;
         struct client_listing *l = &e->client_listing;
+        usec_t affordable = BUSY_SHARE * j->took;
+        bool has_changed = false;
 
         l->is_running = false;
         if (j->result < 0)
@@ -165,13 +176,16 @@ static void on_listed(struct job *job, void *userdata)
         for (struct listed_service *s = l->listed; s < l->listed + l->n_listed; s++) {
                 warn(e, &l->services[s->service], s, j->result);
                 if (j->result == 0)
-                        take_list(&l->services[s->service], s);
+                        has_changed |= take_list(&l->services[s->service], s);
                 if (s->has_arrived)
                         clients_reset_local(e, s->service, reader_of(s->local.bytes, s->local.n));
                 buffer_done(&s->list.entries);
                 buffer_done(&s->local);
         }
         clients_list_send(e);
+        if (has_changed && affordable + j->took < INTERVAL)
+                loop_timer_start(&l->timer,
+                                 affordable > INTERVAL_BUSY ? affordable : INTERVAL_BUSY);
         for (size_t i = 0; i < e->conf->n_services; i++)
                 if (l->services[i].is_due)
                         loop_timer_trigger(&l->timer);
