@@ -108,6 +108,7 @@ struct step {
         struct notes *notes; /* what the database's stages remember; all zero at first */
         bool is_final; /* a stage has begun what kind->undo could not take back */
         bool is_undoing;
+        bool admits_sync; /* see sync_admit() */
         bool is_taken_over; /* cancelled in favor of a step that starts the server too */
         char error[TEXT_SIZE];
 };

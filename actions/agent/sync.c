@@ -48,7 +48,9 @@ void sync_take(struct agent *a, const json_t *order)
         }
         if (sync_is_unmanaged(&a->sync.wanted) && wanted.id != 0)
                 tasks_yield_to_sync(a);
-        if (a->sync.found.is_unfinished && wanted.id != a->sync.wanted.id)
+        /* The running job can take seconds, and clients may be waiting for the next one. */
+        if (wanted.id != a->sync.wanted.id &&
+            (a->sync.found.is_unfinished || (wanted.number == 0 && a->sync.wanted.number > 0)))
                 sync_yield(a);
         a->sync.wanted = wanted;
 }
@@ -127,7 +129,8 @@ static bool is_undisturbed(const struct agent *a)
         return a->locked && a->watch.state == WATCH_ALIVE && !a->watch.foreign &&
                !a->closing.active && !a->suspension.is_active &&
                a->database->role(a) != ROLE_UNKNOWN &&
-               (!a->step || a->step->type == FAILOVER_STEP_CHECKPOINT);
+               (!a->step || a->step->type == FAILOVER_STEP_CHECKPOINT ||
+                (a->step->admits_sync && a->sync.wanted.number == 0));
 }
 
 void sync_look(struct agent *a)
@@ -160,6 +163,12 @@ void sync_look(struct agent *a)
 void sync_hurry(struct agent *a)
 {
         a->sync.is_hurried = true;
+        sync_look(a);
+}
+
+void sync_admit(struct agent *a, struct step *s)
+{
+        s->admits_sync = true;
         sync_look(a);
 }
 

@@ -13,6 +13,7 @@
 
 struct agent;
 struct process;
+struct step;
 
 /* Commits wait for @number of @standbys: for ever if there are fewer, and not at all if it is 0. */
 struct sync_wanted {
@@ -84,6 +85,8 @@ void sync_see_stranger(struct agent *a, const char *text);
 void sync_look(struct agent *a);
 /* Makes it due, also if it is running: what it looks at has changed. */
 void sync_hurry(struct agent *a);
+/* The step has opened the server, and commits may be waiting. An order that ends that wait need not await its end. */
+void sync_admit(struct agent *a, struct step *s);
 /* Ends it, because a step begins. */
 void sync_yield(struct agent *a);
 /* The server is gone. Its escape stays, because a failover is about its commits. */

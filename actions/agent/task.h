@@ -10,7 +10,8 @@
  *   health check, disk test, check for new binaries    run beside every step
  *   saving the epoch (hold/epoch.c)                    runs beside every step
  *   inspecting the data (watch.c, hold/closing.c)      runs when the server has stopped
- *   synchronous replication (sync.c)                   is cancelled by every step; restarts beside a checkpoint
+ *   synchronous replication (sync.c)                   is cancelled by every step; restarts beside a checkpoint,
+ *                                                      and at the end of a promotion
  *   PostgreSQL's standby.signal (tasks/guard.c)        is written under a hold, until a shutdown begins
  */
 #pragma once

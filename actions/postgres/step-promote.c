@@ -76,6 +76,7 @@ enum progress stage_opened(struct agent *a, struct step *s)
                 return step_fail(s, "the server exited during the promotion");
         (void)stage_look(a, s); /* is_writable() looks at the answer */
         recovery_look(a);
+        recovery_wake(a);
         readers_end(a);
         return STEP_WAIT;
 }
@@ -121,6 +122,18 @@ static enum progress promote_synchronize(struct agent *a, struct step *s)
         if (s->fresh && (is_writable(a) || (a->sync.wanted.id == 0 && !file_exists(path))))
                 return STEP_NEXT;
         return stage_work(a, s, work_synchronize);
+}
+
+/* The leader of a standby cluster may still receive WAL. A failure only makes the promotion slower. */
+static enum progress promote_set_aside(struct agent *a, struct step *s)
+{
+        if (s->fresh && (is_writable(a) || a->server->view.leads || a->server->view.has_target))
+                return STEP_NEXT;
+        spare_wal_delete_soon(a);
+        if (stage_work(a, s, work_set_spare_wal_aside) == STEP_WAIT)
+                return STEP_WAIT;
+        s->error[0] = '\0';
+        return STEP_NEXT;
 }
 
 static enum progress promote_open(struct agent *a, struct step *s)
@@ -209,6 +222,7 @@ static enum progress promote_stages(struct agent *a, struct step *s)
                                 RUN(s, step_close(a, s, CLOSE_FAST));
                         RUN(s, promote_start(a, s));
                         RUN(s, stage_known(a, s));
+                        RUN(s, promote_set_aside(a, s));
                         RUN(s, promote_synchronize(a, s));
                         RUN(s, promote_open(a, s));
                         if (n->obstacle == OBSTACLE_NONE)
@@ -227,6 +241,7 @@ static enum progress promote_stages(struct agent *a, struct step *s)
                                 RUN(s, step_close(a, s, CLOSE_IMMEDIATE));
                         }
                 } while (n->obstacle != OBSTACLE_NONE);
+                sync_admit(a, s);
                 RUN(s, stage_guarded(a, s));
                 if (n->leaves_upstream)
                         RUN(s, promote_count(a, s));

@@ -143,6 +143,8 @@ work_job work_count_promotion; /* notes in the new primary that it has left its 
 work_job work_depose; /* tells that upstream to stop, if it is a primary too */
 work_job work_adopt_backup; /* prepares what is here to follow only the archive */
 work_job work_prepare; /* for a shutdown: checkpoints, and the replay of details->target */
+work_job work_set_spare_wal_aside; /* before a promotion; never fails */
+work_job work_delete_spare_wal; /* what that has set aside */
 work_job work_freeze; /* points it to nobody */
 work_job work_synchronize; /* sets whom commits wait for */
 /* For that job: acknowledges the commits after w->sync_found.lsn for a few seconds. */

@@ -2,6 +2,7 @@
  * Tracks a server's recovery by the title of its startup process, since it may answer no query yet. Progress
  * extends the running step's time limit, so a long recovery is never cut off, but a stuck one is.
  */
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,6 +10,7 @@
 #include "actions/postgres/server.h"
 #include "actions/postgres/tasks/tasks.h"
 #include "actions/postgres/titles.h"
+#include "election/base/backoff.h"
 #include "system/proc.h"
 
 enum {
@@ -19,6 +21,8 @@ enum {
 #define LOOK_INTERVAL (250 * USEC_PER_MSEC)
 #define STANDS_STILL (10 * USEC_PER_SEC)
 #define COMMAND_LIMIT (5 * USEC_PER_SEC) /* of a restore_command that a promotion waits for */
+#define WAKE_FIRST (10 * USEC_PER_MSEC)
+#define WAKE_PAUSE_MAX USEC_PER_SEC
 #define TELL_FIRST (5 * USEC_PER_SEC)
 #define TELL_AGAIN (60 * USEC_PER_SEC)
 
@@ -111,6 +115,8 @@ static void begin(struct agent *a, struct instant now)
                 .looked = now,
                 .command_since = now,
                 .tell_at = instant_after(now, TELL_FIRST),
+                .wake_at = instant_after(now, WAKE_FIRST),
+                .wake_pause = WAKE_FIRST,
                 .text = "recovery has begun",
         };
 }
@@ -126,6 +132,26 @@ void recovery_begin_promotion(struct agent *a)
                 a->server->recovery.command = command;
                 a->server->recovery.command_since = since;
         }
+}
+
+/*
+ * If the request for a promotion comes just as the WAL receiver ends, the startup process sleeps for
+ * wal_retrieve_retry_interval before it looks at the request. Any signal ends that sleep. The
+ * postmaster would pass a SIGHUP on to every session, so it goes to that process alone.
+ */
+void recovery_wake(struct agent *a)
+{
+        struct recovery *r = &a->server->recovery;
+        struct instant now = clock_now();
+
+        if (!a->promoting || r->wake_pause == 0 || !instant_reached(r->wake_at, now))
+                return;
+        if (r->process == 0)
+                r->process = find_process(a);
+        if (r->process > 0 && proc_parent(r->process) == a->watch.pid)
+                (void)kill(r->process, SIGHUP); /* may have ended meanwhile */
+        r->wake_at = instant_after(now, r->wake_pause);
+        r->wake_pause = backoff_next(r->wake_pause, WAKE_PAUSE_MAX);
 }
 
 void recovery_forget(struct agent *a)

@@ -30,6 +30,7 @@ const struct task_rule postgres_tasks[] = {
         { &last_commit_task,    ON_RUNNING,  CANCEL,   START,    CANCEL,   START,     START,     false },
         { &unit_task,           ON_ANYTHING, FINISH,   START,    START,    START,     START,     false },
         { &log_task,            ON_RUNNING,  FINISH,   START,    START,    START,     START,     false },
+        { &spare_wal_task,      ON_ANY_ROLE, FINISH,   FINISH,   FINISH,   START,     FINISH,    false },
         { &starters_task,       ON_ANYTHING, FINISH,   START,    START,    START,     START,     false },
 
         /* A checkpoint can take minutes, and clients are served meanwhile, so the probes go on. */

@@ -232,11 +232,15 @@ struct recovery {
         char text[TEXT_SIZE];
         char told[TEXT_SIZE];
         struct instant tell_at; /* the next line for the journal */
+        struct instant wake_at; /* during a promotion: see recovery_wake() */
+        usec_t wake_pause;
 };
 
 /* Looks at a server that starts or is promoted, a few times a second however often it is called. */
 void recovery_look(struct agent *a);
 void recovery_begin_promotion(struct agent *a);
+/* Keeps a promotion from sleeping. Call it often. */
+void recovery_wake(struct agent *a);
 bool recovery_does_long_work(const struct agent *a, pid_t pid);
 /* Whether the recovery has made no progress for so long that it must be waiting for something. */
 bool recovery_stands_still(const struct agent *a);
@@ -276,6 +280,12 @@ extern const struct task_kind service_trial_task, service_apply_task;
 /* --- slots.c: Replication slots. */
 
 extern const struct question slots_of_members, slots_of_nobody;
+
+/* --- spare-wal.c: Recycled WAL files that a promotion has set aside. */
+
+extern const struct task_kind spare_wal_task;
+
+void spare_wal_delete_soon(struct agent *a);
 
 /* --- unit.c: The distribution's unit for this database. */
 

@@ -75,6 +75,18 @@ def test_a_promotion_opens_the_server_only_when_commits_wait(w):
     waiting_commit(two, 1).kill()
 
 
+@pytest.mark.long
+@pytest.mark.timing
+def test_the_end_of_a_wait_does_not_queue_behind_the_order_that_began_it(w):
+    one, a1, two, a2 = settled_pair(w)
+    with checkpointer_stopped(one):
+        order(a1, {"id": 7, "number": 1, "standbys": [two.name]})
+        wait_for("the setting", lambda: one.sql("SHOW synchronous_standby_names"))
+        order(a1, ALONE)
+        wait_for("the answer", lambda: is_answered(a1, ALONE))
+        assert not any(status.get("sync", {}).get("id") == 7 for status in a1.all("status"))
+
+
 @pytest.mark.per_version
 def test_commits_stop_waiting_while_the_checkpointer_is_busy(w):
     one, a1, two, a2 = settled_pair(w)

@@ -1,5 +1,6 @@
 """What a promotion waits for, and what it does not."""
 import os
+import pathlib
 import signal
 import subprocess
 import time
@@ -166,3 +167,54 @@ def test_what_was_received_counts_though_it_is_not_replayed(w):
     a2.hold(2)
     a2.run("promote", 2)
     assert two.sql("SELECT count(*) FROM t") == "1000"
+
+
+def test_promotion_does_not_sleep_when_its_request_comes_as_the_receiver_ends(w):
+    one, a1, two, a2 = w.pair()
+    set_on(two, wal_retrieve_retry_interval="1h")
+    receiver = two.sql("SELECT pid FROM pg_stat_wal_receiver")
+    os.kill(int(receiver), signal.SIGTERM)  # the interval counts from the last failure
+    wait_for("a new receiver", lambda: two.sql("SELECT pg_reload_conf()") and two.sql(
+        "SELECT pid FROM pg_stat_wal_receiver WHERE status = 'streaming' AND pid <> " + receiver))
+    startup = int(wait_for("an idle recovery", lambda: two.sql(
+        "SELECT pid FROM pg_stat_activity WHERE wait_event = 'RecoveryWalStream'")))
+    os.kill(startup, signal.SIGSTOP)
+    try:
+        a1.kill()
+        w.signal(one.processes(), signal.SIGKILL)
+        wait_for("the receiver to end", lambda: not two.sql("SELECT pid FROM pg_stat_wal_receiver"))
+        a2.hold(2)
+        step = a2.begin("promote", 2)
+        wait_for("the request", lambda: os.path.exists(two.data + "/promote"))
+    finally:
+        os.kill(startup, signal.SIGCONT)
+    assert a2.done(step)["ok"]
+
+
+def test_promotion_sets_recycled_wal_aside_but_none_that_is_still_to_be_replayed(w):
+    one, a1, two, a2 = w.pair()
+    wal = pathlib.Path(two.data, "pg_wal")
+    w.caught_up(one, two)
+    startup = int(two.sql("SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup'"))
+    old = wal / one.sql("SELECT pg_walfile_name(pg_current_wal_lsn())")
+    os.kill(startup, signal.SIGSTOP)
+    try:
+        for number in range(4):
+            one.sql("SELECT pg_switch_wal()")
+            one.sql("INSERT INTO t VALUES (%d)" % number)
+        end, last = one.sql("SELECT pg_current_wal_lsn(), pg_walfile_name(pg_current_wal_lsn())").split("|")
+        wait_for("the WAL to arrive", lambda: two.sql("SELECT pg_last_wal_receive_lsn() >= '%s'" % end) == "t")
+        a1.kill()
+        w.signal(one.processes(), signal.SIGKILL)
+        recycled = ["%024X" % (int(last, 16) + n) for n in range(1, 6)]
+        for name in recycled:
+            subprocess.run(["cp", "-p", old, wal / name], check=True)
+        a2.hold(2)
+        step = a2.begin("promote", 2)
+        wait_for("the request", lambda: os.path.exists(two.data + "/promote"))
+        assert sorted(path.name[-24:] for path in wal.glob("pgsql_tmp*")) == recycled[2:]
+    finally:
+        os.kill(startup, signal.SIGCONT)
+    assert a2.done(step)["ok"]
+    assert two.sql("SELECT count(*) FROM t") == "4"
+    wait_for("the files to be deleted", lambda: not list(wal.glob("pgsql_tmp*")))
