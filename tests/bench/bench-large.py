@@ -5,7 +5,9 @@ The columns are medians, in seconds unless they say otherwise:
 
   dirty      MiB of dirty buffers on the primary when the event comes
   tps        transactions a second of the busy clients before it
-  outage     from the client's last acknowledged commit before the event to its first one after it
+  outage     from the client's last acknowledged commit before the event to its first one after it; it tries
+             every node's own address
+  vip        the same for a client that reconnects through the virtual IP; Patroni has none
   history    what "failoverctl history" says of that outage
   other      the client's longest other wait, from the event until the service is protected
   protected  from the event until the service would survive the next one; a dead machine boots when clients write again
@@ -35,7 +37,7 @@ EVENTS = {"switchover": lambda manager, work, primary, standby: manager.switch_o
           "server": lambda manager, work, primary, standby: kill_pids([primary.postmaster()]),
           "machine": lambda manager, work, primary, standby: primary.die()}
 LOAD_SECONDS = 10  # before each event
-ROW = "%-9s %-8s %-5s %-6s %-10s %5s %5s %7s %7s %6s %9s %4s"
+ROW = "%-9s %-8s %-5s %-6s %-10s %5s %5s %7s %5s %7s %6s %9s %4s"
 
 
 def make_lab(kind, n_databases, build):
@@ -70,7 +72,7 @@ def print_journal(lab, seconds):
         print("    %7.3f %s %s" % (at - since, node, text))
 
 
-def measure(manager, work, event, shows_journal):
+def measure(manager, work, event, options):
     lab, (primary, standby) = manager.lab, manager.ready()
     work.make_dirty(primary)
     for node in set(lab.databases()) - {primary}:
@@ -84,12 +86,18 @@ def measure(manager, work, event, shows_journal):
         idlers, load = running([work.start_idlers(primary)]), running(work.start_load(primary))
         writers = {node: lab.write_to(node, unused_numbers()) for node in lab.databases()}
         running(writers.values())
+        has_vip = isinstance(manager, Failoverd)
+        by_address = running([work.write_by_address(options.build, unused_numbers())] if has_vip else [])
         wait_for("the busy clients", lambda: len(throughput(load)) >= LOAD_SECONDS, poll=0.2)
         primary, standby = manager.ready()
-        found = {"dirty": work.dirty_mib(primary), "tps": statistics.median(throughput(load))}
+        found = {"dirty": work.dirty_mib(primary), "tps": statistics.median(throughput(load)), "vip": float("nan")}
         n_changes, since = len(manager.history()), now()
         EVENTS[event](manager, work, primary, standby)
         last, first = wait_for("commits after the event", lambda: find_outage(writers, primary, since), LIMIT, 0.2)
+        for writer in by_address:
+            before, after = wait_for("commits through the virtual IP",
+                                     lambda: find_outage({primary: writer}, primary, since), LIMIT, 0.2)
+            found["vip"] = after - before
         for program in idlers + load:
             program.stop()
         running(work.start_load(max(writers, key=lambda node: writers[node].last_ack())))
@@ -102,12 +110,12 @@ def measure(manager, work, event, shows_journal):
     times = sorted(at for _, at in acks)
     change = (manager.history()[n_changes:] or [{}])[-1]
     other, other_began = max((b - a, a) for a, b in zip(times, times[1:]) if b >= since and a != last)
-    if shows_journal and isinstance(manager, Failoverd):
+    if options.journal and isinstance(manager, Failoverd):
         print_journal(lab, now() - since)
         print("    %7.3f the client waits for %.3f s" % (other_began - since, other))
     return {**found, "other": other,
             "history": change.get("outage_ms", float("nan")) / 1000, "steps": change.get("steps", []),
-            "lost": len(lab.missing(acks))}
+            "lost": len(lab.missing(acks + [ack for writer in by_address for ack in writer.acks()]))}
 
 
 def report(labels, rounds):
@@ -115,8 +123,8 @@ def report(labels, rounds):
         return (form % statistics.median(found[key] for found in rounds)).replace("nan", "-")
 
     print(ROW % (*labels, median("dirty", "%d"), median("tps", "%d"), median("outage", "%.2f"),
-                 median("history", "%.2f"), median("other", "%.2f"), median("protected", "%.1f"),
-                 sum(found["lost"] for found in rounds)))
+                 median("vip", "%.2f"), median("history", "%.2f"), median("other", "%.2f"),
+                 median("protected", "%.1f"), sum(found["lost"] for found in rounds)))
     steps = sorted(rounds, key=lambda found: found["outage"])[len(rounds) // 2]["steps"]
     if steps:
         print("    " + ", ".join("%s %.2f" % (step["name"], step["took_ms"] / 1000) for step in steps
@@ -148,7 +156,7 @@ def compare(kind, database, size, n_databases, options):
             for event in options.events:
                 if event != "backend" or work.kill_backend:
                     report((kind.name, database, size, mode, event),
-                           [measure(manager, work, event, options.journal) for _ in range(options.rounds)])
+                           [measure(manager, work, event, options) for _ in range(options.rounds)])
 
 
 def main():
@@ -169,8 +177,8 @@ def main():
         require_disk()
         for program in (Path(options.build, "failoverd"), Path(VENV, "bin/patroni")):
             print(run(str(program), "--version").strip())
-        print(ROW % ("manager", "database", "size", "mode", "event", "dirty", "tps", "outage", "history", "other",
-                     "protected", "lost"))
+        print(ROW % ("manager", "database", "size", "mode", "event", "dirty", "tps", "outage", "vip", "history",
+                     "other", "protected", "lost"))
         for database in options.databases:
             for size in options.sizes:
                 for kind in kinds:

@@ -47,6 +47,14 @@ class Workload:
         wait_for("the idle connections", lambda: "Threads started!" in idlers.lines)
         return idlers
 
+    def write_by_address(self, build, first):
+        """Like an application, it waits for TCP to connect. @build is today's, whatever the lab runs."""
+        program, *target = self.writer_at_address
+        writer = postgres_lab.Writer(["ip", "netns", "exec", self.lab.client, "%s/e2e/%s" % (build, program),
+                                      "-f", str(first), "-t", "60000", "-h", "60000", *target])
+        self.lab.followers.append(writer)
+        return writer
+
     def make_dirty(self, node):
         """As between two timed checkpoints. While the cache fills, the server writes pages to make room."""
         self.checkpoint(node)
@@ -63,6 +71,7 @@ class Workload:
 
 class Postgres(Workload):
     lab_class = postgres_lab.Lab
+    writer_at_address = "writer", "host=%s user=app dbname=postgres" % postgres_lab.VIP
     touch_each_page = "UPDATE {table} SET pad = random()::text WHERE id % 6 = 0;"  # it has seven rows
 
     def configure(self):
@@ -105,6 +114,7 @@ class Postgres(Workload):
 
 class MariaDB(Workload):
     lab_class = marialab.Lab
+    writer_at_address = "writer-mysql", postgres_lab.VIP, str(marialab.PORT)
     touch_each_page = "UPDATE test.{table} SET pad = rand() WHERE id % 12 = 0;"  # it has about fifteen rows
     kill_backend = None  # the server is one process
     log_size = "innodb_log_file_size"

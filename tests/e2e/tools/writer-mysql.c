@@ -1,7 +1,7 @@
 /*
  * As writer.c, for MariaDB: a client that writes all the time and keeps a record.
  *
- *     writer-mysql [-i INTERVAL_MSEC] [-t ATTEMPT_MSEC] [-f FIRST] HOST PORT
+ *     writer-mysql [-i INTERVAL_MSEC] [-t ATTEMPT_MSEC] [-h HANDSHAKE_MSEC] [-f FIRST] HOST PORT
  *     writer-mysql ... SOCKET
  *
  * It writes into test.ledger as user app. Ends on SIGTERM. Lines: "ack NUMBER USEC", "error USEC TEXT".
@@ -29,6 +29,7 @@ struct writer {
         MYSQL *connection;
         uint64_t next;
         uint64_t attempt_usec;
+        uint64_t handshake_usec;
         bool failing;
 };
 
@@ -89,7 +90,7 @@ static bool connect_to(struct writer *w, uint64_t deadline)
         waits = mysql_real_connect_start(&connected, w->connection, w->host, "app", NULL, "test",
                                          w->port, w->socket, 0);
         while (waits != 0) {
-                uint64_t until = (waits & MYSQL_WAIT_WRITE) ? now_usec() + HANDSHAKE_USEC
+                uint64_t until = (waits & MYSQL_WAIT_WRITE) ? now_usec() + w->handshake_usec
                                                             : deadline;
 
                 waits = mysql_real_connect_cont(&connected, w->connection,
@@ -135,15 +136,17 @@ static void attempt(struct writer *w)
 
 int main(int argc, char **argv)
 {
-        struct writer w = { .attempt_usec = 150000, .next = 1 };
+        struct writer w = { .attempt_usec = 150000, .handshake_usec = HANDSHAKE_USEC, .next = 1 };
         unsigned long interval = 5;
         int option;
 
-        while ((option = getopt(argc, argv, "i:t:f:")) != -1) {
+        while ((option = getopt(argc, argv, "i:t:h:f:")) != -1) {
                 if (option == 'i')
                         interval = strtoul(optarg, NULL, 10);
                 else if (option == 't')
                         w.attempt_usec = strtoull(optarg, NULL, 10) * 1000;
+                else if (option == 'h')
+                        w.handshake_usec = strtoull(optarg, NULL, 10) * 1000;
                 else if (option == 'f')
                         w.next = strtoull(optarg, NULL, 10);
                 else

@@ -4,7 +4,7 @@
  * CLOCK_MONOTONIC, which all processes of the test's machine share; so is each change between
  * success and failure. An attempt that takes too long is given up and begun anew.
  *
- *     writer [-i INTERVAL_MSEC] [-t ATTEMPT_MSEC] [-f FIRST] CONNINFO
+ *     writer [-i INTERVAL_MSEC] [-t ATTEMPT_MSEC] [-h HANDSHAKE_MSEC] [-f FIRST] CONNINFO
  *
  * Ends on SIGTERM. Lines: "ack NUMBER USEC", "error USEC TEXT".
  */
@@ -28,6 +28,7 @@ struct writer {
         PGconn *connection;
         uint64_t next;
         uint64_t attempt_usec;
+        uint64_t handshake_usec;
         bool failing;
 };
 
@@ -84,7 +85,7 @@ static bool connect_to(struct writer *w, uint64_t deadline)
                 bool is_handshake = PQstatus(w->connection) == CONNECTION_STARTED;
 
                 if (!wait_socket(w->connection, status == PGRES_POLLING_READING ? POLLIN : POLLOUT,
-                                 is_handshake ? now_usec() + HANDSHAKE_USEC : deadline))
+                                 is_handshake ? now_usec() + w->handshake_usec : deadline))
                         break;
                 status = PQconnectPoll(w->connection);
                 if (status == PGRES_POLLING_OK)
@@ -153,15 +154,17 @@ static void attempt(struct writer *w)
 
 int main(int argc, char **argv)
 {
-        struct writer w = { .attempt_usec = 150000, .next = 1 };
+        struct writer w = { .attempt_usec = 150000, .handshake_usec = HANDSHAKE_USEC, .next = 1 };
         unsigned long interval = 5;
         int option;
 
-        while ((option = getopt(argc, argv, "i:t:f:")) != -1) {
+        while ((option = getopt(argc, argv, "i:t:h:f:")) != -1) {
                 if (option == 'i')
                         interval = strtoul(optarg, NULL, 10);
                 else if (option == 't')
                         w.attempt_usec = strtoull(optarg, NULL, 10) * 1000;
+                else if (option == 'h')
+                        w.handshake_usec = strtoull(optarg, NULL, 10) * 1000;
                 else if (option == 'f')
                         w.next = strtoull(optarg, NULL, 10);
                 else
