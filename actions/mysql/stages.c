@@ -15,15 +15,18 @@ enum progress stage_work(struct agent *a, struct step *s, work_job *job)
         return step_work(a, s, job);
 }
 
+enum progress stage_shrug(struct agent *a, struct step *s)
+{
+        agent_log(a, "warning", "%s", s->error);
+        s->error[0] = '\0';
+        return STEP_NEXT;
+}
+
 enum progress stage_try(struct agent *a, struct step *s, work_job *job)
 {
         enum progress progress = stage_work(a, s, job);
 
-        if (progress != STEP_FAILED)
-                return progress;
-        agent_log(a, "warning", "%s", s->error);
-        s->error[0] = '\0';
-        return STEP_NEXT;
+        return progress == STEP_FAILED ? stage_shrug(a, s) : progress;
 }
 
 enum progress stage_look(struct agent *a, struct step *s)
@@ -59,7 +62,8 @@ static const char *take_method(const struct agent *a, struct details *d, const j
 
 const char *stages_take_args(const struct agent *a, struct step *s, const json_t *args)
 {
-        s->notes->before_restart = json_is_true(json_object_get(args, "restart"));
+        s->notes->details.before_restart = json_is_true(json_object_get(args, "restart"));
+        s->notes->details.is_hurried = s->mode == CLOSE_IMMEDIATE;
         s->notes->lsn = a->server->last.lsn;
         for (size_t i = 0; i < a->settings.n_members; i++)
                 if (strcmp(a->settings.members[i].name, s->target) == 0)

@@ -13,7 +13,6 @@ enum remedy {
 /* What stages remember. */
 struct notes {
         struct details details; /* for the jobs of this step */
-        bool before_restart; /* the server is to be closed and started next */
         unsigned crossed; /* how often our start has collided with somebody else's */
         bool explaining; /* the server has ended, and its log is being read */
         struct instant looked; /* a view that was asked for before this is stale */
@@ -35,6 +34,9 @@ enum progress stage_work(struct agent *a, struct step *s, work_job *job);
 
 /* The same for a job that the step can do without: its failure is a warning. */
 enum progress stage_try(struct agent *a, struct step *s, work_job *job);
+
+/* Turns the step's error into a warning. Always STEP_NEXT. */
+enum progress stage_shrug(struct agent *a, struct step *s);
 
 /* STEP_NEXT when the server has answered a question that was asked after this stage, or its last look, began. */
 enum progress stage_look(struct agent *a, struct step *s);

@@ -1,6 +1,7 @@
 /* Steps that start and close the server, and make it one of failoverd's. */
 #include "actions/mysql/stages.h"
 #include "actions/mysql/tasks/tasks.h"
+#include "election/base/status/conditions.h"
 
 #define START_LIMIT (60 * USEC_PER_SEC)
 /* for the shutdown before a clone replaces the data; the master's commits may be waiting for this standby */
@@ -108,10 +109,15 @@ const struct step_kind step_start = { .run = start_stages,
 
 /* --- demote */
 
-static bool can_quiet(struct agent *a, const struct step *s)
+static bool has_time_to_ask(const struct agent *a, const struct step *s)
 {
         return s->mode == CLOSE_FAST && !a->closing.active && a->watch.state == WATCH_ALIVE &&
-               !a->watch.stopped && !a->health.hung && server_role(a) == ROLE_PRIMARY;
+               !a->watch.stopped && !a->health.hung;
+}
+
+static bool can_quiet(struct agent *a, const struct step *s)
+{
+        return has_time_to_ask(a, s) && server_role(a) == ROLE_PRIMARY;
 }
 
 /* Stops writes and lets the standbys catch up. If that fails or is skipped, the shutdown stops the writes. */
@@ -155,6 +161,9 @@ static enum progress demote_stages(struct agent *a, struct step *s)
                         RUN(s, demote_quiet(a, s));
                 else if (can_quiet(a, s)) /* no session may be ended: see is_shutdown_unsafe() */
                         RUN(s, stage_try(a, s, work_await_sent));
+                /* The master's commits may be waiting for this standby's return. */
+                if (server_role(a) == ROLE_STANDBY && !a->may_write && has_time_to_ask(a, s))
+                        RUN(s, stage_try(a, s, work_end_late_readers));
                 RUN(s, demote_close(a, s));
         }
         return STEP_NEXT;
@@ -178,21 +187,37 @@ static enum progress checkpoint_flush(struct agent *a, struct step *s)
         return stage_try(a, s, work_flush);
 }
 
-static enum progress checkpoint_target(struct agent *a, struct step *s)
+/*
+ * Without a target or a restart, the order is a forced failover or a stop, and neither can be called off. Any
+ * failure would call a restart off, though, and that may be what a server needs that we cannot ask.
+ */
+static enum progress checkpoint_catch_up(struct agent *a, struct step *s)
 {
-        return s->notes->details.has_target && !a->health.ill ? stage_work(a, s, work_catch_up)
-                                                              : STEP_DONE;
+        const struct details *d = &s->notes->details;
+        enum progress progress;
+
+        if (s->fresh && (a->health.ill ||
+                         !(d->has_target || (d->before_restart && server_role(a) == ROLE_PRIMARY))))
+                return STEP_NEXT;
+        progress = stage_work(a, s, work_catch_up);
+        if (progress != STEP_FAILED || d->has_target || text_after(s->error, ERROR_REFUSAL_PREFIX))
+                return progress;
+        return stage_shrug(a, s);
 }
 
+/* Long work dirties pages, and more of it can begin while they are written. */
 static enum progress checkpoint_stages(struct agent *a, struct step *s)
 {
-        struct notes *n = s->notes;
+        const struct details *d = &s->notes->details;
 
         STAGES(s) {
-                if (n->before_restart)
+                if (d->before_restart && !d->is_hurried)
                         RUN(s, stage_work(a, s, work_inspect));
-                RUN(s, checkpoint_flush(a, s));
-                RUN(s, checkpoint_target(a, s));
+                RUN(s, checkpoint_catch_up(a, s));
+                if (!d->is_hurried)
+                        RUN(s, checkpoint_flush(a, s));
+                if (s->found->had_dirty_pages)
+                        RUN(s, checkpoint_catch_up(a, s));
         }
         return STEP_NEXT;
 }

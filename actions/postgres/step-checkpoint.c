@@ -56,6 +56,9 @@ static enum progress checkpoint_stages(struct agent *a, struct step *s)
 {
         struct notes *n = s->notes;
 
+        /* The last look behind a hook. Clients may be paused, and no statement leaves a backlog only at its end. */
+        if (s->mode == CLOSE_IMMEDIATE)
+                return STEP_DONE;
         STAGES(s) {
                 /* Report a broken configuration while the server still runs: it would not start again. */
                 if (n->before_restart)

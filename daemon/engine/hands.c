@@ -71,16 +71,17 @@ static json_t *step_arguments(const struct conf *conf, const struct conf_service
 {
         switch (run->step) {
         case FAILOVER_STEP_DEMOTE:
-                return json_pack("{s:s, s:s*}", "mode", failover_mode_name(run->mode), "target",
-                                 name_of(conf, run->peer));
+                return json_pack("{s:s, s:s*, s:o*}", "mode", failover_mode_name(run->mode), "target",
+                                 name_of(conf, run->peer), "restart", run->for_restart ? json_true() : NULL);
         case FAILOVER_STEP_BEFORE_DEMOTE:
         case FAILOVER_STEP_AFTER_DEMOTE:
         case FAILOVER_STEP_POWER_OFF:
                 return json_pack("{s:s*}", "target", name_of(conf, run->peer));
         case FAILOVER_STEP_CHECKPOINT:
-                return run->for_restart ? json_pack("{s:b}", "restart", 1)
-                                        : json_pack("{s:s*, s:o*}", "target", name_of(conf, run->peer), "force",
-                                                    run->is_forced ? json_true() : NULL);
+                return json_pack("{s:o*, s:s*, s:o*, s:s*}", "restart", run->for_restart ? json_true() : NULL,
+                                 "target", run->for_restart ? NULL : name_of(conf, run->peer), "force",
+                                 run->is_forced ? json_true() : NULL, "mode",
+                                 run->mode == FAILOVER_MODE_IMMEDIATE ? failover_mode_name(run->mode) : NULL);
         case FAILOVER_STEP_BOOTSTRAP:
                 return json_pack("{s:s, s:o*}", "method", failover_bootstrap_name(run->bootstrap), "stale",
                                  run->is_stale ? json_true() : NULL);

@@ -63,6 +63,7 @@ enum master_event {
         MASTER_UNADDRESSED, /* nobody reaches it, and another node can take over */
         MASTER_UNHEALTHY, /* for good, and another node can take over */
         MASTER_TARGET_LOST, /* before anything was closed */
+        MASTER_REFUSED, /* a hand-over, by the agent's last look behind a hook */
         MASTER_VETOED, /* a hand-over, by a hook, before anything was closed */
         MASTER_TARGET_READY, /* it has everything */
         MASTER_HOOK_LATE, /* that of a hand-over, before anything was closed */
@@ -149,6 +150,7 @@ void ask_for_addresses_again(struct failover *f, const struct failover_view *v);
 
 /* preparation.c */
 #define PREPARATION_CANCELLED "the operator has cancelled it, and nothing was shut down"
+#define AGENT_REFUSES "nothing was shut down"
 #define TARGET_LOST "the target failed before anything was shut down"
 void preparation_begin(struct failover *f, const struct failover_view *v);
 /* @error is NULL if it has succeeded. */

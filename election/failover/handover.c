@@ -322,7 +322,8 @@ static bool target_has_everything(const struct failover *f, const struct failove
 bool handover_still_serves(const struct failover *f)
 {
         return f->state == FAILOVER_SWITCHING && f->plan.current < f->plan.n &&
-               f->plan.steps[f->plan.current] == FAILOVER_STEP_BEFORE_DEMOTE;
+               (f->plan.steps[f->plan.current] == FAILOVER_STEP_BEFORE_DEMOTE ||
+                f->plan.steps[f->plan.current] == FAILOVER_STEP_CHECKPOINT);
 }
 
 bool look_at_target(struct failover *f, const struct failover_view *v)

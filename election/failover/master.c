@@ -332,6 +332,7 @@ static const struct master_rule rules[] = {
         { FAILOVER_SWITCHING,   MASTER_TARGET_READY,   give_to_target, FAILOVER_RELEASING,   "shut down" },
         { FAILOVER_SWITCHING,   MASTER_STEPS_DONE,     release,        FAILOVER_RELEASING,   "shut down cleanly, ready for the next master" },
         { FAILOVER_SWITCHING,   MASTER_TARGET_LOST,    stay,           FAILOVER_MASTER,      TARGET_LOST },
+        { FAILOVER_SWITCHING,   MASTER_REFUSED,        stay,           FAILOVER_MASTER,      AGENT_REFUSES },
         { FAILOVER_SWITCHING,   MASTER_VETOED,         stay,           FAILOVER_MASTER,      "before_demote failed, and nothing was shut down" },
         { FAILOVER_SWITCHING,   MASTER_HOOK_LATE,       stay,          FAILOVER_MASTER,      "before_demote took too long, and nothing was shut down" },
         { FAILOVER_SWITCHING,   MASTER_STEPS_FAILED,   demote,         FAILOVER_DEMOTING,    "the switchover failed during the shutdown" },

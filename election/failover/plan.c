@@ -52,6 +52,14 @@ bool failover_is_flushing(const struct failover *f)
         return (f->preparation.step != 0 && f->config.watches_progress) || (f->plan.step != 0 && f->plan.is_flushing);
 }
 
+/* A hook leaves clients time to begin long work, so a checkpoint behind it looks again, but must not wait. */
+static enum failover_mode mode_of(const struct failover *f, enum failover_step step)
+{
+        if (step != FAILOVER_STEP_CHECKPOINT)
+                return f->plan.demote_mode;
+        return f->plan.current > 0 ? FAILOVER_MODE_IMMEDIATE : FAILOVER_MODE_FAST;
+}
+
 void plan_run_step(struct failover *f, const struct failover_view *v)
 {
         enum failover_step step = f->plan.steps[f->plan.current];
@@ -64,7 +72,16 @@ void plan_run_step(struct failover *f, const struct failover_view *v)
         if (f->plan.is_flushing)
                 deadline = instant_after(v->now, STEP_UNLIMITED);
         f->plan.step = failover_run(f, step, deadline, f->handover.target);
-        f->effects[f->n_effects - 1].mode = f->plan.demote_mode;
+        f->effects[f->n_effects - 1].mode = mode_of(f, step);
+        f->effects[f->n_effects - 1].for_restart = f->restart.stage != RESTART_NONE;
+}
+
+/* Only the built-in agents know such a look, and it is pointless if nothing can call the change off. */
+static bool looks_again(const struct failover *f, const struct failover_view *v, enum failover_step hook)
+{
+        return f->config.watches_progress && is_needed(f, hook) &&
+               (hook == FAILOVER_STEP_BEFORE_RESTART ||
+                (handover_may_be_vetoed(f, v) && !operator_insists(v) && f->change.yielded == FAILOVER_CAUSE_NONE));
 }
 
 void plan_start(struct failover *f, const struct failover_view *v, const enum failover_step *steps,
@@ -74,6 +91,8 @@ void plan_start(struct failover *f, const struct failover_view *v, const enum fa
         f->plan = (struct failover_plan){ .demote_mode = f->plan.demote_mode, .is_urgent = steps == demotion };
         for (unsigned i = 0; i < n; i++) {
                 if (!is_needed(f, steps[i]))
+                        continue;
+                if (steps[i] == FAILOVER_STEP_CHECKPOINT && i > 0 && !looks_again(f, v, steps[i - 1]))
                         continue;
                 assert(f->plan.n < FAILOVER_PLAN_MAX);
                 f->plan.steps[f->plan.n++] = f->change.leads && opens(steps[i]) ? FAILOVER_STEP_LEAD : steps[i];
@@ -160,12 +179,13 @@ void plan_renewal(struct failover *f, const struct failover_view *v)
 
 void plan_handover(struct failover *f, const struct failover_view *v)
 {
-        static const enum failover_step steps[] = { FAILOVER_STEP_BEFORE_DEMOTE, FAILOVER_STEP_ADDRESS_REMOVE,
-                                                    FAILOVER_STEP_DEMOTE, FAILOVER_STEP_AFTER_DEMOTE };
+        static const enum failover_step steps[] = { FAILOVER_STEP_BEFORE_DEMOTE, FAILOVER_STEP_CHECKPOINT,
+                                                    FAILOVER_STEP_ADDRESS_REMOVE, FAILOVER_STEP_DEMOTE,
+                                                    FAILOVER_STEP_AFTER_DEMOTE };
 
         assert(f->state == FAILOVER_MASTER);
         f->plan.demote_mode = FAILOVER_MODE_FAST;
-        plan_start(f, v, steps, 4);
+        plan_start(f, v, steps, 5);
 }
 
 void plan_demotion(struct failover *f, const struct failover_view *v, enum failover_mode mode)

@@ -76,7 +76,7 @@ void preparation_step_ended(struct failover *f, const struct failover_view *v, c
         p->step = 0;
         p->awaits_target = true;
         if (refusal && handover_may_be_vetoed(f, v)) {
-                (void)preparation_call_off(f, TARGET_LOST, refusal);
+                (void)preparation_call_off(f, AGENT_REFUSES, refusal);
                 return;
         }
         if (error && instant_reached(p->limit, v->now))

@@ -159,7 +159,8 @@ bool restart_leave(struct failover *f, const struct failover_view *v)
 void restart_begin(struct failover *f, const struct failover_view *v)
 {
         static const enum failover_step steps[] = { FAILOVER_STEP_CHECKPOINT,
-                                                    FAILOVER_STEP_BEFORE_RESTART };
+                                                    FAILOVER_STEP_BEFORE_RESTART,
+                                                    FAILOVER_STEP_CHECKPOINT };
         bool serves = own_report(f, v)->database == FAILOVER_DATABASE_RUNNING;
 
         if (!f->config.has_database || failover_restart_objection(f, v))
@@ -168,7 +169,7 @@ void restart_begin(struct failover *f, const struct failover_view *v)
                 care_drop(f);
         f->restart.stage = RESTART_PREPARING;
         if (f->state == FAILOVER_MASTER)
-                plan_start(f, v, steps, serves ? 2 : 0);
+                plan_start(f, v, steps, serves ? 3 : 0);
         else if (serves)
                 care_run(f, v, FAILOVER_STEP_CHECKPOINT, FAILOVER_CHECKPOINT_LIMIT, NODE_NOBODY);
         else

@@ -355,7 +355,7 @@ static void look(struct failover *f, const struct failover_view *v)
 static void handover_step_ended(struct failover *f, const struct failover_event *event,
                                 const struct failover_view *v, enum failover_step step)
 {
-        bool had_own_time = failover_step_is_hook(step) || f->plan.is_flushing;
+        bool had_own_time = failover_step_is_hook(step) || step == FAILOVER_STEP_CHECKPOINT || f->plan.is_flushing;
 
         assert(f->state == FAILOVER_SWITCHING);
         if (had_own_time && is_stopping(f, v))
@@ -375,7 +375,7 @@ static void handover_step_ended(struct failover *f, const struct failover_event 
 static bool may_fail(const struct failover_view *v, enum failover_step step)
 {
         return step == FAILOVER_STEP_BEFORE_DEMOTE || step == FAILOVER_STEP_AFTER_DEMOTE ||
-               (step == FAILOVER_STEP_ADDRESS_ADD && v->has_address_problem);
+               step == FAILOVER_STEP_CHECKPOINT || (step == FAILOVER_STEP_ADDRESS_ADD && v->has_address_problem);
 }
 
 /* Its progress may be invisible, or the agent have died. To close the server would only make it begin again. */
@@ -391,6 +391,7 @@ static void step_ended(struct failover *f, const struct failover_event *event,
                        const struct failover_view *v)
 {
         bool ok = event->type == FAILOVER_EVENT_STEP_DONE;
+        const char *refusal = ok ? NULL : text_after(event->text, ERROR_REFUSAL_PREFIX);
         enum failover_step step;
 
         if (event->id != 0 && event->id == f->repair.step) {
@@ -412,7 +413,12 @@ static void step_ended(struct failover *f, const struct failover_event *event,
                 f->addresses.retry_at = ok ? INSTANT_NEVER : instant_after(v->now, FAILOVER_ADDRESS_PATIENCE);
         if (!ok && f->restart.stage == RESTART_PREPARING) {
                 f->plan.step = 0;
-                restart_fail(f, event->text ? event->text : "");
+                restart_fail(f, refusal ? refusal : event->text ? event->text : "");
+                return;
+        }
+        if (refusal && step == FAILOVER_STEP_CHECKPOINT && handover_may_be_vetoed(f, v)) {
+                f->plan.step = 0;
+                (void)happen(f, v, MASTER_REFUSED, refusal);
                 return;
         }
         if (!ok && step == FAILOVER_STEP_BEFORE_DEMOTE && handover_may_be_vetoed(f, v)) {

@@ -78,14 +78,14 @@ static int await_mark(struct work *w, struct chase *c)
                         c->gained = now;
                 }
                 tell(c, &b, now);
-                if (instant_until(now, received) >= RECEIVE_PATIENCE) {
+                if (instant_until(now, received) >= RECEIVE_PATIENCE + c->how->grace) {
                         (void)work_fail(w,
                                         ERROR_REFUSAL_PREFIX
                                         "%s does not receive the master's changes in time",
                                         c->how->target);
                         return -ECANCELED;
                 }
-                if (instant_until(now, c->gained) >= PATIENCE || !work_wait(w)) {
+                if (instant_until(now, c->gained) >= PATIENCE + c->how->grace || !work_wait(w)) {
                         (void)work_fail(w,
                                         ERROR_REFUSAL_PREFIX
                                         "%s does not catch up, and has %s left to replay",
@@ -107,7 +107,7 @@ int catch_up_await(struct work *w, const struct catch_up *how, usec_t *ret_took)
                 c.is_told = false;
                 TRY(await_mark(w, &c));
                 lag = instant_until(clock_now(), begun);
-                if (lag <= LAG_SHORT || (lag >= before && lag <= LAG_BEARABLE))
+                if (how->is_hurried || lag <= LAG_SHORT || (lag >= before && lag <= LAG_BEARABLE))
                         break;
                 before = lag;
         }

@@ -19,6 +19,9 @@ struct backlog {
 struct catch_up {
         const char *target;
         const char *unit; /* in the plural; NULL: bytes */
+        /* how much longer than usual it may show no progress, because it has one long statement to repeat */
+        usec_t grace;
+        bool is_hurried; /* clients may be waiting, so there is only one round */
         void *userdata;
         /* These return 0, or fail the job. */
         int (*mark)(struct work *w, void *userdata); /* notes what the master has now */

@@ -59,6 +59,7 @@ static const struct right mysql_agent[] = {
         { .names = "SET_ANY_DEFINER, ALLOW_NONEXISTENT_DEFINER", .on = "*.*", .since = 80200 },
         { .names = "CREATE, SELECT, INSERT, UPDATE, DELETE", .on = SCHEMA ".*" },
         { .names = "SELECT (User, Host)",      .on = "mysql.user" }, /* whether the members have their accounts */
+        { .names = "SELECT (object_type, lock_type, lock_status)", .on = "performance_schema.metadata_locks" }, /* backups and LOCK TABLES, which a switchover waits for */
         MYSQL_HEARTBEATS,
         { .names = NULL },
 };

@@ -26,6 +26,8 @@ struct details {
         bool is_jammed, is_overdue; /* see jam.c */
         bool is_source_silent; /* see silence.c */
         uint32_t good_files; /* see struct findings */
+        bool before_restart; /* the server is to be closed and started next */
+        bool is_hurried; /* the last look before a shutdown, when a hook may have paused the clients */
         bool has_target;
         struct member target; /* of a switchover: who must have all before the server is closed */
 };
@@ -56,6 +58,7 @@ struct findings {
         bool has_fetched; /* transactions of another standby may wait to be applied */
         /* the server was told to accept no more writes, and has not confirmed it */
         bool stays_open;
+        bool had_dirty_pages; /* so many that they were waited for */
         bool is_flushed; /* it writes no more, and loses nothing if it is killed */
         struct gtid_set gtids; /* of a clean or flushed one: all transactions of its binary log */
         uint64_t n_transactions; /* see errant.c and veto.c */
@@ -81,10 +84,11 @@ work_job work_apply; /* waits until all that was received is applied */
 work_job work_fetch; /* fetches transactions that only another standby has */
 work_job work_open; /* makes the running server the primary */
 work_job work_flush; /* writes the dirty pages of a running master */
-work_job work_catch_up; /* waits until the target has little left to apply */
+work_job work_catch_up; /* waits for long work, and until the target has little left to apply */
 work_job work_quiet; /* ends all writing, and waits until the standbys have everything */
 work_job work_await_sent; /* only waits, and leaves the clients alone */
 work_job work_disconnect_standbys;
+work_job work_end_late_readers; /* of the binary log, before a shutdown */
 work_job work_freeze; /* receives nothing more */
 work_job work_follow; /* replicates from order.primary, if that has all that is here */
 work_job work_unfreeze; /* receives again, from the same one */

@@ -1,7 +1,8 @@
 /*
- * Prepares a switchover while clients are still served. It waits for the target to apply its backlog, and for
- * large writes whose rollback would take long. An error that begins with REFUSED cancels the switchover,
- * unless the master is unhealthy, is stopping or has a forced order. Any other error lets it go on.
+ * Prepares a switchover or a restart while clients are still served. It takes turns in waiting for the clients'
+ * work and for the target to apply it, until a turn is short. An error that begins with REFUSED
+ * cancels the change, unless the master is unhealthy, is stopping or has a forced order. Any other error lets
+ * it go on.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -16,14 +17,19 @@
 #include "system/clock.h"
 
 #define REFUSED ERROR_REFUSAL_PREFIX
-/* InnoDB refreshes its list only after 100 ms in which nobody has read it. */
-#define TRANSACTIONS_INTERVAL (250 * USEC_PER_MSEC)
+#define SHORT (200 * USEC_PER_MSEC)
+#define BEARABLE (15 * USEC_PER_SEC) /* a few rounds of a target that stays seconds behind */
+#define HURRIED_LIMIT (5 * USEC_PER_SEC)
 
-enum { LARGE_ROWS = 50000 }; /* their rollback takes about a second */
+enum {
+        TURNS_MAX = 20,
+        HELD_MAX = 1000, /* transactions that a promotion applies in a moment */
+};
 
 struct chase {
         MYSQL *here, *there;
         struct gtid_set mark;
+        bool has_long_work;
 };
 
 static int mark(struct work *w, void *userdata)
@@ -42,7 +48,7 @@ static uint64_t count_missing(const struct gtid_set *standby, const struct gtid_
                                                         : 1;
 }
 
-/* A stopped or delayed applier waits for its promotion. */
+/* A stopped or delayed applier waits for its promotion, and then clients wait for the applier. */
 static int measure(struct work *w, void *userdata, struct backlog *ret)
 {
         const struct chase *p = userdata;
@@ -53,59 +59,27 @@ static int measure(struct work *w, void *userdata, struct backlog *ret)
         TRY(replica_get_written(w, p->here, "the local server", &written));
         *ret = (struct backlog){ .unreceived = count_missing(&target.received, &p->mark),
                                  .unapplied = count_missing(&target.applied, &p->mark),
-                                 .whole = count_missing(&target.applied, &written),
-                                 .is_held = !target.applies };
+                                 .whole = count_missing(&target.applied, &written) };
+        ret->is_held = !target.applies && !p->has_long_work && ret->whole <= HELD_MAX;
         return 0;
 }
 
-static int await_backlog(struct work *w, MYSQL *here, MYSQL *there)
+/* The target needs about as long for a statement as the master did, and shows no progress meanwhile. */
+static int await_backlog(struct work *w, MYSQL *here, MYSQL *there, const struct under_way *u)
 {
-        struct chase chase = { .here = here, .there = there };
+        struct chase chase = { .here = here,
+                               .there = there,
+                               .has_long_work = u->longest >= UNDER_WAY_LONG };
         const struct catch_up how = { .target = w->order.details->target.name,
                                       .unit = "transactions",
+                                      .grace = 2 * u->longest,
+                                      .is_hurried = u->is_hurried,
                                       .userdata = &chase,
                                       .mark = mark,
                                       .measure = measure };
         usec_t took;
 
         return catch_up_await(w, &how, &took);
-}
-
-/*
- * A statement that is killed holds up read_only until it is rolled back. Between its statements a
- * transaction does not, unless the server needs a clean shutdown. InnoDB does not count the rows of
- * an ALTER TABLE.
- */
-static int await_large_writes(struct work *w, MYSQL *here, bool *ret_waited)
-{
-        _cleanup_(freep) char *session = NULL;
-        char tables[HAZARDS_LIST_SIZE];
-        bool needs_shutdown = hazards_find_tables(w->settings->data_dir, tables);
-
-        for (*ret_waited = false;; *ret_waited = true) {
-                struct instant again = instant_after(clock_now(), TRANSACTIONS_INTERVAL);
-
-                TRY(sql_get_whole(
-                        w, here, &session,
-                        "SELECT trx_mysql_thread_id FROM information_schema.innodb_trx"
-                        " WHERE trx_mysql_thread_id > 0 AND trx_rows_modified > %d AND (trx_tables_in_use > 0 OR %d)"
-                        " UNION ALL SELECT id FROM information_schema.processlist"
-                        " WHERE state IN ('copy to tmp table', 'altering table', 'Enabling keys')",
-                        LARGE_ROWS, needs_shutdown));
-                if (session[0] == '\0')
-                        return 0;
-                if (!*ret_waited)
-                        work_log(
-                                "info",
-                                "the switchover is waiting for the large transaction of connection %s; clients are still being served",
-                                session);
-                work_log("progress", "waiting for the large transaction of connection %s", session);
-                while (!instant_reached(again, clock_now()))
-                        if (!work_wait(w))
-                                return work_fail(
-                                        w, "the large transaction of connection %s has not ended",
-                                        session);
-        }
 }
 
 /* Refuses the switchover: afterwards, this server would need the login that has just failed with @error. */
@@ -140,22 +114,15 @@ static int refuse_errant(struct work *w, MYSQL *here, MYSQL *there)
                 w->order.details->target.name, n, n == 1 ? "" : "s", gtids);
 }
 
-int work_catch_up(struct work *w)
+/* It connects each time, because a firewall may forget a connection during an hour's wait for a statement. */
+static int await_target(struct work *w, MYSQL *here, const struct under_way *u)
 {
         const struct member *target = &w->order.details->target;
-        _cleanup_(sql_closep) MYSQL *here = NULL;
         _cleanup_(sql_closep) MYSQL *there = NULL;
-        bool has_waited = true;
-        int r;
+        int r = sql_connect_member(w, target, &there);
 
-        TRY(sql_connect_here(w, &here));
-        r = sql_connect_member(w, target, &there);
-        /* A large write can begin during the wait for the target, and leaves a new backlog. */
-        while (r == 0 && has_waited) {
-                r = await_backlog(w, here, there);
-                if (r == 0)
-                        r = await_large_writes(w, here, &has_waited);
-        }
+        if (r == 0)
+                r = await_backlog(w, here, there, u);
         if (r == -ECANCELED)
                 return r;
         /* Also after a wait that has failed otherwise, which does not stop the switchover. */
@@ -172,4 +139,52 @@ int work_catch_up(struct work *w)
         return mysql_ping(there) == 0
                        ? -EIO
                        : work_fail(w, REFUSED "lost the connection to %s", target->name);
+}
+
+/*
+ * A turn is a wait for the work, one for the target, and the next one for the work. What ran when the turn
+ * began has ended and is applied. So all that can still be cut off, or be left for the target, is younger than
+ * the turn. On a busy server, turns stop getting shorter.
+ */
+static int take_turns(struct work *w, MYSQL *here)
+{
+        struct under_way u = { .is_hurried = w->order.details->is_hurried };
+        struct instant begun = clock_now();
+        usec_t before = u.is_hurried ? 0 : USEC_INFINITY;
+
+        TRY(under_way_await(w, here, &u));
+        for (unsigned n = 0; n < TURNS_MAX; n++) {
+                usec_t first = u.took, turn;
+                struct instant next;
+
+                if (w->order.details->has_target)
+                        TRY(await_target(w, here, &u));
+                next = clock_now();
+                TRY(under_way_await(w, here, &u));
+                turn = instant_until(clock_now(), begun);
+                if (turn <= SHORT || (turn >= before - before / 8 && turn <= BEARABLE &&
+                                      usec_longer(first, u.took) < UNDER_WAY_LONG))
+                        return 0;
+                before = turn;
+                begun = next;
+        }
+        if (u.longest < UNDER_WAY_LONG)
+                return work_fail(w, REFUSED "%s does not keep up with the master",
+                                 w->order.details->target.name);
+        return work_fail(w, REFUSED "clients keep beginning long work, such as %s", u.what);
+}
+
+int work_catch_up(struct work *w)
+{
+        const struct details *details = w->order.details;
+        _cleanup_(sql_closep) MYSQL *here = NULL;
+
+        if (details->is_hurried)
+                w->order.deadline = instant_earlier(w->order.deadline,
+                                                    instant_after(clock_now(), HURRIED_LIMIT));
+        TRY(sql_connect_here(w, &here));
+        /* An unfit target is refused before a long wait. */
+        if (details->has_target && !details->is_hurried)
+                TRY(await_target(w, here, &(struct under_way){ 0 }));
+        return w->order.is_forced ? 0 : take_turns(w, here);
 }

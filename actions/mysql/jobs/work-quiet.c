@@ -8,6 +8,7 @@
 #include "actions/mysql/jobs/data/data.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "election/base/cleanup.h"
+#include "election/base/words.h"
 #include "system/clock.h"
 
 enum {
@@ -15,6 +16,7 @@ enum {
 };
 
 #define STILL_LIMIT USEC_PER_SEC /* for killed sessions to end */
+#define RESTART_SEND_LIMIT USEC_PER_SEC
 #define RETURN_LIMIT (100 * USEC_PER_MSEC)
 
 /* --- No more writes */
@@ -92,18 +94,26 @@ static int await_still(struct work *w, MYSQL *m, struct gtid_set *ret)
 
 /* --- The standbys have everything */
 
-/* Waits until this server reports that it has sent its whole log: to the target, if there is one. */
+/*
+ * Waits until this server reports that it has sent its whole log: to the target, or else to all members. Other
+ * readers go on from their position later. So do the members after a restart, which clients are waiting for.
+ */
 static int await_sent(struct work *w, MYSQL *m)
 {
+        const struct details *d = w->order.details;
+        struct instant late = d->before_restart ? instant_after(clock_now(), RESTART_SEND_LIMIT)
+                                                : INSTANT_FOREVER;
         char sql[512], behind[8];
         int r;
 
-        snprintf(
+        words_print(
                 sql, sizeof(sql),
                 "SELECT count(*) FROM information_schema.processlist"
-                " WHERE command LIKE 'Binlog Dump%%' AND state NOT LIKE '%s%%' AND host LIKE '%s%%'",
-                sql_dialect(m)->all_sent, w->order.details->target.address);
-        while ((r = sql_get(w, m, sql, behind, sizeof(behind))) == 0 && strcmp(behind, "0") != 0)
+                " WHERE command LIKE 'Binlog Dump%%' AND state NOT LIKE '%s%%' AND user = '%s' AND host LIKE '%s%s%%'",
+                sql_dialect(m)->all_sent, w->settings->replication_user, d->target.address,
+                d->has_target ? ":" : "");
+        while ((r = sql_get(w, m, sql, behind, sizeof(behind))) == 0 && strcmp(behind, "0") != 0 &&
+               !instant_reached(late, clock_now()))
                 if (!work_wait(w))
                         return work_fail(
                                 w, "the standbys have not received the remaining transactions");
@@ -136,6 +146,24 @@ int work_disconnect_standbys(struct work *w)
 
         TRY(sql_connect_here_within(w, ANSWER_SECONDS, &m));
         return clients_end_standbys(w, m);
+}
+
+/* A shutdown would wait for each reader of the log that is behind, for as long as it takes nothing. */
+static int end_late_readers(struct work *w, MYSQL *m)
+{
+        return clients_end_listed(
+                w, m,
+                work_text("SELECT id FROM information_schema.processlist"
+                          " WHERE command LIKE 'Binlog Dump%%' AND state NOT LIKE '%s%%'",
+                          sql_dialect(m)->all_sent));
+}
+
+int work_end_late_readers(struct work *w)
+{
+        _cleanup_(sql_closep) MYSQL *m = NULL;
+
+        TRY(sql_connect_here_within(w, ANSWER_SECONDS, &m));
+        return end_late_readers(w, m);
 }
 
 /* Standbys try to come back at once, and then each second: the shutdown begins in between. */
@@ -211,7 +239,9 @@ static int shorten_end(struct work *w, MYSQL *m, bool is_still)
         /* MariaDB closes its binary log first, and then needs it if it is killed; see mend_half_shutdown(). */
         if (!w->found->is_flushed)
                 (void)mysql_query(m, "FLUSH LOCAL ENGINE LOGS");
-        return w->found->is_flushed || !sql_dialect(m)->turn_away ? 0 : turn_away(w, m);
+        if (w->found->is_flushed)
+                return 0;
+        return sql_dialect(m)->turn_away ? turn_away(w, m) : end_late_readers(w, m);
 }
 
 int work_quiet(struct work *w)

@@ -130,9 +130,9 @@ def verify(node, master=None):
     return [line.get("error") or "%(verdict)s %(text)s" % line for line in map(json.loads, r.stdout.splitlines())]
 
 
-def switch_over(old, new, epoch):
+def switch_over(old, new, epoch, **args):
     """Returns when the old master replicates from the new one, which has @epoch."""
-    old.agent.run("checkpoint", epoch - 1, target=new.name)
+    old.agent.run("checkpoint", epoch - 1, target=new.name, **args)
     closed = old.agent.run("demote", epoch - 1, mode="fast", target=new.name)
     old.agent.let_go()
     new.agent.wait_status(lsn=closed["lsn"])

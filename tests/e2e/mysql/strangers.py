@@ -16,8 +16,8 @@ SETUP = ("SET @master_binlog_checksum = @@global.binlog_checksum, @source_binlog
 class Reader:
     ACCOUNT = "CREATE USER reports@localhost; GRANT REPLICATION SLAVE ON *.* TO reports@localhost"
 
-    def __init__(self, master, acknowledges):
-        self.master, self.acknowledges = master, acknowledges
+    def __init__(self, master, acknowledges, reads=True):
+        self.master, self.acknowledges, self.reads = master, acknowledges, reads
         self.socket = socket.socket(socket.AF_UNIX)
         self.file = master.sql("SHOW BINARY LOGS").split("\n")[-1].split()
         self.sequence = 0
@@ -34,7 +34,8 @@ class Reader:
         name, size = self.file[:2]
         self.send(BINLOG_DUMP + struct.pack("<IHI", int(size), 0, 90 + self.acknowledges) + name.encode())
         self.receive()
-        threading.Thread(target=self.follow, daemon=True).start()
+        if self.reads:
+            threading.Thread(target=self.follow, daemon=True).start()
         return self
 
     def __exit__(self, *what):

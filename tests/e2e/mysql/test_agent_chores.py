@@ -85,53 +85,19 @@ def test_preflight_names_the_policy_when_a_password_is_refused(w):
 
 
 @on_both_long
-def test_switchover_does_not_wait_for_a_rollback(w):
+def test_forced_switchover_does_not_wait_for_a_rollback(w):
     one, a1, two, _ = w.pair()
     if w.is_mysql:
         one.configure("log_error_verbosity = 3")  # or its recovery does not mention the rollback
     one.sql(CREATE)
     one.client("BEGIN; %s; DO sleep(600)" % "; ".join([LARGE] * 4), "mysql")
     wait_for("the rows", lambda: "DO sleep" in one.sql("SHOW PROCESSLIST"), 300, POLL)
-    switch_over(one, two, 2)
+    switch_over(one, two, 2, force=True)
     with open(one.state + "/server.log", encoding="utf-8", errors="replace") as log:
         assert "must be rolled back" in log.read(), "the rollback came before the handover"
     insert(two, 1)
     w.caught_up(two, one)
     assert numbers_in(one) == [1] and not has_told(a1, "new copy")
-
-
-@on_both_long
-def test_switchover_waits_for_a_large_statement_while_clients_are_served(w):
-    """It begins while the switchover waits for the target."""
-    one, a1, two, _ = w.pair()
-    one.sql(CREATE)
-    w.caught_up(one, two)
-    lock = two.lock("LOCK TABLES test.t READ")
-    insert(one, 2)
-    number = a1.begin("checkpoint", 1, target=two.name)
-    wait_for("the first reason", lambda: has_told(a1, "is waiting for db-2 to apply"))
-    one.client("BEGIN; %s; INSERT INTO test.large VALUES (sleep(600), 0, 0)" % LARGE)
-    question = "SELECT id FROM information_schema.processlist WHERE state = 'User sleep'"
-    session = wait_for("the rows", lambda: one.sql(question), 300, POLL)
-    two.sql("KILL " + lock)
-    wait_for("the reason", lambda: has_told(a1, "waiting for the large transaction of connection " + session))
-    insert(one, 1)
-    assert a1.all("done")[-1]["id"] < number
-    one.sql("KILL " + session)
-    assert a1.done(number)["ok"]
-
-
-@on_both_long
-def test_switchover_waits_for_alter_table(w):
-    one, a1, two, _ = w.pair()
-    insert(one, *range(10000, 20000))
-    one.client("ALTER TABLE test.t ADD slow text AS (sha2(repeat(id, 3000000), 256)) STORED, ALGORITHM = COPY")
-    question = "SELECT id FROM information_schema.processlist WHERE state = 'copy to tmp table'"
-    session = wait_for("the copy", lambda: one.sql(question), poll=POLL)
-    number = a1.begin("checkpoint", 1, target=two.name)
-    wait_for("the reason", lambda: has_told(a1, "waiting for the large transaction of connection " + session))
-    one.sql("KILL " + session)
-    assert a1.done(number)["ok"]
 
 
 @on_both_long

@@ -39,6 +39,7 @@ static const char *const event_names[MASTER_EVENTS] = {
         [MASTER_UNADDRESSED] = "unaddressed",
         [MASTER_UNHEALTHY] = "unhealthy",
         [MASTER_TARGET_LOST] = "target_lost",
+        [MASTER_REFUSED] = "refused",
         [MASTER_VETOED] = "vetoed",
         [MASTER_TARGET_READY] = "target_ready",
         [MASTER_HOOK_LATE] = "hook_late",
@@ -860,7 +861,7 @@ static void switchover_whose_target_the_agent_refuses_closes_nothing(void **stat
         assert_int_equal(failover_state(w.f), FAILOVER_MASTER);
         assert_null(find_step(&w, FAILOVER_STEP_ADDRESS_REMOVE));
         assert_string_equal(find(&w, FAILOVER_END_ORDER)->text,
-                            "undone: the target failed before anything was shut down: db2 does not "
+                            "undone: nothing was shut down: db2 does not "
                             "accept the password");
         failover_free(w.f);
 }

@@ -221,6 +221,92 @@ static void an_order_waits_for_a_report_that_is_newer_than_a_burst_of_writes(voi
         failover_free(w.f);
 }
 
+static void make_hooked_master(struct world *w)
+{
+        struct failover_config c = config();
+
+        c.watches_progress = true;
+        c.options.hook_limits[FAILOVER_STEP_BEFORE_DEMOTE] = 30 * USEC_PER_SEC;
+        c.options.hook_limits[FAILOVER_STEP_BEFORE_RESTART] = 30 * USEC_PER_SEC;
+        make_master_with(w, c);
+}
+
+/* Ends the checkpoint and @hook, and then the last look with @error. */
+static void fail_last_look(struct world *w, enum failover_step hook, const char *error)
+{
+        const struct failover_effect *e = find_step(w, FAILOVER_STEP_CHECKPOINT);
+
+        assert_int_equal(e->mode, FAILOVER_MODE_FAST);
+        end_step(w, FAILOVER_STEP_CHECKPOINT, true, 0);
+        end_step(w, hook, true, 0);
+        e = find_step(w, FAILOVER_STEP_CHECKPOINT);
+        assert_true(e && e->mode == FAILOVER_MODE_IMMEDIATE);
+        happen(w, (struct failover_event){
+                          .type = FAILOVER_EVENT_STEP_FAILED, .id = e->id, .text = error });
+}
+
+static void work_that_begins_during_a_hook_calls_the_change_off(void **state)
+{
+        struct world w;
+
+        (void)state;
+        make_hooked_master(&w);
+        w.view.order = order;
+        look(&w);
+        fail_last_look(&w, FAILOVER_STEP_BEFORE_DEMOTE, "refused: an ALTER runs");
+        assert_int_equal(failover_state(w.f), FAILOVER_MASTER);
+        assert_string_equal(find(&w, FAILOVER_END_ORDER)->text,
+                            "undone: nothing was shut down: an ALTER runs");
+        assert_null(find_step(&w, FAILOVER_STEP_ADDRESS_REMOVE));
+
+        w.view.order = (struct failover_order){ 0 };
+        happen(&w, (struct failover_event){ .type = FAILOVER_EVENT_RESTART });
+        fail_last_look(&w, FAILOVER_STEP_BEFORE_RESTART, "refused: an ALTER runs");
+        assert_string_equal(find(&w, FAILOVER_RESTARTED)->text,
+                            "nothing was shut down: an ALTER runs");
+        failover_free(w.f);
+}
+
+static void a_last_look_that_fails_otherwise_stops_nothing(void **state)
+{
+        struct world w;
+
+        (void)state;
+        make_hooked_master(&w);
+        w.view.order = order;
+        look(&w);
+        fail_last_look(&w, FAILOVER_STEP_BEFORE_DEMOTE, "too many connections");
+        assert_non_null(find_step(&w, FAILOVER_STEP_ADDRESS_REMOVE));
+        failover_free(w.f);
+}
+
+static void a_forced_switchover_takes_no_last_look(void **state)
+{
+        struct world w;
+
+        (void)state;
+        make_hooked_master(&w);
+        w.view.order = order;
+        w.view.order.is_forced = true;
+        look(&w);
+        end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 0);
+        end_step(&w, FAILOVER_STEP_BEFORE_DEMOTE, true, 0);
+        assert_non_null(find_step(&w, FAILOVER_STEP_ADDRESS_REMOVE));
+        failover_free(w.f);
+}
+
+static void the_shutdown_of_a_restart_says_so(void **state)
+{
+        struct world w;
+
+        (void)state;
+        make_watched_master(&w);
+        happen(&w, (struct failover_event){ .type = FAILOVER_EVENT_RESTART });
+        end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 0);
+        assert_true(find_step(&w, FAILOVER_STEP_DEMOTE)->for_restart);
+        failover_free(w.f);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -235,6 +321,10 @@ int main(void)
                 cmocka_unit_test(a_server_that_dies_during_its_shutdown_is_started_again_at_once),
                 cmocka_unit_test(an_order_waits_for_the_first_report_of_its_target),
                 cmocka_unit_test(an_order_waits_for_a_report_that_is_newer_than_a_burst_of_writes),
+                cmocka_unit_test(work_that_begins_during_a_hook_calls_the_change_off),
+                cmocka_unit_test(a_last_look_that_fails_otherwise_stops_nothing),
+                cmocka_unit_test(a_forced_switchover_takes_no_last_look),
+                cmocka_unit_test(the_shutdown_of_a_restart_says_so),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

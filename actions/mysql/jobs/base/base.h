@@ -533,3 +533,21 @@ bool apparmor_forbids(const struct work *w, const char *dir);
 
 /* A folder for temporary files that the server can open: the state directory, or else a new one. */
 int apparmor_find_scratch(struct work *w, char ret[static PATH_SIZE]);
+
+/* --- under-way.c: The clients' work that a planned change must not cut off. */
+
+#define UNDER_WAY_LONG (2 * USEC_PER_SEC) /* shorter work is a server's ordinary load */
+enum { UNDER_WAY_WHAT_SIZE = 120 };
+
+struct under_way {
+        bool is_hurried; /* clients may be waiting, so long work is refused instead of followed */
+        usec_t took; /* the last wait */
+        usec_t longest; /* of the work that all waits have seen */
+        char what[UNDER_WAY_WHAT_SIZE]; /* the last that was waited for, in words */
+};
+
+/*
+ * Waits for the end of the work that is under way now, without a limit while it advances. Otherwise the job
+ * fails with -ECANCELED and an error that calls the change off.
+ */
+int under_way_await(struct work *w, MYSQL *m, struct under_way *u);

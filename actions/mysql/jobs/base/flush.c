@@ -102,6 +102,7 @@ int work_flush(struct work *w)
         TRY(count_dirty(w, m, &dirty));
         if (dirty <= LITTLE)
                 return 0;
+        w->found->had_dirty_pages = true;
         TRY(note_settings(w, m));
         TRY(sql_run(w, m,
                     "SET GLOBAL innodb_io_capacity_max = " CAPACITY
