@@ -259,6 +259,27 @@ void backend_report(struct node *n, const char *service, const struct failover_r
         }
 }
 
+void backend_tell_reach(struct node *n, const struct buffer *results)
+{
+        const struct raft_members *m = raft_members(n->raft);
+        bool votes = false;
+
+        for (unsigned i = 0; i < m->n_voters; i++)
+                votes |= m->voters[i] == n->config.self;
+        for (unsigned i = 0; votes && i < m->n_voters; i++) {
+                if (m->voters[i] == n->config.self)
+                        continue;
+                buffer_put(node_send_extension(n, m->voters[i], NODE_EXTENSION_REACH),
+                           results->bytes, results->n);
+                node_send_end(n);
+        }
+}
+
+bool backend_is_linked(const struct node *n, node_id member)
+{
+        return node_link_answers(n, member);
+}
+
 void backend_effect(struct node *n, const struct node_effect *effect)
 {
         *node_add(n, effect->type) = *effect;

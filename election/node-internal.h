@@ -497,6 +497,7 @@ enum node_extension {
         NODE_EXTENSION_PLEDGE = 10,
         NODE_EXTENSION_RELEASED = 11,
         NODE_EXTENSION_GOSSIP_KEYS = 12, /* the engine's business */
+        NODE_EXTENSION_REACH = 13,
         NODE_EXTENSIONS,
 };
 /* Like node_send(). */

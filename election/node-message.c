@@ -189,6 +189,9 @@ static void got_extension(struct node *n, node_id from, struct reader *r)
         case NODE_EXTENSION_REPORT:
                 got_passed_report(n, r);
                 break;
+        case NODE_EXTENSION_REACH:
+                service_reach_told(n->services, from, r);
+                break;
         default:
                 break; /* of a later version */
         }

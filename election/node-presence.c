@@ -330,6 +330,7 @@ void node_presence_look(struct node *n)
                 node_presence_tell(n, n->members.list[i].id);
                 node_link_probe(n, n->members.list[i].id);
         }
+        service_reach_repeat(n->services);
         /* A leader's writes would pile up in memory. A follower is sent only a few. */
         if (node_disk_hangs(n, n->config.self))
                 node_space_hand_over(n);

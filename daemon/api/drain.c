@@ -35,16 +35,18 @@ static json_t *service_json(const struct api *a, size_t service, struct instant 
         holder = v.lease == FAILOVER_LEASE_FREE || v.lease == FAILOVER_LEASE_UNUSED
                          ? NULL
                          : api_member_name(a, v.holder);
-        return json_pack("{s:s, s:s, s:o, s:o, s:o, s:o, s:b, s:o*}", "service", conf->name,
-                         "state", failover_state_name(v.state), "holder", api_json_string(holder),
-                         "holder_state",
+        return json_pack("{s:s, s:s, s:o, s:o, s:o, s:o, s:b, s:o*, s:b, s:o*}", "service",
+                         conf->name, "state", failover_state_name(v.state), "holder",
+                         api_json_string(holder), "holder_state",
                          holder && master->known ? json_string(failover_state_name(master->state))
                                                  : json_null(),
                          "stays", v.stays[0] ? api_json_string(v.stays) : json_null(), "database",
                          conf->database ? json_string(failover_database_state_name(own->database))
                                         : json_null(),
                          "streaming", own->streaming, "progress",
-                         own->facts.progress[0] ? api_json_string(own->facts.progress) : NULL);
+                         own->facts.progress[0] ? api_json_string(own->facts.progress) : NULL,
+                         "on_trial", api_is_on_trial(a, &v, conf->ttl, now), "unreachable",
+                         v.reach.master == REACH_FAILED ? api_json_string(v.reach.text) : NULL);
 }
 
 static void reply_progress(const struct api *a, struct http_request *r, int status, json_t *hazards)

@@ -215,6 +215,13 @@ json_t *api_drills_json(struct api *a, const char *service);
 void api_put_elastic(json_t *node, const struct failover_report *r, const struct conf_service *s);
 void api_put_elastic_ips(json_t *service, const struct conf_service *s);
 
+/* status/reach.c */
+void api_put_reach(const struct api *a, const struct node_service_view *v, node_id id,
+                   json_t *node);
+/* Whether the last planned change may still be taken back, or is being taken back to this node. */
+bool api_is_on_trial(const struct api *a, const struct node_service_view *v, usec_t ttl,
+                     struct instant now);
+
 /* status/links.c */
 json_t *api_links_json(const struct api *a);
 

@@ -212,6 +212,9 @@ static void carry_out(struct engine *e, const struct node_effect *effect)
                 engine_fence_step_begun(e, effect);
                 hands_tell(e->link, e->conf, effect);
                 break;
+        case NODE_KNOCK:
+                engine_knocks_ask(e, effect);
+                break;
         case NODE_WOKEN:
                 e->calls->woken(e->api, effect->watchers, effect->n_watchers);
                 break;
@@ -768,6 +771,8 @@ static void on_message(struct link *l, const char *type, json_t *message, void *
                 e->calls->said(e->api, message);
         else if (strcmp(type, "checked") == 0)
                 engine_checks_answered(e, message);
+        else if (strcmp(type, "knocked") == 0)
+                engine_knocks_answered(e, message);
         else if (strcmp(type, "hooked") == 0)
                 engine_hook_ended(e, message);
         else if (strcmp(type, "retrying") == 0)

@@ -243,6 +243,13 @@ void engine_checks_answered(struct engine *e, const json_t *message);
 void engine_checks_retrying(struct engine *e, const json_t *message);
 void engine_checks_done(struct engine *e);
 
+/* knocks.c */
+
+void engine_knocks_configure(const struct conf_service *s, struct node_doors *ret);
+void engine_knocks_ask(struct engine *e, const struct node_effect *effect);
+/* A "knocked" message of the executor. */
+void engine_knocks_answered(struct engine *e, const json_t *message);
+
 /* default-service.c */
 
 void engine_default_service_read(struct engine *e);

@@ -111,6 +111,7 @@ static struct failover_options options_of(const struct conf_service *s)
                 .failback = s->failback || s->reads_from[0] != '\0',
                 .failback_delay = s->failback_delay,
                 .last_resort = s->last_resort,
+                .tests_reach = s->database && s->database->port != 0,
                 .exclusions = (s->may_be_promoted ? 0 : CONDITION_NEVER_PROMOTED) |
                               (s->may_be_synchronous ? 0 : CONDITION_NEVER_SYNCHRONOUS),
                 .suspend_timeout = s->suspend_timeout,
@@ -155,6 +156,7 @@ static void configure_service(const struct conf *conf, const struct conf_service
                 if (strcmp(conf->services[i]->name, s->reads_from) == 0)
                         ret->reads = (struct node_reads){ i, s->max_lag, s->priority };
         engine_hooks_configure(s, f);
+        engine_knocks_configure(s, &ret->doors);
         engine_fence_configure(conf, s, ret);
         for (size_t i = 0; i < s->n_elastic_ips; i++)
                 if (s->elastic_ips[i]->budget > f->elastic_budget)

@@ -9,6 +9,7 @@
 #include "daemon/executor/files.h"
 #include "daemon/executor/grip.h"
 #include "daemon/executor/internal.h"
+#include "daemon/executor/knocks.h"
 #include "daemon/executor/reading/fallback.h"
 #include "daemon/executor/scripts/handler.h"
 #include "daemon/executor/step.h"
@@ -113,6 +114,12 @@ static void on_tickle(struct executor *x, struct service *s, json_t *message)
 {
         (void)x;
         addresses_tickle(s, message);
+}
+
+static void on_knock(struct executor *x, struct service *s, json_t *message)
+{
+        (void)s; /* a witness holds none */
+        knocks_take(x, message);
 }
 
 static void on_diverged(struct executor *x, struct service *s, json_t *message)
@@ -222,7 +229,7 @@ static const struct {
         { "members", false, on_members },  { "received", false, on_received },
         { "remove", true, on_remove },     { "check", true, on_check },
         { "settings", true, on_settings }, { "tickle", true, on_tickle },
-        { "diverged", true, on_diverged },
+        { "diverged", true, on_diverged }, { "knock", false, on_knock },
 };
 
 void engine_said(struct executor *x, const char *type, json_t *message)

@@ -20,6 +20,7 @@
 #include "daemon/executor/files.h"
 #include "daemon/executor/grip.h"
 #include "daemon/executor/internal.h"
+#include "daemon/executor/knocks.h"
 #include "daemon/executor/privileges.h"
 #include "daemon/executor/reading/fallback.h"
 #include "daemon/executor/scripts/handler.h"
@@ -317,6 +318,7 @@ static void tear_down(struct executor *x)
         engine_child_done(x);
         runner_free(x->runner);
         plugins_done(&x->plugins);
+        knocks_done(x);
         control_free(x->control);
         reload_done(x);
         conf_watch_done(&x->conf_watch);

@@ -136,6 +136,15 @@ static void add_elastic(const struct subject *s, const json_t *problems, const j
                              "this node has not tested its permissions in the cloud");
 }
 
+/* If no member can test it, as behind a firewall, there is no such piece. */
+static void add_reach(const struct subject *s, const json_t *reach)
+{
+        const char *state = is_at(reach, "state", "disputed") ? "failed" : text_at(reach, "state");
+
+        if (reach)
+                add(s, &(struct entry){ "reach", state, text_at(reach, "text"), -1 });
+}
+
 static void add_node(const struct subject *s, const json_t *problems, const json_t *service,
                      const json_t *node)
 {
@@ -151,6 +160,7 @@ static void add_node(const struct subject *s, const json_t *problems, const json
         add_database(s, problems, service, node);
         if (has_addresses(service))
                 add_piece(s, problems, s->is_master ? &held : &holdable, age_ms);
+        add_reach(s, json_object_get(node, "reach"));
         add_elastic(s, problems, json_object_get(node, "elastic_ip"), age_ms);
         if (is_at(its_checks, "state", "undecided") && !has_text(its_checks, "problem"))
                 add(s, &(struct entry){ checks.kind, "pending", "", age_ms });

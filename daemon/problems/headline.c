@@ -34,6 +34,7 @@ static const struct obstacle {
         { PROBLEM_COMMITS_BLOCKED,    NOT_SERVED, "commits on ",      " are blocked" },
         { PROBLEM_NOT_WRITABLE,       NOT_SERVED, "the database on ", " is not writable" },
         { PROBLEM_COMMIT_FAILS,       NOT_SERVED, "commits on ",      " fail" },
+        { PROBLEM_MASTER_UNREACHABLE, NOT_SERVED, "the database on ", " cannot be reached" },
         { PROBLEM_ELASTIC_IP,         UNKNOWN,    "the elastic IP is not known to be on ", "" },
         { PROBLEM_ADDRESS,            UNKNOWN,    "a virtual IP does not work on ", "" },
         { PROBLEM_CONNECTIONS_FULL,   UNKNOWN,    "the database on ", " has no free connection" },

@@ -37,6 +37,7 @@ void problems_of_disk_space(const struct subject *s, const json_t *disk, const c
 /* Returns whether one of the node's failed proofs says the same as @reason. */
 bool problems_of_failed_proofs(const struct subject *s, const json_t *service, const json_t *node,
                                const char *reason);
+void problems_of_reach(const struct subject *s, const json_t *node);
 void problems_of_delay(const struct subject *s, const json_t *service, const json_t *node);
 void problems_of_missing_proofs(const struct subject *s, const json_t *service, const json_t *node);
 /* Names the first probe that the node skips or does not have. */

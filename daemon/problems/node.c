@@ -485,6 +485,7 @@ void problems_of_node(const struct subject *s, const json_t *status, const json_
                             "the virtual IPs of service %s on %s differ from those on %s",
                             s->service, s->node, text_at(node, "vips_differ_from"));
         judge_elastic_ip(s, json_object_get(node, "elastic_ip"));
+        problems_of_reach(s, node);
         judge_checks(s, node);
         judge_gate(s, service, node);
         judge_slots(s, service, node);

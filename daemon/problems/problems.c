@@ -130,6 +130,8 @@ const struct problem_kind problem_kinds[PROBLEM_CODES] = {
 
         [PROBLEM_ADDRESS]             = { "address",             BY_ROLE,  "check the network interface on that node",
                                           "The master lacks its virtual IPs, or a standby could not add them." },
+        [PROBLEM_MASTER_UNREACHABLE]  = { "master_unreachable",  WARNING,  "check the firewall, the routes and the database's listen address on that node",
+                                          "The master runs, but a member that could reach the service no longer can. This is critical if no other member can either." },
         [PROBLEM_ADDRESS_STRAY]       = { "address_stray",       CRITICAL, "if this lasts, disconnect that machine from its clients",
                                           "The node has the virtual IPs without the lease." },
         [PROBLEM_ADDRESS_CONFLICT]    = { "address_conflict",    WARNING,  "remove the address from the host with that hardware address",
@@ -166,7 +168,7 @@ const struct problem_kind problem_kinds[PROBLEM_CODES] = {
         [PROBLEM_STANDBY_STALLED]     = { "standby_stalled",     WARNING,  "check the network, and read the database's log on that node",
                                           "The standby is connected, but new data has not reached it for 8 s, or the keepalives have stopped." },
         [PROBLEM_STANDBY_CLOSED]      = { "standby_closed",      WARNING,  "check the standby's firewall, listen address and access rules, and the other node's password file",
-                                          "A node cannot reach the named standby, so it could not rejoin after a switchover." },
+                                          "A member cannot reach the named standby, or a node cannot log in there and so could not rejoin after a switchover." },
         [PROBLEM_REPLAY_DELAYED]      = { "replay_delayed",      WARNING,  "remove the cause of the delay, or add a standby that keeps up",
                                           "The standby needs more than 10 s to replay what it receives, so a promotion would take longer." },
         [PROBLEM_CONNECTIONS_FULL]    = { "connections_full",    WARNING,  "end idle sessions on that database, or raise its connection limit",

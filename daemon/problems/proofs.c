@@ -101,14 +101,18 @@ static bool is_up(const json_t *service, const json_t *node)
         return !problems_node_is_silent(service, node) && bool_at(node, "healthy");
 }
 
-/* The master goes on trying a standby that has died, until it drops the connection. */
-static bool may_be_standbys_death(const json_t *service)
+/*
+ * A login fails at a standby that has died, which the master goes on trying until it drops the
+ * connection, and at one that cannot be reached. Both are reported by themselves.
+ */
+static bool is_failed_login_explained(const json_t *service)
 {
         const json_t *node;
         size_t i;
 
         json_array_foreach(json_object_get(service, "nodes"), i, node)
-                if (bool_at(node, "streaming") && !is_up(service, node))
+                if (bool_at(node, "streaming") &&
+                    (!is_up(service, node) || is_at(node, "reach.state", "failed")))
                         return true;
         return false;
 }
@@ -137,7 +141,7 @@ bool problems_of_failed_proofs(const struct subject *s, const json_t *service, c
 
                 if (!is_at(proof, "state", "failed"))
                         continue;
-                if (kind == PROOF_STANDBYS && may_be_standbys_death(service))
+                if (kind == PROOF_STANDBYS && is_failed_login_explained(service))
                         continue;
                 if (kind == PROOF_CREDENTIALS && is_master_suspended(service))
                         continue;

@@ -9,6 +9,7 @@
 #include <stdint.h>
 
 #include "election/base/boot.h"
+#include "election/base/endpoint.h"
 #include "election/base/etcd.h"
 #include "election/base/milestone.h"
 #include "election/base/names.h"
@@ -107,6 +108,30 @@ struct node_run {
         node_id peer;
 };
 
+/* The ways on which a member tries to reach a service's databases. From 1 on, a node's id is its own address. */
+enum {
+        REACH_WAY_MASTER = 0, /* the own address of whoever is the master */
+        REACH_WAY_ADDRESS = MEMBERS_MAX + 1, /* the first of the service's addresses */
+        REACH_ADDRESSES_MAX = 24,
+        REACH_WAYS = REACH_WAY_ADDRESS + REACH_ADDRESSES_MAX,
+};
+
+/* Where clients connect to a service's database. */
+struct node_doors {
+        uint16_t port;
+        struct address addresses[REACH_ADDRESSES_MAX];
+        unsigned n_addresses;
+};
+
+/* A test of whether the database's port is open. The sets have a bit for each way. */
+struct node_knock {
+        uint64_t id;
+        uint64_t ways; /* to be tried; in an answer, those that have ended */
+        uint64_t open, closed; /* of these; the rest could not be tried */
+        node_id master;
+        usec_t limit; /* a way that is silent for so long is closed */
+};
+
 /* A snapshot, or a part of one. */
 struct node_snapshot {
         uint64_t index; /* of the last entry that it holds, */
@@ -165,6 +190,7 @@ enum node_event_type {
          * be */
         NODE_HANDS_ADDRESSES,
         NODE_HANDS_GATE, /* the kernel's gate for @service is in the state @gate */
+        NODE_KNOCKED, /* some ways of the @knock for @service have ended */
         NODE_ETCD_ANSWERED, /* @answer to the last NODE_ETCD */
         NODE_MEMO_STORED, /* the last NODE_MEMO is durable, if @ok */
 };
@@ -202,6 +228,7 @@ struct node_event {
         const struct failover_elastic *elastic;
         struct instant close_by; /* NODE_HANDS_ACK */
         enum gate_state gate; /* NODE_HANDS_GATE */
+        struct node_knock knock;
         const struct etcd_answer *answer;
 };
 
@@ -222,6 +249,7 @@ enum node_effect_type {
         NODE_RUN, /* step @run of @service under @epoch */
         NODE_CANCEL, /* step @id of @service is no longer wanted; or, by @run.step, its clone */
         NODE_SYNC, /* the database of @service is to follow @sync, which each NODE_RUN has, too */
+        NODE_KNOCK, /* @knock for @service, in place of the last one; NODE_KNOCKED follows */
         NODE_WOKEN, /* @watchers of the store have something to take */
         NODE_MEMBERS, /* node_members() or node_contacts() has changed; also in the first step */
         /*
@@ -313,6 +341,7 @@ struct node_effect {
         uint64_t id;
         struct node_hold hold;
         struct node_run run;
+        struct node_knock knock;
         struct sync_order sync;
         const uint64_t *watchers;
         size_t n_watchers;

@@ -1,7 +1,8 @@
 /*
  * A switchover is done when clients can commit on the new master, which is later than the promotion.
- * The order stays open until the first test commit, and until the cloud confirms the elastic
- * addresses. If the cloud refuses, the service is handed back, and the next master ends the order.
+ * The order stays open until the first test commit, until the cloud confirms the elastic addresses,
+ * and until another member has reached the service (trial.c). If one of the last two fails, the
+ * service is handed back, and the next master ends the order.
  */
 #include "election/failover/failover-internal.h"
 
@@ -48,6 +49,8 @@ node_id arrival_failed_on(const struct failover *f, const struct failover_view *
 
 bool arrival_needs_old_master(const struct failover *f, const struct failover_view *v)
 {
+        if (trial_returns_to(v, f->config.self))
+                return true;
         return v->order.type == FAILOVER_ORDER_SWITCHOVER &&
                v->order.epoch == f->handover.last_epoch && v->lease == FAILOVER_LEASE_THEIRS &&
                v->reports[v->holder].elastic.is_stuck;
@@ -72,13 +75,18 @@ void arrival_begin(struct failover *f, const struct failover_view *v)
         const struct failover_order *order = &v->order;
         bool is_undone = order->epoch == f->handover.last_epoch &&
                          order->type == FAILOVER_ORDER_SWITCHOVER;
-        node_id refused = arrival_failed_on(f, v);
+        node_id refused = arrival_failed_on(f, v), unreached = trial_returned_by(f, v);
+        const char *why = v->reports[unreached].reach.failure;
 
         f->orders.has_arrived = false;
+        if (unreached != NODE_NOBODY)
+                set_stays(f, "it has come back, because %s", why);
         if (order->type == FAILOVER_ORDER_NONE || order->epoch >= v->epoch ||
             arrival_is_awaited(f, v))
                 return;
-        if (is_undone && refused != NODE_NOBODY)
+        if (is_undone && unreached != NODE_NOBODY)
+                end_order(f, order, OUTCOME_UNDONE, "%s, so %s is the master again", why, self);
+        else if (is_undone && refused != NODE_NOBODY)
                 end_order(f, order, OUTCOME_UNDONE,
                           "%s could not get the elastic IP, and %s is the master again",
                           failover_member(&f->config, refused), self);
@@ -123,10 +131,11 @@ void arrival_look(struct failover *f, const struct failover_view *v)
                 return;
         if (!f->orders.has_arrived && arrival_is_awaited(f, v))
                 look_at_elastic(f, v);
-        if (!f->orders.has_arrived || outage_holds_answer(f, v))
+        if (!f->orders.has_arrived || outage_holds_answer(f, v) || trial_holds_answer(f))
                 return;
         f->orders.has_arrived = false;
-        if (v->order.type != FAILOVER_ORDER_NONE && v->order.epoch < v->epoch)
+        if (v->order.type != FAILOVER_ORDER_NONE && v->order.epoch < v->epoch &&
+            !trial_ends_order(f, v))
                 end_order(f, &v->order, OUTCOME_DONE, "%s%s",
                           was_failover(f, v) ? "but by a failover, so see \"failoverctl lost\"; "
                                              : "",

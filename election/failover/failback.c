@@ -17,7 +17,8 @@
 static bool is_well(const struct failover_report *r)
 {
         return r->checks.color <= FAILOVER_GREEN && !failover_elastic_fails(&r->elastic) &&
-               !(r->conditions & CONDITION_PROMOTION_WOULD_FAIL) && r->n_errant == 0;
+               !(r->conditions & CONDITION_PROMOTION_WOULD_FAIL) && r->n_errant == 0 &&
+               r->reach.returns_to == NODE_NOBODY;
 }
 
 static bool is_ready(const struct failover *f, const struct failover_view *v, node_id node)

@@ -351,11 +351,33 @@ bool arrival_is_awaited(const struct failover *f, const struct failover_view *v)
 bool arrival_has_failed(const struct failover *f, const struct failover_view *v);
 /* The target of the order, if it has handed the service on for that reason; else nobody. */
 node_id arrival_failed_on(const struct failover *f, const struct failover_view *v);
-/* Whether this node has handed over by the open order, and the new master cannot get them. */
+/* Whether the new master is about to give the service back to this node. */
 bool arrival_needs_old_master(const struct failover *f, const struct failover_view *v);
 /* This node has become the master: the order for the mastership before is its own to end. */
 void arrival_begin(struct failover *f, const struct failover_view *v);
 void arrival_look(struct failover *f, const struct failover_view *v);
+
+/* trial.c: the tests from outside, before and after a planned change. */
+/* Whether a hand-over must not go to @target, because it cannot be reached. */
+bool trial_bars_target(const struct failover *f, const struct failover_view *v, node_id target);
+/* At the end of the preparation: asks for a new test of the target. Returns whether to wait for it. */
+bool trial_awaits_target(struct failover *f, const struct failover_view *v);
+/* On a new master: the node that has given the service back to it, or nobody. */
+node_id trial_returned_by(const struct failover *f, const struct failover_view *v);
+/* Call these two when the cause of the change is known, and when the promotion is complete. */
+void trial_campaign(struct failover *f, const struct failover_view *v);
+void trial_begin(struct failover *f, const struct failover_view *v);
+bool look_at_trial(struct failover *f, const struct failover_view *v);
+/* Whether the operator's command has to wait for the trial. */
+bool trial_holds_answer(const struct failover *f);
+/* Ends the order in the view if the trial was not passed. Returns whether it has. */
+bool trial_ends_order(struct failover *f, const struct failover_view *v);
+
+/* Whether the master wants to give the service back to @node. */
+static inline bool trial_returns_to(const struct failover_view *v, node_id node)
+{
+        return v->lease != FAILOVER_LEASE_FREE && v->reports[v->holder].reach.returns_to == node;
+}
 
 /* target.c: to whom a master can hand over. */
 bool target_is_fit(const struct failover *f, const struct failover_view *v, node_id target,

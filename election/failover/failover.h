@@ -22,6 +22,7 @@
 #include "election/failover/account.h"
 #include "election/failover/fencing.h"
 #include "election/failover/position.h"
+#include "election/failover/reach.h"
 #include "election/failover/sync.h"
 
 enum {
@@ -226,6 +227,7 @@ struct failover_report {
         struct failover_departure departure; /* see failover_departure() */
         usec_t outage; /* see failover_outage() */
         uint64_t followed; /* see failover_followed() */
+        struct reach_report reach;
 };
 
 /* How long a candidate waits for the last master, which has more, if it has not seen that fail. */
@@ -313,6 +315,7 @@ struct failover_view {
         bool drain_is_patient; /* that is put off while failover_is_flushing() */
         bool drain_is_forced; /* like a forced switchover */
         struct failover_order order;
+        struct reach_verdicts reach;
         struct failover_report reports[MEMBERS_MAX + 1]; /* by node; own one included */
 };
 
@@ -408,6 +411,7 @@ struct failover_options {
         bool failback; /* a master hands over to a node with a higher priority, */
         usec_t failback_delay; /* once that has been ready for so long */
         bool last_resort; /* red checks do not keep a node from taking a free lease */
+        bool tests_reach; /* other members test whether its databases can be reached */
         /* between two looks at the database, by which its position is known */
         usec_t health_interval;
         usec_t suspend_timeout;
@@ -510,6 +514,7 @@ enum failover_step failover_ordered_work(const struct failover *f, const struct 
 usec_t failover_outage(const struct failover *f, const struct failover_view *v);
 /* The last mastership that the database here has caught up with since it was started, or 0. */
 uint64_t failover_followed(const struct failover *f);
+struct reach_report failover_reach_report(const struct failover *f, const struct failover_view *v);
 /* For whom a candidate or a new holder waits, and why; empty if it does not. */
 const char *failover_waits(const struct failover *f);
 /* Why a master waits for its failed database although a standby could take over; or NULL. */

@@ -14,6 +14,7 @@ static const struct handover_kind {
         [HANDOVER_DRAIN]     = { .event = MASTER_DRAINED },
         [HANDOVER_STOP]      = { .event = MASTER_STOPPED },
         [HANDOVER_ORDER]     = { .event = MASTER_ORDERED,     .is_ordered = true },
+        [HANDOVER_RETURN]    = { .event = MASTER_UNADDRESSED, .fault = FAILOVER_CAUSE_ADDRESS },
         [HANDOVER_ADDRESSES] = { .event = MASTER_UNADDRESSED, .fault = FAILOVER_CAUSE_ADDRESS },
         [HANDOVER_HEALTH]    = { .event = MASTER_UNHEALTHY,   .fault = FAILOVER_CAUSE_UNHEALTHY },
         [HANDOVER_CHECKS]    = { .event = MASTER_UNHEALTHY,   .fault = FAILOVER_CAUSE_CHECK },
@@ -45,6 +46,7 @@ bool handover_begin(struct failover *f, const struct failover_view *v, enum hand
         h->target = target;
         h->is_ordered = kind->is_ordered;
         h->order = v->order;
+        h->is_final = operator_insists(v) || v->drain == FAILOVER_DRAIN_STOP;
         f->change.began = v->now;
         if (!f->config.has_database || kind->fault != FAILOVER_CAUSE_NONE || !health_is_good(f, v))
                 return handover_close(f, v);
@@ -62,7 +64,8 @@ void handover_end_in_vain(struct failover *f, enum outcome outcome, const char *
 
 bool handover_may_be_vetoed(const struct failover *f, const struct failover_view *v)
 {
-        return health_is_good(f, v) && !is_stopping(f, v) && !order_forces(v, f->handover.target);
+        return health_is_good(f, v) && !is_stopping(f, v) && !order_forces(v, f->handover.target) &&
+               f->handover.reason != HANDOVER_RETURN;
 }
 
 bool failover_carries_order(const struct failover *f)
@@ -289,6 +292,8 @@ const char *handover_target_trouble(const struct failover *f, const struct failo
                 return "it stopped reporting";
         if (v->may_acquire_at[f->handover.target].usec == INSTANT_FOREVER.usec)
                 return "it cannot write to etcd";
+        if (f->state == FAILOVER_MASTER && trial_bars_target(f, v, f->handover.target))
+                return "other members cannot reach its database";
         if (!f->config.has_database || !instant_reached(f->change.began, r->heard))
                 return NULL;
         if (r->database != FAILOVER_DATABASE_RUNNING)

@@ -73,6 +73,7 @@ static void campaign(struct failover *f, const struct failover_view *v)
         f->change.began = v->freed_at.usec ? v->freed_at : v->now;
         if (f->change.cause_code != FAILOVER_CAUSE_FIRST)
                 account_campaign(f, v);
+        trial_campaign(f, v);
         sync_campaign(f, v);
         failover_add(f, FAILOVER_CAMPAIGN);
         set_deadline(f, v, f->config.ttl / 2);
@@ -143,6 +144,7 @@ static void rule(struct failover *f, const struct failover_view *v)
         }
         f->change.cause[0] = '\0';
         f->change.is_resuming = false;
+        trial_begin(f, v);
         arrival_begin(f, v);
         f->change.began = INSTANT_NEVER;
 }

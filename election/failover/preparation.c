@@ -141,7 +141,7 @@ bool look_at_preparation(struct failover *f, const struct failover_view *v)
                 return preparation_call_off(f, TARGET_LOST, why);
         hurry_for_stop(f, v);
         if (is_complete(f, v))
-                return handover_close(f, v);
+                return !trial_awaits_target(f, v) && handover_close(f, v);
         f->wake = instant_earlier(f->wake, p->limit);
         if (!instant_reached(p->limit, v->now))
                 return false;

@@ -40,7 +40,9 @@ static bool is_ready(const struct failover_config *c, const struct failover_view
 {
         const struct failover_report *r = &v->reports[standby->node];
 
-        if (failover_elastic_fails(&r->elastic) || (r->conditions & CONDITION_PROMOTION_WOULD_FAIL))
+        if (failover_elastic_fails(&r->elastic) ||
+            (r->conditions & CONDITION_PROMOTION_WOULD_FAIL) ||
+            v->reach.standbys[standby->node] == REACH_FAILED)
                 return false;
         /* It is no primary now, but its own cluster would make it one. */
         if (c->observes && r->role == FAILOVER_ROLE_STANDBY)
@@ -119,7 +121,7 @@ static bool find_obstacle_for(const struct failover_config *c, const struct fail
         return false;
 }
 
-/* Who takes a free lease in spite of a red check, or of elastic IPs that may not follow. */
+/* Who takes a free lease in spite of a red check, a closed port, or elastic IPs that may not follow. */
 static node_id find_last_resort(const struct failover_config *c, const struct failover_view *v)
 {
         struct failover_verdict verdicts[MEMBERS_MAX];

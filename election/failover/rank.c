@@ -106,10 +106,11 @@ static bool is_red(const struct failover_report *r)
         return r->checks.color == FAILOVER_RED;
 }
 
-/* Neither red checks nor an exclusion keep out the last master, the target of its hand-over, or the operator's choice. */
+/* Neither red checks nor an exclusion keep out the last master, the target of its hand-over or of its way back, or the operator's choice. */
 static bool is_exempt(const struct failover_view *v, node_id node)
 {
-        return node == v->holder || (v->lease == FAILOVER_LEASE_FREE && node == v->reserved_for) || order_forces(v, node);
+        return node == v->holder || (v->lease == FAILOVER_LEASE_FREE && node == v->reserved_for) || order_forces(v, node) ||
+               trial_returns_to(v, node);
 }
 
 /* The cloud refuses the master the elastic IPs, and @node, which left only for its check, can have them. */
@@ -218,6 +219,7 @@ enum criterion {
         BY_DATA,
         BY_CHECKS,
         BY_FLAW,
+        BY_REACH,
         BY_CLOUD,
         BY_SLOTS,
         BY_PRIORITY,
@@ -225,6 +227,16 @@ enum criterion {
         BY_SITE,
         BY_NUMBER,
 };
+
+/* Candidates that disagree about their order wait for each other, and an earlier version knows no such test. */
+static bool is_known_as_closed(const struct failover_config *c, const struct failover_view *v, node_id node)
+{
+        for (unsigned i = 0; i < c->n_members; i++)
+                if (c->members[i] != v->holder && rank_is_fresh(c, v, c->members[i]) &&
+                    !v->reports[c->members[i]].reach.is_tested)
+                        return false;
+        return v->reports[node].reach.is_closed;
+}
 
 /* The higher, the better. */
 static uint64_t score(const struct failover_config *c, const struct failover_view *v, node_id node, enum criterion by)
@@ -242,6 +254,8 @@ static uint64_t score(const struct failover_config *c, const struct failover_vie
                 return !is_red(r);
         case BY_FLAW:
                 return !rank_flaw(r);
+        case BY_REACH:
+                return !is_known_as_closed(c, v, node);
         case BY_CLOUD:
                 return !failover_elastic_fails(&r->elastic);
         case BY_SLOTS:
@@ -304,7 +318,8 @@ static void describe_place(const struct failover_config *c, const struct failove
 
         assert(best->eligible && ret->eligible);
         if (ret == best) {
-                bool is_last_resort = failover_elastic_fails(&r->elastic) || rank_is_unhealthy(c, v, ret->node);
+                bool is_last_resort = failover_elastic_fails(&r->elastic) || rank_is_unhealthy(c, v, ret->node) ||
+                                      v->reach.standbys[ret->node] == REACH_FAILED;
 
                 (void)reject(ret, "%s%s%s", is_last_resort ? "fit" : "the best candidate", rank_flaw(r) ? ", but " : "",
                              rank_flaw(r) ? rank_flaw(r) : "");
@@ -339,6 +354,12 @@ static void add_doubt(const struct failover_config *c, const struct failover_vie
                 (void)snprintf(ret->reason + n, sizeof(ret->reason) - n,
                                "; %" PRIu64 " failover slot%s ready", r->facts.failover_slots,
                                r->facts.failover_slots == 1 ? " is" : "s are");
+        if (v->reach.standbys[ret->node] == REACH_FAILED)
+                words_print(ret->reason + n, sizeof(ret->reason) - n, ", but %s cannot reach its database",
+                            failover_member(c, v->reach.testers[ret->node]));
+        else if (r->reach.returns_to != NODE_NOBODY && ret->node != v->holder)
+                words_print(ret->reason + n, sizeof(ret->reason) - n,
+                            ", but it could not be reached when it was last the master");
         if (ret->eligible && failover_elastic_fails(&r->elastic)) {
                 const char *why = failover_elastic_trouble(&r->elastic);
 

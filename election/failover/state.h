@@ -80,6 +80,7 @@ enum handover_reason {
         HANDOVER_DRAIN,
         HANDOVER_STOP,
         HANDOVER_ORDER,
+        HANDOVER_RETURN,
         HANDOVER_ADDRESSES,
         HANDOVER_HEALTH,
         HANDOVER_CHECKS,
@@ -94,6 +95,7 @@ struct failover_handover {
         node_id target; /* nobody: it closes for whoever comes next */
         bool is_ordered; /* an operator waits for its end, */
         struct failover_order order; /* and may have withdrawn this */
+        bool is_final; /* the target keeps the service even if nobody reaches it */
         struct failover_position closed; /* where the clean stop ended */
         struct instant closed_at; /* when that was known */
         bool is_reserved; /* the lease is being released for the target */
@@ -108,6 +110,32 @@ struct failover_outage {
         usec_t took; /* the last one; 0: not known */
 };
 
+enum trial_stage {
+        TRIAL_NONE, /* there is none, or it was passed */
+        TRIAL_DUE, /* after the promotion */
+        TRIAL_ARRIVING, /* the elastic IPs are on their way */
+        TRIAL_ASKED,
+        TRIAL_IN_DOUBT, /* no verdict has come in time */
+        TRIAL_RETURNING, /* it has failed, and the old master is not yet fit */
+        TRIAL_LEAVING,
+        TRIAL_LOST, /* it has failed, and there is no way back */
+};
+
+/* Do other members reach this node after a planned change? See trial.c. */
+struct failover_trial {
+        enum trial_stage stage;
+        uint64_t epoch;
+        uint64_t question; /* see struct reach_report, */
+        node_id returns_to; /* which has this until the next campaign */
+        node_id from;
+        bool is_forced, may_return;
+        bool has_master_failed; /* the last verdict about any master */
+        struct instant patient_until; /* a failure counts from then */
+        struct instant limit; /* of the stage */
+        char failure[REACH_TEXT_SIZE];
+        char obstacle[FAILOVER_REASON_SIZE]; /* on the way back */
+};
+
 /* --- As the master */
 
 /* Is all ready for a hand-over? See preparation.c. All zero if none is being prepared. */
@@ -118,6 +146,7 @@ struct failover_preparation {
         struct failover_position goal; /* until the target has this; unknown: no need */
         struct instant limit;
         bool is_hurried; /* that was shortened for a stop */
+        struct instant tested_by; /* the target, from outside; NEVER: that was not asked for yet */
 };
 
 /* Is the database recovering, outdated, or just out of a pause? See patience.c, handover.c and triggers.c. */
@@ -320,6 +349,7 @@ struct failover {
         struct failover_fencing fencing;
         struct failover_handover handover;
         struct failover_outage outage;
+        struct failover_trial trial;
 
         /* As the master */
         struct failover_preparation preparation;

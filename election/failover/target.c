@@ -61,6 +61,10 @@ static bool is_fit(const struct failover *f, const struct failover_view *v,
         if (rank_is_unhealthy(&f->config, v, verdict->node))
                 return object(ret_why_not, "the service is unhealthy on %s%s%s", name,
                               r->reason[0] ? ": " : "", r->reason);
+        if (trial_bars_target(f, v, verdict->node))
+                return object(ret_why_not,
+                              "%s cannot reach the database on %s; check the firewall there",
+                              failover_member(&f->config, v->reach.testers[verdict->node]), name);
         if (would_strand_elastic(f, v, &r->elastic))
                 return object(ret_why_not, "%s could not move the elastic IP: %s", name,
                               failover_elastic_trouble(&r->elastic));
@@ -104,7 +108,7 @@ bool target_find(const struct failover *f, const struct failover_view *v, node_i
         struct failover_verdict verdicts[MEMBERS_MAX];
         unsigned n = rank_targets(&f->config, v, verdicts);
         char why_not[FAILOVER_REASON_SIZE];
-        bool has_other = false;
+        bool has_other = false, is_found = false;
 
         (void)object(ret_why_not, "this service has no other node");
         for (unsigned i = 0; i < n; i++) {
@@ -112,12 +116,17 @@ bool target_find(const struct failover *f, const struct failover_view *v, node_i
                         continue;
                 /* What is said of the best one is worth more than what is said of the others. */
                 if (is_fit(f, v, &verdicts[i], has_other ? why_not : ret_why_not)) {
-                        *ret = verdicts[i].node;
-                        return true;
+                        bool is_closed = v->reach.standbys[verdicts[i].node] == REACH_FAILED;
+
+                        if (!is_found || !is_closed)
+                                *ret = verdicts[i].node;
+                        if (!is_closed)
+                                return true;
+                        is_found = true; /* as a last resort */
                 }
                 has_other = true;
         }
-        return false;
+        return is_found;
 }
 
 bool failover_would_switch(const struct failover_config *c, const struct failover_view *v,
@@ -152,11 +161,12 @@ bool target_may_get_fit(const struct failover *f, const struct failover_view *v,
                 bool catches_up = r->streaming &&
                                   is_far_behind(f, &r->position, &own_report(f, v)->position);
                 bool is_arriving = (r->conditions & CONDITION_REJOINING) || awaits_first_checks(r);
+                bool is_retested = v->reach.standbys[node] == REACH_FAILED;
 
                 if (target != NODE_NOBODY && target != node)
                         continue;
-                if (!r->known ||
-                    (rank_is_fresh(&f->config, v, node) && (catches_up || is_arriving)))
+                if (!r->known || (rank_is_fresh(&f->config, v, node) &&
+                                  (catches_up || is_arriving || is_retested)))
                         return true;
         }
         return false;

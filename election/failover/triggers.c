@@ -305,6 +305,7 @@ static bool (*const triggers[])(struct failover *, const struct failover_view *)
         look_at_forced_order,
 
         /* Faults of a running master. If there are several, the history names the first. */
+        look_at_trial,
         look_at_addresses,
         look_at_health,
         look_at_checks,

@@ -101,6 +101,10 @@ void backend_trim(struct node *n, const char *directory, unsigned n_kept);
 
 /* Sends @report to the other members that take part in failovers. */
 void backend_report(struct node *n, const char *service, const struct failover_report *report);
+/* Sends the results of our tests from outside to the same members. Only a voter has any. */
+void backend_tell_reach(struct node *n, const struct buffer *results);
+/* Whether this member and @member have lately heard each other. */
+bool backend_is_linked(const struct node *n, node_id member);
 /* These three are for the daemon, and are passed on in the order of the calls. */
 void backend_effect(struct node *n, const struct node_effect *effect);
 void backend_note(struct node *n, const struct node_note *note, const char *text);

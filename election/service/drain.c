@@ -24,6 +24,7 @@ void service_drain_begin(struct service_node *n, const struct node_event *event)
 {
         n->drain.id++;
         n->drain.spared = event->order.spared;
+        n->drain.returned = 0;
         n->drain.reserve = event->order.is_patient ? event->order.length / 2 : 0;
         n->drain.is_forced = event->order.is_forced;
         n->drain.began = n->now;
@@ -37,7 +38,8 @@ enum failover_drain service_drain_of(const struct service_node *n, size_t servic
 {
         static_assert(SERVICES_MAX <= 64, "a bit for each service");
 
-        return n->drain.spared & UINT64_C(1) << service ? FAILOVER_DRAIN_NONE : n->drain.drain;
+        return (n->drain.spared | n->drain.returned) & UINT64_C(1) << service ? FAILOVER_DRAIN_NONE
+                                                                              : n->drain.drain;
 }
 
 /* Whoever the lease was given to asks for it now, which a change of the leader would delay. */

@@ -156,6 +156,7 @@ void service_own_report(struct service_node *n, struct node_service *s)
                 .outage = failover_outage(s->failover, &s->view),
                 .followed = s->view.lease == FAILOVER_LEASE_FREE ? failover_followed(s->failover)
                                                                  : 0,
+                .reach = failover_reach_report(s->failover, &s->view),
                 .upstream = d->upstream,
                 .priority = s->config.failover.options.priority
         };

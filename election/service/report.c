@@ -33,6 +33,7 @@ enum extension {
         EXTENSION_TRIGGER = 96,
         EXTENSION_TRIGGER_DETAIL = 97,
         EXTENSION_CRASHED = 98,
+        EXTENSION_REACH = 111,
 };
 
 static void put_text(struct buffer *b, uint8_t tag, const char *text)
@@ -140,6 +141,42 @@ static void get_finding(struct reader *r, struct database_findings *ret)
         reader_get_string(&blob, f.text, sizeof(f.text));
         findings_add(ret, f.code, reader_get_u8(&blob), f.text);
         r->failed |= blob.failed;
+}
+
+enum { REACH_CLOSED = 1 << 0, REACH_ON_TRIAL = 1 << 1, REACH_FINAL = 1 << 2 };
+
+static void put_reach(struct buffer *b, const struct reach_report *reach)
+{
+        struct buffer blob = { 0 };
+
+        if (!reach->is_tested)
+                return;
+        buffer_put_u8(&blob, (uint8_t)((reach->is_closed ? REACH_CLOSED : 0) |
+                                       (reach->is_on_trial ? REACH_ON_TRIAL : 0) |
+                                       (reach->is_final ? REACH_FINAL : 0)));
+        buffer_put_u8(&blob, reach->returns_to);
+        buffer_put_u64(&blob, reach->question);
+        buffer_put_string(&blob, reach->failure);
+        buffer_put_u8(b, EXTENSION_REACH);
+        buffer_put_blob(b, blob.bytes, blob.n);
+        buffer_done(&blob);
+}
+
+static void get_reach(struct reader *r, struct reach_report *ret)
+{
+        struct reader blob = { 0 };
+        uint8_t flags;
+
+        blob.bytes = reader_get_blob(r, &blob.n);
+        flags = reader_get_u8(&blob);
+        ret->is_tested = true;
+        ret->is_closed = flags & REACH_CLOSED;
+        ret->is_on_trial = flags & REACH_ON_TRIAL;
+        ret->is_final = flags & REACH_FINAL;
+        ret->returns_to = reader_get_u8(&blob);
+        ret->question = reader_get_u64(&blob);
+        reader_get_string(&blob, ret->failure, sizeof(ret->failure));
+        r->failed |= blob.failed || ret->returns_to > MEMBERS_MAX;
 }
 
 static void put_any_number(struct buffer *b, uint8_t tag, uint64_t number)
@@ -250,6 +287,7 @@ static void put_extensions(struct buffer *b, const struct failover_report *r)
         put_number(b, EXTENSION_SYNC_ID, r->sync_id);
         put_number(b, EXTENSION_OUTAGE, r->outage);
         put_number(b, EXTENSION_FOLLOWED, r->followed);
+        put_reach(b, &r->reach);
         for (unsigned i = 0; i < r->facts.findings.n; i++)
                 put_finding(b, &r->facts.findings.list[i]);
 }
@@ -267,6 +305,9 @@ static void get_extension(struct reader *r, struct failover_report *ret)
                 break;
         case EXTENSION_FINDING:
                 get_finding(r, &ret->facts.findings);
+                break;
+        case EXTENSION_REACH:
+                get_reach(r, &ret->reach);
                 break;
         case EXTENSION_SITE:
                 reader_get_string(r, ret->site, sizeof(ret->site));

@@ -4,6 +4,7 @@
 #include "election/failover/readers.h"
 #include "election/service/backend.h"
 #include "election/service/keys.h"
+#include "election/service/reach.h"
 #include "election/service/service.h"
 
 enum {
@@ -175,6 +176,7 @@ struct node_service {
         char objection[FAILOVER_REASON_SIZE]; /* to the last order; its answer points here */
         struct node_pace pace;
         struct node_claim claim;
+        struct node_reach reach;
         /* how the last attempt failed to start the database, or to make it follow */
         char why_apart[FAILOVER_REASON_SIZE];
         struct failover_elastic elastic;
@@ -194,6 +196,8 @@ struct node_service {
 struct node_drain {
         enum failover_drain drain;
         uint64_t spared;
+        uint64_t
+                returned; /* the services that are coming back, because nobody reaches them elsewhere */
         usec_t reserve; /* that is left when the databases have flushed; 0: they get no extra time */
         uint64_t id;
         struct instant began;

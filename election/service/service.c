@@ -86,6 +86,7 @@ void service_refresh(struct service_node *n, size_t service)
                 v->holder = v->reserved_for = NODE_NOBODY;
                 v->has_recorded = false;
         }
+        s->reach.look_at = n->now;
         if (s->failover)
                 service_own_report(n, s);
 }
@@ -346,6 +347,7 @@ void service_look(struct service_node *n)
                         if (!s->looked_at)
                                 service_refresh(n, i);
                         s->looked_at = true;
+                        service_reach_look(n, i);
                         continue;
                 }
                 service_readers_look(n, s);
@@ -356,6 +358,7 @@ void service_look(struct service_node *n)
                         look(n, i);
                         service_changes_look(n, s);
                 }
+                service_reach_look(n, i);
                 if (instant_reached(s->report_at, n->now))
                         send_report(n, i);
         }
@@ -579,6 +582,10 @@ void service_take(struct service_node *n, const struct node_event *event)
         }
         assert(event->service < n->config.n_services);
         s = &n->services[event->service];
+        if (event->type == NODE_KNOCKED) { /* a witness knocks too */
+                service_reach_knocked(n, event->service, &event->knock);
+                return;
+        }
         if (!s->failover)
                 return;
         switch (event->type) {
@@ -625,6 +632,7 @@ struct instant service_deadline(const struct service_node *n)
         for (size_t i = 0; i < n->config.n_services; i++) {
                 const struct node_service *s = &n->services[i];
 
+                deadline = instant_earlier(deadline, service_reach_deadline(s));
                 if (!s->failover)
                         continue;
                 deadline = instant_earlier(deadline, s->report_at);
@@ -689,6 +697,7 @@ void service_member_forget(struct service_node *n, node_id id)
         for (size_t i = 0; i < n->config.n_services; i++) {
                 n->services[i].view.reports[id] = (struct failover_report){ 0 };
                 n->services[i].intruders[id] = (struct failover_intruder){ 0 };
+                n->services[i].reach.members[id] = (struct reach_results){ 0 };
         }
 }
 
@@ -705,6 +714,7 @@ void service_configure(struct service_node *n, const struct node_service_config 
 
                 c->options = services[i].failover.options;
                 s->config.reads = services[i].reads;
+                service_reach_configure(s, &services[i].doors);
                 memcpy(s->config.fenceable, services[i].fenceable, sizeof(s->config.fenceable));
                 s->config.n_fenceable = services[i].n_fenceable;
                 service_fencing_follow_members(n, &s->config);

@@ -31,6 +31,7 @@ struct node_service_config {
         struct lease_chain chain;
         struct failover_config failover;
         struct node_reads reads;
+        struct node_doors doors;
         /* Who may hold it, if not failover.members for good: all that may hold any, or these. */
         bool is_for_all;
         char holders[MEMBERS_MAX][NAME_SIZE];
@@ -85,6 +86,7 @@ struct node_service_view {
         usec_t hooks_limit; /* by so much an order lives longer */
         struct sync_record sync;
         struct fencing_record fencing;
+        struct reach_verdicts reach;
         struct failover_report reports[MEMBERS_MAX + 1];
         bool intruders[MEMBERS_MAX + 1]; /* whose databases accept writes without the lease */
 };
@@ -139,7 +141,7 @@ void service_history_look(struct service_node *n);
 /* When the next step is due if nothing happens. */
 struct instant service_deadline(const struct service_node *n);
 
-/* An order other than NODE_ORDER_SECEDE, NODE_CHECKED, or one of NODE_HANDS_*. */
+/* An order other than NODE_ORDER_SECEDE, NODE_CHECKED, NODE_KNOCKED, or one of NODE_HANDS_*. */
 void service_take(struct service_node *n, const struct node_event *event);
 /* Takes over what may change while a service is held: no times, which leases depend on. */
 void service_configure(struct service_node *n, const struct node_service_config *services);
@@ -162,6 +164,10 @@ void service_reported(struct service_node *n, node_id from, size_t service,
 void service_report_early(struct service_node *n, size_t service, usec_t slack);
 void service_report_put(struct buffer *b, const struct failover_report *r);
 void service_report_get(struct reader *r, struct failover_report *ret);
+/* The results of @from's tests from outside, as backend_tell_reach() got them there. */
+void service_reach_told(struct service_node *n, node_id from, struct reader *r);
+/* Sends ours again if that is due. Call it when all members get a message anyway. */
+void service_reach_repeat(struct service_node *n);
 
 /* Questions. election/node.h describes those that it passes on. */
 size_t service_find(const struct service_node *n, const char *name); /* n_services: none */

@@ -84,6 +84,7 @@ void service_view(const struct service_node *n, size_t service, struct instant n
                 .hooks_limit = failover_hooks_limit(&s->config.failover),
                 .sync = s->view.sync,
                 .fencing = s->view.fencing,
+                .reach = s->view.reach,
         };
         ret->holds = ret->lease == FAILOVER_LEASE_OURS && !instant_reached(ret->valid_until, now);
         if (s->status.replayed > 0 && s->status.replayed < s->status.position.lsn)

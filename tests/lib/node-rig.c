@@ -46,6 +46,10 @@ static void configure_service(struct bench *b, unsigned i, const struct bench_se
                                                 .options.suspend_timeout = setup->suspend_timeout,
                                                 .demote_soft = ttl / 6,
                                                 .demote_hard = ttl / 15 };
+        c->failover.options.tests_reach = setup->n_tested_addresses > 0;
+        c->doors = (struct node_doors){ .port = 5432, .n_addresses = setup->n_tested_addresses };
+        for (unsigned k = 0; k < c->doors.n_addresses; k++)
+                c->doors.addresses[k] = bench_endpoint(100 + k).address;
         c->is_for_all = setup->follows;
         for (node_id id = 1; id <= n; id++)
                 c->failover.members[c->failover.n_members++] = id;
@@ -359,6 +363,17 @@ static void obey(struct bench *b, node_id node, const struct node_effect *e)
                                       .ok = true });
 }
 
+static void answer_knock(struct bench *b, node_id node, const struct node_effect *e)
+{
+        struct node_event answer = { .type = NODE_KNOCKED, .service = e->service, .knock = e->knock };
+
+        for (unsigned way = 0; way < REACH_WAYS; way++)
+                if (e->knock.ways >> way & 1 && b->is_open(b, node, &e->knock, way))
+                        answer.knock.open |= UINT64_C(1) << way;
+        answer.knock.closed = e->knock.ways & ~answer.knock.open;
+        enqueue(b, node, &answer);
+}
+
 static void see(struct bench *b, node_id node, const struct node_effect *e)
 {
         struct bench_seen *s = &b->seen[b->n_seen % BENCH_SEEN_MAX];
@@ -488,6 +503,10 @@ static void carry_out(struct bench *b, node_id node, const struct node_effect *e
         case NODE_RUN:
                 if (!m->mute_hands && e->run.step != m->endless)
                         obey(b, node, e);
+                break;
+        case NODE_KNOCK:
+                if (b->is_open && !m->mute_hands)
+                        answer_knock(b, node, e);
                 break;
         case NODE_SNAPSHOT_TAKE:
                 take_snapshot(b, node, e);

@@ -78,6 +78,9 @@ struct bench {
         /* If it says so, the message goes no further; the test may bring it later, or twice. */
         bool (*catches)(struct bench *b, node_id from, node_id to, const uint8_t *bytes, size_t n);
         void *catcher; /* what that function needs */
+        /* Whether a knock of @from gets through. NULL: the hands answer none. */
+        bool (*is_open)(struct bench *b, node_id from, const struct node_knock *knock,
+                        unsigned way);
         struct bench_event *queue;
         size_t n_queue;
         struct bench_seen *seen;
@@ -92,6 +95,7 @@ struct bench_setup {
         unsigned n_services;
         unsigned n_candidates;
         bool has_database;
+        unsigned n_tested_addresses; /* if not 0, the members test each other's databases */
         bool no_resources;
         bool manual;
         bool follows; /* whoever is a full member may hold the services */

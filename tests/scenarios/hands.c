@@ -348,6 +348,7 @@ void hands_take(struct world *w, struct machine *m, const struct node_effect *e)
         case NODE_SNAPSHOT_WRITE:
         case NODE_ETCD:
         case NODE_MEMO:
+        case NODE_KNOCK:
         case NODE_NOTE:
                 return;
         }

@@ -209,6 +209,7 @@ static void carry_out(struct world *w, struct machine *m, const struct node_effe
                 return;
         case NODE_ETCD:
         case NODE_MEMO:
+        case NODE_KNOCK:
         case NODE_WOKEN:
         case NODE_MEMBERS:
         case NODE_SNAPSHOT_TAKE:

@@ -285,6 +285,7 @@ static void note_taken(struct sim *s, struct machine *m, const struct node_note 
         case NODE_NOTE_MOVED:
                 check_position(s, m, note->service, note->state_to);
                 answers_moved(s, note);
+                ports_moved(s, m, note);
                 s->tally.unhealthy_moved +=
                         note->state_to == FAILOVER_SWITCHING && strstr(note->text, "unhealthy here") != NULL;
                 fault_aim(s, m, AIM_MOVED);
@@ -362,6 +363,9 @@ static void carry_out_one(struct sim *s, struct machine *m, const struct node_ef
         case NODE_CANCEL:
                 hands_cancel(s, m, e);
                 return;
+        case NODE_KNOCK:
+                ports_knock(s, m, e);
+                return;
         case NODE_WOKEN:
                 observe_woken(s, m, e);
                 return;
@@ -397,7 +401,7 @@ static void tell_effect(struct sim *s, struct machine *m, const struct node_effe
         if (e->type == NODE_NOTE)
                 story_note(s, m, &e->note);
         else if (e->type != NODE_SEND && e->type != NODE_PERSIST && e->type != NODE_WOKEN &&
-                 e->type != NODE_ETCD)
+                 e->type != NODE_ETCD && e->type != NODE_KNOCK)
                 story_effect(s, m, e);
 }
 
@@ -425,7 +429,7 @@ static bool worth_telling(const struct node_event *event)
 {
         return event->type != NODE_TIMEOUT && event->type != NODE_RECEIVED &&
                event->type != NODE_PERSISTED && event->type != NODE_ETCD_ANSWERED &&
-               event->type != NODE_MEMO_STORED;
+               event->type != NODE_MEMO_STORED && event->type != NODE_KNOCKED;
 }
 
 /* Now and then, as the real engine tells its executor. */

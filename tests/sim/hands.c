@@ -833,6 +833,7 @@ static void executor_hears(struct sim *s, struct occurrence *o)
         case NODE_SNAPSHOT_WRITE:
         case NODE_ETCD:
         case NODE_MEMO:
+        case NODE_KNOCK:
         case NODE_NOTE:
                 return;
         }

@@ -189,7 +189,7 @@ static void look(struct sim *s, struct occurrence *o)
                         progress_start(s);
                 else if (s->plan.has_twin)
                         twin_start(s);
-                else if (!doubts_start(s))
+                else if (!ports_end(s) && !doubts_start(s))
                         successor_start(s);
                 return;
         }

@@ -53,6 +53,7 @@ struct arguments {
         bool etcd;
         bool network;
         bool twin;
+        bool ports;
         bool orders;
         bool verbose;
         bool keep_going;
@@ -88,6 +89,7 @@ static struct sim_options options_of(const struct arguments *a, uint64_t seed)
                                      .disaster = a->disaster,
                                      .etcd = a->etcd,
                                      .twin = a->twin,
+                                     .ports = a->ports,
                                      .orders = a->orders,
                                      .network = a->network };
 }
@@ -298,6 +300,7 @@ static const struct {
         { "failures of a fence device",           offsetof(struct tally, fence_failures),      false },
         { "commits that waited for standbys",     offsetof(struct tally, commits_protected),   false },
         { "commits of a master that was alone",   offsetof(struct tally, commits_alone),       false },
+        { "planned changes that went back",       offsetof(struct tally, returns),             false },
         { "doubtful standbys that stayed such",   offsetof(struct tally, takeovers_refused),   false },
         { "openings that had to have them all",   offsetof(struct tally, openings_checked),    false },
         { "retransmissions",                       offsetof(struct tally, retransmissions),     false },
@@ -326,6 +329,8 @@ static bool must_happen(const struct arguments *a, size_t i)
 
         if (offset == offsetof(struct tally, removals))
                 return a->orders;
+        if (offset == offsetof(struct tally, returns))
+                return a->ports;
         if (offset >= offsetof(struct tally, twins_kept_out))
                 return a->twin;
         if (offset == offsetof(struct tally, secessions) ||
@@ -336,7 +341,7 @@ static bool must_happen(const struct arguments *a, size_t i)
         if (offset >= offsetof(struct tally, retransmissions))
                 return a->network;
         if (offset == offsetof(struct tally, takeovers_refused))
-                return a->sync && !a->network && !a->twin && !a->disaster;
+                return a->sync && !a->network && !a->twin && !a->disaster && !a->ports;
         if (offset >= offsetof(struct tally, commits_protected))
                 return a->sync;
         if (offset >= offsetof(struct tally, machine_pauses))
@@ -348,7 +353,7 @@ static bool must_happen(const struct arguments *a, size_t i)
         if (offset == offsetof(struct tally, etcd_outages))
                 return a->etcd;
         return !a->sync && !a->fence && !a->etcd && !a->network && !a->disaster && !a->orders &&
-               !a->twin && a->changes == 0 && counts[i].must_happen;
+               !a->twin && !a->ports && a->changes == 0 && counts[i].must_happen;
 }
 
 /* A simulator that never sees a failover proves nothing. Returns whether all happened. */
@@ -421,11 +426,12 @@ static int run_many(const struct arguments *a)
         for (size_t i = 0; i < n && i < FAILURES_MAX; i++)
                 printf("seed %" PRIu64 ": %s\n", sh->failures[i].seed, sh->failures[i].text);
         if (n > 0)
-                printf("replay: sim --seed %" PRIu64 " --seconds %" PRIu64 "%s%s%s%s%s%s%s%s --verbose\n",
+                printf("replay: sim --seed %" PRIu64 " --seconds %" PRIu64 "%s%s%s%s%s%s%s%s%s --verbose\n",
                        sh->failures[0].seed, a->length / USEC_PER_SEC,
                        a->changes > 0 ? " --changes 1" : "", a->sync ? " --sync" : "",
                        a->fence ? " --fence" : "", a->etcd ? " --etcd" : "",
                        a->network ? " --network" : "", a->twin ? " --twin" : "",
+                       a->ports ? " --ports" : "",
                        a->disaster ? " --disaster" : "", a->orders ? " --orders" : "");
         (void)munmap(sh, sizeof(*sh));
         return n > 0 || !ok;
@@ -485,9 +491,10 @@ static void usage(void)
               "           [--disaster]    each seed ends with a secession, or with a change of sites\n"
               "           [--network]     each seed has a real network, and must make progress on it\n"
               "           [--twin]        each seed ends with a copy of a machine that is booted beside it\n"
+              "           [--ports]       firewalls close ports, and each seed ends with a switchover\n"
               "           [--orders]      each seed has any order, on any node, at any time\n"
               "       sim --seed N [--seconds N] [--changes 1] [--sync] [--fence] [--etcd] [--network]\n"
-              "           [--twin] [--orders] [--verbose]\n"
+              "           [--twin] [--orders] [--ports] [--verbose]\n"
               "       sim --self-test [--seeds FIRST-LAST]\n",
               stderr);
 }
@@ -517,6 +524,7 @@ static bool parse(int argc, char **argv, struct arguments *a)
                 { "disaster", no_argument, NULL, 'D' },
                 { "network", no_argument, NULL, 'n' },
                 { "twin", no_argument, NULL, 'w' },
+                { "ports", no_argument, NULL, 'P' },
                 { "orders", no_argument, NULL, 'O' },
                 { "keep-going", no_argument, NULL, 'k' },
                 { "self-test", no_argument, NULL, 'x' },
@@ -562,6 +570,9 @@ static bool parse(int argc, char **argv, struct arguments *a)
                         break;
                 case 'w':
                         a->twin = true;
+                        break;
+                case 'P':
+                        a->ports = true;
                         break;
                 case 'O':
                         a->orders = true;

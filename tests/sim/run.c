@@ -85,6 +85,7 @@ static void configure_service(struct sim *s, size_t i)
                                                 .demote_soft = p->demote_soft,
                                                 .demote_hard = p->demote_hard,
                                                 .options.suspend_timeout = p->suspend_timeout };
+        ports_configure(s, c);
         for (unsigned k = 1; k <= p->n_candidates; k++) {
                 c->failover.members[k - 1] = (node_id)k;
                 c->failover.names[k] = sim_node_name(s, (node_id)k);
@@ -104,10 +105,12 @@ static struct sim *sim_new(const struct sim_options *options)
                 etcd_plan(&s->plan);
         if (options->orders)
                 orders_plan(&s->plan);
-        else
+        else if (!options->ports)
                 blips_plan(&s->plan);
         if (options->fence)
                 fence_plan(&s->plan);
+        if (options->ports)
+                ports_plan(&s->plan);
         s->plan.has_twin = options->twin;
         if (options->disaster)
                 disaster_plan(&s->plan);
@@ -156,6 +159,7 @@ static void begin(struct sim *s)
         operator_start(s);
         hint_start(s);
         loss_start(s);
+        ports_start(s);
         if (s->plan.has_database)
                 (void)sim_plan_at(s, s->now, database_tick, NULL);
 }

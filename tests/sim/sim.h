@@ -123,6 +123,7 @@ struct sim_plan {
         usec_t round_trip_max; /* up to which progress is promised */
         bool has_etcd;
         bool has_orders; /* see orders.c */
+        bool has_ports; /* see ports.c */
         usec_t order_every; /* mean */
         unsigned mishap_permille; /* orders that a fault of the master follows at once */
         enum node_order_type favorite_order;
@@ -597,6 +598,7 @@ struct tally {
         uint64_t fence_failures;
         uint64_t commits_protected;
         uint64_t commits_alone;
+        uint64_t returns;
         uint64_t takeovers_refused;
         uint64_t openings_checked;
         uint64_t retransmissions;
@@ -627,6 +629,14 @@ struct sim_twin {
         uint64_t epochs[SIM_SERVICES_MAX]; /* when the copy was made */
 };
 
+/* What firewalls keep out; a bit for each machine. */
+struct sim_ports {
+        node_set address_closed; /* connections to the service's address there */
+        node_set closed; /* all connections to its database */
+        node_set blind; /* all that it makes to a database */
+        node_id returned_to[SIM_SERVICES_MAX]; /* by the last hand-over; or nobody */
+};
+
 struct sim {
         struct sim_plan plan;
         struct random random;
@@ -638,6 +648,7 @@ struct sim {
         usec_t flap_down, flap_up; /* of all links that flap */
         struct trial trial;
         struct sim_twin twin;
+        struct sim_ports ports;
         struct disaster disaster;
         struct sim_etcd etcd;
         struct node_service_config services[SIM_SERVICES_MAX];
@@ -720,6 +731,7 @@ struct sim_options {
         bool network; /* each seed has a real network */
         bool orders; /* each seed has any order at any time */
         bool twin; /* each seed ends with a copy of a machine */
+        bool ports; /* members test each other's databases, and firewalls close ports */
         bool disaster; /* each seed ends with a secession, or with a change of sites */
         bool record; /* keep the last lines of the story */
         bool print; /* the whole story to standard output */
@@ -962,6 +974,15 @@ void answers_open(struct sim *s, struct machine *m, size_t service);
 void answers_moved(struct sim *s, const struct node_note *note);
 /* @m records a change of master. */
 void answers_check(struct sim *s, const struct machine *m, size_t service);
+
+/* ports.c */
+void ports_plan(struct sim_plan *p);
+void ports_configure(const struct sim *s, struct node_service_config *c);
+void ports_start(struct sim *s);
+void ports_knock(struct sim *s, struct machine *m, const struct node_effect *e);
+void ports_moved(struct sim *s, const struct machine *m, const struct node_note *note);
+/* Returns whether it ends the seed, instead of successor.c. */
+bool ports_end(struct sim *s);
 
 /* doubts.c: returns whether it ends the seed, instead of successor.c. */
 bool doubts_start(struct sim *s);

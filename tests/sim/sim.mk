@@ -4,7 +4,7 @@ SEEDS ?= 1-2000
 SECONDS ?= 60
 JOBS ?= $(shell nproc)
 
-.PHONY: sim sim-members sim-sync sim-fence sim-etcd sim-network sim-twin sim-orders sim-all sim-self-test mutants
+.PHONY: sim sim-members sim-sync sim-fence sim-etcd sim-network sim-twin sim-orders sim-ports sim-all sim-self-test mutants
 
 $(BUILD)/sim: $(BUILD)/$(ROOM_sim)/main.o $(call archives,$(NEEDS_sim))
 	@echo "  LD   $@"
@@ -41,6 +41,10 @@ sim-twin: $(BUILD)/sim
 # Any order, on any node, at any time. MODES as above.
 sim-orders: $(BUILD)/sim
 	$(Q)$< --orders $(MODES) --seeds $(SEEDS) --seconds $(SECONDS) --jobs $(JOBS)
+
+# Firewalls close ports. MODES may be --sync, --etcd or --orders.
+sim-ports: $(BUILD)/sim
+	$(Q)$< --ports $(MODES) --seeds $(SEEDS) --seconds $(SECONDS) --jobs $(JOBS)
 
 # SEEDS in each combination of the modes.
 sim-all: $(BUILD)/sim

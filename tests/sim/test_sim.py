@@ -101,6 +101,12 @@ def test_seed_that_once_raised_a_false_alarm(build, options):
     simulate(build + "/sim", "--seed", *options.split())
 
 
+@pytest.mark.parametrize("options", ["--seeds 1-40", pytest.param("--seeds 1-60 --sync", marks=pytest.mark.long),
+                                     pytest.param("--seeds 1-60 --orders", marks=pytest.mark.long)])
+def test_closed_ports(build, options):
+    simulate(build + "/sim", "--ports", *options.split(), "--seconds", "30")
+
+
 def test_members_come_and_go(build):
     simulate(build + "/sim", "--seeds", "100001-100100", "--seconds", "60", "--changes", "500")
 

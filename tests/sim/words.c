@@ -79,6 +79,7 @@ static const char *event_name(enum node_event_type type)
                 [NODE_HANDS_CLOSED] = "the executor has released the service",
                 [NODE_HANDS_ADDRESSES] = "addresses changed",
                 [NODE_HANDS_GATE] = "state of the gate",
+                [NODE_KNOCKED] = "answer to a knock",
                 [NODE_ETCD_ANSWERED] = "answer of etcd",
                 [NODE_MEMO_STORED] = "memo stored",
         };
@@ -110,6 +111,7 @@ void describe_event(const struct node_event *event, const struct describe_names 
                        failover_database_role_name(event->status->role));
                 break;
         case NODE_HANDS_ACK:
+        case NODE_KNOCKED:
         case NODE_CHECKED:
                 append(ret, size, " of %s", service_name(names, event->service));
                 break;
@@ -228,6 +230,9 @@ void describe_effect(const struct node_effect *effect, const struct describe_nam
                 break;
         case NODE_ETCD:
                 append(ret, size, "ask etcd");
+                break;
+        case NODE_KNOCK:
+                append(ret, size, "knock");
                 break;
         case NODE_MEMO:
                 append(ret, size, "write the memo");

@@ -100,6 +100,7 @@ static json_t *node_json(const struct api *a, const struct api_target *t,
                 return o;
         api_put_elastic(o, r, t->conf);
         api_put_settings(a, t, id, o);
+        api_put_reach(a, v, id, o);
         if (api_has_other_database(v, id))
                 (void)json_object_set_new(o, "other_database", json_true());
         (void)json_object_update_new(
@@ -448,7 +449,8 @@ json_t *api_why_not(struct api *a, const struct api_target *t)
         for (unsigned i = 0, rank = 0; i < n; i++) {
                 const struct failover_verdict *v = &verdicts[i];
                 /* It may get the lease all the same, but no client would reach it. */
-                bool could = v->eligible && !failover_elastic_fails(&view.reports[v->node].elastic);
+                bool could = v->eligible && !failover_elastic_fails(&view.reports[v->node].elastic) &&
+                             view.reach.standbys[v->node] != REACH_FAILED;
 
                 (void)json_array_append_new(
                         list, json_pack("{s:o, s:b, s:o, s:o}", "node",

@@ -129,14 +129,28 @@ static bool has_followed(const struct draining *d, const json_t *answer, const j
                (!has_value(service, "database") || bool_at(service, "streaming"));
 }
 
+/* Until another member has reached the new master, the service may still come back. */
+static bool is_on_trial(const struct draining *d, const json_t *answer)
+{
+        const json_t *service;
+        size_t i;
+
+        json_array_foreach(json_object_get(answer, "services"), i, service)
+                if (!d->is_stop && was_held(d, service) && bool_at(service, "on_trial"))
+                        return true;
+        return false;
+}
+
 /* @since: when all was settled; 0: not yet. */
 static bool is_done(const struct draining *d, const json_t *answer, usec_t *since)
 {
         const json_t *service;
         size_t i;
 
-        if (!bool_at(answer, "settled"))
+        if (!bool_at(answer, "settled") || is_on_trial(d, answer)) {
+                *since = 0;
                 return false;
+        }
         if (*since == 0)
                 *since = ctl_now();
         if (d->is_shutdown || ctl_now() - *since > FOLLOW_MAX)
@@ -154,7 +168,9 @@ static void print_service(const struct draining *d, const json_t *answer, const 
 
         if (has_moved(answer, service)) {
                 ctl_print_colored(d->c, stdout, CTL_GREEN, "%s", name);
-                printf(" has moved to %s\n", text_at(service, "holder"));
+                printf(" has moved to %s%s%s\n", text_at(service, "holder"),
+                       has_text(service, "unreachable") ? ", but " : "",
+                       text_at(service, "unreachable"));
                 return;
         }
         ctl_print_colored(d->c, stdout, CTL_YELLOW, "%s", name);
@@ -171,7 +187,8 @@ static enum ctl_exit print_end(const struct draining *d, const json_t *answer)
         json_array_foreach(json_object_get(answer, "services"), i, service) {
                 if (!was_held(d, service))
                         continue;
-                if (!is_closed(service))
+                if (!is_closed(service) ||
+                    (has_text(service, "unreachable") && !d->is_stop && !d->c->options.force))
                         exit_status = CTL_NO;
                 if (!d->c->options.json)
                         print_service(d, answer, service);
@@ -219,7 +236,7 @@ static enum ctl_exit follow(struct draining *d)
                 bool ends;
 
                 ask_here(d, CTL_GET, "/v1/drain", &a);
-                if (bool_at(a.body, "flushing"))
+                if (bool_at(a.body, "flushing") || is_on_trial(d, a.body))
                         extend(d);
                 show_progress(d, a.body);
                 ends = true;
