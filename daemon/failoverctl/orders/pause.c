@@ -35,6 +35,8 @@ static void describe_pause(struct plan *p, const json_t *service)
 
         (void)service;
         plan_consult(p, (struct hazard_order){ .verb = "pause", .master = master });
+        if (o->json && !master)
+                p->notes[0] = '\0'; /* advice for people, on every pause */
         plan_step(p, "turn automatic failover and repairs off");
         if (master)
                 plan_step(

@@ -227,7 +227,8 @@ enum ctl_exit plan_judge(const struct plan *p)
                 return ctl_fail(p->c, CTL_REFUSED, "refused: %s%s", p->hazard,
                                 p->is_forecast ? "" : "; to go on anyway, add --force");
         print_warnings(p->hazard);
-        print_warnings(p->weakening);
+        if (!o->json) /* scripts parse both streams together where nothing is wrong */
+                print_warnings(p->weakening);
         print_warnings(p->notes);
         if (o->dry_run)
                 print_steps(p);

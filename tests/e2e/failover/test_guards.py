@@ -66,7 +66,8 @@ def test_a_terminal_is_asked_before_a_healthy_standby_goes(lab, pair):
     assert len(get(standby, "/v1/members")[1]["members"]) == 3
     # Nobody answers, as under Ansible; --yes is given; the operator agrees.
     for typed, flags, sees_question in (("", [], False), ("", ["--yes"], True), ("yes\n", [], True)):
-        wait_for("the standby to be needed", lambda: kinds(get(standby, "/v1/hazards?order=maintenance")[1]) == ["weaker"])
+        wait_for("the standby to be needed",
+                 lambda: kinds(get(standby, "/v1/hazards?order=maintenance")[1]) == ["weaker"])
         status, text = at_terminal(standby, typed, "maintenance", "begin", *flags, sees_question=sees_question)
         assert status == 0 and "cannot fail over" in text and ("Go on?" in text) == bool(typed), text
         standby.ctl("maintenance", "end")
