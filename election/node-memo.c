@@ -182,12 +182,12 @@ static void recall(struct node *n, const char *line)
         static_assert(NAME_SIZE == 64, "the width in the formats below");
         if (sscanf(line, "tally %" SCNu64 "%n", &tally, &used) == 1)
                 recall_tally(n, tally, line + used);
+        else if (sscanf(line, "spares %" SCNu64, &by) == 1 && by >= 1 && by <= MEMBERS_MAX)
+                n->presences[by].spares_kept = true;
         else if (sscanf(line, "position %63s%n", name, &used) == 1)
                 recall_position(n, name, line + used);
         else if (sscanf(line, "pledge %63s%n", name, &used) == 1)
                 recall_pledge(n, name, line + used);
-        else if (sscanf(line, "spares %" SCNu64, &by) == 1 && by >= 1 && by <= MEMBERS_MAX)
-                n->presences[by].spares_kept = true;
         else if (sscanf(line, "deposed %" SCNu64, &by) == 1 && by >= 1 && by <= MEMBERS_MAX)
                 node_depose(n, (node_id)by);
 }

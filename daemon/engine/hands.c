@@ -78,9 +78,9 @@ static json_t *step_arguments(const struct conf *conf, const struct conf_service
         case FAILOVER_STEP_POWER_OFF:
                 return json_pack("{s:s*}", "target", name_of(conf, run->peer));
         case FAILOVER_STEP_CHECKPOINT:
-                return json_pack("{s:o*, s:s*, s:o*, s:s*}", "restart", run->for_restart ? json_true() : NULL,
+                return json_pack("{s:o*, s:s*, s:o*, s:o*, s:s*}", "restart", run->for_restart ? json_true() : NULL,
                                  "target", run->for_restart ? NULL : name_of(conf, run->peer), "force",
-                                 run->is_forced ? json_true() : NULL, "mode",
+                                 run->is_forced ? json_true() : NULL, "stop", run->for_stop ? json_true() : NULL, "mode",
                                  run->mode == FAILOVER_MODE_IMMEDIATE ? failover_mode_name(run->mode) : NULL);
         case FAILOVER_STEP_BOOTSTRAP:
                 return json_pack("{s:s, s:o*}", "method", failover_bootstrap_name(run->bootstrap), "stale",

@@ -70,7 +70,7 @@ enum node_order_type {
 struct node_order {
         enum node_order_type type;
         bool is_dry_run; /* only answer whether it would be accepted */
-        /* SWITCHOVER, DRAIN: despite an outage. MASTER_IS_OFF: although a standby says that it streams */
+        /* SWITCHOVER, DRAIN, RESTART: despite an outage. MASTER_IS_OFF: although a standby says that it streams */
         bool is_forced;
         bool master_is_off; /* BOOTSTRAP: the last one of a removed service, says the operator */
         size_t service;
@@ -104,6 +104,7 @@ struct node_run {
         bool follows; /* the service is a standby cluster */
         bool is_stale; /* the data here must be replaced by a clone */
         bool for_restart;
+        bool for_stop;
         bool is_forced;
         node_id peer;
 };

@@ -13,13 +13,21 @@ usec_t arrival_limit(const struct failover_config *c)
         return c->elastic_budget > 0 ? c->elastic_budget + HAND_BACK_LIMIT : 0;
 }
 
+/* Whether the order was to move the service away from here. A new process knows that only from the order. */
+static bool was_to_leave(const struct failover *f, const struct failover_view *v)
+{
+        return v->order.type == FAILOVER_ORDER_SWITCHOVER &&
+               (v->order.epoch == f->handover.last_epoch ||
+                (v->order_from == f->config.self && v->order.target != f->config.self));
+}
+
 bool arrival_is_awaited(const struct failover *f, const struct failover_view *v)
 {
         const struct failover_order *order = &v->order;
 
         return own_report(f, v)->elastic.state != FAILOVER_ELASTIC_NONE &&
                order->type == FAILOVER_ORDER_SWITCHOVER && order->epoch < v->epoch &&
-               order->epoch != f->handover.last_epoch && order->id != f->orders.answered &&
+               !was_to_leave(f, v) && order->id != f->orders.answered &&
                (order->target == NODE_NOBODY || order->target == f->config.self);
 }
 
@@ -73,8 +81,7 @@ void arrival_begin(struct failover *f, const struct failover_view *v)
 {
         const char *self = failover_member(&f->config, f->config.self);
         const struct failover_order *order = &v->order;
-        bool is_undone = order->epoch == f->handover.last_epoch &&
-                         order->type == FAILOVER_ORDER_SWITCHOVER;
+        bool is_undone = was_to_leave(f, v);
         node_id refused = arrival_failed_on(f, v), unreached = trial_returned_by(f, v);
         const char *why = v->reports[unreached].reach.failure;
 

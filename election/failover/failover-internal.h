@@ -65,6 +65,7 @@ enum master_event {
         MASTER_TARGET_LOST, /* before anything was closed */
         MASTER_REFUSED, /* a hand-over, by the agent's last look behind a hook */
         MASTER_VETOED, /* a hand-over, by a hook, before anything was closed */
+        MASTER_CALLED_OFF, /* a hand-over has lost its reason, before anything was closed */
         MASTER_TARGET_READY, /* it has everything */
         MASTER_HOOK_LATE, /* that of a hand-over, before anything was closed */
         MASTER_CLOSE_INCOMPLETE, /* that of a hand-over */
@@ -138,6 +139,12 @@ bool handover_may_be_vetoed(const struct failover *f, const struct failover_view
 const char *handover_target_trouble(const struct failover *f, const struct failover_view *v);
 /* Whether a hand-over is under way, but has not turned clients away yet. */
 bool handover_still_serves(const struct failover *f);
+/* Why the reason for the hand-over is gone, or NULL. */
+const char *handover_change_of_mind(const struct failover *f, const struct failover_view *v);
+/* Whether cancel can end it: one that is ordered ends with its order instead. */
+bool handover_may_be_cancelled(const struct failover *f, const struct failover_view *v);
+/* Ends one that still serves, if its reason is gone. Returns whether it has. */
+bool handover_reconsider(struct failover *f, const struct failover_view *v);
 bool look_at_order(struct failover *f, const struct failover_view *v);
 bool look_at_drain(struct failover *f, const struct failover_view *v);
 bool look_at_upgrade(struct failover *f, const struct failover_view *v);
@@ -320,7 +327,7 @@ void planned_begin(struct failover *f, const struct failover_view *v, unsigned c
 void planned_look(struct failover *f, const struct failover_view *v);
 
 /* restart.c: the operator's restart of the database of this node, whatever that is. */
-void restart_begin(struct failover *f, const struct failover_view *v);
+void restart_begin(struct failover *f, const struct failover_view *v, bool is_forced);
 /* On a master: the preparation is over, and it can close. */
 bool restart_is_ready(const struct failover *f);
 void restart_close(struct failover *f, const struct failover_view *v);

@@ -315,6 +315,7 @@ struct failover_view {
         bool drain_is_patient; /* that is put off while failover_is_flushing() */
         bool drain_is_forced; /* like a forced switchover */
         struct failover_order order;
+        node_id order_from; /* the master when it was given; nobody: not known */
         struct reach_verdicts reach;
         struct failover_report reports[MEMBERS_MAX + 1]; /* by node; own one included */
 };
@@ -338,6 +339,7 @@ struct failover_event {
         const char *text; /* error of a failed step */
         struct failover_position position; /* what a step reported */
         enum failover_bootstrap bootstrap;
+        bool is_forced; /* of a restart */
 };
 
 enum failover_effect_type {
@@ -371,8 +373,9 @@ struct failover_effect {
         struct instant deadline;
         enum failover_mode mode;
         enum failover_bootstrap bootstrap;
-        bool for_restart; /* of a checkpoint: the server is to be closed and started next */
-        bool is_forced; /* of a checkpoint: @peer need only receive, not apply */
+        bool for_restart; /* of a checkpoint or a shutdown: the server is to be started again */
+        bool is_forced; /* of a checkpoint: clients need not finish, and @peer need only receive */
+        bool for_stop; /* of a checkpoint: failoverd is stopping, so clients need not finish */
         const char *history_kind; /* of a move or a note: it is also an event of that kind */
         struct failover_account account;
         node_id peer;
@@ -506,7 +509,7 @@ bool failover_carries_order(const struct failover *f);
 bool failover_is_cloning(const struct failover *f, const struct failover_view *v);
 /* Why that clone cannot be cancelled, or NULL. */
 const char *failover_clone_goes_on(const struct failover *f, const struct failover_view *v);
-/* Whether a clone runs or a restart is being prepared here, or a hand-over that neither an order nor a stop asks for. */
+/* Whether a clone runs; or a restart, or a hand-over that no order, stop or fault asks for, has shut nothing down. */
 bool failover_may_cancel(const struct failover *f, const struct failover_view *v);
 /* The bootstrap, clone or restart that an operator has ordered of this node, until it ends; or none. */
 enum failover_step failover_ordered_work(const struct failover *f, const struct failover_view *v);

@@ -331,10 +331,41 @@ bool handover_still_serves(const struct failover *f)
                 f->plan.steps[f->plan.current] == FAILOVER_STEP_CHECKPOINT);
 }
 
+const char *handover_change_of_mind(const struct failover *f, const struct failover_view *v)
+{
+        if (f->handover.is_ordered)
+                return v->order.type == FAILOVER_ORDER_NONE || v->order.id != f->handover.order.id
+                               ? PREPARATION_CANCELLED
+                               : NULL;
+        if (is_stopping(f, v) || handovers[f->handover.reason].fault != FAILOVER_CAUSE_NONE)
+                return NULL;
+        if (f->handover.reason == HANDOVER_DRAIN || f->handover.reason == HANDOVER_STOP)
+                return v->drain == FAILOVER_DRAIN_NONE ? "the drain has run out of time" : NULL;
+        if (v->paused)
+                return "the service is paused";
+        return order_is_open(f, v) ? "the operator has ordered another one" : NULL;
+}
+
+bool handover_may_be_cancelled(const struct failover *f, const struct failover_view *v)
+{
+        return (failover_is_preparing(f) || handover_still_serves(f)) && !f->handover.is_ordered &&
+               !is_stopping(f, v) && handovers[f->handover.reason].fault == FAILOVER_CAUSE_NONE;
+}
+
+/* A pooler that before_demote has paused is resumed by after_promote, as after any hand-over that came to nothing. */
+bool handover_reconsider(struct failover *f, const struct failover_view *v)
+{
+        const char *why = handover_still_serves(f) ? handover_change_of_mind(f, v) : NULL;
+
+        return why && happen(f, v, MASTER_CALLED_OFF, why);
+}
+
 bool look_at_target(struct failover *f, const struct failover_view *v)
 {
         const char *trouble;
 
+        if (handover_reconsider(f, v))
+                return true;
         if (f->state != FAILOVER_SWITCHING || f->handover.target == NODE_NOBODY)
                 return false;
         if (has_ended_abruptly(f) && !is_stopping(f, v) && !order_forces(v, f->handover.target))

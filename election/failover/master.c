@@ -337,6 +337,7 @@ static const struct master_rule rules[] = {
         { FAILOVER_SWITCHING,   MASTER_REFUSED,        stay,           FAILOVER_MASTER,      AGENT_REFUSES },
         { FAILOVER_SWITCHING,   MASTER_VETOED,         stay,           FAILOVER_MASTER,      "before_demote failed, and nothing was shut down" },
         { FAILOVER_SWITCHING,   MASTER_HOOK_LATE,       stay,          FAILOVER_MASTER,      "before_demote took too long, and nothing was shut down" },
+        { FAILOVER_SWITCHING,   MASTER_CALLED_OFF,     stay,           FAILOVER_MASTER,      "called off during before_demote" },
         { FAILOVER_SWITCHING,   MASTER_STEPS_FAILED,   demote,         FAILOVER_DEMOTING,    "the switchover failed during the shutdown" },
         { FAILOVER_SWITCHING,   MASTER_TIMED_OUT,      undo_handover,  FAILOVER_RESTARTING,  "the target did not receive all data in time" },
         { FAILOVER_SWITCHING,   MASTER_CLOSE_INCOMPLETE, undo_handover,  FAILOVER_RESTARTING,  "the database did not complete its shutdown" },

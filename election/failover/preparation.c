@@ -13,7 +13,19 @@ bool failover_is_preparing(const struct failover *f)
         return f->preparation.step != 0 || f->preparation.awaits_target;
 }
 
-/* An operator who forces a target does not want to wait for it. */
+/* An operator who forces a failover does not want to wait for its target. */
+static void run_checkpoint(struct failover *f, const struct failover_view *v)
+{
+        bool is_failover = order_forces(v, f->handover.target);
+        struct failover_preparation *p = &f->preparation;
+
+        p->is_for_stop = v->drain == FAILOVER_DRAIN_STOP;
+        p->step = failover_run(f, FAILOVER_STEP_CHECKPOINT, p->limit,
+                               is_failover ? NODE_NOBODY : f->handover.target);
+        f->effects[f->n_effects - 1].is_forced = is_failover || operator_insists(v);
+        f->effects[f->n_effects - 1].for_stop = p->is_for_stop;
+}
+
 void preparation_begin(struct failover *f, const struct failover_view *v)
 {
         node_id target = f->handover.target;
@@ -26,9 +38,7 @@ void preparation_begin(struct failover *f, const struct failover_view *v)
                       target == NODE_NOBODY ? "shut down" : "hand over to ",
                       target == NODE_NOBODY ? "" : failover_member(&f->config, target));
         *p = (struct failover_preparation){ .limit = instant_after(v->now, limit) };
-        p->step = failover_run(f, FAILOVER_STEP_CHECKPOINT, p->limit,
-                               order_forces(v, target) ? NODE_NOBODY : target);
-        f->effects[f->n_effects - 1].is_forced = operator_insists(v);
+        run_checkpoint(f, v);
 }
 
 void preparation_drop(struct failover *f)
@@ -88,22 +98,6 @@ void preparation_step_ended(struct failover *f, const struct failover_view *v, c
         p->has_ended = true;
 }
 
-/* Why the reason for the hand-over is gone, or NULL. */
-static const char *find_change_of_mind(const struct failover *f, const struct failover_view *v)
-{
-        if (f->handover.is_ordered)
-                return v->order.type == FAILOVER_ORDER_NONE || v->order.id != f->handover.order.id
-                               ? PREPARATION_CANCELLED
-                               : NULL;
-        if (is_stopping(f, v))
-                return NULL;
-        if (f->handover.reason == HANDOVER_DRAIN || f->handover.reason == HANDOVER_STOP)
-                return v->drain == FAILOVER_DRAIN_NONE ? "the drain has run out of time" : NULL;
-        if (v->paused)
-                return "the service is paused";
-        return order_is_open(f, v) ? "the operator has ordered another one" : NULL;
-}
-
 /* A stop that is not put off for us leaves half of its time for the rest. */
 static void hurry_for_stop(struct failover *f, const struct failover_view *v)
 {
@@ -115,6 +109,18 @@ static void hurry_for_stop(struct failover *f, const struct failover_view *v)
         p->is_hurried = true;
         p->limit = instant_earlier(
                 p->limit, instant_after(v->now, instant_until(v->drain_until, v->now) / 2));
+}
+
+/* The agent may be waiting for a client's statement, which a stop has no time for. */
+static void tell_of_stop(struct failover *f, const struct failover_view *v)
+{
+        const struct failover_preparation *p = &f->preparation;
+
+        if (v->drain != FAILOVER_DRAIN_STOP || p->is_for_stop || !failover_is_flushing(f) ||
+            p->step == 0)
+                return;
+        failover_add(f, FAILOVER_CANCEL)->id = p->step;
+        run_checkpoint(f, v);
 }
 
 static bool is_complete(const struct failover *f, const struct failover_view *v)
@@ -133,13 +139,14 @@ bool look_at_preparation(struct failover *f, const struct failover_view *v)
 
         if (!failover_is_preparing(f))
                 return false;
-        why = find_change_of_mind(f, v);
+        why = handover_change_of_mind(f, v);
         if (why)
                 return preparation_call_off(f, why, "");
         why = f->handover.target == NODE_NOBODY ? NULL : handover_target_trouble(f, v);
         if (why)
                 return preparation_call_off(f, TARGET_LOST, why);
         hurry_for_stop(f, v);
+        tell_of_stop(f, v);
         if (is_complete(f, v))
                 return !trial_awaits_target(f, v) && handover_close(f, v);
         f->wake = instant_earlier(f->wake, p->limit);

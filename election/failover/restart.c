@@ -141,6 +141,7 @@ static void close_standby(struct failover *f, const struct failover_view *v)
         planned_begin(f, v, CONDITION_RESTART);
         care_run(f, v, FAILOVER_STEP_DEMOTE, FAILOVER_STEP_LIMIT, NODE_NOBODY);
         f->effects[f->n_effects - 1].mode = FAILOVER_MODE_FAST;
+        f->effects[f->n_effects - 1].for_restart = true;
 }
 
 bool restart_leave(struct failover *f, const struct failover_view *v)
@@ -156,7 +157,7 @@ bool restart_leave(struct failover *f, const struct failover_view *v)
         return true;
 }
 
-void restart_begin(struct failover *f, const struct failover_view *v)
+void restart_begin(struct failover *f, const struct failover_view *v, bool is_forced)
 {
         static const enum failover_step steps[] = { FAILOVER_STEP_CHECKPOINT,
                                                     FAILOVER_STEP_BEFORE_RESTART,
@@ -169,7 +170,7 @@ void restart_begin(struct failover *f, const struct failover_view *v)
                 care_drop(f);
         f->restart.stage = RESTART_PREPARING;
         if (f->state == FAILOVER_MASTER)
-                plan_start(f, v, steps, serves ? 3 : 0);
+                plan_start(f, v, steps, !serves ? 0 : is_forced ? 2 : 3);
         else if (serves)
                 care_run(f, v, FAILOVER_STEP_CHECKPOINT, FAILOVER_CHECKPOINT_LIMIT, NODE_NOBODY);
         else
@@ -177,6 +178,7 @@ void restart_begin(struct failover *f, const struct failover_view *v)
         if (!serves)
                 return;
         f->effects[f->n_effects - 1].for_restart = true;
+        f->effects[f->n_effects - 1].is_forced = is_forced;
         f->effects[f->n_effects - 1].deadline = instant_after(
                 v->now, f->config.watches_progress ? STEP_UNLIMITED : FAILOVER_CHECKPOINT_LIMIT);
 }

@@ -145,6 +145,7 @@ struct failover_preparation {
         bool has_ended; /* if it has ended in time, */
         struct failover_position goal; /* until the target has this; unknown: no need */
         struct instant limit;
+        bool is_for_stop; /* the checkpoint knows of one */
         bool is_hurried; /* that was shortened for a stop */
         struct instant tested_by; /* the target, from outside; NEVER: that was not asked for yet */
 };

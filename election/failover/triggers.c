@@ -444,6 +444,8 @@ static void step_ended(struct failover *f, const struct failover_event *event,
         }
         if (!ok && instant_reached(f->deadline, v->now))
                 return; /* that is looked at next */
+        if (handover_reconsider(f, v))
+                return; /* the next step would turn clients away */
         if (f->state == FAILOVER_SWITCHING)
                 handover_step_ended(f, event, v, step);
         plan_next(f, v);
@@ -451,14 +453,14 @@ static void step_ended(struct failover *f, const struct failover_event *event,
 
 bool failover_may_cancel(const struct failover *f, const struct failover_view *v)
 {
-        return f->restart.stage == RESTART_PREPARING ||
-               (failover_is_cloning(f, v) && !failover_clone_goes_on(f, v)) ||
-               (failover_is_preparing(f) && !f->handover.is_ordered && !is_stopping(f, v));
+        return f->restart.stage == RESTART_PREPARING || f->restart.stage == RESTART_LEAVING ||
+               (failover_is_cloning(f, v) && !failover_clone_goes_on(f, v)) || handover_may_be_cancelled(f, v);
 }
 
 static void cancel(struct failover *f, const struct failover_view *v)
 {
-        if (!failover_may_cancel(f, v) || preparation_call_off(f, PREPARATION_CANCELLED, ""))
+        if (!failover_may_cancel(f, v) || preparation_call_off(f, PREPARATION_CANCELLED, "") ||
+            happen(f, v, MASTER_CALLED_OFF, PREPARATION_CANCELLED))
                 return;
         if (failover_is_cloning(f, v)) {
                 care_cancel_clone(f);
@@ -491,7 +493,7 @@ void failover_step(struct failover *f, const struct failover_event *event,
                 care_clone(f, view);
                 break;
         case FAILOVER_EVENT_RESTART:
-                restart_begin(f, view);
+                restart_begin(f, view, event->is_forced);
                 break;
         case FAILOVER_EVENT_CANCEL:
                 cancel(f, view);

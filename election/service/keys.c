@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "election/base/records.h"
@@ -12,6 +13,7 @@
 #define DOUBT_MARK " doubt="
 #define CRASH_MARK " crashed"
 #define FORCE_MARK " force"
+#define FROM_MARK " from="
 
 void service_key_path(enum service_key key, const char *service,
                       char ret[static SERVICE_KEY_PATH_SIZE])
@@ -42,12 +44,24 @@ void service_key_path(enum service_key key, const char *service,
                        directories[key], service);
 }
 
-void service_order_print(const struct failover_order *order,
+void service_order_print(const struct failover_order *order, node_id from,
                          char ret[static SERVICE_KEY_VALUE_SIZE])
 {
-        (void)snprintf(ret, SERVICE_KEY_VALUE_SIZE, "%s %" PRIu64 " %u%s",
+        char mark[sizeof(FROM_MARK "255")] = "";
+
+        if (from != NODE_NOBODY)
+                words_print(mark, sizeof(mark), FROM_MARK "%u", from);
+        (void)snprintf(ret, SERVICE_KEY_VALUE_SIZE, "%s %" PRIu64 " %u%s%s",
                        order->type == FAILOVER_ORDER_FAILOVER ? "failover" : "switchover",
-                       order->epoch, order->target, order->is_forced ? FORCE_MARK : "");
+                       order->epoch, order->target, order->is_forced ? FORCE_MARK : "", mark);
+}
+
+node_id service_order_parse_from(const char *value)
+{
+        const char *mark = value ? strstr(value, FROM_MARK) : NULL;
+        unsigned long from = mark ? strtoul(mark + strlen(FROM_MARK), NULL, 10) : NODE_NOBODY;
+
+        return from <= MEMBERS_MAX ? (node_id)from : NODE_NOBODY;
 }
 
 bool service_order_parse(const char *value, struct failover_order *ret)

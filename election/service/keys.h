@@ -2,7 +2,7 @@
  * The keys below STORE_SYSTEM_DIRECTORY in which a service's orders and history are, and what stands in them. Members
  * of all versions read them, and so does whoever looks at the store: this is a format.
  *
- *      order/SERVICE           TYPE EPOCH TARGET [force]       switchover or failover; a target of 0 is the best node
+ *      order/SERVICE           TYPE EPOCH TARGET [MARKS]       switchover or failover; a target of 0 is the best node
  *      result/SERVICE          EPOCH ok|failed TEXT            how the last order ended; see base/status/outcome.h
  *      schedule/SERVICE        EPOCH TARGET WALL [force]       a switchover from that mastership at that time
  *      restart/SERVICE         NODE STAGE TEXT                 asked, running, ok or failed: a restart ordered elsewhere
@@ -20,6 +20,9 @@
  *      last-master/SERVICE     NODE                            the last one in the history, once that has been empty
  *      maintenance/NODE        1                               that member takes no service
  *      restarting/NODE         1|STAMP                         with a TTL: failoverd restarts there; STAMP asks for a respite
+ *
+ * The MARKS of an order are "force", and "from=NODE" for the master when it was given. The TEXT of a restart that is
+ * asked for is "force" or empty.
  *
  * The TEXT of a change begins with "[CAUSE] ", unless it is one of the sentences that imply their cause. Earlier
  * versions write only those sentences, and show the prefix as part of the text. They do the same with its account:
@@ -42,6 +45,7 @@ enum {
         SERVICE_KEY_VALUE_SIZE = FAILOVER_REASON_SIZE + 2 * ACCOUNT_DETAIL_SIZE + 384,
 };
 
+#define SERVICE_RESTART_FORCED "force"
 #define SERVICE_PAUSE_KEEPS "keep"
 #define SERVICE_PAUSE_ALONE "alone"
 
@@ -109,7 +113,8 @@ struct service_change {
         struct failover_account account;
 };
 
-void service_order_print(const struct failover_order *order,
+/* @from may be nobody. */
+void service_order_print(const struct failover_order *order, node_id from,
                          char ret[static SERVICE_KEY_VALUE_SIZE]);
 void service_result_print(const struct service_result *result,
                           char ret[static SERVICE_KEY_VALUE_SIZE]);
@@ -125,6 +130,8 @@ void service_fencing_print(const struct fencing_record *record,
 
 /* False if @value, which may be NULL, is none. An order's id is not part of it. */
 bool service_order_parse(const char *value, struct failover_order *ret);
+/* Nobody, if the order does not say. */
+node_id service_order_parse_from(const char *value);
 bool service_result_parse(const char *value, struct service_result *ret);
 bool service_change_parse(const char *value, struct service_change *ret);
 bool service_schedule_parse(const char *value, struct service_schedule *ret);

@@ -58,6 +58,7 @@ static void read_deferred(const struct service_node *n, struct node_service *s)
 
         d->schedule_id = service_schedule_parse(schedule.text, &d->schedule) ? schedule.version : 0;
         d->restart_id = is_asked ? key.version : 0;
+        d->is_restart_forced = is_asked && strcmp(restart.text, SERVICE_RESTART_FORCED) == 0;
 }
 
 static void read_follows(struct service_node *n, size_t service)
@@ -139,6 +140,7 @@ static void read_order(const struct service_node *n, struct node_service *s)
                                             order->target == before.target
                                     ? before.id
                                     : key.version;
+        s->view.order_from = service_order_parse_from(key.text);
         d->order_version = key.version;
         d->is_renewing = false;
         d->renew_at = instant_after(n->now, ORDER_RENEWAL);
@@ -237,7 +239,7 @@ static void store_order(struct service_node *n, const struct node_event *event,
                                               .is_forced = event->order.is_forced };
         char value[SERVICE_KEY_VALUE_SIZE];
 
-        service_order_print(&order, value);
+        service_order_print(&order, s->view.holder, value);
         create_key(n, event, SERVICE_KEY_ORDER, value, order_ttl(s, type));
 }
 
@@ -251,7 +253,7 @@ static void renew_order(struct service_node *n, struct node_service *s)
                 return;
         d->is_renewing = true;
         d->renew_at = instant_after(n->now, ORDER_RENEWAL);
-        service_order_print(order, value);
+        service_order_print(order, s->view.order_from, value);
         service_key_write(n, s, SERVICE_KEY_ORDER,
                           (struct service_write){ .action = SERVICE_PUT, .value = value, .ttl = order_ttl(s, order->type),
                                                   .if_version = d->order_version });
@@ -309,7 +311,8 @@ static void local_order(struct service_node *n, const struct node_event *event)
         answer(n, event, NULL);
         service_step(n, event->order.service,
                      &(struct failover_event){ .type = local_event(event->order.type),
-                                               .bootstrap = event->order.bootstrap });
+                                               .bootstrap = event->order.bootstrap,
+                                               .is_forced = event->order.is_forced });
 }
 
 /* It would not see an order until it is back, and would then switch over when nobody expects it. */
@@ -436,7 +439,7 @@ static void look_at_restart(struct service_node *n, size_t service)
         if (objection)
                 return;
         d->is_restarting = true;
-        service_step(n, service, &(struct failover_event){ .type = FAILOVER_EVENT_RESTART });
+        service_step(n, service, &(struct failover_event){ .type = FAILOVER_EVENT_RESTART, .is_forced = d->is_restart_forced });
 }
 
 void service_order_restarted(struct service_node *n, struct node_service *s, const struct failover_effect *f)
@@ -644,7 +647,7 @@ void service_order_take(struct service_node *n, const struct node_event *event)
                 else
                         write_restart(n, &n->services[event->order.service],
                                       &(struct service_restart){ .node = event->order.target,
-                                                                 .text = "" },
+                                                                 .text = event->order.is_forced ? SERVICE_RESTART_FORCED : "" },
                                       event->request);
                 break;
         case NODE_ORDER_DRAIN: /* of no service */

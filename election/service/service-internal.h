@@ -65,6 +65,7 @@ struct node_deferred {
         uint64_t schedule_id, schedule_taken, schedule_refused; /* 0: there is none */
         struct instant schedule_retry_at; /* if the key is still there, our writes were lost */
         uint64_t restart_id, restart_taken;
+        bool is_restart_forced;
         bool is_restarting; /* and the outcome is to be written into that key */
         uint64_t order_version; /* of the key of the order in the view */
         struct instant renew_at;

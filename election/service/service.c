@@ -175,6 +175,7 @@ static void run_step(struct service_node *n, size_t service, const struct failov
                                    .mode = f->mode,
                                    .bootstrap = f->bootstrap,
                                    .for_restart = f->for_restart,
+                                   .for_stop = f->for_stop,
                                    .is_forced = f->is_forced,
                                    .follows = s->view.follows,
                                    .is_stale = failover_is_stale(s->failover, &s->view) || is_attached(s, f),

@@ -389,6 +389,7 @@ static void carry_out_one(struct sim *s, struct machine *m, const struct node_ef
                 disk_write_memo(s, m, e->text);
                 return;
         case NODE_NOTE:
+                planned_noted(s, m, &e->note);
                 note_taken(s, m, &e->note);
                 return;
         }

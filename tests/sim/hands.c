@@ -684,6 +684,8 @@ static const char *perform(struct sim *s, struct machine *m, size_t service,
                 return address_step(s, m, service, step);
         if (step->run.step == FAILOVER_STEP_POWER_OFF)
                 return fence_power_off(s, m, step);
+        if (failover_step_is_hook(step->run.step))
+                return NULL;
         if (!hands_agent_awake(s, m))
                 return "the agent does not answer";
         if (step->run.step == FAILOVER_STEP_BOOTSTRAP && m->hands[service].is_disowned)
@@ -717,7 +719,7 @@ static usec_t step_length(struct sim *s, const struct hands_step *step)
 {
         if (is_for_address(step->run.step))
                 return sim_between(s, 100, ADDRESS_STEP_MAX);
-        if (step->run.step == FAILOVER_STEP_POWER_OFF && !s->faults_stopped)
+        if ((step->run.step == FAILOVER_STEP_POWER_OFF || failover_step_is_hook(step->run.step)) && !s->faults_stopped)
                 return sim_between(s, USEC_PER_MSEC, 2 * s->plan.ttl);
         if (s->faults_stopped || sim_chance(s, 800))
                 return sim_between(s, USEC_PER_MSEC, s->plan.step_max / 10);
@@ -735,7 +737,8 @@ static struct hands_step *free_step(struct hands *h)
 static void begin_step(struct sim *s, struct machine *m, size_t service, struct hands_step *step)
 {
         struct hands *h = &m->hands[service];
-        bool is_for_agent = !is_for_address(step->run.step) && step->run.step != FAILOVER_STEP_POWER_OFF;
+        bool is_for_agent = !is_for_address(step->run.step) && step->run.step != FAILOVER_STEP_POWER_OFF &&
+                            !failover_step_is_hook(step->run.step);
         usec_t begin = s->now, end;
         struct occurrence *o;
 

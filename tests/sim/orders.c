@@ -125,6 +125,7 @@ static const char *prepare(struct sim *s, struct machine *m, struct node_order *
         case NODE_ORDER_SWITCHOVER:
                 order->target = target;
                 order->due = sim_chance(s, 300) ? soon : 0;
+                order->is_forced = s->now % 4 == 0; /* a draw would change pinned seeds */
                 return order->due != 0 ? "switchover --at" : "switchover";
         case NODE_ORDER_FAILOVER: /* it also vouches for a machine that cannot be fenced */
                 order->target = target;

@@ -86,6 +86,7 @@ static void configure_service(struct sim *s, size_t i)
                                                 .demote_hard = p->demote_hard,
                                                 .options.suspend_timeout = p->suspend_timeout };
         ports_configure(s, c);
+        c->failover.options.hook_limits[FAILOVER_STEP_BEFORE_DEMOTE] = planned_hook_limit(p);
         for (unsigned k = 1; k <= p->n_candidates; k++) {
                 c->failover.members[k - 1] = (node_id)k;
                 c->failover.names[k] = sim_node_name(s, (node_id)k);

@@ -637,6 +637,19 @@ struct sim_ports {
         node_id returned_to[SIM_SERVICES_MAX]; /* by the last hand-over; or nobody */
 };
 
+enum { SIM_GRANTS_KEPT = 16 };
+
+/* Of one service; see planned.c. */
+struct sim_planned {
+        struct sim_grant {
+                uint64_t epoch;
+                node_id holder;
+        } grants[SIM_GRANTS_KEPT]; /* the last ones */
+        size_t n_grants;
+        /* by machine: it is switching, and has closed nothing */
+        bool serves_under_order[MEMBERS_MAX + 1];
+};
+
 struct sim {
         struct sim_plan plan;
         struct random random;
@@ -688,6 +701,7 @@ struct sim {
         node_id writable[SIM_SERVICES_MAX]; /* whose database would take them */
         node_id addressed[SIM_SERVICES_MAX];
         node_id accepted_last[SIM_SERVICES_MAX];
+        struct sim_planned planned[SIM_SERVICES_MAX];
         uint64_t epoch_accepted[SIM_SERVICES_MAX];
         usec_t accepting_since[SIM_SERVICES_MAX];
         uint64_t epoch_expired[SIM_SERVICES_MAX];
@@ -1100,6 +1114,11 @@ void orders_start(struct sim *s);
 void orders_granted(struct sim *s, const struct node_note *note);
 /* A mode that the operator has yet to end, or NULL. The engines of all candidates must run. */
 const char *orders_find_leftover(const struct sim *s);
+
+/* planned.c */
+/* Of before_demote; 0: there is none. */
+usec_t planned_hook_limit(const struct sim_plan *p);
+void planned_noted(struct sim *s, const struct machine *m, const struct node_note *note);
 
 /* heal.c: the faults stop, and the cluster must come to rest. */
 void heal_start(struct sim *s);

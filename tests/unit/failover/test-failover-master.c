@@ -41,6 +41,7 @@ static const char *const event_names[MASTER_EVENTS] = {
         [MASTER_TARGET_LOST] = "target_lost",
         [MASTER_REFUSED] = "refused",
         [MASTER_VETOED] = "vetoed",
+        [MASTER_CALLED_OFF] = "called_off",
         [MASTER_TARGET_READY] = "target_ready",
         [MASTER_HOOK_LATE] = "hook_late",
         [MASTER_CLOSE_INCOMPLETE] = "close_incomplete",

@@ -307,6 +307,128 @@ static void the_shutdown_of_a_restart_says_so(void **state)
         failover_free(w.f);
 }
 
+/* Returns the id of the hook, which runs. */
+static uint64_t run_before_demote(struct world *w, enum failover_drain how)
+{
+        struct failover_config c = config();
+
+        c.watches_progress = true;
+        c.options.hook_limits[FAILOVER_STEP_BEFORE_DEMOTE] = 10 * USEC_PER_SEC;
+        c.options.hook_limits[FAILOVER_STEP_AFTER_PROMOTE] = 10 * USEC_PER_SEC;
+        make_master_with(w, c);
+        if (how == FAILOVER_DRAIN_NONE)
+                w->view.order = order;
+        drain(w, how);
+        end_step(w, FAILOVER_STEP_CHECKPOINT, true, 0);
+        return find_step(w, FAILOVER_STEP_BEFORE_DEMOTE)->id;
+}
+
+static void assert_stays_and_undoes_the_hook(const struct world *w)
+{
+        assert_int_equal(failover_state(w->f), FAILOVER_MASTER);
+        assert_null(find_step(w, FAILOVER_STEP_ADDRESS_REMOVE));
+        assert_non_null(find_step(w, FAILOVER_STEP_AFTER_PROMOTE));
+}
+
+static void a_withdrawn_order_ends_before_demote(void **state)
+{
+        struct world w;
+        uint64_t hook = run_before_demote(&w, FAILOVER_DRAIN_NONE);
+
+        (void)state;
+        w.view.order = (struct failover_order){ 0 };
+        look(&w);
+        assert_stays_and_undoes_the_hook(&w);
+        assert_called_off(&w, hook, "the operator has cancelled it");
+        failover_free(w.f);
+}
+
+static void an_order_that_is_withdrawn_as_the_hook_ends_shuts_nothing_down(void **state)
+{
+        struct world w;
+        uint64_t hook = run_before_demote(&w, FAILOVER_DRAIN_NONE);
+
+        (void)state;
+        w.view.order = (struct failover_order){ 0 };
+        happen(&w, (struct failover_event){ .type = FAILOVER_EVENT_STEP_DONE, .id = hook });
+        assert_stays_and_undoes_the_hook(&w);
+        failover_free(w.f);
+}
+
+static void before_demote_of_a_drain_can_be_cancelled_but_not_that_of_a_stop(void **state)
+{
+        struct world w;
+
+        (void)state;
+        (void)run_before_demote(&w, FAILOVER_DRAIN_MOVE);
+        happen(&w, (struct failover_event){ .type = FAILOVER_EVENT_CANCEL });
+        assert_stays_and_undoes_the_hook(&w);
+        assert_non_null(strstr(failover_stays(w.f), "cancelled"));
+        failover_free(w.f);
+
+        (void)run_before_demote(&w, FAILOVER_DRAIN_STOP);
+        happen(&w, (struct failover_event){ .type = FAILOVER_EVENT_CANCEL });
+        assert_int_equal(failover_state(w.f), FAILOVER_SWITCHING);
+        failover_free(w.f);
+}
+
+static void a_stop_ends_the_wait_for_the_work_of_clients(void **state)
+{
+        struct world w;
+        uint64_t step = prepare(&w);
+
+        (void)state;
+        assert_false(find_step(&w, FAILOVER_STEP_CHECKPOINT)->for_stop);
+        w.view.drain_is_patient = true;
+        drain(&w, FAILOVER_DRAIN_STOP);
+        assert_int_equal(find(&w, FAILOVER_CANCEL)->id, step);
+        assert_true(find_step(&w, FAILOVER_STEP_CHECKPOINT)->for_stop);
+        look(&w);
+        assert_null(find_step(&w, FAILOVER_STEP_CHECKPOINT));
+        failover_free(w.f);
+}
+
+static void a_forced_switchover_still_waits_until_its_target_has_everything(void **state)
+{
+        struct world w;
+
+        (void)state;
+        make_watched_master(&w);
+        w.view.order = order;
+        w.view.order.is_forced = true;
+        look(&w);
+        assert_true(find_step(&w, FAILOVER_STEP_CHECKPOINT)->is_forced);
+        end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 0);
+        end_step(&w, FAILOVER_STEP_ADDRESS_REMOVE, true, 0);
+        end_step(&w, FAILOVER_STEP_DEMOTE, true, 6000);
+        pass(&w, USEC_PER_SEC);
+        assert_int_equal(failover_state(w.f), FAILOVER_SWITCHING);
+        w.view.reports[2].position.lsn = 6000;
+        look(&w);
+        assert_int_equal(failover_state(w.f), FAILOVER_RELEASING);
+        failover_free(w.f);
+}
+
+/* The machine has lost its power, so this process knows nothing of the switchover. */
+static void a_master_that_is_back_after_a_reboot_has_not_been_switched_over(void **state)
+{
+        struct world w;
+
+        (void)state;
+        setup(&w);
+        w.view.reports[1] = w.view.reports[2] = standby(NODE_NOBODY, 5000);
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 10, 0, 100, false };
+        w.view.order_from = 1;
+        have_lease(&w);
+        look(&w);
+        end_step(&w, FAILOVER_STEP_PROMOTE, true, 0);
+        w.view.reports[1] = primary(20, 5000);
+        end_step(&w, FAILOVER_STEP_ADDRESS_ADD, true, 0);
+        assert_string_equal(find(&w, FAILOVER_END_ORDER)->text,
+                            "undone: the target did not take over, and db1 is the master again");
+        failover_free(w.f);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -325,6 +447,12 @@ int main(void)
                 cmocka_unit_test(a_last_look_that_fails_otherwise_stops_nothing),
                 cmocka_unit_test(a_forced_switchover_takes_no_last_look),
                 cmocka_unit_test(the_shutdown_of_a_restart_says_so),
+                cmocka_unit_test(a_withdrawn_order_ends_before_demote),
+                cmocka_unit_test(an_order_that_is_withdrawn_as_the_hook_ends_shuts_nothing_down),
+                cmocka_unit_test(before_demote_of_a_drain_can_be_cancelled_but_not_that_of_a_stop),
+                cmocka_unit_test(a_stop_ends_the_wait_for_the_work_of_clients),
+                cmocka_unit_test(a_forced_switchover_still_waits_until_its_target_has_everything),
+                cmocka_unit_test(a_master_that_is_back_after_a_reboot_has_not_been_switched_over),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -36,15 +36,17 @@ static void order_is_written_and_read(void **state)
         assert_int_equal(order.type, FAILOVER_ORDER_SWITCHOVER);
         assert_int_equal(order.epoch, 17);
         assert_int_equal(order.target, 2);
-        service_order_print(&order, value);
+        service_order_print(&order, NODE_NOBODY, value);
         assert_string_equal(value, "switchover 17 2");
+        assert_int_equal(service_order_parse_from(value), NODE_NOBODY);
         assert_true(service_order_parse("switchover 17 2 force", &order));
         assert_true(order.is_forced);
-        service_order_print(&order, value);
-        assert_string_equal(value, "switchover 17 2 force");
+        service_order_print(&order, 3, value);
+        assert_string_equal(value, "switchover 17 2 force from=3");
+        assert_int_equal(service_order_parse_from(value), 3);
         assert_true(service_order_parse("failover 18446744073709551615 9", &order));
         assert_int_equal(order.type, FAILOVER_ORDER_FAILOVER);
-        service_order_print(&order, value);
+        service_order_print(&order, NODE_NOBODY, value);
         assert_string_equal(value, "failover 18446744073709551615 9");
 }
 
