@@ -26,7 +26,8 @@ static const struct ctl_command daily[] = {
           1, 1, CTL_OPTION_TO | CTL_OPTION_AT | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_switchover,
           "switchover orders --to db2",
           "Without --to, the best candidate becomes master. Waits until it is done, refused or undone. With --at, "
-          "the master switches over at that time, unless \"failoverctl cancel\" is run before.\n"
+          "the master switches over at that time, unless \"failoverctl cancel\" is run before. With --force, it waits "
+          "neither for clients' work nor for the target's replay, but still loses no commit.\n"
           "Exit status: 0 done, 1 failed and undone, 4 refused for safety, 5 timed out." },
         { "why-not", "[SERVICE] [NODE]", "show which nodes could take over, and why others could not",
           1, 2, 0, false, true, ctl_why_not, "why-not orders",
@@ -43,7 +44,8 @@ static const struct ctl_command daily[] = {
           1, 1, CTL_OPTION_ALL | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE | CTL_OPTION_YES, false, true, ctl_restart,
           "restart orders --all",
           "Applies settings that need a restart. A checkpoint runs first, so a master is unavailable for only a "
-          "fraction of a second. If the server's configuration has an error, nothing is stopped. Also restarts the "
+          "fraction of a second. Running writes finish first, unless you add --force. "
+          "If the server's configuration has an error, nothing is stopped. Also restarts the "
           "database of a paused service, which stays paused, and starts a stopped one." },
 };
 
@@ -55,7 +57,7 @@ static const struct ctl_command moving[] = {
           "confirmation." },
         { "cancel", "[SERVICE]", "cancel a switchover, a clone or another command",
           1, 1, CTL_OPTION_FORCE, false, true, ctl_cancel, "cancel orders",
-          "Works until the master begins to shut down, so also during its checkpoints and the wait for the target. "
+          "Works until the master begins to shut down, so also during its preparation and the hook before_demote. "
           "On the node concerned, it also cancels a drain, a failback or a restart that has not come so far. A clone "
           "can be cancelled until its copy is complete. --force forgets an unfinished command that cannot be undone.\n"
           "Exit status: 0 cancelled, or nothing was running, 1 too late, 4 it cannot be cancelled." },
@@ -71,11 +73,12 @@ static const struct ctl_command moving[] = {
           "masters. Commits that no standby has received are lost." },
         { "drain", "", "switch over all services that this node is master of",
           0, 0, CTL_OPTION_FOR_STOP | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_drain, "drain --dry-run",
-          "Also transfers the cluster's leadership. Waits until it is done, and prints what stays and why. Use "
+          "Also transfers the cluster's leadership. Waits until it is done, and prints what stays and why. "
+          "--force is as for switchover. Use "
           "--for-stop just before failoverd stops: a service that no other node can take over is shut down cleanly; "
           "if the service manager only restarts failoverd, the leases are extended. With --dry-run, it prints "
           "what a stop would do to each service.\n"
-          "Exit status: 0 everything has moved or was shut down, 1 something stays, 3 no answer, 5 timed out." },
+          "Exit status: 0 everything has moved or was shut down for a stop, 1 something has not, 3 no answer, 5 timed out." },
 };
 
 static const struct ctl_command checking[] = {

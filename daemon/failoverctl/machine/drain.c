@@ -123,8 +123,10 @@ static bool has_moved(const json_t *answer, const json_t *service)
 /* Whether what follows the hand-over has come: the new master serves, and the database here follows it. */
 static bool has_followed(const struct draining *d, const json_t *answer, const json_t *service)
 {
-        if (!was_held(d, service) || !has_moved(answer, service))
+        if (!was_held(d, service))
                 return true;
+        if (!has_moved(answer, service)) /* the target may yet take it, or this node again */
+                return d->is_stop || is_at(service, "state", "master");
         return is_at(service, "holder_state", "master") &&
                (!has_value(service, "database") || bool_at(service, "streaming"));
 }
@@ -174,7 +176,10 @@ static void print_service(const struct draining *d, const json_t *answer, const 
                 return;
         }
         ctl_print_colored(d->c, stdout, CTL_YELLOW, "%s", name);
-        printf(" %s%s%s\n", is_closed(service) ? "is shut down" : "stays here",
+        printf(" %s%s%s\n",
+               !is_closed(service) ? "stays here"
+               : d->is_stop        ? "is shut down"
+                                   : "has no master",
                stays[0] ? ": " : "", stays);
 }
 
@@ -187,7 +192,7 @@ static enum ctl_exit print_end(const struct draining *d, const json_t *answer)
         json_array_foreach(json_object_get(answer, "services"), i, service) {
                 if (!was_held(d, service))
                         continue;
-                if (!is_closed(service) ||
+                if ((d->is_stop ? !is_closed(service) : !has_moved(answer, service)) ||
                     (has_text(service, "unreachable") && !d->is_stop && !d->c->options.force))
                         exit_status = CTL_NO;
                 if (!d->c->options.json)

@@ -188,6 +188,8 @@ static enum ctl_exit send_order(struct run *r)
 
         order_url(url, r->waiting.service, "restart");
         ctl_url_add(url, "to", r->node);
+        if (r->waiting.c->options.force)
+                ctl_url_add(url, "force", "true");
         return run_post(r, url);
 }
 

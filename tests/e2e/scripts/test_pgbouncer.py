@@ -176,6 +176,26 @@ def test_long_transaction_calls_the_action_off(lab, command, hook):
     lab.use(hooks)
 
 
+@pytest.mark.parametrize("command", [("switchover", SERVICE), pytest.param(("drain",), marks=pytest.mark.long),
+                                     pytest.param(("restart", SERVICE), marks=pytest.mark.long)], ids=lambda c: c[0])
+def test_cancel_during_the_pause_resumes_the_pooler(lab, command):
+    hooks = lab.extra
+    lab.use(hooks.replace("timeout = 10s", "timeout = 50s"))
+    master, standby = lab.wait_fit()
+    pooler = lab.permanent_followers[0]
+    client, = lab.begin_query(master)
+    since = len(pooler.lines)
+    order = in_background(master, *command)
+    wait_for("the pause", lambda: any("PAUSE" in line for line in pooler.lines[since:]))
+    (standby if command[0] == "switchover" else master).ctl("cancel", SERVICE)
+    said = order.communicate(timeout=LIMIT)[0]
+    check(order.returncode != 0 and "the operator has cancelled it" in said, said)
+    lab.wait_served()
+    equal((lab.master(), client.process.poll()), (master.name, None), "the master, and the end of the long one")
+    master.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE wait_event = 'PgSleep'")
+    lab.use(hooks)
+
+
 def test_dead_pgbouncer_keeps_no_other_paused(lab):
     hooks = lab.extra
     before, _, behind = hooks.rpartition(" shop ")
