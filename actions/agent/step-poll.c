@@ -213,6 +213,10 @@ static enum progress fail_late(const struct agent *a, struct step *s)
                 (void)kill(-a->inherited_job, SIGKILL); /* it may have ended just now */
         if (s->error[0])
                 return STEP_FAILED;
+        /* What hangs now would hang in the shutdown too, while clients wait. */
+        if (s->type == FAILOVER_STEP_CHECKPOINT && hangs && !s->order.is_forced)
+                return step_fail(s, ERROR_REFUSAL_PREFIX "the preparation makes no progress%s%s",
+                                 a->progress.text[0] ? ": " : "", a->progress.text);
         return step_fail(s, "timed out%s%s%s", hangs ? " without progress" : "", *why ? ": " : "",
                          why);
 }

@@ -142,6 +142,7 @@ static const char *take_args(const struct agent *a, struct step *s, const json_t
         if (target)
                 snprintf(s->target, sizeof(s->target), "%s", target);
         s->order.is_forced = json_is_true(json_object_get(args, "force"));
+        s->order.is_for_stop = json_is_true(json_object_get(args, "stop"));
         if (json_is_object(primary)) {
                 if (settings_parse_member(primary, a->database->settings, &s->order.primary) < 0)
                         return "primary needs a name, a numeric address and a port";

@@ -35,6 +35,7 @@ struct work_order {
         struct instant deadline;
         bool is_repair; /* a rejoin, which no operator has asked for */
         bool is_forced; /* a switchover that the operator wants even at the price of an outage */
+        bool is_for_stop; /* failoverd is stopping, and does not wait for the clients' work */
         bool has_primary;
         struct member primary;
         pid_t server; /* for environment_task */

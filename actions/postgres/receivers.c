@@ -1,5 +1,5 @@
 /*
- * Keeps a slow WAL receiver from holding up a switchover. A fast shutdown waits until every receiver has
+ * Keeps a slow WAL receiver from holding up a planned change. A fast shutdown waits until every receiver has
  * confirmed all WAL, even one that never will. The server answers no query by then, so we list the receivers
  * beforehand, and later terminate the senders of those that need not take over.
  */
@@ -10,12 +10,20 @@
 
 #include "actions/postgres/formats/formats.h"
 #include "actions/postgres/server.h"
+#include "actions/postgres/stages.h"
 #include "actions/postgres/titles.h"
+#include "election/base/words.h"
 
-/* How long to wait for such a receiver once all others have everything, */
-#define PATIENCE (50 * USEC_PER_MSEC)
-/* and when it keeps the server from writing its last checkpoint. */
-#define PATIENCE_BEFORE_CHECKPOINT USEC_PER_SEC
+/* How long such a receiver may hold up each stage. One that keeps up needs a few milliseconds. */
+static const usec_t patience[] = {
+        [SHUTDOWN_ENDS_CLIENTS] = USEC_PER_SEC, /* refused clients can hide the end of this stage */
+        [SHUTDOWN_DRAINS_SENDERS] = 100 * USEC_PER_MSEC,
+        [SHUTDOWN_WRITES_CHECKPOINT] = USEC_INFINITY,
+        [SHUTDOWN_SENDS_CHECKPOINT] = 50 * USEC_PER_MSEC,
+};
+
+/* A member gets longer in a restart, because it must take over if the server does not start. */
+#define PATIENCE_IN_RESTART USEC_PER_SEC
 
 /* For the server's answer: a part of the time that the shutdown has, within these limits. */
 #define ASK_PART 10
@@ -39,13 +47,14 @@ static void on_answer(const PGresult *result, int error, const char *why, void *
         if (error < 0)
                 agent_log(
                         a, "warning",
-                        "cannot list the WAL receivers, so the shutdown waits for all of them: %s",
+                        "cannot list the WAL receivers, so the shutdown waits for all that use the members' account: %s",
                         why);
         for (int i = 0; result && i < PQntuples(result) && r->n < RECEIVERS_MAX; i++) {
                 struct receiver *one = &r->list[r->n++];
 
                 one->pid = (pid_t)atoi(PQgetvalue(result, i, 0));
                 snprintf(one->name, sizeof(one->name), "%s", PQgetvalue(result, i, 1));
+                one->may_take_over = strcmp(PQgetvalue(result, i, 2), "t") == 0;
         }
         step_poll(a);
 }
@@ -58,26 +67,33 @@ static usec_t ask_limit(const struct agent *a, struct instant deadline)
         return part < ASK_MIN ? ASK_MIN : part > ASK_MAX ? ASK_MAX : part;
 }
 
-void receivers_ask(struct agent *a, const char *target, struct instant deadline)
+void receivers_ask(struct agent *a, const struct step *s)
 {
-        const struct settings *s = &a->settings;
+        const struct settings *settings = &a->settings;
+        const struct view *v = &a->server->view;
+        struct receivers *r = &a->server->receivers;
         _cleanup_(buffer_done) struct buffer sql = { 0 };
 
         receivers_forget(a);
-        if (a->watch.state != WATCH_ALIVE || !a->server->view.known ||
-            a->server->view.in_recovery || a->health.hung)
+        r->is_restart = s->notes->before_restart;
+        r->is_planned = a->watch.state == WATCH_ALIVE && v->known &&
+                        (!v->in_recovery || v->leads || r->is_restart);
+        if (!r->is_planned || a->health.hung)
                 return;
-        buffer_put_text(&sql, "SELECT pid, application_name FROM pg_stat_replication"
-                              " WHERE application_name NOT IN (");
-        put_name(&sql, "", s->node);
-        if (*target)
-                put_name(&sql, ",", target);
-        for (size_t i = 0; !*target && i < s->n_members; i++)
-                put_name(&sql, ",", s->members[i].name);
-        buffer_put_text(&sql, ")");
+        buffer_put_text(&sql, "SELECT pid, application_name, application_name IN (");
+        put_name(&sql, "", settings->node);
+        if (*s->target)
+                put_name(&sql, ",", s->target);
+        for (size_t i = 0; !*s->target && i < settings->n_members; i++)
+                put_name(&sql, ",", settings->members[i].name);
+        /* A stranger or a dead connection can have a member's name too, but not its slot. */
+        buffer_put_text(&sql, ") AND rank() OVER (PARTITION BY application_name ORDER BY pid IN"
+                              " (SELECT active_pid FROM pg_replication_slots"
+                              " WHERE active AND starts_with(slot_name, 'failoverd_')) DESC) = 1"
+                              " FROM pg_stat_replication");
         buffer_put_u8(&sql, '\0');
-        a->server->receivers.is_asked = session_query(a->server->acting, (const char *)sql.bytes,
-                                                      ask_limit(a, deadline), on_answer, a) == 0;
+        r->is_asked = session_query(a->server->acting, (const char *)sql.bytes,
+                                    ask_limit(a, step_deadline(a, s)), on_answer, a) == 0;
 }
 
 void receivers_forget(struct agent *a)
@@ -85,50 +101,60 @@ void receivers_forget(struct agent *a)
         a->server->receivers = (struct receivers){ 0 };
 }
 
-static struct receiver *find(struct receivers *r, pid_t pid)
+/* The receiver of the process @pid, or NULL. One that the server has not named is known only by its account. */
+static struct receiver *find(struct agent *a, pid_t pid)
 {
+        struct receivers *r = &a->server->receivers;
+        char as_member[2 * NAME_SIZE];
+
+        if (!title_is(pid, "walsender"))
+                return NULL;
         for (unsigned i = 0; i < r->n; i++)
                 if (r->list[i].pid == pid)
                         return &r->list[i];
-        return NULL;
+        words_print(as_member, sizeof(as_member), "walsender %s ", a->settings.replication_user);
+        r->unlisted = (struct receiver){ .pid = pid,
+                                         .may_take_over = title_is(pid, as_member),
+                                         .is_sent_away = r->unlisted.is_sent_away };
+        return &r->unlisted;
 }
 
-static void send_away(struct agent *a, const pid_t *pids, int n)
+static bool is_awaited(const struct receivers *r, const struct receiver *one, struct instant now)
 {
-        for (int i = 0; i < n; i++) {
-                struct receiver *one = find(&a->server->receivers, pids[i]);
-
-                if (!one || !title_is(pids[i], "walsender"))
-                        continue;
-                if (!one->is_sent_away)
-                        agent_log(a, "warning",
-                                  "the shutdown does not wait for %s, which still receives WAL",
-                                  one->name[0] ? one->name : "an unnamed program");
-                one->is_sent_away = true;
-                (void)kill(pids[i], SIGTERM); /* may have ended meanwhile */
-        }
+        if (!one->may_take_over)
+                return false;
+        return !r->is_restart || r->stage == SHUTDOWN_ENDS_CLIENTS ||
+               instant_until(now, r->stage_since) < PATIENCE_IN_RESTART;
 }
 
-void receivers_hurry(struct agent *a, const pid_t *pids, int n, bool has_checkpoint)
+/* Repeat this in each round: a sender with full buffers blocks again on its last message. */
+static void send_away(struct agent *a, struct receiver *one)
+{
+        if (!one->is_sent_away)
+                agent_log(a, "warning",
+                          "the shutdown does not wait for %s, which still receives WAL",
+                          one->name[0] ? one->name : "an unnamed program");
+        one->is_sent_away = true;
+        (void)kill(one->pid, SIGTERM); /* may have ended meanwhile */
+}
+
+void receivers_hurry(struct agent *a, const pid_t *pids, int n, enum shutdown_stage stage)
 {
         struct receivers *r = &a->server->receivers;
-        usec_t patience = has_checkpoint ? PATIENCE : PATIENCE_BEFORE_CHECKPOINT;
         struct instant now = clock_now();
-        unsigned others = 0, awaited = 0;
+        struct receiver *one;
 
-        for (int i = 0; i < n && r->n > 0; i++) {
-                if (find(r, pids[i]))
-                        others++;
-                else if (has_checkpoint && title_is(pids[i], "walsender"))
-                        awaited++;
+        if (stage > r->stage || r->stage_since.usec == INSTANT_NEVER.usec) {
+                r->stage = stage;
+                r->stage_since = now;
         }
-        if (others == 0 || awaited > 0) {
-                r->alone_since = INSTANT_NEVER;
+        /* While the target receives the checkpoint, the others cost nothing. */
+        for (int i = 0; i < n && r->stage == SHUTDOWN_SENDS_CHECKPOINT; i++)
+                if ((one = find(a, pids[i])) && is_awaited(r, one, now))
+                        r->awaited_at = now;
+        if (instant_until(now, instant_later(r->stage_since, r->awaited_at)) < patience[r->stage])
                 return;
-        }
-        if (r->alone_since.usec == INSTANT_NEVER.usec)
-                r->alone_since = now;
-        /* Repeat the signal in each round: a sender with full buffers blocks again on its last message. */
-        if (instant_reached(instant_after(r->alone_since, patience), now))
-                send_away(a, pids, n);
+        for (int i = 0; i < n; i++)
+                if ((one = find(a, pids[i])) && !is_awaited(r, one, now))
+                        send_away(a, one);
 }

@@ -144,31 +144,41 @@ void readers_end(struct agent *a);
 /* --- receivers.c: Who receives WAL from this primary, and who of them a close does not wait for. */
 
 enum {
-        RECEIVERS_MAX = 64, /* any further ones are waited for */
+        RECEIVERS_MAX = 64, /* any further ones are judged by their account */
 };
 
 struct receiver {
         pid_t pid; /* of the server's process that sends to it */
         char name[NAME_SIZE];
+        bool may_take_over; /* the target; or any member, if there is none */
         bool is_sent_away;
 };
 
-struct receivers {
-        bool is_asked;
-        unsigned n;
-        struct receiver list[RECEIVERS_MAX]; /* those that are not waited for */
-        /* since when the shutdown waits only for these; or INSTANT_NEVER */
-        struct instant alone_since;
+/* How far a fast shutdown has come, in this order. */
+enum shutdown_stage {
+        SHUTDOWN_ENDS_CLIENTS,
+        SHUTDOWN_DRAINS_SENDERS, /* they must have sent all that there is before the checkpoint */
+        SHUTDOWN_WRITES_CHECKPOINT,
+        SHUTDOWN_SENDS_CHECKPOINT,
 };
 
-/*
- * Lists the receivers other than @target, or other than the members if that is empty. Gives up long before
- * the shutdown's @deadline.
- */
-void receivers_ask(struct agent *a, const char *target, struct instant deadline);
+struct receivers {
+        bool is_planned; /* otherwise nobody is sent away */
+        bool is_restart; /* so nobody is to take over */
+        bool is_asked;
+        unsigned n;
+        struct receiver list[RECEIVERS_MAX];
+        struct receiver unlisted; /* the last one that was found without being in the list */
+        enum shutdown_stage stage;
+        struct instant stage_since;
+        struct instant awaited_at; /* when the shutdown last waited for one that may take over */
+};
+
+/* Lists the receivers for the shutdown of step @s. Gives up long before its deadline. */
+void receivers_ask(struct agent *a, const struct step *s);
 void receivers_forget(struct agent *a);
 /* In each round of a fast shutdown, with its processes: sends those away that hold it up. */
-void receivers_hurry(struct agent *a, const pid_t *pids, int n, bool has_checkpoint);
+void receivers_hurry(struct agent *a, const pid_t *pids, int n, enum shutdown_stage stage);
 
 /* --- senders.c */
 
@@ -214,6 +224,8 @@ struct shutdown {
 };
 
 bool shutdown_is_rest_needless(struct agent *a);
+/* If it has outlasted the immediate shutdown that it has caused. */
+void shutdown_kill_archiver(struct agent *a);
 /* Whether the last checkpoint is written and sent, and only the postmaster has yet to exit. */
 bool shutdown_is_complete(const struct agent *a);
 

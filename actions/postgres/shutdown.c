@@ -4,6 +4,7 @@
  * clients that can still write.
  */
 #include <fcntl.h>
+#include <signal.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -12,15 +13,25 @@
 #include "actions/postgres/titles.h"
 
 #define ARCHIVER_PATIENCE (200 * USEC_PER_MSEC) /* when nobody else is waited for */
+#define QUIT_PATIENCE                                                                              \
+        USEC_PER_SEC /* with an archive_command that ignores SIGQUIT; the server has 5 s */
 #define UNHELD_PATIENCE (300 * USEC_PER_MSEC) /* for clients of a primary without a hold to exit */
 
+/* The first values of PostgreSQL's enum DBState. */
+enum {
+        DB_UNKNOWN,
+        DB_SHUT_DOWN,
+        DB_SHUT_DOWN_IN_RECOVERY,
+        DB_SHUTTING_DOWN,
+};
+
 /*
- * Whether the shutdown checkpoint is written: the state in pg_control, which stands behind an identifier
- * and two versions in all versions of PostgreSQL. Like the pid file it is in the page cache.
+ * The state in pg_control, which stands behind an identifier and two versions in all versions of
+ * PostgreSQL. Like the pid file it is in the page cache.
  */
-static bool is_checkpoint_written(const struct agent *a)
+static int read_state(const struct agent *a)
 {
-        enum { STATE_AT = 16, SHUT_DOWN = 1, SHUT_DOWN_IN_RECOVERY = 2 }; /* enum DBState */
+        enum { STATE_AT = 16 };
         char path[PATH_SIZE + 32];
         int32_t state = 0;
         int fd;
@@ -28,11 +39,16 @@ static bool is_checkpoint_written(const struct agent *a)
         snprintf(path, sizeof(path), "%s/global/pg_control", a->settings.data_dir);
         fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
         if (fd < 0)
-                return false;
+                return DB_UNKNOWN;
         if (pread(fd, &state, sizeof(state), STATE_AT) != sizeof(state))
-                state = 0;
+                state = DB_UNKNOWN;
         close(fd);
-        return state == SHUT_DOWN || state == SHUT_DOWN_IN_RECOVERY;
+        return state;
+}
+
+static bool is_checkpoint_written(int state)
+{
+        return state == DB_SHUT_DOWN || state == DB_SHUT_DOWN_IN_RECOVERY;
 }
 
 /* Whether only the archiver holds up the shutdown. After the checkpoint, only it and the WAL senders can. */
@@ -48,36 +64,11 @@ static bool is_archiver_waited_for(const pid_t *pids, int n)
         return archiver;
 }
 
-/* Ends the WAL senders that hold up the shutdown. Returns whether the archiver has held it up for too long. */
-static bool look_at_the_rest(struct agent *a)
-{
-        struct shutdown *s = &a->server->shutdown;
-        pid_t pids[CLUSTER_PROCESSES_MAX];
-        bool has_checkpoint = is_checkpoint_written(a);
-        int n;
-
-        if (!has_checkpoint && a->server->receivers.n == 0)
-                return false;
-        n = cluster_processes(&postgres_signs, a->watch.data_dir, pids);
-        receivers_hurry(a, pids, n, has_checkpoint);
-        if (!has_checkpoint || !is_archiver_waited_for(pids, n)) {
-                s->archiver_alone_since = INSTANT_NEVER;
-                return false;
-        }
-        if (s->archiver_alone_since.usec == INSTANT_NEVER.usec)
-                s->archiver_alone_since = clock_now();
-        /* Its command may take for ever. The data are final: an immediate shutdown loses nothing. */
-        return instant_reached(instant_after(s->archiver_alone_since, ARCHIVER_PATIENCE),
-                               clock_now());
-}
-
 /* Whether any process is left that could write. Those in the list cannot. */
-static bool has_clients(const struct agent *a)
+static bool has_clients(const pid_t *pids, int n)
 {
         static const char *const others[] = { "checkpointer", "walsender",       "archiver",
                                               "logger",       "stats collector", "io worker" };
-        pid_t pids[CLUSTER_PROCESSES_MAX];
-        int n = cluster_processes(&postgres_signs, a->watch.data_dir, pids);
 
         for (int i = 0; i < n; i++) {
                 bool is_client = title_is_of_child(pids[i]);
@@ -90,6 +81,40 @@ static bool has_clients(const struct agent *a)
         return false;
 }
 
+static enum shutdown_stage find_stage(int state, const pid_t *pids, int n)
+{
+        if (is_checkpoint_written(state))
+                return SHUTDOWN_SENDS_CHECKPOINT;
+        if (state == DB_SHUTTING_DOWN)
+                return SHUTDOWN_WRITES_CHECKPOINT;
+        return has_clients(pids, n) ? SHUTDOWN_ENDS_CLIENTS : SHUTDOWN_DRAINS_SENDERS;
+}
+
+/* Ends the WAL senders that hold up the shutdown. Returns whether the archiver has held it up for too long. */
+static bool look_at_the_rest(struct agent *a)
+{
+        struct shutdown *s = &a->server->shutdown;
+        pid_t pids[CLUSTER_PROCESSES_MAX];
+        int state = read_state(a);
+        bool has_checkpoint = is_checkpoint_written(state);
+        int n;
+
+        if (!has_checkpoint && !a->server->receivers.is_planned)
+                return false;
+        n = cluster_processes(&postgres_signs, a->watch.data_dir, pids);
+        if (a->server->receivers.is_planned)
+                receivers_hurry(a, pids, n, find_stage(state, pids, n));
+        if (!has_checkpoint || !is_archiver_waited_for(pids, n)) {
+                s->archiver_alone_since = INSTANT_NEVER;
+                return false;
+        }
+        if (s->archiver_alone_since.usec == INSTANT_NEVER.usec)
+                s->archiver_alone_since = clock_now();
+        /* Its command may take for ever. The data are final: an immediate shutdown loses nothing. */
+        return instant_reached(instant_after(s->archiver_alone_since, ARCHIVER_PATIENCE),
+                               clock_now());
+}
+
 bool shutdown_is_rest_needless(struct agent *a)
 {
         const struct closing *c = &a->closing;
@@ -99,11 +124,32 @@ bool shutdown_is_rest_needless(struct agent *a)
                 *s = (struct shutdown){ .begun = c->begun };
         if (c->is_unheld && !s->has_sent_away &&
             instant_reached(instant_after(c->begun, UNHELD_PATIENCE), clock_now())) {
+                pid_t pids[CLUSTER_PROCESSES_MAX];
+                int n = cluster_processes(&postgres_signs, a->watch.data_dir, pids);
+
                 s->has_sent_away = true; /* once is enough: nobody new is let in */
-                if (has_clients(a))
+                if (has_clients(pids, n))
                         return true;
         }
         return a->watch.is_stopping && look_at_the_rest(a);
+}
+
+/* The archiver leads a process group, with its command in it. */
+void shutdown_kill_archiver(struct agent *a)
+{
+        const struct shutdown *s = &a->server->shutdown;
+        pid_t pids[CLUSTER_PROCESSES_MAX];
+        int n;
+
+        if (!a->closing.active || a->closing.mode != CLOSE_IMMEDIATE ||
+            s->begun.usec != a->closing.begun.usec ||
+            s->archiver_alone_since.usec == INSTANT_NEVER.usec ||
+            instant_until(clock_now(), s->archiver_alone_since) < QUIT_PATIENCE)
+                return;
+        n = cluster_processes(&postgres_signs, a->watch.data_dir, pids);
+        for (int i = 0; i < n; i++)
+                if (title_is(pids[i], "archiver") && kill(-pids[i], SIGKILL) == 0)
+                        agent_log(a, "warning", "archive_command does not end: killing it");
 }
 
 bool shutdown_is_complete(const struct agent *a)
@@ -112,6 +158,6 @@ bool shutdown_is_complete(const struct agent *a)
         pid_t pids[CLUSTER_PROCESSES_MAX];
 
         /* In this order: a postmaster that has come so far starts nothing that could write. */
-        return w->state == WATCH_ALIVE && w->is_stopping && is_checkpoint_written(a) &&
+        return w->state == WATCH_ALIVE && w->is_stopping && is_checkpoint_written(read_state(a)) &&
                cluster_processes(&postgres_signs, w->data_dir, pids) == 1 && pids[0] == w->pid;
 }

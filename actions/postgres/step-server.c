@@ -7,6 +7,7 @@
 #include "system/proc.h"
 
 #define START_LIMIT (60 * USEC_PER_SEC)
+#define RESTART_STANDS_STILL (10 * USEC_PER_SEC) /* then the shutdown becomes an immediate one */
 #define PG_CTL_PATIENCE (5 * USEC_PER_SEC)
 
 static enum progress start_verify(struct agent *a, struct step *s)
@@ -165,18 +166,25 @@ const struct step_kind step_restart = {
 static enum progress demote_ask(struct agent *a, struct step *s)
 {
         if (s->fresh && s->mode == CLOSE_FAST && !a->closing.active)
-                receivers_ask(a, s->target, step_deadline(a, s));
+                receivers_ask(a, s);
         return a->server->receivers.is_asked && a->watch.state == WATCH_ALIVE ? STEP_WAIT : STEP_NEXT;
 }
 
 static enum progress demote_close(struct agent *a, struct step *s)
 {
+        enum progress progress;
+
         if (a->watch.stuck)
                 return STEP_DONE;
         /* The target need not wait while the postmaster frees its shared memory, which can take seconds. */
         if (!s->fresh && s->target[0] != '\0' && a->closing.active && shutdown_is_complete(a))
                 watch_leave_behind(a);
-        return step_close(a, s, s->mode);
+        shutdown_kill_archiver(a);
+        progress = step_close(a, s, s->mode);
+        /* A switchover is undone by the engine if it stands still, but a restart can only go on. */
+        if (s->notes->before_restart)
+                a->closing.patience = usec_shorter(a->closing.patience, 2 * RESTART_STANDS_STILL);
+        return progress;
 }
 
 static enum progress demote_verify(struct agent *a, struct step *s)

@@ -51,9 +51,10 @@ static void tell(struct chase *c, const struct backlog *b, struct instant now)
                          c->how->target);
         c->is_told = true;
         c->tell_at = instant_after(now, TELL_INTERVAL);
-        work_log("progress", "%s has %s left to replay, after %" PRIu64 " s", c->how->target,
+        work_log("progress", "%s has %s left to replay, after %" PRIu64 " s%s%s", c->how->target,
                  print_amount(c->how, b->whole, amount),
-                 instant_until(now, c->began) / USEC_PER_SEC);
+                 instant_until(now, c->began) / USEC_PER_SEC, b->obstacle ? ": " : "",
+                 b->obstacle ? b->obstacle : "");
 }
 
 static int await_mark(struct work *w, struct chase *c)
@@ -88,8 +89,9 @@ static int await_mark(struct work *w, struct chase *c)
                 if (instant_until(now, c->gained) >= PATIENCE + c->how->grace || !work_wait(w)) {
                         (void)work_fail(w,
                                         ERROR_REFUSAL_PREFIX
-                                        "%s does not catch up, and has %s left to replay",
-                                        c->how->target, print_amount(c->how, b.whole, amount));
+                                        "%s does not catch up, and has %s left to replay%s%s",
+                                        c->how->target, print_amount(c->how, b.whole, amount),
+                                        b.obstacle ? ": " : "", b.obstacle ? b.obstacle : "");
                         return -ECANCELED;
                 }
         }

@@ -14,6 +14,7 @@ struct backlog {
         uint64_t unreceived, unapplied; /* of what the master had at the mark */
         uint64_t whole; /* that is not applied, of all that the master has now */
         bool is_held; /* replay is stopped until the promotion, so waiting is pointless */
+        const char *obstacle; /* what holds it up, if that is known; or NULL */
 };
 
 struct catch_up {

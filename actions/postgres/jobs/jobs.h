@@ -1,6 +1,7 @@
 /* The jobs that only PostgreSQL's agent has: what they are told, and what they find out. */
 #pragma once
 
+#include <libpq-fe.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -143,6 +144,9 @@ work_job work_count_promotion; /* notes in the new primary that it has left its 
 work_job work_depose; /* tells that upstream to stop, if it is a primary too */
 work_job work_adopt_backup; /* prepares what is here to follow only the archive */
 work_job work_prepare; /* for a shutdown: checkpoints, and the replay of details->target */
+/* Its parts. They return 0, with the time that they have waited, or fail the job. */
+int work_await_writers(struct work *w, PGconn *conn, usec_t *ret_took);
+int work_await_target(struct work *w, PGconn *conn, usec_t *ret_took);
 work_job work_set_spare_wal_aside; /* before a promotion; never fails */
 work_job work_delete_spare_wal; /* what that has set aside */
 work_job work_freeze; /* points it to nobody */

@@ -20,17 +20,18 @@ STARVED_SECONDS = 0.3  # for which an agent gets no processor
 
 
 @contextlib.contextmanager
-def receiver_that_hangs(w, node):
+def receiver_that_hangs(w, node, name="pg_receivewal"):
     """A backup program that receives WAL, until it is stopped and confirms nothing any more."""
     folder = os.path.join(w.dir, "received")
     os.makedirs(folder, exist_ok=True)
     os.chmod(folder, 0o777)
     program = subprocess.Popen(node.inside(BIN + "/pg_receivewal", "-D", folder, "-h", w.dir,
-                                           "-p", str(node.port), "--no-loop"), cwd="/", stderr=subprocess.DEVNULL)
+                                           "-p", str(node.port), "--no-loop", "-d", "application_name=" + name),
+                               cwd="/", stderr=subprocess.DEVNULL)
     try:
         wait_for("its first bytes", lambda: node.sql(
-            "SELECT count(*) FROM pg_stat_replication WHERE application_name = 'pg_receivewal'"
-            " AND state = 'streaming'") == "1")
+            "SELECT count(*) FROM pg_stat_replication WHERE client_addr IS NULL AND state = 'streaming'"
+            " AND application_name = '%s'" % name) == "1")
         os.kill(program.pid, signal.SIGSTOP)
         yield
     finally:
@@ -126,6 +127,62 @@ def test_hand_over_waits_for_its_target(w):
         done = a1.done(number)
     assert done["ok"], done
     assert a2.run("position", 1)["lsn"] > done["lsn"]
+
+
+def test_restart_does_not_wait_for_a_stuck_standby(w):
+    one, a1, two, _ = w.pair()
+    one.sql("ALTER SYSTEM SET wal_sender_timeout = 0")
+    one.sql("SELECT pg_reload_conf()")
+    receiver = int(two.sql("SELECT pid FROM pg_stat_wal_receiver"))
+    w.signal([receiver], signal.SIGSTOP)
+    a1.run("demote", 1, mode="fast", restart=True)
+    w.signal([receiver], signal.SIGCONT)
+    a1.wait_status(state="down", clean=True)
+    assert a1.logged("does not wait for db-2") and not a1.logged("an immediate shutdown")
+
+
+def test_hand_over_does_not_wait_for_a_stranger_with_the_name_of_its_target(w):
+    one, a1, _, a2 = w.pair()
+    with receiver_that_hangs(w, one, "db-2"):
+        done = a1.run("demote", 1, mode="fast", target="db-2")
+    assert a1.logged("does not wait for db-2") and not a1.logged("an immediate shutdown")
+    wait_for("the shutdown checkpoint on the other", lambda: a2.run("position", 1)["lsn"] > done["lsn"])
+
+
+@pytest.mark.long
+@pytest.mark.per_version
+@pytest.mark.parametrize("program", [("pg_basebackup", "-D", "-", "-Ft", "-Xnone", "-cfast"),
+                                     ("pg_recvlogical", "-d", "postgres", "-S", "s", "--start", "-f", "-")],
+                         ids=lambda program: program[0])
+def test_shutdown_does_not_wait_for_a_reader_whose_output_is_blocked(w, program):
+    node, agent, _ = w.primary()
+    node.sql("ALTER SYSTEM SET wal_level = logical")
+    agent.run("demote", 1, mode="fast")
+    agent.run("restart", 1)
+    node.sql("SELECT pg_create_logical_replication_slot('s', 'test_decoding')")
+    fill_buffers(node)
+    with subprocess.Popen(node.inside(BIN + "/" + program[0], *program[1:], "-h", w.dir, "-p", str(node.port)),
+                          cwd="/", stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as reader:
+        reader.stdout.read(1)
+        agent.run("demote", 1, mode="fast")
+        reader.kill()
+    agent.wait_status(state="down", clean=True)
+    assert not agent.logged("an immediate shutdown")
+
+
+@pytest.mark.long
+def test_archive_command_that_ignores_the_shutdown_is_killed(w):
+    """PostgreSQL itself would do so after five seconds."""
+    node, agent, _ = w.primary()
+    node.sql("ALTER SYSTEM SET archive_mode = on")
+    node.sql("""ALTER SYSTEM SET archive_command = 'trap "" QUIT; sleep 1000'""")
+    agent.run("demote", 1, mode="fast")
+    agent.run("restart", 1)
+    node.sql("INSERT INTO t VALUES (1)")
+    node.sql("SELECT pg_switch_wal()")
+    done = agent.run("demote", 1, mode="fast")
+    agent.wait_status(state="down", clean=True)
+    assert done["lsn"] > 0 and agent.logged("archive_command does not end"), done
 
 
 def test_archiver_that_hangs_does_not_end_the_wait_for_the_target(w):
