@@ -4,6 +4,8 @@ SWITCHOVERS in the environment says how many times the master moves under load."
 
 import os
 import signal
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import pytest
 
@@ -13,6 +15,7 @@ from lab import SERVICE
 from mysql.pairs import POLL, acknowledged, whole_and_equal
 from mysql.servers import on_both
 from observer import Observer
+from pairlab import Journal, exit_of
 
 SWITCHOVERS = int(os.environ.get("SWITCHOVERS", "5"))
 
@@ -144,3 +147,38 @@ def test_new_agent_releases_commits_that_wait_by_the_administrators_setting(lab)
     wait_for("a new agent", lambda: set(master.agents()) - old)
     master.sql("SET GLOBAL rpl_semi_sync_master_enabled = ON")
     wait_for("the release", lambda: master.sql("SELECT @@rpl_semi_sync_master_enabled") == "0", poll=POLL)
+
+
+@pytest.mark.own_lab
+@databases(long=["mariadb", "mysql"])
+def test_a_statement_outlives_every_planned_change_that_is_not_forced(lab):
+    """It begins during a hook, when the wait for such work is over."""
+    def is_running():
+        return "User sleep" in master.sql("SHOW PROCESSLIST")
+
+    master, standby = lab.wait_whole()
+    entered, gate = Path(master.dir, "entered"), Path(master.dir, "gate")
+    hook = Path(lab.dir, "hook")
+    hook.write_text("#!/bin/sh\ntouch %s\nuntil [ -e %s ]; do sleep 0.1; done\n" % (entered, gate), encoding="ascii")
+    hook.chmod(0o755)
+    lab.extra += '  hook "before_demote" { command = "%s"  user = root  timeout = 2min }\n' % hook
+    for node in lab.nodes.values():
+        Path(node.conf).write_text(lab.configuration(node), encoding="ascii")
+        node.ctl("reload")
+    with ThreadPoolExecutor() as threads:
+        answer = threads.submit(exit_of, master, "switchover", SERVICE)
+        wait_for("the hook", entered.exists)
+        lab.follow_program(master.namespace, *master.client("INSERT INTO test.money VALUES (11, sleep(600))"))
+        wait_for("the statement", is_running, poll=POLL)
+        gate.touch()
+        status, output = answer.result()
+        assert status != 0 and "nothing was shut down: the INSERT of connection" in output, output
+
+        for words in ["switchover", SERVICE], ["restart", SERVICE], ["drain"]:
+            journal = Journal(master)
+            answer = threads.submit(exit_of, master, *words)
+            wait_for("the wait", lambda: "waiting for the INSERT" in journal.text(), poll=POLL)
+            master.ctl("cancel", SERVICE)
+            assert answer.result()[0] != 0 and is_running() and master.has_address(), answer.result()
+    master.ctl("switchover", SERVICE, "--force")
+    assert whole_and_equal(lab)[0] is standby
