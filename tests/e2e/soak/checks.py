@@ -1,11 +1,15 @@
 """What must hold after each round of a soak. test_checks.py shows that each check can fail."""
 
+import re
+
 from expect import check, equal, now, wait_for
 from lab import SERVICE
 from pairlab import exit_of
 
 LIMIT = 300  # seconds; enough for a clone on a busy machine
 POLL = 0.5
+FEW_SECONDS = 8  # for a planned change; MySQL needs half of them to shut down and start
+UNNOTICED = 2  # seconds of a client's wait that failoverd need not have seen
 
 
 def changes_after(node, epoch):
@@ -27,7 +31,8 @@ def heals(lab, clients, limit=LIMIT):
 
 
 def data_are_equal(lab, clients, limit=LIMIT):
-    query = " UNION ALL ".join("SELECT count(*), sum(n) FROM " + lab.table(name) for name in ("ledger", "ballast"))
+    query = " UNION ALL ".join("SELECT count(*), sum(n) FROM " + lab.table(name)
+                               for name in ("ledger", "ballast", "bulk"))
     with clients.resting():
         wait_for("equal data", lambda: lab.db1.sql(query) == lab.db2.sql(query), limit, POLL)
 
@@ -57,3 +62,33 @@ def command_was_truthful(status, output, has_happened, limit=10):
     check(status in (0, 1, 3, 4, 5, -9), "status %d: %s" % (status, output))
     if status == 0 and has_happened:
         wait_for("what a command has claimed: " + output, has_happened, limit, POLL)
+
+
+def longest_wait(writer, since):
+    """Between two commits, or from the last one until now."""
+    times = [at for _, at in writer.acks()] + [now()]
+    return max(end - begin for begin, end in zip(times, times[1:]) if end >= since)
+
+
+def clients_wait_briefly(writer, since, limit=FEW_SECONDS):
+    """Returns the longest wait once the client is served again."""
+    ended = now()
+    wait_for("a commit", lambda: writer.last_ack() > ended or longest_wait(writer, since) > limit, LIMIT, POLL)
+    waited = longest_wait(writer, since)
+    check(waited <= limit, "a planned change has made a client wait for %.1f s or more" % waited)
+    return waited
+
+
+def outage_is_reported(node, epoch, output, waited, limit=10):
+    """By the command's @output, or by the history."""
+    def is_admitted():
+        told = [float(seconds) for seconds in re.findall(r"unavailable to clients for ([0-9.]+) s", output)]
+        told += [change.get("outage_ms", 0) / 1000 for change in changes_after(node, epoch)]
+        return waited <= 2 * max(told, default=0) + UNNOTICED
+
+    wait_for("the report of an outage of about %.1f s" % waited, is_admitted, limit, POLL)
+
+
+def work_is_spared(client):
+    status = client.process.wait(LIMIT)
+    check(status == 0, "a planned change has ended a client's work: %s" % client.lines[-1:])

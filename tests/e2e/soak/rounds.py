@@ -1,4 +1,4 @@
-"""One round of a soak: faults and operators' commands that overlap, and then the checks."""
+"""One round of a soak: faults, burdens and operators' commands that overlap, and then the checks."""
 
 import contextlib
 import dataclasses
@@ -10,7 +10,7 @@ import faults
 from expect import now, wait_for
 from lab import SERVICE, Node
 from pairlab import Journal, exit_of, hold_fault
-from soak import checks
+from soak import burdens, checks
 from soak.setups import SUSPEND_TIMEOUT
 from synclab import service
 
@@ -21,6 +21,7 @@ FAULTS_OF_DATABASES = [*FAULTS_OF_MEMBERS, faults.killed, faults.frozen, faults.
 STEPS = ["role=" + role for role in ("switching", "demoting", "releasing", "suspended", "campaigning", "promoting",
                                      "master")]
 AIM_SECONDS = 10  # a fault whose step has not come by then strikes anyway
+WORK_SECONDS = 15  # at most; often more than checks.FEW_SECONDS, so that clients must not wait for it
 UPDATES_MAX = 100  # of the ballast in a round, so that the logs fit on the disks
 
 
@@ -104,9 +105,50 @@ class Round:
                    (self.aim or step) if number or has_commands else None, dice.uniform(0, 3),
                    dice.uniform(0, 3 * SUSPEND_TIMEOUT))
 
+    def planned_changes(self):
+        """The commands that take the master's database away from its clients."""
+        return [command for command in self.commands() if command.words[0] in ("switchover", "drain")] + [
+            Command(self.master, ["restart", SERVICE], lambda: self.has_new_server(self.master)),
+            Command(self.master, ["maintenance", "begin"], lambda: self.is_in_maintenance(self.master),
+                    ["maintenance", "end", "--force"]),
+        ]
+
+    @contextlib.contextmanager
+    def burdened(self, chosen):
+        """Gives the clients whose work is under way."""
+        with contextlib.ExitStack() as stack:
+            clients = []
+            for burden in chosen:
+                seconds = self.dice.uniform(5, WORK_SECONDS)
+                self.say(self.standby if burden is burdens.closed_port else self.master, burden.__name__)
+                clients.append(stack.enter_context(burden(self.lab, self.master, self.standby, seconds)))
+            yield [client for client in clients if client]
+
     def play(self):
         """All dice are thrown in this thread, so that a seed gives the same plan again."""
-        commands = self.dice.sample(self.commands(), self.dice.randint(0, 2))
+        if self.aim or self.dice.random() < 0.6:
+            with self.burdened(self.dice.sample(burdens.ALL, self.dice.choice([0, 0, 1, 2]))):
+                commands = self.dice.sample(self.commands(), self.dice.randint(0, 2))
+                answers = self.play_faults(commands)
+            self.clean_up(commands, answers)
+        else:
+            self.play_planned(self.dice.choice(self.planned_changes()),
+                              self.dice.sample(burdens.ALL, self.dice.randint(0, 3)))
+
+    def play_planned(self, command, chosen):
+        """Without a fault. The command may refuse, but the burdens stay until clients are seen to be served."""
+        with self.burdened(chosen) as workers:
+            since = now()
+            answer = self.give(command, self.dice.uniform(0, 2))
+            waited = checks.clients_wait_briefly(self.clients.remote, since)
+            self.say(self.master, "clients have waited for %.1f s" % waited)
+            checks.outage_is_reported(self.master, self.epoch, answer[1], waited)
+            for worker in workers:
+                checks.work_is_spared(worker)
+        self.clean_up([command], [answer])
+
+    def play_faults(self, commands):
+        """Returns the answers to the commands."""
         with ThreadPoolExecutor(8) as threads:
             if self.dice.random() < 0.5:
                 self.say(self.master, "heavy writes")
@@ -116,6 +158,9 @@ class Round:
                 struck.result()
             answers = [command.result() for command in given]
             self.is_over.set()
+        return answers
+
+    def clean_up(self, commands, answers):
         for node in self.lab.nodes.values():
             insist(node, "wait", "quorum")
         for command, answer in zip(commands, answers):

@@ -12,6 +12,7 @@ from expect import run
 from fence.fencelab import Script, Supply, fence_block, write_secrets
 from lab import VIP
 from matrixlab import Machines
+from mysql.strangers import Reader
 from netlab import WithTls
 from scripts.scriptlab import write
 
@@ -68,22 +69,33 @@ class WithFencing:
 
 
 class WithBallast:
-    """A table whose every update writes about half a megabyte of log."""
+    """A table whose every update writes about half a megabyte of log, and what burdens.py needs."""
+
+    def is_mysql_family(self):
+        return isinstance(self, marialab.Lab)
 
     def table(self, name):
-        return "test." + name if isinstance(self, marialab.Lab) else name
+        return "test." + name if self.is_mysql_family() else name
 
     def make_pair(self):
         super().make_pair()
         self.db1.sql("CREATE TABLE %s (id int PRIMARY KEY, n bigint, filler text)" % self.table("ballast"))
         self.db1.sql("INSERT INTO %s VALUES %s" % (
             self.table("ballast"), ", ".join("(%d, 0, repeat('x', 1000))" % row for row in range(500))))
+        self.db1.sql("CREATE TABLE {0} (id int PRIMARY KEY, n bigint); INSERT INTO {0} SELECT a.id * 500 + b.id, 0"
+                     " FROM {1} a, {1} b WHERE a.id < 60".format(self.table("bulk"), self.table("ballast")))
+        if self.is_mysql_family():
+            self.db1.sql("%s; GRANT %s ON *.* TO app@'10.77.0.%%'" % (
+                Reader.ACCOUNT, "SESSION_VARIABLES_ADMIN" if self.db1.is_mysql else "BINLOG ADMIN"))
+
+    def client_command(self, statements):
+        if self.is_mysql_family():
+            return ["mariadb", "--no-defaults", "--skip-ssl", "-h", VIP, "-u", "app", "-e", statements]
+        return [self.bin + "/psql", "-Xh", VIP, "-Uapp", "-dpostgres", "-c", statements]
 
     def update_ballast(self):
-        client = (["mariadb", "--no-defaults", "--skip-ssl", "-h", VIP, "-u", "app", "-e"]
-                  if isinstance(self, marialab.Lab) else [self.bin + "/psql", "-Xh", VIP, "-Uapp", "-dpostgres", "-c"])
-        run("ip", "netns", "exec", self.client, "timeout", "-sKILL", "5", *client,
-            "UPDATE %s SET n = n + 1" % self.table("ballast"), check=False)
+        run("ip", "netns", "exec", self.client, "timeout", "-sKILL", "5",
+            *self.client_command("UPDATE %s SET n = n + 1" % self.table("ballast")), check=False)
 
 
 @dataclasses.dataclass
