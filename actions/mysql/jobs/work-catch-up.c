@@ -19,6 +19,7 @@
 #define REFUSED ERROR_REFUSAL_PREFIX
 #define SHORT (200 * USEC_PER_MSEC)
 #define BEARABLE (15 * USEC_PER_SEC) /* a few rounds of a target that stays seconds behind */
+#define STOP_LIMIT (60 * USEC_PER_SEC)
 #define HURRIED_LIMIT (5 * USEC_PER_SEC)
 
 enum {
@@ -174,6 +175,27 @@ static int take_turns(struct work *w, MYSQL *here)
         return work_fail(w, REFUSED "clients keep beginning long work, such as %s", u.what);
 }
 
+static int roll_back(struct work *w, MYSQL *here)
+{
+        char tables[HAZARDS_LIST_SIZE];
+
+        return under_way_roll_back(w, here, hazards_find_tables(w->settings->data_dir, tables));
+}
+
+/* A stop cannot be called off, so it has only so much time for the clients' work. */
+static int prepare_stop(struct work *w, MYSQL *here)
+{
+        struct work limited = *w;
+
+        limited.order.deadline = instant_after(
+                clock_now(),
+                usec_shorter(STOP_LIMIT, instant_until(w->order.deadline, clock_now()) / 2));
+        if (take_turns(&limited, here) == 0)
+                return 0;
+        TRY(roll_back(w, here));
+        return await_target(w, here, &(struct under_way){ 0 });
+}
+
 int work_catch_up(struct work *w)
 {
         const struct details *details = w->order.details;
@@ -186,5 +208,8 @@ int work_catch_up(struct work *w)
         /* An unfit target is refused before a long wait. */
         if (details->has_target && !details->is_hurried)
                 TRY(await_target(w, here, &(struct under_way){ 0 }));
-        return w->order.is_forced ? 0 : take_turns(w, here);
+        if (w->order.is_forced)
+                return roll_back(w, here);
+        return w->order.is_for_stop && details->has_target ? prepare_stop(w, here)
+                                                           : take_turns(w, here);
 }

@@ -154,6 +154,21 @@ def test_a_running_statement_has_no_limit_but_yields_to_cancel_and_force(w):
     assert a1.run("demote", 1, mode="fast", target=two.name)["lsn"] > 0
 
 
+@on_both_long
+def test_force_and_a_stop_roll_a_large_statement_back_while_clients_are_served(w):
+    """The rollback would hold up read_only. The step's deadline shortens the stop's patience."""
+    one, a1, two, _ = w.pair()
+    one.sql("%s; %s" % (CREATE, FILL))
+    w.caught_up(one, two)
+    for args in {"force": True}, {"stop": True, "seconds": 40}:
+        session = begin(one, "BEGIN; DELETE FROM test.wide; " + ENDLESS, "test.other")
+        a1.run("checkpoint", 1, target=two.name, **args)
+        assert has_told(a1, "rolling back the large transaction of connection " + session)
+        assert has_told(a1, "waiting for the INSERT of connection " + session) == ("stop" in args)
+        assert one.sql("SELECT count(*) FROM test.wide FOR UPDATE NOWAIT") == "20000"
+        insert(one, int(session))
+
+
 @on_both
 def test_a_shutdown_waits_for_no_reader_that_is_no_member(w):
     one, _, two, _ = w.pair()

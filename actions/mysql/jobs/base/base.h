@@ -551,3 +551,6 @@ struct under_way {
  * fails with -ECANCELED and an error that calls the change off.
  */
 int under_way_await(struct work *w, MYSQL *m, struct under_way *u);
+
+/* For a change that cannot wait: ends the work whose rollback would keep clients out, and waits for that. */
+int under_way_roll_back(struct work *w, MYSQL *m, bool needs_shutdown);

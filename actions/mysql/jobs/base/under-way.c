@@ -271,3 +271,39 @@ int under_way_await(struct work *w, MYSQL *m, struct under_way *u)
         regfree(&f.first_word);
         return r;
 }
+
+/*
+ * A killed statement holds up read_only until it is rolled back. Between its statements a transaction does not,
+ * and is left to the next start, unless the server needs a clean shutdown. A commit is never killed: see clients.c.
+ */
+int under_way_roll_back(struct work *w, MYSQL *m, bool needs_shutdown)
+{
+        _cleanup_(freep) char *ids = NULL;
+        _cleanup_(freep) char *left = NULL;
+
+        TRY(sql_get_whole(
+                w, m, &ids,
+                "SELECT group_concat(id) FROM information_schema.processlist"
+                " JOIN information_schema.innodb_trx ON trx_mysql_thread_id = id"
+                " WHERE trx_rows_modified > %d AND (trx_tables_in_use > 0 OR %d) AND user <> 'system user'"
+                " AND trx_state <> 'COMMITTING' AND coalesce(state, '') NOT RLIKE 'commit|semi-sync'",
+                LARGE_ROWS, needs_shutdown));
+        if (ids[0] == '\0' || semi_sync_is_stuck(w, m))
+                return 0;
+        work_log("warning",
+                 "rolling back the large transaction of connection %s; clients are still served",
+                 ids);
+        TRY(clients_end_listed(
+                w, m,
+                work_text("SELECT id FROM information_schema.processlist WHERE id IN (%s)", ids)));
+        while (rest(w, EAGER)) {
+                TRY(sql_get_whole(w, m, &left,
+                                  "SELECT sum(trx_rows_modified) FROM information_schema.innodb_trx"
+                                  " WHERE trx_mysql_thread_id IN (%s)",
+                                  ids));
+                if (left[0] == '\0')
+                        break;
+                work_log("progress", "rolling back, %s rows left", left);
+        }
+        return 0;
+}
