@@ -175,8 +175,9 @@ def main():
         mysqls.programs()  # the sandbox has no network
     with sandbox():
         require_disk()
-        for program in (Path(options.build, "failoverd"), Path(VENV, "bin/patroni")):
-            print(run(str(program), "--version").strip())
+        print(run(str(Path(options.build, "failoverd")), "--version").strip())
+        if Patroni in kinds:
+            print(run(str(Path(VENV, "bin/patroni")), "--version").strip())
         print(ROW % ("manager", "database", "size", "mode", "event", "dirty", "tps", "outage", "vip", "history",
                      "other", "protected", "lost"))
         for database in options.databases:
