@@ -4,13 +4,11 @@
  * on when the address is announced. Whatever fails here only leaves clients to TCP.
  * docs/design/addresses.md has the reasons.
  */
-#include <pthread.h>
-#include <signal.h>
-#include <string.h>
 #include <sys/socket.h>
 
 #include "daemon/executor/address/address-slot.h"
 #include "netlink/firewall.h"
+#include "system/close.h"
 #include "system/io.h"
 
 #define KEEP_MAX (60 * USEC_PER_SEC) /* without an announcement */
@@ -19,35 +17,9 @@
 enum {
         MEMORY_MAX = 4 << 20, /* bytes for one address: some thousand requests */
         MEMORY_TOTAL_MAX = 64 << 20,
-        CLOSER_STACK = 256 << 10,
 };
 
 /* The sockets. */
-
-static void *run_closer(void *fd)
-{
-        (void)close((int)(intptr_t)fd); /* it has nothing to write */
-        return NULL;
-}
-
-/* Closing a packet socket waits until every processor has been idle, which no deadline can afford. */
-static void close_aside(int fd)
-{
-        pthread_attr_t attributes;
-        sigset_t all, before;
-        pthread_t thread;
-
-        /* With these arguments, only the creation of the thread can fail. */
-        (void)pthread_attr_init(&attributes);
-        (void)pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED);
-        (void)pthread_attr_setstacksize(&attributes, CLOSER_STACK);
-        (void)sigfillset(&all);
-        (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-        if (pthread_create(&thread, &attributes, run_closer, (void *)(intptr_t)fd) != 0)
-                closep(&fd);
-        (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
-        (void)pthread_attr_destroy(&attributes);
-}
 
 static void stop_hearing(struct event **e)
 {
@@ -56,7 +28,7 @@ static void stop_hearing(struct event **e)
         if (fd < 0)
                 return;
         event_free(TAKE_PTR(*e));
-        close_aside(fd);
+        close_aside(fd); /* no deadline can afford the wait */
 }
 
 static struct event *new_event(struct address_slot *a, int fd, event_callback_fn callback)
