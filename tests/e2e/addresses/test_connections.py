@@ -36,7 +36,8 @@ STRICT = """table inet adverse {
     }
 }
 """ % (PORT, PORT)
-ONCE = 81  # the mark of sockets that cannot repeat a request
+TCP_REPAIR = 19
+ONCE = 7  # the mark of sockets that cannot repeat a request
 NAT = "table ip nat { chain out { type nat hook postrouting priority 100; ip saddr 10.66.0.51 masquerade; }; }"
 
 
@@ -158,12 +159,14 @@ def test_resets_pass_a_strict_firewall_but_a_new_connection_from_the_same_port_d
             abort(backend)
         waiters.assert_reset()
         wait_for("a tickle", lambda: has_counted(lab.client, "deaf"))
+        deaf.clients[0].setsockopt(socket.IPPROTO_TCP, TCP_REPAIR, 1)  # it closes without a reset
     with inside(lab.client), socket.socket() as client:
         check(not has_counted(standby.namespace, "adverse"), "the firewall has dropped a request already")
         client.bind(source)
         client.setblocking(False)
         client.connect_ex((VIP, PORT))
-        wait_for("the firewall to drop the request", lambda: has_counted(standby.namespace, "adverse"))
+        wait_for("its fate", lambda: is_answered(client) or has_counted(standby.namespace, "adverse"))
+        check(not is_answered(client), "the request has got past the firewall")
     nft(lab.client, "delete table inet deaf")
 
 
