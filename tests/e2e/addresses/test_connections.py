@@ -36,6 +36,7 @@ STRICT = """table inet adverse {
     }
 }
 """ % (PORT, PORT)
+PATIENT = ["net.%s.neigh.eth0.mcast_solicit=1000" % family for family in ("ipv4", "ipv6")]  # in finding a neighbor
 TCP_REPAIR = 19
 ONCE = 7  # the mark of sockets that cannot repeat a request
 NAT = "table ip nat { chain out { type nat hook postrouting priority 100; ip saddr 10.66.0.51 masquerade; }; }"
@@ -78,7 +79,7 @@ class RoutedLab(AddressLab):
            "addr add fd66::50/64 dev eth0 nodad", "link set eth0 up",
            "route add default via 10.66.0.1", "route add default via fd66::1")
         run("ip", "netns", "exec", self.router, "sysctl", "-qw", "net.ipv4.ip_forward=1",
-            "net.ipv6.conf.all.forwarding=1")
+            "net.ipv6.conf.all.forwarding=1", *PATIENT)
         nft(self.router, STATEFUL % ("forward", "forward") + NAT)
         ip(self.client, "addr add fd77::50/64 dev eth0 nodad")
         for node in self.databases():
@@ -276,8 +277,7 @@ class Transit(contextlib.ExitStack):
 
     def connect(self, namespace, addresses, port, count=1):
         """The first request of each client leaves the machine, and no later one."""
-        run("ip", "netns", "exec", namespace, "sysctl", "-qw", "net.ipv4.neigh.eth0.mcast_solicit=1000",
-            "net.ipv6.neigh.eth0.mcast_solicit=1000")
+        run("ip", "netns", "exec", namespace, "sysctl", "-qw", *PATIENT)
         with inside(namespace):
             for address in addresses * count:
                 client = self.enter_context(socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET))

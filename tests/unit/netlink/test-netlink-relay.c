@@ -3,6 +3,7 @@
 #include <linux/if_packet.h>
 #include <netinet/tcp.h>
 #include <poll.h>
+#include <sched.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -18,7 +19,7 @@
 #include "tests/lib/namespace.h"
 #include "tests/lib/skip.h"
 
-enum { WAIT_MSEC = 30000, PACKET_SIZE = 200, MEMORY = 64 << 10 };
+enum { WAIT_MSEC = 30000, PACKET_SIZE = 200, MEMORY = 64 << 10, LAST = 77 };
 
 static const uint8_t here[ETH_ALEN] = { 2, 0, 0, 0, 0, 1 }, there[ETH_ALEN] = { 2, 0, 0, 0, 0, 2 };
 
@@ -78,19 +79,30 @@ static void arrive_changed(const struct lab *lab, size_t offset, uint8_t value)
 }
 
 /* A new link drops what is sent until the kernel has noticed its carrier. */
-static void await_link(const struct lab *lab)
+static void await_direction(const struct lab *lab, int fd, unsigned from, const uint8_t *mac)
 {
         uint8_t bytes[PACKET_SIZE];
 
-        for (int i = 0; i < WAIT_MSEC && !is_readable(lab->requests, 1); i++)
-                (void)packet_socket_send(lab->far, lab->far_index, lab->protocol, here,
-                                         lab->request, lab->n);
-        for (int i = 0; i < WAIT_MSEC && !is_readable(lab->far, 1); i++)
-                (void)packet_socket_send(lab->far, lab->filter.ifindex, lab->protocol, there,
-                                         lab->request, lab->n);
-        while (recv(lab->requests, bytes, sizeof(bytes), 0) > 0 ||
-               recv(lab->far, bytes, sizeof(bytes), 0) > 0)
-                ;
+        memcpy(bytes, lab->request, sizeof(bytes));
+        for (int i = 0; i < WAIT_MSEC && !is_readable(fd, 1); i++)
+                (void)packet_socket_send(fd, from, lab->protocol, mac, bytes, lab->n);
+        bytes[lab->tcp + 4] = LAST;
+        assert_int_equal(packet_socket_send(fd, from, lab->protocol, mac, bytes, lab->n), 0);
+        do
+                assert_true(is_readable(fd, WAIT_MSEC));
+        while (recv(fd, bytes, sizeof(bytes), 0) < 0 || bytes[lab->tcp + 4] != LAST);
+}
+
+/* Packets keep their order only on one processor. */
+static void await_link(const struct lab *lab)
+{
+        cpu_set_t one;
+
+        CPU_ZERO(&one);
+        CPU_SET((size_t)sched_getcpu(), &one);
+        assert_int_equal(sched_setaffinity(0, sizeof(one), &one), 0);
+        await_direction(lab, lab->requests, lab->far_index, here);
+        await_direction(lab, lab->far, lab->filter.ifindex, there);
 }
 
 static void assert_only_a_plain_request_passes(const char *vip, const char *client)
@@ -113,7 +125,7 @@ static void assert_only_a_plain_request_passes(const char *vip, const char *clie
                 arrive_changed(&lab, 6, 0x20); /* more fragments */
                 arrive_changed(&lab, 7, 1); /* a later fragment */
         }
-        lab.request[lab.tcp + 4] = 77; /* tells it from all of those */
+        lab.request[lab.tcp + 4] = LAST; /* tells it from all of those */
         arrive(&lab, here, lab.request, lab.n + 6); /* padded */
         assert_true(is_readable(lab.requests, WAIT_MSEC));
         assert_int_equal(recv(lab.requests, bytes, sizeof(bytes), MSG_PEEK), lab.n);
