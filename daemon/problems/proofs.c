@@ -102,17 +102,18 @@ static bool is_up(const json_t *service, const json_t *node)
 }
 
 /*
- * A login fails at a standby that has died, which the master goes on trying until it drops the
- * connection, and at one that cannot be reached. Both are reported by themselves.
+ * The master goes on trying a standby that has died, until it drops the connection, and one that cannot
+ * be reached. Both faults have problems of their own.
  */
-static bool is_failed_login_explained(const json_t *service)
+static bool is_failed_login_explained(const struct subject *s, const json_t *service)
 {
         const json_t *node;
         size_t i;
 
         json_array_foreach(json_object_get(service, "nodes"), i, node)
                 if (bool_at(node, "streaming") &&
-                    (!is_up(service, node) || is_at(node, "reach.state", "failed")))
+                    (!is_up(service, node) ||
+                     (s->is_master && is_at(node, "reach.state", "failed"))))
                         return true;
         return false;
 }
@@ -141,7 +142,7 @@ bool problems_of_failed_proofs(const struct subject *s, const json_t *service, c
 
                 if (!is_at(proof, "state", "failed"))
                         continue;
-                if (kind == PROOF_STANDBYS && is_failed_login_explained(service))
+                if (kind == PROOF_STANDBYS && is_failed_login_explained(s, service))
                         continue;
                 if (kind == PROOF_CREDENTIALS && is_master_suspended(service))
                         continue;
