@@ -143,6 +143,15 @@ static bool is_on_trial(const struct draining *d, const json_t *answer)
         return false;
 }
 
+/* A trial has limits of its own, which allow for an elastic IP. A promotion here has none. */
+static bool awaits_trial(const struct draining *d, const json_t *answer)
+{
+        const json_t *services = json_object_get(answer, "services");
+
+        return is_on_trial(d, answer) && !find_by(services, "state", "candidate") &&
+               !find_by(services, "state", "promoting");
+}
+
 /* @since: when all was settled; 0: not yet. */
 static bool is_done(const struct draining *d, const json_t *answer, usec_t *since)
 {
@@ -241,7 +250,7 @@ static enum ctl_exit follow(struct draining *d)
                 bool ends;
 
                 ask_here(d, CTL_GET, "/v1/drain", &a);
-                if (bool_at(a.body, "flushing") || is_on_trial(d, a.body))
+                if (bool_at(a.body, "flushing") || awaits_trial(d, a.body))
                         extend(d);
                 show_progress(d, a.body);
                 ends = true;
