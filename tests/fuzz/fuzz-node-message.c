@@ -606,6 +606,7 @@ static void configure_service(struct story *s, size_t i)
         c->renew = 300 * USEC_PER_MSEC;
         c->chain = lease_chain_of(c->ttl, c->ttl / 6, c->ttl / 15);
         c->failover = (struct failover_config){ .has_database = i == 0,
+                                                .options.tests_reach = i == 0,
                                                 .has_address = true,
                                                 .options.automatic = true,
                                                 .options.max_loss = UINT64_MAX,

@@ -1,6 +1,8 @@
 """The other members test whether new connections reach the databases, and planned changes go by that."""
 
+import os
 import re
+from pathlib import Path
 
 import pytest
 
@@ -139,17 +141,52 @@ def test_failover_goes_to_the_only_standby_although_nobody_reaches_it(lab):
 
 
 @pytest.mark.long
-@databases("mariadb", "mysql")
-def test_server_does_not_see_the_tests(lab):
-    """With max_connect_errors = 1, one abandoned handshake would block the witness."""
+@pytest.mark.spoils_lab
+@pytest.mark.skipif(not os.path.exists("/proc/net/if_inet6"), reason="this kernel has no IPv6")
+@databases("postgres")
+def test_switchover_goes_back_if_only_ipv6_is_closed(lab):
     master, standby = reached_pair(lab)
-    for node in master, standby:
-        node.sql("SET GLOBAL max_connect_errors = 1")
-    firewall(master, "input ip saddr %s tcp dport 3306 tcp flags == syn counter" % lab.witness.address)
+    lab.extra += '  vip { address = "fd77::100/64"  interface = "eth0" }\n'
+    for number, node in enumerate(lab.nodes.values(), 1):
+        run(*node.inside("sysctl", "-qw", "net.ipv6.conf.eth0.disable_ipv6=0"))
+        run(*node.inside("ip", "addr", "add", "fd77::%d/64" % number, "dev", "eth0", "nodad"))
+        Path(node.conf).write_text(lab.configuration(node), encoding="ascii")
+        node.ctl("reload")
+    wait_for("both other members to reach the new address", poll=0.1,
+             condition=lambda: (r := reported(master, master).get("reach", {})).get("state") == "passed" and
+             "fd77::100" in r["text"] and len(r["reached_by"]) == 2)
+    close_port(standby, "ip6 daddr fd77::100")
+    status, said = exit_of(master, "switchover", SERVICE, timeout=120)
+    check(status == 1 and "at [fd77::100]" in said and "is the master again" in said, said)
+
+
+def wait_for_knocks(node):
+    def count():
+        return int(re.search(r"packets (\d+)", run(*node.inside("nft", "list", "table", "inet", "adverse"))).group(1))
+
+    close_port(node, "ip saddr " + node.lab.witness.address, "counter")
+    wait_for("some knocks of the witness", lambda: count() >= 6, poll=0.5)
+
+
+@pytest.mark.long
+@databases("mariadb", "mysql")
+def test_knocks_do_not_count_towards_max_connect_errors(lab):
+    master, _ = reached_pair(lab)
     aborted = master.sql("SHOW GLOBAL STATUS LIKE 'Aborted_connects'")
-    wait_for("some tests", lambda: count_packets(master) >= 6, poll=0.5)
+    wait_for_knocks(master)
     equal(master.sql("SHOW GLOBAL STATUS LIKE 'Aborted_connects'"), aborted)
 
 
-def count_packets(node):
-    return int(re.search(r"packets (\d+)", run(*node.inside("nft", "list", "table", "inet", "adverse"))).group(1))
+@pytest.mark.long
+@pytest.mark.spoils_lab
+@databases("postgres")
+def test_knocks_are_not_in_the_log_of_connections(lab):
+    def log():
+        return Path("/proc/%d/fd/2" % master.postmaster()).read_text(errors="replace")
+
+    master, _ = reached_pair(lab)
+    master.sql("ALTER SYSTEM SET log_connections = on")
+    master.sql("SELECT pg_reload_conf()")
+    wait_for("a login in the log", lambda: master.sql("SELECT 1") and "connection received" in log(), poll=0.2)
+    wait_for_knocks(master)
+    check(lab.witness.address not in log(), log())
