@@ -299,6 +299,10 @@ static enum ctl_exit drain(struct draining *d)
                 exit_status = ctl_complain(d->c, &a);
         }
         ctl_answer_done(&a);
+        if (!d->is_stop)
+                ctl_on_interrupt(
+                        "the drain goes on in the background.\nTo follow it, repeat the command.\n"
+                        "To keep a service here, run \"failoverctl cancel\" before it shuts down");
         return exit_status == CTL_YES ? follow(d) : exit_status;
 }
 

@@ -75,43 +75,55 @@ static const char *why_not_back(const struct ctl_answer *a, const char *name)
         return NULL;
 }
 
-static enum ctl_exit await_return(struct waiting *w, char name[static NAME_SIZE + 1])
+struct comeback {
+        char name[NAME_SIZE + 1];
+        const char *obstacle; /* by the last status */
+        enum ctl_exit exit_status;
+};
+
+static bool is_back(struct waiting *w, const json_t *service, void *comeback)
 {
+        struct comeback *b = comeback;
         struct ctl *c = w->c;
-        const char *named = c->options.arguments[1], *why;
+        const char *named = c->options.arguments[1];
+        const json_t *status = c->status.body;
+        bool is_impatient = c->options.force || c->options.dry_run;
 
-        for (;; ctl_pause(RETURN_INTERVAL)) {
-                const json_t *status = ctl_fetch_status_here(c);
-
-                words_print(name, NAME_SIZE + 1, "%s", named ? named : text_at(status, "node"));
-                if (!ctl_is_good(&c->status) &&
-                    (c->status.status != 0 || c->options.force || c->options.dry_run))
-                        return ctl_complain(c, &c->status);
-                if (status && !member_named(status, name))
-                        return ctl_fail(c, CTL_USAGE, "\"%s\" is not a member of the cluster",
-                                        name);
-                why = why_not_back(&c->status, name);
-                if (!why || c->options.force || c->options.dry_run)
-                        return CTL_YES;
-                if (waiting_is_late(w))
-                        return ctl_fail(c, CTL_TIMED_OUT,
-                                        "timed out: %s; to end the maintenance anyway, add --force",
-                                        why);
-                if (!c->options.json && !w->seen[0]) {
-                        words_print(w->seen, sizeof(w->seen), "%s", why);
-                        fprintf(stderr, "waiting until the node is ready: %s\n", why);
-                }
+        (void)service;
+        words_print(b->name, sizeof(b->name), "%s", named ? named : text_at(status, "node"));
+        if (!ctl_is_good(&c->status) && (c->status.status != 0 || is_impatient))
+                b->exit_status = ctl_complain(c, &c->status);
+        else if (status && !member_named(status, b->name))
+                b->exit_status = ctl_fail(c, CTL_USAGE, "\"%s\" is not a member of the cluster",
+                                          b->name);
+        b->obstacle = why_not_back(&c->status, b->name);
+        if (b->exit_status != CTL_YES || !b->obstacle || is_impatient)
+                return true;
+        if (!c->options.json && !w->seen[0]) {
+                words_print(w->seen, sizeof(w->seen), "%s", b->obstacle);
+                fprintf(stderr, "waiting until the node is ready: %s\n", b->obstacle);
         }
+        return false;
 }
 
 static enum ctl_exit end(struct ctl *c)
 {
         struct waiting w = waiting_begin(c, RETURN_TIMEOUT);
-        char name[NAME_SIZE + 1], url[CTL_URL_SIZE] = "/v1/maintenance/end";
-        enum ctl_exit exit_status = await_return(&w, name);
+        char url[CTL_URL_SIZE] = "/v1/maintenance/end";
+        struct comeback b = { 0 };
+        const char *name = b.name;
         struct plan p = { .c = c };
+        enum ctl_exit exit_status;
 
         w.service = NULL;
+        w.interval = RETURN_INTERVAL;
+        ctl_on_interrupt("the node stays in maintenance until you repeat this command");
+        if (!waiting_until(&w, is_back, &b))
+                return ctl_fail(c, CTL_TIMED_OUT,
+                                "timed out: %s; to end the maintenance anyway, add --force",
+                                b.obstacle);
+        ctl_on_interrupt("%s", "");
+        exit_status = b.exit_status;
         plan_step(&p, "wait until %s is ready, and let it take over services again", name);
         if (exit_status != CTL_YES || !plan_approve(&p, &exit_status))
                 return exit_status;

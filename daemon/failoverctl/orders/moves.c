@@ -1,7 +1,7 @@
-/* switchover, failover and cancel. The result of a move is a key with an index of its own. */
+/* switchover and failover. The result of a move is a key with an index of its own. */
 #include <string.h>
 
-#include "daemon/failoverctl/procedure/procedure.h"
+#include "daemon/failoverctl/orders/orders.h"
 #include "daemon/problems/problems.h"
 #include "election/base/status/outcome.h"
 #include "election/base/words.h"
@@ -9,8 +9,6 @@
 
 #define MOVE_TIMEOUT (90 * USEC_PER_SEC) /* longer than the order itself lives */
 #define QUICK USEC_PER_SEC /* a preparation that ends by then is not worth a line */
-#define RESULT_GRACE (2 * USEC_PER_SEC)
-#define CANCEL_TIMEOUT (10 * USEC_PER_SEC) /* for a master that is in its before_demote hook */
 
 static void get_result(struct waiting *w, struct ctl_answer *ret)
 {
@@ -28,8 +26,7 @@ int64_t move_result_number(struct waiting *w)
         return integer_at(a.body, "result.index");
 }
 
-/* The result of the order that @w follows, or NULL. It lives as long as @a. */
-static const json_t *find_result(struct waiting *w, struct ctl_answer *a)
+const json_t *move_find_result(struct waiting *w, struct ctl_answer *a)
 {
         const json_t *result;
 
@@ -60,7 +57,7 @@ static enum ctl_exit print_arrival(struct waiting *w, const char *from, const ch
 static bool has_ended(struct waiting *w, const char *from, enum ctl_exit *ret)
 {
         _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
-        const json_t *result = find_result(w, &a);
+        const json_t *result = move_find_result(w, &a);
         const char *text = text_at(result, "text"), *outage = strstr(text, ": ");
         enum outcome outcome = outcome_parse(text);
         bool was_begun = outcome == OUTCOME_UNDONE || outcome == OUTCOME_FAILED;
@@ -82,13 +79,13 @@ static const json_t *master_of(const json_t *service)
         return ctl_node_in(service, text_at(service, "holder"));
 }
 
-static bool master_is(const json_t *service, const char *state)
+bool master_is(const json_t *service, const char *state)
 {
         return is_at(master_of(service), "state", state) &&
                !problems_node_is_silent(service, master_of(service));
 }
 
-static bool master_prepares(const json_t *service)
+bool master_prepares(const json_t *service)
 {
         return master_is(service, "master") && has_text(master_of(service), "progress");
 }
@@ -127,31 +124,72 @@ static enum ctl_exit end_without_result(struct waiting *w, const json_t *service
         return print_arrival(w, from, "\"failoverctl history\" says how");
 }
 
-static enum ctl_exit follow_move(struct waiting *w, const char *from)
-{
+struct moving {
+        char from[NAME_SIZE]; /* the master that is to go, or empty */
+        usec_t timeout; /* of the change itself, after its preparation */
+        usec_t gone_since; /* the order; or 0 */
         enum ctl_exit exit_status;
-        usec_t gone_since = 0, timeout = w->timeout;
+};
 
-        while (!waiting_is_late(w)) {
-                const json_t *service = waiting_fetch(w);
-                bool gone = service && !has_value(service, "order") &&
-                            !master_is(service, "switching") && !master_is(service, "promoting");
+static bool has_moved(struct waiting *w, const json_t *service, void *moving)
+{
+        struct moving *m = moving;
+        bool gone = service && !has_value(service, "order") && !master_is(service, "switching") &&
+                    !master_is(service, "promoting");
 
-                waiting_show_progress(w, service);
-                if (show_preparation(w, service) && !w->c->options.timeout)
-                        w->timeout = waiting_elapsed(w) + timeout;
-                if (has_ended(w, from, &exit_status))
-                        return exit_status;
-                /* The result is written behind the end of the order: it may still be on its way. */
-                if (!gone)
-                        gone_since = 0;
-                else if (gone_since == 0)
-                        gone_since = ctl_now();
-                else if (ctl_now() - gone_since > RESULT_GRACE)
-                        return end_without_result(w, service, from);
-                ctl_pause(POLL_INTERVAL);
-        }
-        return waiting_end_late(w);
+        waiting_show_progress(w, service);
+        if (show_preparation(w, service) && !w->c->options.timeout)
+                w->timeout = waiting_elapsed(w) + m->timeout;
+        if (has_ended(w, m->from, &m->exit_status))
+                return true;
+        /* The result is written behind the end of the order: it may still be on its way. */
+        if (!gone || m->gone_since == 0)
+                m->gone_since = gone ? ctl_now() : 0;
+        if (!gone || ctl_now() - m->gone_since <= RESULT_GRACE)
+                return false;
+        m->exit_status = end_without_result(w, service, m->from);
+        return true;
+}
+
+static enum ctl_exit follow_move(struct waiting *w, const char *verb, const char *from)
+{
+        struct moving m = { .timeout = w->timeout };
+
+        words_print(m.from, sizeof(m.from), "%s", from);
+        ctl_on_interrupt(
+                "the %s goes on in the background.\n"
+                "To follow it, run \"failoverctl status\". Repeating the command joins it only as long as it runs.\n"
+                "To cancel it before the master shuts down, run: failoverctl cancel %s",
+                verb, w->service);
+        return waiting_until(w, has_moved, &m) ? m.exit_status : waiting_end_late(w);
+}
+
+/*
+ * Whether the order in the status is the one that this command would give. A forced one asks for more. Once a new
+ * master serves, the order may be one whose end this member has yet to hear of.
+ */
+static bool is_repeated(const struct ctl *c, const json_t *service, const char *verb)
+{
+        const struct ctl_options *o = &c->options;
+
+        return is_at(service, "order.type", verb) && o->at == 0 && !o->force && !o->dry_run &&
+               (!o->to || is_at(service, "order.to", o->to)) &&
+               (integer_at(service, "order.epoch") == integer_at(service, "epoch")
+                        ? has_text(service, "holder")
+                        : master_is(service, "promoting"));
+}
+
+static enum ctl_exit join_move(struct waiting *w, const json_t *service, const char *verb)
+{
+        const char *author = text_at(service, "order.ordered_by");
+        bool is_from_holder = strcmp(verb, "switchover") == 0 &&
+                              integer_at(service, "order.epoch") == integer_at(service, "epoch");
+
+        if (!w->c->options.json)
+                fprintf(stderr, "failoverctl: joining the %s that is running%s%s\n", verb,
+                        author[0] ? ", ordered by " : "", author);
+        w->epoch = integer_at(service, "order.epoch");
+        return follow_move(w, verb, is_from_holder ? text_at(service, "holder") : "");
 }
 
 static enum ctl_exit schedule(struct ctl *c)
@@ -172,9 +210,14 @@ static enum ctl_exit move(struct ctl *c, const char *verb,
         char url[CTL_URL_SIZE], from[NAME_SIZE] = "";
         struct plan plan = { .c = c, .order = url };
         enum ctl_exit exit_status;
+        const json_t *service;
 
         order_url_by_options(url, c, verb);
         waiting_for_cluster(&w, false);
+        w.before = move_result_number(&w);
+        service = waiting_fetch(&w);
+        if (is_repeated(c, service, verb))
+                return join_move(&w, service, verb);
         exit_status = plan_make(&plan, describe);
         if (exit_status != CTL_YES)
                 return exit_status;
@@ -195,7 +238,7 @@ static enum ctl_exit move(struct ctl *c, const char *verb,
                 from[0] = '\0'; /* the master has changed just now */
         if (!c->options.timeout && has_value(a.body, "hooks_ms"))
                 w.timeout += (usec_t)integer_at(a.body, "hooks_ms") * USEC_PER_MSEC;
-        return follow_move(&w, from);
+        return follow_move(&w, verb, from);
 }
 
 static void describe_takeover(struct plan *p, const json_t *service, const char *to)
@@ -271,92 +314,4 @@ enum ctl_exit ctl_failover(struct ctl *c)
                 return CTL_USAGE;
         }
         return move(c, "failover", describe_failover);
-}
-
-/* Until before_demote has ended, a master that is switching still serves. */
-static bool master_is_closing(const json_t *service)
-{
-        return master_is(service, "releasing") ||
-               (master_is(service, "switching") && bool_at(service, "database") &&
-                !is_at(master_of(service), "database", "running"));
-}
-
-/* The master learns of a cancellation only through the store, and may have begun to shut down by then. */
-static bool goes_on_after_cancel(struct waiting *w)
-{
-        for (w->began = ctl_now();; ctl_pause(POLL_INTERVAL)) {
-                _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
-                const json_t *result = find_result(w, &a), *service = waiting_fetch(w);
-                enum outcome outcome = outcome_parse(text_at(result, "text"));
-                bool is_switching = master_is(service, "switching");
-
-                if (integer_at(service, "epoch") > w->epoch)
-                        return true;
-                if (result)
-                        return outcome != OUTCOME_UNDONE && outcome != OUTCOME_REFUSED;
-                if (master_is_closing(service))
-                        return true;
-                if (waiting_elapsed(w) >= (is_switching ? CANCEL_TIMEOUT : RESULT_GRACE))
-                        return is_switching;
-        }
-}
-
-static enum ctl_exit fail_too_late(const struct waiting *w)
-{
-        return ctl_fail(
-                w->c, CTL_NO,
-                "too late: the master of %s is already changing; see \"failoverctl status\"",
-                w->service);
-}
-
-/* A drain or a restart has no order in the store, so only the member that runs it can cancel it. */
-static enum ctl_exit check_nothing_goes_on(struct waiting *w)
-{
-        const json_t *service = waiting_fetch(w);
-        const char *holder = text_at(service, "holder");
-
-        if (has_value(service, "order") ||
-            !(master_prepares(service) || master_is(service, "switching")))
-                return CTL_YES;
-        if (master_is_closing(service) || is_at(w->c->status.body, "node", holder))
-                return fail_too_late(w);
-        return ctl_fail(
-                w->c, CTL_NO,
-                "nothing was cancelled: to cancel a drain or a restart of %s, run this command there",
-                holder);
-}
-
-enum ctl_exit ctl_cancel(struct ctl *c)
-{
-        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
-        struct waiting w = waiting_begin(c, MOVE_TIMEOUT);
-        enum ctl_exit exit_status;
-        char url[CTL_URL_SIZE];
-        const json_t *order;
-        bool is_moving;
-
-        w.before = move_result_number(&w);
-        order = value_at(waiting_fetch(&w), "order");
-        is_moving = json_is_object(order);
-        if (clone_is_here(c, ctl_service_in(c->status.body, w.service)))
-                return clone_cancel(c);
-        w.epoch = integer_at(order, "epoch");
-        if (!is_moving && procedure_cancel_local(c, &exit_status))
-                return exit_status;
-        order_url(url, w.service, "cancel");
-        if (c->options.force)
-                ctl_url_add(url, "force", "true");
-        order_ask(c, CTL_POST, url, &a);
-        if (!order_was_accepted(&a))
-                return ctl_complain(c, &a);
-        if (has_value(a.body, "procedure"))
-                return procedure_follow_cancel(c, value_at(a.body, "procedure"));
-        if (is_moving && goes_on_after_cancel(&w))
-                return fail_too_late(&w);
-        exit_status = !is_moving && json_is_false(value_at(a.body, "changed"))
-                              ? check_nothing_goes_on(&w)
-                              : CTL_YES;
-        if (exit_status == CTL_YES)
-                order_print_done(c, &a, "no longer has a pending operation");
-        return exit_status;
 }

@@ -61,19 +61,20 @@ void waiting_for_cluster(struct waiting *w, bool needs_positions);
 enum ctl_exit waiting_end(struct waiting *w, enum ctl_exit exit_status, const char *text);
 enum ctl_exit waiting_end_late(struct waiting *w);
 
-/* cancel-clone.c. Both go by the status that was fetched last. */
-
-/* Whether a cancellation that is sent to the member here is about a clone. */
-bool clone_is_here(const struct ctl *c, const json_t *service);
-/* Returns when the clone is undone. */
-enum ctl_exit clone_cancel(struct ctl *c);
-
 /* restart.c, restart-all.c */
 
 #define RESTART_TEXT "check the configuration of the database on {node}, and restart it"
 
 /* moves.c */
 
+#define RESULT_GRACE (2 * USEC_PER_SEC) /* from the end of an order to its result */
+
+/* By its last report, if that is recent. */
+bool master_is(const json_t *service, const char *state);
+/* Whether it still serves, while it gets ready for a planned change. */
+bool master_prepares(const json_t *service);
+/* The result of the order that @w follows, or NULL. It lives as long as @a. */
+const json_t *move_find_result(struct waiting *w, struct ctl_answer *a);
 /* The index of the last result of a move. */
 int64_t move_result_number(struct waiting *w);
 /* Returns whether the order has ended, with the exit status. */

@@ -98,25 +98,37 @@ void plan_consult(struct plan *p, struct hazard_order order)
         }
 }
 
+struct drafting {
+        struct plan *plan;
+        void (*describe)(struct plan *p, const json_t *service);
+        enum ctl_exit exit_status;
+};
+
+static bool is_drafted(struct waiting *w, const json_t *service, void *drafting)
+{
+        struct drafting *d = drafting;
+        struct plan *p = d->plan;
+
+        if (!ctl_is_good(&w->c->status))
+                d->exit_status = ctl_complain(w->c, &w->c->status);
+        else if (!p->is_of_node && !service)
+                d->exit_status = ctl_fail(w->c, CTL_USAGE, "unknown service \"%s\"", w->service);
+        if (d->exit_status != CTL_YES)
+                return true;
+        p->hazard[0] = p->risk[0] = p->weakening[0] = p->notes[0] = p->steps[0] = '\0';
+        d->describe(p, p->is_of_node ? w->c->status.body : service);
+        return !p->hazard[0] || w->c->options.force;
+}
+
 enum ctl_exit plan_make(struct plan *p, void (*describe)(struct plan *p, const json_t *service))
 {
-        const struct ctl_options *o = &p->c->options;
         struct waiting w = waiting_begin(p->c, CTL_FOREVER);
+        struct drafting d = { .plan = p, .describe = describe };
 
-        for (;; ctl_pause(HAZARD_INTERVAL)) {
-                const json_t *service = p->is_of_node ? ctl_fetch_status_here(p->c)
-                                                      : waiting_fetch(&w);
-
-                if (!ctl_is_good(&p->c->status))
-                        return ctl_complain(p->c, &p->c->status);
-                if (!service)
-                        return ctl_fail(p->c, CTL_USAGE, "unknown service \"%s\"", w.service);
-                p->hazard[0] = p->risk[0] = p->weakening[0] = p->notes[0] = p->steps[0] = '\0';
-                describe(p, service);
-                if (!p->hazard[0] || o->force ||
-                    waiting_elapsed(&w) >= MIN(HAZARD_PATIENCE, w.timeout / 2))
-                        return CTL_YES;
-        }
+        w.timeout = MIN(HAZARD_PATIENCE, w.timeout / 2);
+        w.interval = HAZARD_INTERVAL;
+        (void)waiting_until(&w, is_drafted, &d); /* the hazard stays in the plan */
+        return d.exit_status;
 }
 
 /* A GET, because an earlier version ignores the parameter, and would carry out a POST. */

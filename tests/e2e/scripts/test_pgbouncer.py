@@ -196,6 +196,25 @@ def test_cancel_during_the_pause_resumes_the_pooler(lab, command):
     lab.use(hooks)
 
 
+def test_an_interrupted_switchover_goes_on_and_is_joined(lab):
+    hooks = lab.extra
+    lab.use(hooks.replace("timeout = 10s", "timeout = 50s"))
+    master, standby = lab.wait_fit()
+    lab.begin_query(master)
+    first = in_background(master, "switchover", SERVICE)
+    assert any("switching" in line for line in first.stdout)
+    first.send_signal(signal.SIGTERM)  # like Ctrl-C, which a background job may have been told to ignore
+    said = first.communicate(timeout=LIMIT)[0]
+    check("goes on in the background" in said and "failoverctl cancel " + SERVICE in said, said)
+    second = in_background(master, "switchover", SERVICE)
+    assert "joining the switchover" in second.stdout.readline()
+    master.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE wait_event = 'PgSleep'", check=False)
+    said = second.communicate(timeout=LIMIT)[0]
+    check(second.returncode == 0 and standby.name + " is the master" in said, said)
+    assert lab.wait_whole()[0] is standby
+    lab.use(hooks)
+
+
 def test_dead_pgbouncer_keeps_no_other_paused(lab):
     hooks = lab.extra
     before, _, behind = hooks.rpartition(" shop ")
