@@ -36,6 +36,8 @@ void api_hazards(struct api *a, struct http_request *r, const struct form *form)
                                       .is_scheduled = form_value(form, "at") != NULL };
         struct api_target t;
 
+        if (!order.verb)
+                order.verb = "stop"; /* what depends on this member */
         if (!hazards_know(order.verb))
                 api_reply_error(
                         r, HTTP_BADREQUEST,
