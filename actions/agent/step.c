@@ -9,6 +9,7 @@
 
 #include "actions/agent/agent.h"
 #include "election/base/memory.h"
+#include "system/json.h"
 
 #define POLL_INTERVAL (10 * USEC_PER_MSEC)
 #define POLL_HURRIED (2 * USEC_PER_MSEC) /* clients wait for a promotion, */
@@ -141,6 +142,7 @@ static const char *take_args(const struct agent *a, struct step *s, const json_t
 
         if (target)
                 snprintf(s->target, sizeof(s->target), "%s", target);
+        snprintf(s->method, sizeof(s->method), "%s", text_at(args, "method"));
         s->order.is_forced = json_is_true(json_object_get(args, "force"));
         s->order.is_for_stop = json_is_true(json_object_get(args, "stop"));
         if (json_is_object(primary)) {
@@ -290,6 +292,17 @@ void step_begin_own(struct agent *a, const struct step_kind *kind, const struct 
         begin(a, s);
 }
 
+/* A new engine does not know what its predecessor has ordered. Its order gets the result of the step that runs. */
+static bool joins_running(struct agent *a, const struct step *s)
+{
+        if (!a->step || a->step->type != FAILOVER_STEP_BOOTSTRAP || s->type != a->step->type ||
+            s->epoch != a->step->epoch || strcmp(s->method, a->step->method) != 0)
+                return false;
+        step_send_done(a, a->step, "it was ordered again");
+        a->step->id = s->id;
+        return true;
+}
+
 void step_run(struct agent *a, const json_t *message)
 {
         const json_t *args = json_object_get(message, "args");
@@ -298,6 +311,10 @@ void step_run(struct agent *a, const json_t *message)
 
         read_step(a, message, s);
         why = s->kind ? take_args(a, s, args) : "unknown step";
+        if (!why && joins_running(a, s)) {
+                step_free(s);
+                return;
+        }
         if (!why)
                 why = make_room(a, s);
         if (why) {

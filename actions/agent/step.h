@@ -99,6 +99,7 @@ struct step {
         struct work_order order;
         enum close_mode mode;
         char target[NAME_SIZE]; /* of the hand-over for which the database is closed */
+        char method[NAME_SIZE]; /* of a bootstrap */
         /* A job of this step, and what became of it. */
         struct process *worker;
         usec_t work_limit; /* of the next job alone; 0: it has as long as the step */

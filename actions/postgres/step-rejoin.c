@@ -525,7 +525,10 @@ static enum progress bootstrap_stages(struct agent *a, struct step *s)
         struct notes *n = s->notes;
 
         STAGES(s) {
-                RUN(s, bootstrap_work(a, s));
+                /* An interrupted adoption may have begun the restart, and the server takes no logins then. */
+                n->needs_restart = n->details.may_restart && a->watch.state == WATCH_ALIVE && a->watch.is_stopping;
+                if (!n->needs_restart)
+                        RUN(s, bootstrap_work(a, s));
                 if (n->needs_restart) {
                         RUN(s, step_close(a, s, CLOSE_FAST)); /* the promotion starts it again */
                         RUN(s, bootstrap_work(a, s));
