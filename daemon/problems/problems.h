@@ -235,7 +235,7 @@ enum { PROBLEM_TEXT_SIZE = 512 };
 struct problem_claim {
         const char *node; /* or "" */
         bool covers_service; /* all other nodes too */
-        bool is_procedure; /* and not a switchover */
+        const char *procedure; /* its name; NULL for a switchover */
         const char *runner; /* of its own record; or NULL */
 };
 

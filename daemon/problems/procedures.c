@@ -1,4 +1,6 @@
 /* The procedures of a service, by their records in the status: what is unfinished, and what conflicts. */
+#include <string.h>
+
 #include "daemon/problems/internal.h"
 #include "election/base/words.h"
 
@@ -51,16 +53,32 @@ static bool covers_service(const json_t *service, const json_t *record)
                  is_at(service, "holder", text_at(record, "node")) && !bool_at(service, "paused"));
 }
 
+static bool is_clone(const struct problem_claim *claim)
+{
+        return claim->procedure && strcmp(claim->procedure, "clone") == 0;
+}
+
+/* A copy breaks off when its source shuts down, and a master cannot restart and hand over at once. */
+static bool meets_at_master(const json_t *service, const json_t *record,
+                            const struct problem_claim *claim)
+{
+        if (is_at(record, "name", "clone"))
+                return !claim->procedure || is_at(service, "holder", claim->node);
+        return is_at(record, "name", "restart") &&
+               is_at(service, "holder", text_at(record, "node")) &&
+               (!claim->procedure || is_clone(claim));
+}
+
 /* A switchover needs its master and its target to itself. */
 static bool meets_switchover(const json_t *service, const struct problem_claim *claim)
 {
         const json_t *order = value_at(service, "order");
 
-        return claim->is_procedure && is_at(order, "type", "switchover") &&
-               has_text(service, "holder") &&
+        return is_at(order, "type", "switchover") && has_text(service, "holder") &&
                integer_at(order, "epoch") == integer_at(service, "epoch") &&
-               (claim->covers_service || is_at(service, "holder", claim->node) ||
-                !has_text(order, "to") || is_at(order, "to", claim->node));
+               (!claim->procedure || claim->covers_service || is_clone(claim) ||
+                is_at(service, "holder", claim->node) || !has_text(order, "to") ||
+                is_at(order, "to", claim->node));
 }
 
 bool problems_find_conflict(const json_t *status, const json_t *service,
@@ -76,7 +94,7 @@ bool problems_find_conflict(const json_t *status, const json_t *service,
                     (claim->runner && is_at(record, "runner", claim->runner)))
                         continue;
                 if (!is_wide && !covers_service(service, record) &&
-                    !is_at(record, "node", claim->node))
+                    !is_at(record, "node", claim->node) && !meets_at_master(service, record, claim))
                         continue;
                 words_print(ret, PROBLEM_TEXT_SIZE, "%s, is running; wait until it has ended%s",
                             problems_name_procedure(status, record, name),

@@ -179,10 +179,12 @@ bool api_procedure_intercepts(struct api *a, struct http_request *r, const struc
 {
         bool is_switchover = order->type == NODE_ORDER_SWITCHOVER && order->due == 0 &&
                              !order->is_forced;
+        const char *name = order->type == NODE_ORDER_CLONE ? "clone"
+                                                           : ""; /* no other name matters */
         struct problem_claim claim = { .node = a->conf->node.name,
                                        .covers_service = order->type == NODE_ORDER_BOOTSTRAP ||
                                                          order->type == NODE_ORDER_REMOVE,
-                                       .is_procedure = !is_switchover,
+                                       .procedure = is_switchover ? NULL : name,
                                        .runner = form_value(form, "runner") };
         json_auto_t *status = NULL;
         char why[PROBLEM_TEXT_SIZE];
@@ -255,20 +257,42 @@ static void carry_out_cancel(struct records *all, json_t *record, const struct n
                 records_write(all, record, NULL);
 }
 
-/* A first master that is missing is no fault in itself, so only the record can tell of it. */
+static void mark_work_done(json_t *record)
+{
+        json_t *step = value_at(record, "work.step");
+
+        if (!step || find_by(value_at(record, "done"), "", text_at(step, "")))
+                return;
+        if (!has_value(record, "done"))
+                (void)json_object_set_new(record, "done", json_array());
+        (void)json_array_append(value_at(record, "done"), step);
+        if (has_text(record, "binds"))
+                (void)json_object_set(record, "is_bound", json_true());
+}
+
+/*
+ * The record stays unfinished if its command has died before it sent the order. So does that of a bootstrap that has
+ * failed: a first master that is missing is no fault in itself, so only the record can tell of it.
+ */
 static void settle(const struct api *a, size_t service, json_t *record)
 {
         const struct api_step *step = &a->steps[service];
-        bool has_ended = integer_at(record, "work.started_ms") ==
-                                 (int64_t)(a->stats.started / USEC_PER_MSEC) &&
-                         (int64_t)step->n_ended > integer_at(record, "work.before");
+        bool is_same = integer_at(record, "work.started_ms") ==
+                       (int64_t)(a->stats.started / USEC_PER_MSEC);
+        bool has_ended = is_same && (int64_t)step->n_ended > integer_at(record, "work.before");
+        bool is_unsent = is_same && !has_ended && has_text(record, "runner") &&
+                         !has_text(record, "cancelled_by");
         bool ok = has_ended && step->ok;
         const char *text = has_ended ? step->text : "it was interrupted";
 
+        if (ok)
+                mark_work_done(record);
         (void)json_object_del(record, "work"); /* it is there */
+        if (is_unsent)
+                return;
         if (bool_at(record, "ends_alone") && (ok || !bool_at(record, "covers_service"))) {
                 record_end(record, ok, text[0] ? text : "done");
-                (void)json_object_set(record, "is_unseen", json_true());
+                (void)json_object_set_new(record, "unseen_ms", api_json_msec(clock_wall()));
         } else if (!ok) {
                 (void)json_object_set_new(record, "text", api_json_string(text));
         }

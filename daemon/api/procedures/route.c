@@ -31,7 +31,7 @@ static bool refuse_conflict(struct api *a, struct http_request *r, const struct 
 {
         const struct problem_claim claim = { .node = text_at(record, "node"),
                                              .covers_service = bool_at(record, "covers_service"),
-                                             .is_procedure = true,
+                                             .procedure = text_at(record, "name"),
                                              .runner = text_at(record, "runner") };
         json_auto_t *status = api_status_json(a);
         char why[PROBLEM_TEXT_SIZE];
@@ -70,7 +70,7 @@ void api_procedure(struct api *a, struct http_request *r, const struct api_targe
                 return;
         }
         if (!is_new && (integer_at(record, "revision") != integer_at(stored, "revision") ||
-                        has_value(stored, "end"))) {
+                        (has_value(stored, "end") && !has_value(stored, "unseen_ms")))) {
                 records_reply_outdated(r);
                 return;
         }

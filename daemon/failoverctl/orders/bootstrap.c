@@ -30,7 +30,9 @@ bool bootstrap_is_master_here(const json_t *status, const json_t *service,
 
 static enum step_state admit_if_needed(struct run *r)
 {
-        const struct problem_claim claim = { .node = r->here, .covers_service = true };
+        const struct problem_claim claim = { .node = r->here,
+                                             .covers_service = true,
+                                             .procedure = r->procedure->name };
         char text[PROBLEM_TEXT_SIZE];
 
         if (integer_at(r->service, "epoch") > 0)
@@ -40,7 +42,7 @@ static enum step_state admit_if_needed(struct run *r)
         return need_informed_member(r);
 }
 
-/* The exit status stays that of a refusal, except for whoever has missed the end of the same command. */
+/* The exit status stays that of a refusal. */
 static enum step_state end_if_done(struct run *r)
 {
         const json_t *own = ctl_node_in(r->service, r->here);
@@ -50,10 +52,6 @@ static enum step_state end_if_done(struct run *r)
         if (!bootstrap_is_master_here(r->status, r->service, text) ||
             !is_at(own, "database", "running"))
                 return STEP_READY;
-        if (!is_paused && work_ended_unseen(r) && !r->c->options.dry_run) {
-                disown_relieve_unit(r->c, true);
-                return run_end(r, CTL_YES, "it has finished meanwhile: %s", text);
-        }
         if (is_paused && opens)
                 return run_end(
                         r, CTL_REFUSED,
@@ -84,6 +82,16 @@ static enum step_state admit(struct run *r)
                                 r->c, CTL_NO,
                                 "the server must be restarted once for its settings: repeat with --restart"));
         return state;
+}
+
+static bool stands(const struct run *r, const json_t *record)
+{
+        const json_t *own = ctl_node_in(r->service, r->here);
+
+        if (integer_at(r->service, "epoch") == integer_at(record, "notes.epoch"))
+                return true; /* the lease is still to come */
+        return is_at(r->service, "holder", r->here) &&
+               (!is_at(own, "state", "master") || is_at(own, "database", "running"));
 }
 
 static void assess_recovery(struct run *r, struct plan *p)
@@ -216,7 +224,7 @@ static const struct step open_up[] = {
 
 #define FIRST(options, table) \
         { "bootstrap", "bootstrap {service} " options, STEPS(table), .limit = SETUP_TIMEOUT, .covers_service = true, \
-          .ends_alone = true, .admit = admit, .assess = assess }
+          .ends_alone = true, .admit = admit, .assess = assess, .stands = stands }
 
 const struct procedure bootstrap_initdb        = FIRST("--initdb", initdb);
 const struct procedure bootstrap_adopt         = FIRST("--adopt", adopt);

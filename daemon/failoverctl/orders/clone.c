@@ -82,6 +82,15 @@ static bool has_no_database(const struct run *r)
         return !has_database(r);
 }
 
+static bool stands(const struct run *r, const json_t *record)
+{
+        const json_t *own = ctl_node_in(r->service, r->here);
+
+        (void)record;
+        return has_database(r) && !is_at(r->service, "holder", r->here) &&
+               (!has_text(own, "reason") || problems_node_has(own, CONDITION_REJOINING));
+}
+
 /* A copy fails through no fault of its own if the master has yet to let this node in. */
 static enum step_state look_copied(struct run *r)
 {
@@ -130,10 +139,14 @@ static const struct step steps[] = {
 };
 /* clang-format on */
 
-const struct procedure clone_here = {
-        "clone",        "clone {service}", STEPS(steps), .limit = SETUP_TIMEOUT, .ends_alone = true,
-        .admit = admit, .assess = assess
-};
+const struct procedure clone_here = { "clone",
+                                      "clone {service}",
+                                      STEPS(steps),
+                                      .limit = SETUP_TIMEOUT,
+                                      .ends_alone = true,
+                                      .admit = admit,
+                                      .assess = assess,
+                                      .stands = stands };
 
 enum ctl_exit ctl_clone(struct ctl *c)
 {

@@ -74,7 +74,8 @@ static bool awaits_limit(const json_t *node)
 
 static enum step_state admit(struct run *r)
 {
-        if (!r->service || (bool_at(r->service, "database") && has_text(r->service, "holder")))
+        waiting_for_cluster(&r->waiting, false);
+        if (!run_fetch(r) || (bool_at(r->service, "database") && has_text(r->service, "holder")))
                 return STEP_READY;
         return run_end_told(
                 r,

@@ -168,6 +168,8 @@ static enum step_state record_step(struct run *r, const struct step *s, const ch
         enum step_state state;
 
         set_text(r->record, "step", key);
+        if (has_value(r->record, "work") && !has_text(r->record, "work.step"))
+                set_text(value_at(r->record, "work"), "step", key);
         if (s->text)
                 set_text(r->record, "text", fill_in(r, s->text, text));
         if (s->binds)
@@ -277,16 +279,19 @@ static bool is_over(struct waiting *w, const json_t *service, void *run)
 static bool is_admitted(struct waiting *w, const json_t *service, void *run)
 {
         struct run *r = run;
-        enum step_state state;
+        enum step_state state = STEP_READY;
 
         (void)w;
         (void)service;
         run_take_status(r);
         r->keeper->refresh(r);
-        if (has_value(r->record, "began_ms"))
+        if (!has_value(r->record, "began_ms") && r->procedure->admit) {
+                state = r->procedure->admit(r);
+                /* It may have waited for a member that has just started, and has found the record since. */
+                r->keeper->refresh(r);
+        }
+        if (has_value(r->record, "began_ms") && !r->has_complained)
                 state = STEP_READY;
-        else
-                state = r->procedure->admit ? r->procedure->admit(r) : STEP_READY;
         if (state == STEP_WAITS)
                 show_line(r, "waiting: ", r->text);
         if (state == STEP_READY)
@@ -303,6 +308,22 @@ static enum ctl_exit tell_end(struct run *r)
                                       : waiting_end(&r->waiting, r->exit_status, r->text);
 }
 
+static void tell_of_record(const struct run *r)
+{
+        char name[PROBLEM_TEXT_SIZE];
+
+        if (r->c->options.json)
+                return;
+        (void)problems_name_procedure(r->status, r->record, name);
+        if (is_at(r->record, "state", "ended"))
+                fprintf(stderr,
+                        "failoverctl: %s, has finished meanwhile, and is not run again this time\n",
+                        name);
+        else
+                fprintf(stderr, "failoverctl: %s %s\n",
+                        is_at(r->record, "state", "running") ? "joining" : "continuing", name);
+}
+
 /* Returns whether to go on. If not, @r->exit_status is set. */
 static bool begin(struct run *r)
 {
@@ -316,10 +337,7 @@ static bool begin(struct run *r)
                 return false;
         r->has_complained = true;
         if (has_value(r->record, "began_ms")) {
-                if (!r->c->options.json)
-                        fprintf(stderr, "failoverctl: %s %s\n",
-                                is_at(r->record, "state", "running") ? "joining" : "continuing",
-                                problems_name_procedure(r->status, r->record, text));
+                tell_of_record(r);
         } else if (r->keeper->finds_conflict(r, text)) {
                 r->exit_status = ctl_fail(r->c, CTL_REFUSED, "refused: %s", text);
                 return false;
@@ -396,7 +414,7 @@ enum ctl_exit procedure_run(struct ctl *c, const struct procedure *p, void *user
         run_adopt(&r, new_record(&r));
         is_begun = begin(&r);
         if (is_begun) {
-                r.waiting.changed = r.waiting.changed ? json_true() : NULL;
+                r.waiting.changed = json_true();
                 r.waiting.timeout = p->limit ? r.waiting.timeout : CTL_FOREVER;
                 r.exit_status = CTL_TIMED_OUT;
                 (void)waiting_until(&r.waiting, is_over, &r);

@@ -57,6 +57,11 @@ struct procedure {
         enum step_state (*admit)(struct run *r);
         /* Adds hazards, a risk and the order to the plan of a new run; or NULL. */
         void (*assess)(struct run *r, struct plan *p);
+        /*
+         * The member has just finished the work of @record while no command was waiting. If its result still stands,
+         * a repeated command only reports it. NULL: it begins anew.
+         */
+        bool (*stands)(const struct run *r, const json_t *record);
         /* Before this process takes an unfinished run up, which may be old; or NULL. */
         void (*resume)(struct run *r);
         /* Prints the result, and returns @exit_status. NULL: waiting_end(). */
@@ -125,8 +130,6 @@ void run_undo_mark(struct run *r, const char *step, const char *node);
 enum step_state work_look(struct run *r, const char *name);
 /* Makes the next look order it again. */
 void work_forget(struct run *r);
-/* This node's last record, if it is of this procedure and has succeeded while no command was waiting; or NULL. */
-const json_t *work_ended_unseen(const struct run *r);
 
 /* orders/need.c */
 

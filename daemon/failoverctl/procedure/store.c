@@ -14,6 +14,7 @@
 
 enum {
         ATTEND_INTERVAL_MSEC = 2000, /* a fifth of the key's TTL */
+        UNSEEN_MAX_MSEC = 300 * 1000, /* after that, the same command is meant as a new one */
         HTTP_OUTDATED = 412,
 };
 
@@ -22,13 +23,24 @@ static bool is_recorded(const struct run *r)
         return has_value(r->record, "revision");
 }
 
+/* Whoever has lost a terminal, or follows the advice of Ctrl-C, does not want a second restart. */
+static bool awaits_report(const struct run *r, const json_t *record)
+{
+        return has_value(record, "unseen_ms") && integer_at(record, "end.exit") == CTL_YES &&
+               has_value(record, "done") &&
+               integer_at(r->status, "time_ms") - integer_at(record, "unseen_ms") <
+                       UNSEEN_MAX_MSEC &&
+               r->procedure->stands && r->procedure->stands(r, record);
+}
+
 static const json_t *find_unfinished(const struct run *r)
 {
         const json_t *record;
         size_t i;
 
         json_array_foreach(value_at(r->service, "procedures"), i, record)
-                if (is_at(record, "command", r->command) && !has_value(record, "end") &&
+                if (is_at(record, "command", r->command) &&
+                    (!has_value(record, "end") || awaits_report(r, record)) &&
                     (r->procedure->is_anywhere || is_at(record, "node", r->here)))
                         return record;
         return NULL;
@@ -53,13 +65,17 @@ static void refresh(struct run *r)
                 run_adopt(r, json_deep_copy(stored));
         else
                 (void)json_object_set(r->record, "attended", value_at(stored, "attended"));
+        if (awaits_report(r, r->record)) {
+                (void)json_object_del(r->record, "end"); /* both are there */
+                (void)json_object_del(r->record, "unseen_ms");
+        }
 }
 
 static bool finds_conflict(struct run *r, char ret[static PROBLEM_TEXT_SIZE])
 {
         const struct problem_claim claim = { .node = r->here,
                                              .covers_service = r->procedure->covers_service,
-                                             .is_procedure = true };
+                                             .procedure = r->procedure->name };
         const json_t *last = find_by(value_at(r->service, "procedures"), "node", r->here);
 
         if (problems_find_conflict(r->status, r->service, &claim, ret))

@@ -64,6 +64,9 @@ enum step_state work_look(struct run *r, const char *name)
                 return is_working || r->has_acted ? STEP_WAITS : STEP_READY;
         if (bool_at(step, "ok"))
                 return STEP_DONE;
+        /* What cannot be undone must be finished, and the operator has just asked for that. */
+        if (!r->has_acted && has_text(r->record, "binds"))
+                return note_work(r, STEP_READY);
         return run_end(r, CTL_NO, "%.*s failed: %s", (int)strcspn(r->command, " "), r->command,
                        text_at(step, "text"));
 }
@@ -72,14 +75,4 @@ void work_forget(struct run *r)
 {
         (void)json_object_del(r->record, "work"); /* if it is there */
         r->has_acted = false;
-}
-
-const json_t *work_ended_unseen(const struct run *r)
-{
-        const json_t *last = find_by(value_at(r->service, "procedures"), "node", r->here);
-
-        return is_at(last, "command", r->command) && bool_at(last, "is_unseen") &&
-                               integer_at(last, "end.exit") == CTL_YES
-                       ? last
-                       : NULL;
 }
