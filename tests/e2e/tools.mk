@@ -9,6 +9,9 @@ TOOL_NEEDS_executor-host := $(NEEDS_daemon)
 TOOL_NEEDS_gtid-sums     := base
 TOOL_LINK_executor-host  := $(LINK_failoverd)
 
+TOOL_NEEDS_procedures := $(NEEDS_failoverctl)
+TOOL_LINK_procedures  := $(LINK_failoverctl)
+
 TOOL_MAIN_restarting-ctl  := $(BUILD)/daemon/failoverctl/main.o
 TOOL_NEEDS_restarting-ctl := $(NEEDS_failoverctl)
 TOOL_LINK_restarting-ctl  := $(LINK_failoverctl)

@@ -27,6 +27,7 @@ SUITES = {
     "daemon/access/": "unit/daemon/ e2e/security/test_access",
     "daemon/api/": "unit/daemon/ e2e/store/ e2e/cli/ e2e/monitoring/",
     "daemon/api/page/": "e2e/page/",
+    "daemon/api/procedures/": "unit/daemon/ e2e/procedures/",
     "daemon/base/": "unit/daemon/ e2e/executor/ e2e/monitoring/test_journal e2e/store/test_late",
     "daemon/checks/": "unit/daemon/ e2e/scripts/",
     "daemon/engine/": "unit/daemon/ e2e/failover/ e2e/fence/ e2e/store/test_members",
@@ -34,6 +35,7 @@ SUITES = {
     "daemon/executor/": "unit/daemon/ e2e/executor/ e2e/addresses/ e2e/scripts/ e2e/watchdog/",
     "daemon/failoverctl/": "unit/failoverctl/ e2e/cli/ e2e/page/test_top e2e/failover/test_operators "
                            "e2e/failover/test_drill e2e/monitoring/test_healthy",
+    "daemon/failoverctl/procedure/": "e2e/procedures/",
     "daemon/gossip/": "unit/daemon/ e2e/gossip/",
     "daemon/peers/": "unit/daemon/ e2e/network/ e2e/security/test_tls",
     "daemon/hazards/": "unit/daemon/ e2e/failover/test_checked_commands e2e/failover/test_guards",

@@ -169,6 +169,15 @@ class Round:
             if command.undo:
                 insist(command.node, *command.undo)
         wait_for("the end of the pause", self.end_keeping, checks.LIMIT, checks.POLL)
+        wait_for("the end of all procedures", self.finish_procedures, checks.LIMIT, checks.POLL)
+
+    def finish_procedures(self):
+        """Repeats each command that "status" calls unfinished, as it advises."""
+        left = [record for record in service(self.master).get("procedures", []) if record["state"] != "ended"]
+        for record in left:
+            if record["state"] == "unfinished":
+                self.give(Command(self.lab.nodes[record["node"]], record["command"].split()), 0)
+        return not left
 
     def end_keeping(self):
         """A kept master that has rebooted cannot tell itself from a copy, so the operator must vouch for it."""
