@@ -91,10 +91,39 @@ static const char *translate(const char *block, const char *name)
                 { "service", "weight", "checks have no weights; see last_resort" },
                 { "service", "nopreempt", "leave it out: a service moves back only with failback = true" },
                 { "service", "preempt_delay", "write failback = true and failback_delay =" },
+                /* Patroni's, in whichever block. */
+                { NULL, "synchronous_mode", "write replication = sync in the service block" },
+                { NULL, "synchronous_mode_strict", "write replication = strict in the service block" },
+                { NULL, "synchronous_node_count", "write sync_standbys in the service block" },
+                { NULL, "maximum_lag_on_failover", "write max_loss in the service block" },
+                { NULL, "failover_priority", "write priority in the service block" },
+                { NULL, "nofailover", "write may_be_promoted = false in the service block" },
+                { NULL, "nosync", "write may_be_synchronous = false in the service block" },
+                { NULL, "noloadbalance", "write tags = { \"noloadbalance=true\" } in the gossip block" },
+                { NULL, "scope", "that is the title of the service block" },
+                { NULL, "connect_address", "write address in this node's member block" },
+                { NULL, "loop_wait", "write renew in the service block, or health_interval in the postgres block" },
+                { NULL, "retry_timeout", "leave it out: a master keeps trying until its ttl has passed" },
+                { NULL, "primary_start_timeout", "write on_crash and recovery_timeout in the service block" },
+                { NULL, "master_start_timeout", "write on_crash and recovery_timeout in the service block" },
+                { NULL, "failsafe_mode", "leave it out: it is always on with an etcd block, and the built-in store needs a quorum" },
+                { NULL, "use_pg_rewind", "write rejoin in the postgres block; rewinding is the default" },
+                { NULL, "use_slots", "leave it out: failoverd always uses slots" },
+                { NULL, "slots", "leave it out: your physical slots and logical failover slots follow the master" },
+                { NULL, "create_replica_methods", "write clone_command in the postgres block" },
+                { NULL, "initdb", "write initdb_options in the postgres block" },
+                { NULL, "authentication", "write replication_user and passfile in the postgres block" },
+                { NULL, "pgpass", "write passfile in the postgres block" },
+                { NULL, "parameters", "write service_settings = true in the postgres block, and use failoverctl settings" },
+                { NULL, "pg_hba", "write service_settings = true in the postgres block, and use failoverctl settings" },
+                { NULL, "standby_cluster", "write upstream in the postgres block" },
+                { NULL, "callbacks", "write a hook block in the service block, or a handler block in the gossip block" },
+                { NULL, "pre_promote", "write a hook block with on = before_promote in the service block" },
+                { NULL, "postgresql", "the block is called postgres, and belongs in a service block" },
         };
 
         for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
-                if (strcmp(block, words[i].block) == 0 && strcmp(name, words[i].name) == 0)
+                if ((!words[i].block || strcmp(block, words[i].block) == 0) && strcmp(name, words[i].name) == 0)
                         return words[i].advice;
         }
         return NULL;

@@ -72,7 +72,7 @@ static int parse_size(const struct conf_option *o, const char *value, void *fiel
         uint64_t size;
         int r;
 
-        r = size_parse(value, false, &size);
+        r = size_parse(value, &size);
         if (r == 0)
                 r = in_range(o, size);
         if (r == 0)

@@ -1,6 +1,7 @@
 /* The gossip block as a whole: tags that fit, and a door that is not open to everybody. */
 #include <pwd.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "conf/checks/check.h"
 
@@ -50,12 +51,29 @@ static void warn_of_open_rpc(const struct loading *l)
                      gossip->rpc_listen);
 }
 
+static void warn_of_open_secret(const struct loading *l, const char *name, const char *value)
+{
+        const struct conf_gossip *gossip = &l->conf->gossip;
+        const char *file;
+        struct stat st;
+
+        if (!l->examines_host || !value[0])
+                return;
+        file = places_nearest(l->places, gossip, name)->file;
+        if (stat(file, &st) == 0 && (st.st_mode & S_IROTH))
+                WARN(l, gossip, name,
+                     "%s: every user of this machine can read it; run: chgrp failoverd %s && chmod 640 %s", name,
+                     file, file);
+}
+
 int check_gossip(const struct loading *l, const void *block)
 {
         int r;
 
         (void)block; /* there is one */
         warn_of_open_rpc(l);
+        warn_of_open_secret(l, "key", l->conf->gossip.key);
+        warn_of_open_secret(l, "rpc_key", l->conf->gossip.rpc_key);
         r = check_advertised_address(l);
         return r < 0 ? r : check_tags(l);
 }

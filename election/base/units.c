@@ -20,6 +20,7 @@ static const struct unit durations[] = {
         { "us", 1 },
         { "ms", USEC_PER_MSEC },
         { "s", USEC_PER_SEC },
+        { "m", 60 * USEC_PER_SEC }, /* never printed, because the next one wins */
         { "min", 60 * USEC_PER_SEC },
         { "h", 3600 * USEC_PER_SEC },
         { "d", USEC_PER_DAY },
@@ -117,9 +118,9 @@ int duration_parse(const char *s, usec_t bare, usec_t *ret)
         return parse(durations, s, bare, false, ret);
 }
 
-int size_parse(const char *s, bool any_case, uint64_t *ret)
+int size_parse(const char *s, uint64_t *ret)
 {
-        return parse(sizes, s, 1, any_case, ret);
+        return parse(sizes, s, 1, true, ret);
 }
 
 static void print(const struct unit *units, uint64_t value, char *ret, size_t size)

@@ -18,10 +18,9 @@ int number_parse(const char *s, uint64_t *ret);
 int duration_parse(const char *s, usec_t bare, usec_t *ret);
 
 /*
- * The same for bytes, with kB, MB, GB and TB, or KiB, MiB, GiB and TiB. With @any_case "mb" is as
- * good as "MB", as for other health checks.
+ * The same for bytes, with kB, MB, GB and TB, or KiB, MiB, GiB and TiB. "mb" is as good as "MB".
  */
-int size_parse(const char *s, bool any_case, uint64_t *ret);
+int size_parse(const char *s, uint64_t *ret);
 
 /* Prints it with the largest unit that needs no fraction. */
 void duration_print(usec_t length, char *ret, size_t size);

@@ -279,7 +279,7 @@ bool health_parse(const struct form *f, struct health_question *q,
 
         q->form = f;
         q->counts_received = mode && strcmp(mode, "write") == 0;
-        if (lag && size_parse(lag, true, &q->lag_max) < 0)
+        if (lag && size_parse(lag, &q->lag_max) < 0)
                 return no(reason, "lag must be a number of bytes, optionally with kB, MB, GB, KiB, MiB or GiB");
         q->limits_lag = lag != NULL;
         q->limits_size = lag && lag[strspn(lag, "0123456789")] != '\0';

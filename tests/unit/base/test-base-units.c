@@ -21,6 +21,7 @@ static void durations_have_units(void **state)
                 { "1.5s", 0, 1500000 },
                 { "10 s", 0, 10000000 },
                 { "2min", 0, 120000000 },
+                { "2m", 0, 120000000 },
                 { "0.000001h", 0, 3600 },
                 { "", -EINVAL, 0 },
                 { "s", -EINVAL, 0 },
@@ -74,12 +75,11 @@ static void sizes_have_the_units_of_people(void **state)
 
         (void)state;
         for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++) {
-                assert_int_equal(size_parse(good[i].s, true, &n), 0);
+                assert_int_equal(size_parse(good[i].s, &n), 0);
                 assert_int_equal(n, good[i].n);
         }
         for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
-                assert_true(size_parse(bad[i], true, &n) < 0);
-        assert_int_equal(size_parse("10mb", false, &n), -EINVAL);
+                assert_true(size_parse(bad[i], &n) < 0);
 }
 
 static void they_are_printed_without_fractions(void **state)

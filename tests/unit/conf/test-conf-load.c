@@ -60,7 +60,8 @@ static struct conf *load_text(struct tempdir *s, const char *text)
         char path[TEMPDIR_PATH_SIZE];
 
         tempdir_write_text(s, "failoverd.conf", text);
-        return load_path(tempdir_path(s, "failoverd.conf", path));
+        assert_int_equal(chmod(tempdir_path(s, "failoverd.conf", path), 0600), 0); /* it may have a gossip key */
+        return load_path(path);
 }
 
 static char *dump(const struct conf *conf)

@@ -99,8 +99,9 @@ static void sizes_know_powers_of_1000_and_of_1024(void **state)
                 { "1000MB", 0, 1000000000, "1GB" },
                 { "16777216TiB", -ERANGE, 0, NULL },
                 { "16777215TiB", 0, UINT64_C(16777215) << 40, NULL },
-                { "64KB", -EINVAL, 0, NULL },
-                { "64mib", -EINVAL, 0, NULL },
+                { "64KB", 0, 64000, "64kB" },
+                { "16mb", 0, 16000000, "16MB" },
+                { "64m", -EINVAL, 0, NULL },
                 { "-1", -EINVAL, 0, NULL },
         };
 
