@@ -179,6 +179,8 @@ enum right policy_right(const json_t *policy, const struct caller *c)
             (!right_parse(text_of(json_object_get(policy, "anonymous")), &right) ||
              right > RIGHT_READ))
                 right = RIGHT_NONE;
+        if (c->runs_database)
+                right = RIGHT_READ;
         if (account && right < RIGHT_HEALTH)
                 right = RIGHT_HEALTH;
         json_array_foreach(json_object_get(account, "roles"), i, role) {

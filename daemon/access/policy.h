@@ -36,6 +36,7 @@ struct caller {
         char name[NAME_SIZE];
         char hash[SECRET_HASH_SIZE]; /* of a user or a token: that of the secret that was shown */
         bool is_trusted; /* may do everything, whatever the policy says */
+        bool runs_database; /* a local user who may read the status, likewise */
 };
 
 /* "token deploy". Returns @ret. */

@@ -53,6 +53,19 @@ enum login gate_local_caller(struct gate *g, int fd, struct caller *ret)
         return peer_uid(fd, &uid) < 0 ? LOGIN_DONE : logins_local(g->logins, uid, ret);
 }
 
+/* Its administrators work as that user, and so do their scripts for backups. */
+static bool runs_database(const struct conf *conf, const struct caller *who)
+{
+        for (size_t i = 0; who->kind == CALLER_LOCAL && i < conf->n_services; i++) {
+                const struct conf_service *s = conf->services[i];
+                const struct conf_database *d = s->database ? s->database : s->observer;
+
+                if (d && conf_service_has_member(s, conf->self) && strcmp(d->user, who->name) == 0)
+                        return true;
+        }
+        return false;
+}
+
 /* As in etcd, credentials that are not needed are ignored while authentication is off. */
 static bool is_for_anybody(const struct visit *v)
 {
@@ -85,6 +98,7 @@ enum login gate_identify(struct visit *v)
 
                 if (login != LOGIN_DONE || who->is_trusted)
                         return login;
+                who->runs_database = runs_database(v->gate->api->conf, who);
         }
         if (r->authorization)
                 return by_secret(v);
