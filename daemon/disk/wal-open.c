@@ -189,7 +189,8 @@ static int check_identity(struct recovery *rec, const char *file, uint64_t clust
         if (node != own->node)
                 return complain(rec, -EINVAL,
                                 "%s/%s belongs to member %u, this is member %u. A member must not use the log of "
-                                "another: use another data directory",
+                                "another: correct the name in the node block or, if the log was made under a wrong "
+                                "name, move it away",
                                 rec->dir, file, node, own->node);
         return 0;
 }

@@ -31,3 +31,9 @@ enum member_names_use {
  */
 int member_names_resolve(struct conf *conf, enum member_names_use use, const struct conf *running,
                          struct conf_complaint *ret_complaint);
+
+/* member-mistaken.c */
+
+bool member_address_is_here(const struct address *a);
+/* Whether this machine has another member's address instead of its own. @ret lacks its file. */
+bool member_is_mistaken(const struct conf *conf, struct conf_complaint *ret);

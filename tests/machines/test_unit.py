@@ -102,9 +102,13 @@ def test_restart_by_the_distribution_is_refused(pair):
         equal(after.name, primary.name, "the master")
 
 
-def test_reload_by_the_distribution_reloads(pair):
+def test_debians_unit_for_all_databases_refuses_a_restart_and_reloads(pair):
     for machine in pair.wait_whole():
         pair.ask(machine, "ALTER SYSTEM SET work_mem = '5MB'")
+        assert "failed" in machine.run("systemctl", "restart", "postgresql", check=False)
+        assert "was not restarted. Run: failoverctl restart" in machine.journal("-u", "postgresql")
+        wait_for("the unit to be back", lambda: machine.run(
+            "systemctl", "is-active", "postgresql", check=False) == "active\n", poll=0.2)
         machine.run("systemctl", "reload", "postgresql")
         wait_for("the new value", lambda: pair.ask(machine, "SHOW work_mem") == "5MB", poll=0.2)
 

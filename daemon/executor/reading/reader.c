@@ -127,6 +127,15 @@ static void read_users(const struct reading *r, const struct conf *conf)
         tell(r, json_pack("{s:o}", "users", users));
 }
 
+/* The first start would create a log under the wrong name, which no correction of the file undoes. */
+static bool would_found_as_another(const struct conf *conf, struct conf_complaint *ret)
+{
+        char log[PATH_MAX];
+
+        words_print(log, sizeof(log), "%s/raft/meta", conf->node.data_dir);
+        return access(log, F_OK) < 0 && member_is_mistaken(conf, ret);
+}
+
 static int read_all_of(const struct reading *r, const char *path)
 {
         _cleanup_(conf_freep) struct conf *conf = NULL;
@@ -137,7 +146,8 @@ static int read_all_of(const struct reading *r, const char *path)
 
         words_print(complaint.file, sizeof(complaint.file), "%s", path);
         if (conf_read(path, &conf, &complaint) < 0 ||
-            member_names_resolve(conf, NAMES_FOR_DAEMON, r->order.running, &complaint) < 0) {
+            member_names_resolve(conf, NAMES_FOR_DAEMON, r->order.running, &complaint) < 0 ||
+            would_found_as_another(conf, &complaint)) {
                 tell_bytes(r, "complaint", &complaint, sizeof(complaint));
                 tell_bytes(r, "warnings", NULL, 0);
                 return EXIT_SUCCESS;

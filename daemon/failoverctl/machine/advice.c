@@ -18,6 +18,7 @@
 #include "daemon/executor/member-list.h"
 #include "daemon/executor/privileges.h"
 #include "daemon/failoverctl/ctl.h"
+#include "daemon/failoverctl/machine/machine.h"
 #include "election/base/try.h"
 #include "election/base/words.h"
 #include "system/files.h"
@@ -366,6 +367,15 @@ static void check_gate(const struct question *q)
                 find(q, "warn", text);
 }
 
+static void check_rivals(const struct question *q)
+{
+        _cleanup_(machine_done) struct machine m = { .conf = q->c->conf };
+
+        machine_look_for_rivals(&m, q->c, q->service);
+        for (size_t i = 0; i < m.n; i++)
+                find(q, "warn", m.list[i].text);
+}
+
 static void check_fence(const struct question *q, const struct conf_fence *f)
 {
         char text[512];
@@ -465,6 +475,7 @@ enum ctl_exit ctl_preflight(struct ctl *c)
                 check_watchdog(&q);
         for (size_t i = 0; is_here(&q) && i < c->conf->n_fences; i++)
                 check_fence(&q, c->conf->fences[i]);
+        check_rivals(&q);
         check_unit(&q);
         check_rulesets(&q);
         if (conf_uses_etcd(c->conf))

@@ -8,6 +8,7 @@
 #include "daemon/executor/member-list.h"
 #include "daemon/failoverctl/machine/machine.h"
 #include "election/base/memory.h"
+#include "election/base/words.h"
 
 static json_t *complaint_json(const struct conf_complaint *c)
 {
@@ -155,6 +156,13 @@ bool ctl_is_renamed(const struct conf *conf, struct conf_complaint *ret)
         if (!last || !conf_is_renamed(last, conf))
                 return false;
         *ret = (struct conf_complaint){ .line = 0 };
+        if (member_is_mistaken(last, ret)) {
+                words_print(ret->text, sizeof(ret->text),
+                            "failoverd has run here as \"%s\", with a file that was meant for that machine; stop it, "
+                            "move %s/raft away, and start it again",
+                            last->node.name, conf->node.data_dir);
+                return true;
+        }
         (void)snprintf(ret->text, sizeof(ret->text),
                        "the data directory belongs to node \"%s\" of cluster \"%s\", and neither can be renamed; "
                        "change the name back",
@@ -168,10 +176,19 @@ static bool is_unfit(const struct machine *m, const char *path, struct conf_comp
         if (m->is_tls_unusable)
                 (void)snprintf(ret->text, sizeof(ret->text),
                                "the TLS files are unusable; correct them before failoverd starts or restarts");
-        else if (!ctl_is_renamed(m->conf, ret))
+        else if (!member_is_mistaken(m->conf, ret) && !ctl_is_renamed(m->conf, ret))
                 return false;
         (void)snprintf(ret->file, sizeof(ret->file), "%s", path); /* may be cut */
         return true;
+}
+
+static void look_for_rivals(struct ctl *c, struct conf *conf, struct machine *m)
+{
+        c->conf = conf;
+        ctl_use_members(c);
+        for (size_t i = 0; i < conf->n_services; i++)
+                machine_look_for_rivals(m, c, conf->services[i]);
+        c->conf = NULL;
 }
 
 /* @here: the file is this machine's, and not one that is only looked at. */
@@ -193,6 +210,7 @@ static enum ctl_exit check(struct ctl *c, const char *path, bool here)
         if (r == 0 && (here || candidate.place)) {
                 machine.conf = conf;
                 machine_look(&machine);
+                look_for_rivals(c, conf, &machine);
                 r = is_unfit(&machine, path, &error) ? -EINVAL : 0;
         }
         if (c->options.json) {

@@ -89,6 +89,20 @@ static void look_at_vip(struct machine *m, const struct ifaddrs *list, const cha
                              interface);
 }
 
+bool machine_find_interface(const struct conf_vip *v, char ret[static IFNAMSIZ])
+{
+        const char *interface = v->interface;
+        struct ifaddrs *list;
+
+        if (getifaddrs(&list) < 0)
+                return false;
+        if (!interface[0])
+                interface = interface_of(list, &v->address, true);
+        (void)snprintf(ret, IFNAMSIZ, "%s", interface ? interface : ""); /* fits */
+        freeifaddrs(list);
+        return ret[0] != '\0';
+}
+
 void machine_look_at_addresses(struct machine *m)
 {
         const struct address *own = &m->conf->node.address;

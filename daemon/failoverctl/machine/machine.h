@@ -1,6 +1,7 @@
 /* Whether this machine is fit for its configuration: what "config check" looks at besides the files. */
 #pragma once
 
+#include <net/if.h>
 #include <stdbool.h>
 #include <stddef.h>
 
@@ -40,6 +41,17 @@ void machine_look_at_names(struct machine *m);
 void machine_look_at_ports(struct machine *m);
 void machine_look_at_tls(struct machine *m);
 void machine_look_at_database(struct machine *m, const struct conf_service *s);
+
+/* The interface that would get @v; false if there is none. */
+bool machine_find_interface(const struct conf_vip *v, char ret[static IFNAMSIZ]);
+
+/* machine-rivals.c. Only root can ask the neighbours; others find nothing. */
+
+enum { MACHINE_MAC_SIZE = 18 };
+
+bool machine_finds_rival(const struct conf_vip *v, char ret_mac[static MACHINE_MAC_SIZE]);
+/* Asks the members of @c whether a host that answers may be the master. */
+void machine_look_for_rivals(struct machine *m, struct ctl *c, const struct conf_service *s);
 
 /* The file system of @dir, or of the folder in which it would be made, must have @wanted bytes free. */
 void machine_look_at_room(struct machine *m, const char *dir, uint64_t wanted);

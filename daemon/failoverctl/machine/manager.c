@@ -194,15 +194,25 @@ static bool job_exists(const char *job)
                get_text(bus, job, UNITS_SERVICE ".Job", "JobType", &type) >= 0;
 }
 
-bool manager_start(const char *unit)
+static bool run_job(const char *method, const char *unit)
 {
         _cleanup_(sd_bus_message_unrefp) sd_bus_message *answer = NULL;
         const char *job;
 
-        if (call("StartUnit", &answer, "ss", unit, "replace") < 0 ||
+        if (call(method, &answer, "ss", unit, "replace") < 0 ||
             sd_bus_message_read(answer, "o", &job) <= 0)
                 return false;
         while (job_exists(job))
                 ctl_pause(TRY_AGAIN);
-        return manager_is_active(unit);
+        return true;
+}
+
+bool manager_start(const char *unit)
+{
+        return run_job("StartUnit", unit) && manager_is_active(unit);
+}
+
+bool manager_stop(const char *unit)
+{
+        return run_job("StopUnit", unit) && !manager_is_active(unit);
 }

@@ -32,6 +32,7 @@ bool manager_unmask(const char *unit);
 bool manager_enable(const char *unit);
 bool manager_disable(const char *unit);
 bool manager_start(const char *unit); /* waits as long as the unit's own timeout allows */
+bool manager_stop(const char *unit); /* likewise */
 
 /*
  * Returns 0, with @ret all zero where there is no systemd, or a negative errno if it does not answer within a
