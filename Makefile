@@ -97,6 +97,7 @@ $(BUILD)/tests/%.o $(BUILD)/e2e/%.so: HARDENING :=
 
 # The compiler does not report the files that the assembler includes.
 $(BUILD)/daemon/api/page/page.o: $(wildcard daemon/api/page/web/*)
+$(BUILD)/daemon/failoverctl/setup/mysql.o: docs/examples/mariadb.cnf docs/examples/mysql.cnf
 
 # tests/unit/*/test-ROOM-*.c is linked with what ROOM needs.
 .SECONDEXPANSION:

@@ -1,6 +1,7 @@
 /* Who may still come in the clear, and /v1/tls: tokens, the certificates that they buy, and revocation. */
 #include "daemon/api/tls.h"
 
+#include <limits.h>
 #include <string.h>
 
 #include "daemon/api/auth/gate.h"
@@ -9,6 +10,9 @@
 #include "daemon/engine/joining.h"
 #include "daemon/tls/authority.h"
 #include "election/base/memory.h"
+#include "election/base/words.h"
+#include "system/clock.h"
+#include "system/json.h"
 
 #define NEEDS_TLS "this member requires TLS; use https"
 #define BAD_TOKEN "the token has been used, has expired, or is unknown; get a new one"
@@ -101,11 +105,29 @@ static void certify(struct api *a, struct http_request *r, const struct member *
                                  "ca_key", b.ca_key));
 }
 
+/* The machine tests itself against this before it uses its token up. */
+static void preview(struct api *a, struct http_request *r)
+{
+        char path[PATH_MAX];
+        json_t *plan;
+
+        words_print(path, sizeof(path), "%s/" TLS_PLAN_FILE,
+                    conf_tls_path(a->conf, CONF_TLS_DIR).s);
+        plan = json_load_file(path, 0, NULL);
+        if (plan)
+                api_reply_json(r, HTTP_OK,
+                               json_pack("{s:o, s:I}", "plan", plan, "time_ms",
+                                         (json_int_t)(clock_wall() / USEC_PER_MSEC)));
+        else
+                api_reply_error(r, 409, "no guided set-up is under way on %s", a->conf->node.name);
+}
+
 void api_tls_certificate(struct api *a, struct http_request *r, const struct form *form)
 {
         json_auto_t *body = r->n_body > ENROLMENT_MAX ? NULL
                                                       : json_loadb(r->body, r->n_body, 0, NULL);
-        const char *name, *secret, *public_key;
+        const bool is_preview = bool_at(body, "preview");
+        const char *name, *secret;
         struct tls_invitation i = { .name = "" };
         const struct member *m;
 
@@ -114,19 +136,21 @@ void api_tls_certificate(struct api *a, struct http_request *r, const struct for
                 refuse(a, r, TLS_REFUSED_CLEAR, NEEDS_TLS);
                 return;
         }
-        if (json_unpack(body, "{s:s, s:s, s:s}", "member", &name, "secret", &secret, "public_key",
-                        &public_key) < 0) {
+        if (json_unpack(body, "{s:s, s:s}", "member", &name, "secret", &secret) < 0 ||
+            (!is_preview && !json_is_string(value_at(body, "public_key")))) {
                 api_reply_error(r, HTTP_BADREQUEST, "send JSON with member, secret and public_key");
                 return;
         }
         (void)snprintf(i.name, sizeof(i.name), "%s", name); /* good ones fit */
         (void)snprintf(i.secret, sizeof(i.secret), "%s", secret);
-        if (!tls_invitation_redeem(a->conf, &i)) {
+        if (!(is_preview ? tls_invitation_is_open : tls_invitation_redeem)(a->conf, &i)) {
                 refuse(a, r, TLS_REFUSED_TOKEN, BAD_TOKEN);
                 return;
         }
         m = find_applicant(a, r, i.name);
-        if (m)
+        if (m && is_preview)
+                preview(a, r);
+        else if (m)
                 certify(a, r, m, body);
 }
 

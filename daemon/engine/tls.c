@@ -52,7 +52,7 @@ static void warn_of_expiry(struct engine *e)
         handlers_failover(e->handlers, "certificate-expiring",
                           json_pack("{s:s, s:s, s:s, s:s, s:I}", "cluster", e->conf->cluster.name,
                                     "self", self, "node", self, "reason", s->expiry, "expires",
-                                    (json_int_t)s->dates.warning_about));
+                                    (json_int_t)s->expiry_at));
 }
 
 static void review(struct engine *e)

@@ -133,6 +133,14 @@ static const struct ctl_command checking[] = {
 };
 
 static const struct ctl_command setup[] = {
+        { "setup", "[--join TOKEN]", "set up a new cluster, with a database or an address",
+          0, 0, CTL_OPTION_SETUP | CTL_OPTION_RESTART | CTL_OPTION_YES | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, false, ctl_setup,
+          "setup --member db2=10.0.0.2 --witness w=10.0.0.3 --vip 10.0.0.9",
+          "Run it as root on the machine that has the database. It asks what no option answers, tests the machines, "
+          "shows its plan, and prints a line to run on each other machine. The cluster gets synchronous replication, "
+          "TLS and authentication. --yes asks nothing, but implies neither --restart nor --replace-data. Repeat it "
+          "after an interruption, or to see the lines again.\n"
+          "Exit status: 0 this machine's part is done, 1 a step has failed, 4 refused, nothing has changed, 5 timed out." },
         { "config", "check|dump [FILE]", "check the configuration, or print it with all defaults",
           1, 2, CTL_OPTION_AS, false, false, ctl_config, "config check",
           "Without FILE, check also examines this host: addresses, interfaces, ports, users, programs, data "
@@ -153,7 +161,7 @@ static const struct ctl_command setup[] = {
           "They grant only what failoverd needs. Run them on the master as a database administrator. They contain "
           "the password for replication. Needs root." },
         { "bootstrap", "[SERVICE] --initdb|--adopt|--standby", "make this node the first master",
-          1, 1, CTL_OPTION_BOOTSTRAP | CTL_OPTION_MASTER_OFF | CTL_OPTION_YES | CTL_OPTION_DRY_RUN | CTL_OPTION_IF_NEEDED, false, true, ctl_bootstrap,
+          1, 1, CTL_OPTION_BOOTSTRAP | CTL_OPTION_RESTART | CTL_OPTION_MASTER_OFF | CTL_OPTION_YES | CTL_OPTION_DRY_RUN | CTL_OPTION_IF_NEEDED, false, true, ctl_bootstrap,
           "bootstrap orders --initdb",
           "Waits until this node is the master. If another node's database has seen more writes, it asks first. In "
           "a paused PostgreSQL service, --adopt replaces the service's database, as after pg_upgrade. A removed "
@@ -192,10 +200,11 @@ static const struct ctl_command setup[] = {
           "update ID ADDRESS [ADDRESS-FOR-CLIENTS]\tchange the address or the ports\n"
           "ID is the number or name of a member; ADDRESS may have a port, or be a URL.\n"
           "Exit status: 1 ID is unknown, 4 refused." },
-        { "tls", "status|token|revoke ...", "show, renew or revoke certificates",
-          1, 2, CTL_OPTION_YES, false, true, ctl_tls, "tls status",
+        { "tls", "status|token|database|revoke ...", "show, renew or revoke certificates",
+          1, 2, CTL_OPTION_YES | CTL_OPTION_IF_NEEDED, false, true, ctl_tls, "tls status",
           "status\tshow certificates, connections and refusals; exit with 1 if there are problems\n"
           "token MEMBER\tprint a token for \"failoverd --join\", which renews that member's certificate\n"
+          "database [SERVICE]\tissue or renew the certificate of this node's database, unless it has one of your own\n"
           "revoke SERIAL\tmake all members refuse this certificate for good; asks first if a member uses it" },
 };
 

@@ -259,6 +259,58 @@ static int take_relays(struct ctl_options *o, const char *s)
         return 0;
 }
 
+static int take_join(struct ctl_options *o, const char *s)
+{
+        o->join = s;
+        return 0;
+}
+
+static int take_database(struct ctl_options *o, const char *s)
+{
+        o->database = s;
+        return 0;
+}
+
+static int take_database_ca(struct ctl_options *o, const char *s)
+{
+        o->database_ca = s;
+        return 0;
+}
+
+static int take_vip(struct ctl_options *o, const char *s)
+{
+        o->vip = s;
+        return 0;
+}
+
+static int take_service(struct ctl_options *o, const char *s)
+{
+        o->service = s;
+        return 0;
+}
+
+static int take_cluster(struct ctl_options *o, const char *s)
+{
+        o->cluster = s;
+        return 0;
+}
+
+static int take_clients(struct ctl_options *o, const char *s)
+{
+        o->clients = s;
+        return 0;
+}
+
+static int take_member(struct ctl_options *o, const char *s)
+{
+        return add_string(&o->members, s);
+}
+
+static int take_witness(struct ctl_options *o, const char *s)
+{
+        return add_string(&o->witnesses, s);
+}
+
 #define FLAG(member) offsetof(struct ctl_options, member), NULL
 #define TAKE(function) 0, function
 
@@ -291,7 +343,19 @@ static const struct ctl_option_row rows[] = {
         { "initdb",          0,   CTL_OPTION_BOOTSTRAP, FLAG(initdb),        NULL,             "create a new database" },
         { "adopt",           0,   CTL_OPTION_BOOTSTRAP, FLAG(adopt),         NULL,             "use the existing database" },
         { "standby",         0,   CTL_OPTION_BOOTSTRAP, FLAG(standby),       NULL,             "make the service a standby cluster" },
-        { "restart",         0,   CTL_OPTION_BOOTSTRAP, FLAG(restart),       NULL,             "restart its server if settings need it" },
+        { "restart",         0,   CTL_OPTION_RESTART,   FLAG(restart),       NULL,             "restart its server if settings need it" },
+        { "member",          0,   CTL_OPTION_SETUP,     TAKE(take_member),   "NAME=ADDRESS",   "a machine that can be the master, also by its host name alone; may be repeated" },
+        { "witness",         0,   CTL_OPTION_SETUP,     TAKE(take_witness),  "NAME=ADDRESS",   "a machine that only votes" },
+        { "vip",             0,   CTL_OPTION_SETUP,     TAKE(take_vip),      "ADDRESS",        "the free address that follows the master; default: none" },
+        { "service",         0,   CTL_OPTION_SETUP,     TAKE(take_service),  "NAME",           "the name of the service; default: main" },
+        { "cluster",         0,   CTL_OPTION_SETUP,     TAKE(take_cluster),  "NAME",           "the name of the cluster; default: prod" },
+        { "database",        0,   CTL_OPTION_SETUP,     TAKE(take_database), "DIRECTORY|none", "the data directory, if there are several; none for an address alone" },
+        { "database-ca",     0,   CTL_OPTION_SETUP,     TAKE(take_database_ca), "FILE",        "the CA of the certificates that your databases have" },
+        { "clients",         0,   CTL_OPTION_SETUP,     TAKE(take_clients),  "NETWORK",        "let this network log in to PostgreSQL, with TLS and a password" },
+        { "join",            0,   CTL_OPTION_SETUP,     TAKE(take_join),     "TOKEN",          "join the first machine, which has printed TOKEN; - is standard input" },
+        { "replace-data",    0,   CTL_OPTION_SETUP,     FLAG(replace_data),  NULL,             "move this machine's own data away, to make room for the clone" },
+        { "discard",         0,   CTL_OPTION_SETUP,     FLAG(discard),       NULL,             "take back a set-up that has not touched the database yet" },
+        { "in-background",   0,   CTL_OPTION_SETUP,     FLAG(in_background), NULL,             "wait for the other machines, and do the rest; the set-up runs this itself" },
         { "open",            0,   CTL_OPTION_OPEN,      FLAG(open),          NULL,             "end the recovery, and open the database to clients" },
         { "warning",         0,   CTL_OPTION_PLUGIN,    TAKE(take_warning),  "RANGE",          "or -w: warn if the value is outside of RANGE" },
         { "critical",        0,   CTL_OPTION_PLUGIN,    TAKE(take_critical), "RANGE",          "or -c: critical if the value is outside of RANGE" },

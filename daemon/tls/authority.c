@@ -120,6 +120,22 @@ static bool is_extra_name(const struct conf *conf, const char *name)
         return true;
 }
 
+/* Clients of a database come by its virtual IPs, too. */
+static bool add_names(X509V3_CTX *ctx, const char *names, const struct conf_service *database)
+{
+        _cleanup_(buffer_done) struct buffer all = { 0 };
+        char address[ADDRESS_SIZE];
+
+        buffer_put_text(&all, names);
+        for (size_t i = 0; database && i < database->n_vips; i++) {
+                address_print(&database->vips[i]->address, address, sizeof(address));
+                buffer_put_text(&all, ",IP:");
+                buffer_put_text(&all, address);
+        }
+        buffer_put_u8(&all, '\0');
+        return add_extension(ctx, NID_subject_alt_name, (const char *)all.bytes);
+}
+
 static bool describe_subject(X509V3_CTX *ctx, const struct conf *conf, const struct tls_subject *s)
 {
         const struct conf_member *m = conf_member_by_name(conf, s->name);
@@ -139,8 +155,9 @@ static bool describe_subject(X509V3_CTX *ctx, const struct conf *conf, const str
         (void)snprintf(names, sizeof(names), "DNS:%s%s%s%s%s,IP:%s,IP:127.0.0.1", s->name,
                        host[0] ? ",DNS:" : "", host, alias[0] ? ",DNS:" : "", alias,
                        address); /* fits */
-        return add_extension(ctx, NID_ext_key_usage, "serverAuth,clientAuth") &&
-               add_extension(ctx, NID_subject_alt_name, names);
+        return add_extension(ctx, NID_ext_key_usage,
+                             s->database ? "serverAuth" : "serverAuth,clientAuth") &&
+               add_names(ctx, names, s->database);
 }
 
 int tls_authority_create(const struct conf *conf, char problem[static TLS_PROBLEM_SIZE])

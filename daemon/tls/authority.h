@@ -4,11 +4,17 @@
  */
 #pragma once
 
+#include <jansson.h>
+
 #include "conf/conf.h"
 #include "daemon/tls/invitation.h"
 #include "daemon/tls/tls.h"
 
 #define TLS_ENROLMENT_PATH "/v1/tls/certificate"
+/* In the directory for TLS: what the guided set-up tells an invited machine, as a JSON object. */
+#define TLS_PLAN_FILE "setup-plan"
+/* There too, followed by a service: a link to the certificate of its database, whose expiry is watched. */
+#define TLS_DATABASE_LINK "database-"
 
 enum { TLS_LIFETIME_DAYS = 3650 }; /* of a certificate, unless another one is asked for */
 
@@ -35,6 +41,7 @@ struct tls_subject {
         const struct address *address; /* of a member; NULL: it is a client */
         const char *host_name; /* of a member, with its domain; NULL or "": it has none */
         const char *public_key; /* NULL: a key is made for it */
+        const struct conf_service *database; /* it is for that server here, and admits no member */
         bool gets_ca_key;
         unsigned days;
 };
@@ -49,13 +56,18 @@ int tls_authority_certify_self(const struct conf *conf, char problem[static TLS_
 /* Invites the member @name to get a certificate here, in place of an earlier invitation. */
 int tls_invite(const struct conf *conf, const char *name, struct tls_invitation *ret,
                char problem[static TLS_PROBLEM_SIZE]);
-/* Whether name and secret of @i are those of an invitation that is open. It is used up then. */
+bool tls_invitation_is_open(const struct conf *conf, const struct tls_invitation *i);
+/* The same, but it is used up then. */
 bool tls_invitation_redeem(const struct conf *conf, const struct tls_invitation *i);
 
 /* enrolment.c */
 
 /* The name of this machine with its domain, or "". May ask the resolver. */
 void tls_host_name(char ret[static HOST_SIZE]);
+
+/* Gets TLS_PLAN_FILE and the time from who has invited us, and leaves the invitation open. */
+int tls_preview(const struct tls_invitation *i, json_t **ret,
+                char problem[static TLS_PROBLEM_SIZE]);
 
 /* Makes a key, and gets its certificate from who has invited us. Blocks for some seconds at most. */
 int tls_enrol(const struct tls_invitation *i, struct tls_bundle *ret,

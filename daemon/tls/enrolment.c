@@ -12,6 +12,7 @@
 #include "election/base/memory.h"
 #include "system/clock.h"
 #include "system/io.h"
+#include "system/json.h"
 
 #define SILENCE_MAX (10 * USEC_PER_SEC)
 /* The issuer may only just have got its own certificate, which it reads within a second. */
@@ -135,18 +136,45 @@ static int ask(SSL *ssl, const struct tls_invitation *i, const char *host_name,
         return 0;
 }
 
+static int reach_patiently(const struct tls_invitation *i, SSL **ret,
+                           char problem[static TLS_PROBLEM_SIZE])
+{
+        const struct instant end = instant_after(clock_now(), PATIENCE);
+        int r;
+
+        (void)signal(SIGPIPE, SIG_IGN); /* cannot fail for this signal */
+        while ((r = reach(i, ret, problem)) < 0 && !instant_reached(end, clock_now()))
+                (void)usleep(RETRY_USEC); /* a shorter pause does no harm */
+        return r;
+}
+
+int tls_preview(const struct tls_invitation *i, json_t **ret, char problem[static TLS_PROBLEM_SIZE])
+{
+        json_auto_t *question = json_pack("{s:s, s:s, s:b}", "member", i->name, "secret", i->secret,
+                                          "preview", true);
+        _cleanup_(SSL_freep) SSL *ssl = NULL;
+        json_auto_t *answer = NULL;
+        int r = reach_patiently(i, &ssl, problem);
+
+        if (r < 0)
+                return r;
+        answer = post(ssl, question);
+        if (!has_value(answer, "plan"))
+                return problem_set(problem, -EACCES, "%s",
+                                   has_text(answer, "error") ? text_at(answer, "error")
+                                                             : "there was no answer");
+        *ret = TAKE_PTR(answer);
+        return 0;
+}
+
 int tls_enrol(const struct tls_invitation *i, struct tls_bundle *ret,
               char problem[static TLS_PROBLEM_SIZE])
 {
         _cleanup_(SSL_freep) SSL *ssl = NULL;
         char host_name[HOST_SIZE];
-        struct instant end;
         int r;
 
         tls_host_name(host_name);
-        end = instant_after(clock_now(), PATIENCE);
-        (void)signal(SIGPIPE, SIG_IGN); /* cannot fail for this signal */
-        while ((r = reach(i, &ssl, problem)) < 0 && !instant_reached(end, clock_now()))
-                (void)usleep(RETRY_USEC); /* a shorter pause does no harm */
+        r = reach_patiently(i, &ssl, problem);
         return r < 0 ? r : ask(ssl, i, host_name, ret, problem);
 }

@@ -13,6 +13,7 @@ struct tls_look {
         char *domains[CONF_DOMAINS_MAX + 1];
         char *texts[MEMBERS_MAX + CONF_DOMAINS_MAX + 4]; /* the copies, with four paths */
         size_t n_texts;
+        struct tls_dates database_dates; /* of the database whose warning is due first */
         bool has_changed; /* then the rest is of context_load() */
         int result;
         SSL_CTX *context;
@@ -26,6 +27,7 @@ struct tls {
         SSL_CTX *context; /* of the last files that were good; NULL: off, or there were none */
         BIO_METHOD *transport; /* of sessions; made for the first one */
         struct buffer stamp; /* options and files, as they were when they were read */
+        struct tls_dates database_dates; /* as of the last look */
         bool has_failed; /* the last attempt to read them */
         uint64_t generation;
         int64_t now; /* seconds since 1970, at the last refresh */

@@ -81,7 +81,7 @@ int tls_invite(const struct conf *conf, const char *name, struct tls_invitation 
         return 0;
 }
 
-bool tls_invitation_redeem(const struct conf *conf, const struct tls_invitation *i)
+bool tls_invitation_is_open(const struct conf *conf, const struct tls_invitation *i)
 {
         uint8_t digest[SHA256_DIGEST_LENGTH];
         _cleanup_(closep) int fd = -1;
@@ -94,6 +94,13 @@ bool tls_invitation_redeem(const struct conf *conf, const struct tls_invitation 
         if (fd < 0 || read(fd, &record, sizeof(record)) != (ssize_t)sizeof(record))
                 return false;
         digest_of(i->secret, digest);
-        return CRYPTO_memcmp(digest, record.digest, sizeof(digest)) == 0 && unlink(path) == 0 &&
+        return CRYPTO_memcmp(digest, record.digest, sizeof(digest)) == 0 &&
                is_of_this_boot(&record) && !instant_reached(record.end, clock_now());
+}
+
+bool tls_invitation_redeem(const struct conf *conf, const struct tls_invitation *i)
+{
+        char path[PATH_MAX];
+
+        return tls_invitation_is_open(conf, i) && unlink(path_of(conf, i->name, path)) == 0;
 }

@@ -2,15 +2,19 @@
 #include "daemon/tls/tls.h"
 
 #include <errno.h>
+#include <glob.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <time.h>
 
 #include "conf/conf.h"
 #include "daemon/base/journal.h"
+#include "daemon/tls/authority.h"
 #include "daemon/tls/internal.h"
 #include "election/base/memory.h"
+#include "election/base/words.h"
 #include "system/clock.h"
 
 #define TELLING_INTERVAL (10 * USEC_PER_SEC)
@@ -165,10 +169,32 @@ void tls_look_begin(struct tls *t)
         }
 }
 
+static struct tls_dates look_at_databases(const struct conf *conf)
+{
+        struct tls_dates first = { INT64_MAX, INT64_MAX, INT64_MAX };
+        char pattern[PATH_MAX], problem[TLS_PROBLEM_SIZE];
+        glob_t found = { 0 };
+
+        words_print(pattern, sizeof(pattern), "%s/" TLS_DATABASE_LINK "*",
+                    conf_tls_path(conf, CONF_TLS_DIR).s);
+        if (conf->tls.enabled)
+                (void)glob(pattern, 0, NULL, &found); /* or the list is empty */
+        for (size_t i = 0; i < found.gl_pathc; i++) {
+                _cleanup_(certificates_freep) STACK_OF(X509) *chain = NULL;
+
+                if (certificates_read(found.gl_pathv[i], &chain, problem) == 0 &&
+                    certificates_dates(chain).warning_from < first.warning_from)
+                        first = certificates_dates(chain);
+        }
+        globfree(&found);
+        return first;
+}
+
 void tls_look(struct tls *t)
 {
         struct tls_look *l = &t->look;
 
+        l->database_dates = look_at_databases(&l->conf);
         l->has_changed = restamp(t);
         if (!l->has_changed || !l->conf.tls.enabled)
                 return;
@@ -184,6 +210,7 @@ void tls_look_end(struct tls *t)
         bool is_first_failure = !t->has_failed;
         int r = t->look.result;
 
+        t->database_dates = t->look.database_dates;
         if (!t->look.has_changed)
                 return;
         t->has_failed = r < 0;
@@ -278,9 +305,15 @@ int tls_examine(const struct conf *conf, char ret[static TLS_PROBLEM_SIZE])
 void tls_refresh(struct tls *t)
 {
         struct tls_status *s = &t->status;
+        char database[NAME_SIZE + sizeof("the database on ")];
 
         t->now = seconds_now();
-        if (!t->context || !tls_expiry_is_near(t->conf->node.name, &s->dates, s->expiry))
+        words_print(database, sizeof(database), "the database on %s", t->conf->node.name);
+        if (t->context && tls_expiry_is_near(t->conf->node.name, &s->dates, s->expiry))
+                s->expiry_at = s->dates.warning_about;
+        else if (tls_expiry_is_near(database, &t->database_dates, s->expiry))
+                s->expiry_at = t->database_dates.warning_about;
+        else
                 s->expiry[0] = '\0';
         s->is_revoked = roll_has(&t->revoked, s->serial);
 }

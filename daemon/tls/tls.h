@@ -120,6 +120,7 @@ struct tls_status {
         char serial[TLS_SERIAL_SIZE]; /* of our certificate; "": there is none */
         struct tls_dates dates;
         char expiry[TLS_PROBLEM_SIZE]; /* see tls_expiry_is_near(); or "" */
+        int64_t expiry_at; /* the date in it; that may be of a database's certificate */
         char problem[TLS_PROBLEM_SIZE]; /* why the files are not used, or "" */
         bool is_revoked;
         uint64_t n_handshakes; /* that succeeded */

@@ -1,5 +1,5 @@
 ---
-# Keep failoverd_replication_password and failoverd_tokens in a vault.
+# Keep failoverd_tokens in a vault.
 failoverd:
   hosts:
     db1:
@@ -12,6 +12,7 @@ failoverd:
   vars:
     ansible_host: "{{ failoverd_address }}"
     failoverd_package: failoverd.deb
+    failoverd_secure: true  # synchronous replication with verified TLS
     failoverd_cluster: prod
     failoverd_service: orders
     failoverd_vips: [10.0.0.100/24]

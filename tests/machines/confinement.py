@@ -59,7 +59,7 @@ def selinux_image(image):
 
 
 def set_up_mysql(lab):
-    steps = read_steps("mysql.md")
+    steps = read_steps("by-hand.md", "MySQL")
     lab.boot()
     for machine in lab.machines.values():
         lab.install(machine)

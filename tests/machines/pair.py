@@ -1,5 +1,6 @@
-"""Three machines on which the tutorial was followed: a database of Debian's own, adopted on db1 and cloned to db2, and
-a witness. Clients write to it all the time, so each step can be judged by what they were told."""
+"""Three machines on which the page about setting up by hand was followed: a database of Debian's own, adopted on db1
+and cloned to db2, and a witness. Clients write to it all the time, so each step can be judged by what they were
+told."""
 
 import contextlib
 import copy
@@ -44,17 +45,17 @@ apt-cache -o Dir::Cache::pkgcache=pkgcache.bin -o Dir::Cache::srcpkgcache=srcpkg
 """
 
 
-def read_steps(tutorial):
+def read_steps(tutorial, section="Three machines"):
     """The commands of a page in docs/start/, by the number of their step."""
     with open(os.path.join(ROOT, "docs/start", tutorial), encoding="utf-8") as file:
-        text = file.read().split("## Three machines\n")[1].split("\n## ")[0]
+        text = file.read().split("## %s\n" % section)[1].split("\n## ")[0]
     steps = {}
     for number, step in re.findall(r"^\*\*(\d)\. (.*?)(?=^\*\*|\Z)", text, re.M | re.S):
         steps[int(number)] = "".join(re.findall(r"^```sh\n(.*?)^```", step, re.M | re.S))
     return steps
 
 
-TUTORIAL = read_steps("postgresql.md")
+TUTORIAL = read_steps("by-hand.md", "PostgreSQL")
 
 
 class Image:

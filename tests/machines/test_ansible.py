@@ -6,6 +6,7 @@ import pytest
 
 from expect import now, run
 from harness.labs import shared_lab
+from machines.guided import check_safe
 from machines.pair import ADDRESS, CONFIGURATION, MARKS, POSTGRESQL, SERVICE, Pair
 from machines.play import Play
 from machines.test_life import NEWER
@@ -68,7 +69,7 @@ def test_an_address_gets_tls_and_authentication_once(address):
     ({"service_options": {"ttl": "soon"}}, "soon"),
     ({"service": "renamed"}, "failoverctl remove"),
     ({"vips": [{"address": ADDRESS + "/24", "interface": "missing0"}]}, "missing0"),
-    ({"database": "mariadb", "replication_password": ""}, "Set failoverd_replication_password"),
+    ({"database": "mariadb", "replication_password": "", "secure": False}, "Set failoverd_replication_password"),
     ({"tokens": [{"name": "monitor", "roles": ["read"], "secret": "fod.monitor." + "0f" * 32}]}, "another secret"),
 ], ids=["value", "name", "interface", "password", "token"])
 def test_a_bad_setting_is_refused(address, variables, reason):
@@ -162,9 +163,11 @@ def debian_13s_ansible(tmp_path_factory):
 @pytest.mark.own_lab
 @pytest.mark.needs("python3-venv")
 def test_postgresql_is_set_up_by_ansible_2_19(debian_13s_ansible, machines):
-    play = Play(machines, debian_13s_ansible)
+    play = Play(machines, debian_13s_ansible, replication_password="")
     assert play.run() > 0
     assert play.run() == 0
+    check_safe(machines)
+    assert "sslmode=verify-full" in psql(machines.db2, "SELECT conninfo FROM pg_stat_wal_receiver")
 
 
 @pytest.mark.long

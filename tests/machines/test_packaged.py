@@ -91,7 +91,7 @@ def booted(build, image):
 
 
 def test_mysql_by_the_tutorial_is_rotated_rebooted_upgraded_and_handed_back(build, mysql_image, sandbox):
-    steps = read_steps("mysql.md")
+    steps = read_steps("by-hand.md", "MySQL")
     with booted(build, mysql_image) as lab:
         everywhere, both = lab.machines.values(), lab.databases()
         lab.db1.run("mysql", "-e", "CREATE SCHEMA shop; CREATE TABLE shop.own (n int PRIMARY KEY) SELECT 7 AS n")
@@ -131,7 +131,7 @@ def test_mysql_by_the_tutorial_is_rotated_rebooted_upgraded_and_handed_back(buil
 
 
 def test_grants_reach_a_mysql_that_is_read_only_already(build, mysql_image, sandbox):
-    steps = read_steps("mysql.md")
+    steps = read_steps("by-hand.md", "MySQL")
     with booted(build, mysql_image) as lab:
         lab.on_each(lab.machines.values(), "bash", "-euc", steps[1] + steps[2])
         lab.db1.run("bash", "-euc", steps[4])
@@ -142,7 +142,7 @@ def test_grants_reach_a_mysql_that_is_read_only_already(build, mysql_image, sand
 
 
 def test_unit_that_was_stopped_first_still_hands_on_its_tuning(build, mariadb_image, sandbox):
-    steps = read_steps("mariadb.md")
+    steps = read_steps("by-hand.md", "MariaDB")
     with booted(build, mariadb_image) as lab:
         lab.db1.write("/etc/systemd/system/mariadb.service.d/tuning.conf", TUNING)
         said = lab.on_each(lab.databases(), "bash", "-euc", re.sub("apt install -y m.*", "", steps[1]) + steps[2] +

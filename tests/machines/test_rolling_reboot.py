@@ -97,7 +97,7 @@ def test_restart_of_failoverd_raises_no_alarm(pair):
 @contextlib.contextmanager
 def mariadb_pair(build, mariadb_image, ttl):
     """Yields the machines, set up by the manual, and a client that writes."""
-    steps = read_steps("mariadb.md")
+    steps = read_steps("by-hand.md", "MariaDB")
     with Pair(build, mariadb_image, ttl) as lab:
         lab.boot()
         for machine in lab.machines.values():

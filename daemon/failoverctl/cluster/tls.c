@@ -167,11 +167,13 @@ enum ctl_exit ctl_tls(struct ctl *c)
                 { "revoke", "/v1/tls/revoke", "serial", print_revoked, confirm_revocation },
         };
 
+        if (strcmp(c->options.arguments[0], "database") == 0)
+                return ctl_tls_database(c);
         for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++)
                 if (strcmp(verbs[i].name, c->options.arguments[0]) == 0 &&
                     c->options.n_arguments == (verbs[i].parameter ? 2 : 1))
                         return run(c, &verbs[i]);
-        fputs("failoverctl: usage: failoverctl tls status | token MEMBER | revoke SERIAL\n",
+        fputs("failoverctl: usage: failoverctl tls status | token MEMBER | database [SERVICE] | revoke SERIAL\n",
               stderr);
         return CTL_USAGE;
 }

@@ -4,6 +4,7 @@
 extern const struct procedure bootstrap_initdb, bootstrap_adopt, bootstrap_adopt_restart,
         bootstrap_standby, bootstrap_standby_adopt, restore_recover, restore_open;
 extern const struct procedure clone_here, restart_here, restart_all, remove_service;
+extern const struct procedure setup_first, setup_joining;
 
 static const struct procedure *const procedures[] = {
         &bootstrap_initdb,
@@ -17,6 +18,8 @@ static const struct procedure *const procedures[] = {
         &restart_here,
         &restart_all,
         &remove_service,
+        &setup_first,
+        &setup_joining,
         NULL,
 };
 

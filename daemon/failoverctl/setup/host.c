@@ -6,6 +6,7 @@
 #include <stdarg.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 
 #include "daemon/failoverctl/machine/manager.h"
 #include "daemon/failoverctl/setup/internal.h"
@@ -140,4 +141,74 @@ char *setup_print(const char *format, ...)
         if (n < 0)
                 memory_end(0);
         return text;
+}
+
+enum ctl_exit setup_do(struct ctl *c, const char *what, const struct setup_command *command)
+{
+        _cleanup_(freep) char *said = NULL;
+
+        return setup_run(command, &said) ? CTL_YES
+                                         : ctl_fail(c, CTL_NO, "cannot %s: %s", what, said);
+}
+
+/* A text that is not UTF-8 is left out, and then missed by whoever needs it. */
+void setup_set_text(json_t *object, const char *key, const char *text)
+{
+        (void)json_object_set_new(object, key, json_string(text));
+}
+
+void setup_set_bool(json_t *object, const char *key, bool value)
+{
+        (void)json_object_set_new(object, key, json_boolean(value)); /* fails only without memory */
+}
+
+struct setup_order {
+        FILE *file;
+        struct buffer said;
+};
+
+static void echo(void *userdata, const char *bytes, size_t n)
+{
+        struct setup_order *order = userdata;
+
+        buffer_put(&order->said, bytes, n);
+        (void)fwrite(bytes, 1, n, order->file); /* as with all that is printed */
+        (void)fflush(order->file);
+}
+
+enum ctl_exit setup_order(struct setup *s, const char *const *words)
+{
+        const char *argv[CTL_ARGUMENTS_MAX] = { "failoverctl", words[0],
+                                                text_at(s->plan, "service") };
+        struct setup_order order = { .file = s->c->options.json ? stderr : stdout };
+        const char *complaint;
+        int status;
+
+        for (size_t i = 1; words[i]; i++)
+                argv[i + 2] = words[i];
+        (void)fflush(stdout); /* our lines come first */
+        status = program_run(
+                &(struct program){
+                        .path = "/proc/self/exe", .argv = argv, .complain = complain_of_start },
+                &(struct program_io){
+                        .on_output = echo, .userdata = &order, .merges_errors = true });
+        buffer_put_u8(&order.said, '\0');
+        complaint = strstr((const char *)order.said.bytes, "failoverctl: ");
+        if (status != 0 && complaint)
+                setup_set_text(s->own, "failure", complaint + strlen("failoverctl: "));
+        buffer_done(&order.said);
+        if (status < 0 || !WIFEXITED(status))
+                return ctl_fail(s->c, CTL_UNKNOWN, "\"failoverctl %s\" has not come to its end",
+                                words[0]);
+        return (enum ctl_exit)WEXITSTATUS(status);
+}
+
+struct conf_path setup_path(const struct ctl *c, const char *name)
+{
+        const char *config = c->options.config, *slash = strrchr(config, '/');
+        struct conf_path path;
+
+        words_print(path.s, sizeof(path.s), "%.*s%s", slash ? (int)(slash + 1 - config) : 0, config,
+                    name);
+        return path;
 }

@@ -153,7 +153,7 @@ enum ctl_exit setup_write_password(struct ctl *c, const struct conf_service *ser
         struct derivation d = { .service = service->name };
         char line[NAME_SIZE + PASSWORD_SIZE + sizeof("*:*:*::\n")];
 
-        if (file_exists(path))
+        if (!path[0] || file_exists(path))
                 return CTL_YES;
         SETUP_TRY(setup_as_engine(c, derive, &d));
         if (pg)

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "daemon/failoverctl/setup/internal.h"
+#include "daemon/failoverctl/setup/setup.h"
 #include "election/base/words.h"
 #include "system/files.h"
 #include "tests/lib/scratch.h"

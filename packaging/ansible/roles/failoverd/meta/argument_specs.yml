@@ -52,8 +52,14 @@ argument_specs:
       failoverd_first_master:
         description: The host whose database is adopted, or created if it has none. Required with a database.
       failoverd_replication_password:
-        description: One line of at most 96 bytes. Required with a database.
+        description: One line of at most 96 bytes. Required with a database, unless failoverd_secure is set.
         no_log: true
+      failoverd_secure:
+        description: >-
+          Gives a new cluster what "failoverctl setup" does: synchronous replication with verified TLS and a password of
+          its own, and a token in /etc/failoverd/monitoring.token on the first host.
+        type: bool
+        default: false
       failoverd_pg_hba:
         description: Lines for the clients, which are kept in a block at the end of pg_hba.conf. An empty list removes it.
         type: list

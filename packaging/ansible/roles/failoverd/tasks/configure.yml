@@ -53,7 +53,7 @@
     dest: "{{ failoverd_db.options.passfile }}"
     owner: "{{ failoverd_db.options.user }}"
     mode: "0600"
-  when: failoverd_has_database
+  when: failoverd_has_database and failoverd_replication_password | default('') | string | length > 0
   no_log: true
   diff: false
 

@@ -1,8 +1,18 @@
 ---
 # No command gets --yes or --force, so failoverd refuses whatever would replace data.
+- name: Issue the database's certificate, and its password if there is none
+  ansible.builtin.command: failoverctl -o json tls database {{ failoverd_service | quote }} --if-needed
+  register: failoverd_issued
+  when: failoverd_secure and not ansible_check_mode
+  changed_when: failoverd_issued.rc == 0 and (failoverd_issued.stdout | from_json).databases[0].changed
+
 - name: Make the first master
   when: not failoverd_service_state.epoch | default(0)
   block:
+    - name: Give MariaDB its certificate
+      ansible.builtin.include_tasks: tls-mariadb.yml
+      when: failoverd_database == 'mariadb' and failoverd_issues
+
     - name: Write MariaDB's option file
       ansible.builtin.copy:
         src: mariadb.cnf
@@ -40,6 +50,14 @@
       register: failoverd_bootstrap
       when: inventory_hostname == failoverd_first_master and not ansible_check_mode
       changed_when: failoverd_bootstrap.rc == 0 and (failoverd_bootstrap.stdout | from_json).changed
+
+# The clones get these settings with the data.
+- name: Give PostgreSQL its certificate
+  ansible.builtin.include_tasks: tls-postgresql.yml
+  when: >-
+    failoverd_database == 'postgresql' and failoverd_issues and not ansible_check_mode
+    and (inventory_hostname == failoverd_first_master or failoverd_service_state.nodes
+         | selectattr('node', 'eq', inventory_hostname) | map(attribute='streaming', default=false) is any)
 
 - name: Clone the master's database
   ansible.builtin.command: failoverctl -o json clone {{ failoverd_service | quote }} --if-needed

@@ -34,7 +34,8 @@
       Set failoverd_postgresql_version to a major version, such as 17.
       {% elif failoverd_has_database and failoverd_first_master | default('') not in failoverd_candidates %}
       Set failoverd_first_master to one of {{ failoverd_candidates | join(', ') }}.
-      {% elif failoverd_has_database and (password.splitlines() != [password] or password.encode() | length > 96) %}
+      {% elif failoverd_has_database and (password or not failoverd_secure)
+         and (password.splitlines() != [password] or password.encode() | length > 96) %}
       Set failoverd_replication_password to one line of 1 to 96 bytes.
       {% elif failoverd_marked.rc == 1 %}
       The role did not write {{ failoverd_file }}. To have it replaced, turn on TLS with the cluster's CA,
@@ -44,6 +45,19 @@
       {% elif ansible_check_mode and not failoverd_was_running %}
       --check needs a running cluster, but failoverd does not run here.
       {% endif %}
+
+- name: Look whether an earlier run has come as far as strict replication
+  ansible.builtin.command: grep -qF 'replication = "strict"' {{ failoverd_file }}
+  register: failoverd_strict
+  when: failoverd_wants_strict
+  changed_when: false
+  failed_when: false
+  check_mode: false
+
+- name: Note that
+  ansible.builtin.set_fact:
+    failoverd_is_cloned: "{{ failoverd_strict.rc == 0 }}"
+  when: failoverd_wants_strict
 
 - name: Ask who is master
   ansible.builtin.command: failoverctl -o json who-is-master {{ failoverd_service | quote }}

@@ -19,6 +19,10 @@
       ansible.builtin.include_tasks: database.yml
       when: failoverd_has_database
 
+    - name: Make replication strict
+      ansible.builtin.include_tasks: strict.yml
+      when: failoverd_wants_strict and not failoverd_is_cloned
+
     - name: Note whether this host needs an upgrade or a restart
       ansible.builtin.set_fact:
         failoverd_is_due: "{{ failoverd_upgrade or failoverd_restart }}"

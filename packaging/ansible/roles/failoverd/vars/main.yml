@@ -44,6 +44,7 @@ failoverd_kinds:
   postgresql:
     block: postgres
     sign_of_data: PG_VERSION
+    tls_dir: /etc/ssl/failoverd
     options:
       user: postgres
       replication_user: failoverd
@@ -51,12 +52,27 @@ failoverd_kinds:
   mariadb:
     block: mysql
     sign_of_data: mysql
+    tls_dir: /etc/mysql/failoverd
     options:
       user: mysql
       passfile: /etc/failoverd/replication
 failoverd_db: >-
   {{ failoverd_kinds[failoverd_database]
-     | combine(failoverd_system[failoverd_database], {'options': failoverd_database_options}, recursive=true) }}
+     | combine(failoverd_system[failoverd_database], {'options': failoverd_tls_options if failoverd_secure else {}},
+               {'options': failoverd_database_options}, recursive=true) }}
+failoverd_tls_files: "{{ failoverd_kinds[failoverd_database].tls_dir }}/{{ failoverd_service }}"
+failoverd_tls_options:
+  sslmode: verify-full
+  sslrootcert: "{{ failoverd_tls_files }}-ca.crt"
+failoverd_issues: "{{ failoverd_secure and 'sslrootcert' not in failoverd_database_options }}"
+failoverd_own_certificate: >-
+  The database has a certificate of its own, which the role does not replace. Give each node one, and name their CA as
+  sslrootcert in failoverd_database_options.
+# Until a standby has been cloned, strict would stop all commits of an existing database.
+failoverd_wants_strict: "{{ failoverd_secure and failoverd_database != 'none' and failoverd_candidates | length > 2 }}"
+failoverd_replication: >-
+  {{ {'replication': 'strict' if failoverd_wants_strict and failoverd_is_cloned else 'sync'}
+     if failoverd_secure and failoverd_database != 'none' else {} }}
 failoverd_psql: >-
   runuser -u {{ failoverd_db.options.user }} -- psql -p {{ failoverd_db.options.port | default(5432) }}
   -h {{ failoverd_db.options.socket_dir | default('/run/postgresql') }} -d postgres -XAtqc

@@ -1,0 +1,248 @@
+/* The tests before the first change: of this machine, of its way to the others, and of its database. */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/timex.h>
+#include <systemd/sd-daemon.h>
+
+#include "daemon/base/sockaddr.h"
+#include "daemon/executor/member-list.h"
+#include "daemon/failoverctl/machine/machine.h"
+#include "daemon/failoverctl/machine/manager.h"
+#include "daemon/failoverctl/setup/internal.h"
+#include "election/base/words.h"
+#include "system/files.h"
+#include "system/io.h"
+
+#define CONNECT_PATIENCE                                                                           \
+        (5 * USEC_PER_SEC) /* for two lost packets, or a host that ARP does not find */
+#define STORE_ROOM (UINT64_C(64) << 20)
+
+enum {
+        TEXT_SIZE = 1024,
+        PORTS_MAX = 5, /* of one member */
+        CLOCK_OFFSET_MAX_MSEC = 1000, /* beyond that, status reports a problem */
+};
+
+/* --- This machine */
+
+static enum ctl_exit examine_host(struct setup *s)
+{
+        const struct conf *conf = s->c->conf;
+        _cleanup_(freep) char *log = setup_print("%s/raft", conf->node.data_dir);
+        _cleanup_(machine_done) struct machine m = { .conf = conf };
+        struct conf_complaint mistake;
+
+        if (file_exists(log) || setup_has_certificate(conf))
+                return ctl_fail(s->c, CTL_REFUSED,
+                                "%s is left from an earlier cluster; move it away first",
+                                conf->node.data_dir);
+        if (member_is_mistaken(conf, &mistake))
+                return ctl_fail(s->c, CTL_REFUSED,
+                                "this line is for %s, but this machine is another member",
+                                conf->node.name);
+        machine_look_at_addresses(&m);
+        machine_look_at_ports(&m);
+        machine_look_at_room(&m, conf->node.data_dir, STORE_ROOM);
+        for (size_t i = 0; i < m.n; i++)
+                if (m.list[i].verdict == MACHINE_WRONG)
+                        SETUP_TRY(setup_object(s, "%s", m.list[i].text));
+        return CTL_YES;
+}
+
+static enum ctl_exit examine_vip(struct setup *s)
+{
+        const struct conf_service *service = setup_service(s);
+        char mac[MACHINE_MAC_SIZE];
+
+        /* By the time that another machine joins, a master may have it. */
+        if (service->n_vips == 0 || !setup_is_first(s))
+                return CTL_YES;
+        if (member_address_is_here(&service->vips[0]->address))
+                return setup_object(s, "this machine has %s already; choose a free address",
+                                    text_at(s->plan, "vip"));
+        if (machine_finds_rival(service->vips[0], mac))
+                return setup_object(s, "another host (%s) has %s; choose a free address", mac,
+                                    text_at(s->plan, "vip"));
+        setup_note(s, true, "no other host answers for %s", text_at(s->plan, "vip"));
+        return CTL_YES;
+}
+
+enum ctl_exit setup_examine_clock(struct setup *s, int64_t offset_ms)
+{
+        const char *first = text_at(s->plan, "first");
+
+        if (imaxabs(offset_ms) > CLOCK_OFFSET_MAX_MSEC)
+                return setup_object(
+                        s,
+                        "the clock here is %.1f s %s that of %s; synchronize both, for example with chrony",
+                        (double)imaxabs(offset_ms) / 1000, offset_ms > 0 ? "ahead of" : "behind",
+                        first);
+        setup_note(s, true, "the clock agrees with that of %s", first);
+        return CTL_YES;
+}
+
+static void examine_time_service(const struct setup *s)
+{
+        struct timex t = { 0 };
+
+        if (adjtimex(&t) == TIME_ERROR)
+                setup_note(
+                        s, false,
+                        "nothing keeps this machine's clock right; install chrony or systemd-timesyncd");
+}
+
+/* --- The way to the others. Nothing listens there yet, but a refusal shows that packets get through. */
+
+struct probe {
+        const struct conf_member *member;
+        uint16_t port;
+        bool must_answer;
+        int fd, error;
+};
+
+static void probe_begin(struct probe *p)
+{
+        struct sockaddr_storage sa;
+        socklen_t n = sockaddr_put(&(struct endpoint){ p->member->address, p->port }, &sa);
+
+        p->fd = socket(p->member->address.family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+        p->error = p->fd < 0 || connect(p->fd, (const struct sockaddr *)&sa, n) < 0 ? errno : 0;
+}
+
+static void probe_end(struct probe *p, usec_t deadline)
+{
+        struct pollfd fd = { .fd = p->fd, .events = POLLOUT };
+        socklen_t size = sizeof(p->error);
+
+        if (p->error == EINPROGRESS &&
+            (poll(&fd, 1, (int)(ctl_time_until(deadline) / USEC_PER_MSEC)) <= 0 ||
+             getsockopt(p->fd, SOL_SOCKET, SO_ERROR, &p->error, &size) < 0))
+                p->error = ETIMEDOUT;
+        closep(&p->fd);
+}
+
+static size_t list_probes(const struct setup *s, const struct conf_member *m,
+                          struct probe ret[static PORTS_MAX])
+{
+        const struct conf_service *service = setup_service(s);
+        bool runs = is_at(s->plan, "first", m->name);
+        size_t n = 0;
+
+        ret[n++] = (struct probe){ .member = m, .port = m->raft_port, .must_answer = runs };
+        ret[n++] = (struct probe){ .member = m, .port = m->api_port, .must_answer = runs };
+        ret[n++] = (struct probe){ .member = m, .port = m->gossip_port, .must_answer = runs };
+        if (!setup_database(s) || m->role != CONF_MEMBER)
+                return n;
+        ret[n++] = (struct probe){ .member = m, .port = service->database->port };
+        if (bool_at(s->own, "database.is_mariadb"))
+                ret[n++] = (struct probe){
+                        .member = m,
+                        .port = ((const struct conf_mysql *)service->database)->copy_port
+                };
+        return n;
+}
+
+static enum ctl_exit examine_ports(struct setup *s)
+{
+        const struct conf *conf = s->c->conf;
+        struct probe probes[MEMBERS_MAX * PORTS_MAX];
+        usec_t deadline = ctl_now() + CONNECT_PATIENCE;
+        char closed[TEXT_SIZE] = "";
+        size_t n = 0;
+
+        for (size_t i = 0; i < conf->cluster.n_members; i++)
+                if (conf->cluster.members[i]->id != conf->self)
+                        n += list_probes(s, conf->cluster.members[i], probes + n);
+        for (size_t i = 0; i < n; i++)
+                probe_begin(&probes[i]);
+        for (struct probe *p = probes; p < probes + n; p++) {
+                probe_end(p, deadline);
+                if (p->error != 0 && (p->error != ECONNREFUSED || p->must_answer))
+                        words_print(closed + strlen(closed), sizeof(closed) - strlen(closed),
+                                    "%s%s:%u", closed[0] ? ", " : "", p->member->name, p->port);
+        }
+        if (closed[0])
+                return setup_object(
+                        s,
+                        "cannot reach %s; check the address, and open these TCP ports in the firewall",
+                        closed);
+        setup_note(s, true,
+                   "the ports are free here, and those of the other machines can be reached");
+        return CTL_YES;
+}
+
+/* --- The database */
+
+/* A dry run shows what would be asked, and goes on. */
+static enum ctl_exit get_consent(struct setup *s, bool is_given, const char *option,
+                                 const char *what)
+{
+        _cleanup_(freep) char *question = setup_print("%s. May it?", what);
+
+        if (s->c->options.dry_run && !is_given)
+                setup_note(s, false, "%s; that needs your consent, or %s", what, option);
+        else if (!setup_consents(s, is_given, question))
+                return ctl_fail(s->c, CTL_REFUSED, "refused: %s; to allow that, add %s", what,
+                                option);
+        return CTL_YES;
+}
+
+static enum ctl_exit examine_data(struct setup *s)
+{
+        const json_t *db = setup_database(s);
+        _cleanup_(freep) char *aside = setup_aside(s);
+        _cleanup_(freep) char *what = setup_print(
+                "The database here has data of its own. The set-up must stop it, move it to %s, and clone that of %s",
+                aside, text_at(s->plan, "first"));
+        struct stat st;
+
+        if (setup_is_first(s) || !bool_at(db, "has_data") || bool_at(s->own, "keeps_data"))
+                return CTL_YES;
+        if (file_exists(aside) || dir_is_mount(text_at(db, "data_dir")) ||
+            (lstat(text_at(db, "data_dir"), &st) == 0 && S_ISLNK(st.st_mode)))
+                return ctl_fail(
+                        s->c, CTL_REFUSED,
+                        "the database here has data of its own, and cannot be moved to %s; stop it, and empty %s yourself",
+                        aside, text_at(db, "data_dir"));
+        setup_set_bool(s->own, "moves_data", true);
+        return get_consent(s, s->c->options.replace_data, "--replace-data", what);
+}
+
+static enum ctl_exit examine_database(struct setup *s)
+{
+        _cleanup_(freep) char *what = setup_print(
+                "The set-up must restart %s once%s", text_at(s->own, "database.title"),
+                setup_is_first(s) ? ", as soon as a second database node has joined" : "");
+        bool restarts = false;
+
+        SETUP_TRY(s->kind->examine(s, &restarts));
+        SETUP_TRY(examine_data(s));
+        setup_set_bool(s->own, "restarts", restarts);
+        return restarts ? get_consent(s, s->c->options.restart, "--restart", what) : CTL_YES;
+}
+
+enum ctl_exit setup_examine(struct setup *s)
+{
+        _cleanup_(freep) char *trial = setup_configuration(s, SETUP_TRIAL), *real = NULL;
+
+        SETUP_TRY(setup_config_try(s->c, trial));
+        SETUP_TRY(examine_host(s));
+        SETUP_TRY(examine_ports(s));
+        SETUP_TRY(examine_vip(s));
+        examine_time_service(s);
+        if (setup_database(s)) {
+                SETUP_TRY(setup_is_first(s) ? setup_choose_sslmode(s) : setup_check_certificate(s));
+                SETUP_TRY(examine_database(s));
+        }
+        if (!s->c->options.dry_run && (sd_booted() <= 0 || !manager_is_loaded(SETUP_DAEMON_UNIT)))
+                return ctl_fail(
+                        s->c, CTL_REFUSED,
+                        "this needs systemd, and failoverd's unit; see \"Setting up by hand\" in the manual");
+        real = setup_configuration(s, SETUP_REAL);
+        return setup_config_try(s->c, real);
+}

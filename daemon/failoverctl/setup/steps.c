@@ -1,0 +1,536 @@
+/*
+ * The two procedures: that of the first machine, and that of each other one.
+ *
+ * The first machine has no quorum until others have joined, and nobody should need two terminals. So its command ends
+ * once it has invited them, and a unit carries out the rest of the same table. Its database is touched only after a
+ * second database node has passed its tests. From then until it can be cloned, a key tells the others to wait, or why
+ * they wait in vain.
+ */
+#include <string.h>
+
+#include "daemon/failoverctl/machine/disown.h"
+#include "daemon/failoverctl/procedure/procedure.h"
+#include "daemon/failoverctl/setup/internal.h"
+#include "daemon/problems/problems.h"
+#include "daemon/tls/invitation.h"
+#include "election/base/words.h"
+#include "system/files.h"
+
+#define KEY_URL "/v2/keys/_failoverd-setup"
+#define KEY_FAILED "failed: "
+
+#define MINUTES(n) (60 * USEC_PER_SEC * (n))
+#define JOINING_MAX MINUTES(60 * (TLS_INVITATION_HOURS + 1))
+#define CLONING_MAX MINUTES(60 * 24 * 7)
+#define IDLE_PAUSE (300 * USEC_PER_MSEC) /* in waits that can take hours */
+#define PROTECTION_PATIENCE MINUTES(1)
+
+static struct setup *setup_of(const struct run *r)
+{
+        return r->userdata;
+}
+
+/* --- To whom a step applies */
+
+static bool lacks_configuration(const struct run *r)
+{
+        return !file_exists(r->c->options.config);
+}
+
+static bool has_database(const struct run *r)
+{
+        return setup_database(setup_of(r));
+}
+
+static bool is_in_front(const struct run *r)
+{
+        return !r->c->options.in_background;
+}
+
+static bool prepares_database(const struct run *r)
+{
+        return is_in_front(r) && has_database(r);
+}
+
+static bool needs_accounts(const struct run *r)
+{
+        return prepares_database(r) && setup_of(r)->kind->prepare;
+}
+
+static bool adopts(const struct run *r)
+{
+        return bool_at(setup_of(r)->own, "database.exists") &&
+               !bool_at(setup_of(r)->own, "restarts");
+}
+
+static bool restarts(const struct run *r)
+{
+        return bool_at(setup_of(r)->own, "restarts");
+}
+
+static bool creates(const struct run *r)
+{
+        return has_database(r) && !bool_at(setup_of(r)->own, "database.exists");
+}
+
+static bool needs_completion(const struct run *r)
+{
+        return has_database(r) && setup_of(r)->kind->complete;
+}
+
+static bool wants_strict(const struct run *r)
+{
+        return setup_wants_strict(setup_of(r)->plan);
+}
+
+static bool lacks_certificate(const struct run *r)
+{
+        return !setup_has_certificate(r->c->conf);
+}
+
+/* Once failoverd has started here, the server and the data directory are the service's. */
+static bool is_unreleased(const struct run *r)
+{
+        return has_database(r) && !bool_at(setup_of(r)->own, "is_released");
+}
+
+static bool moves_data(const struct run *r)
+{
+        return is_unreleased(r) && bool_at(setup_of(r)->own, "moves_data");
+}
+
+static bool keeps_data(const struct run *r)
+{
+        return bool_at(setup_of(r)->own, "keeps_data");
+}
+
+static bool clones(const struct run *r)
+{
+        return has_database(r) && !keeps_data(r);
+}
+
+/* --- Preparing a machine */
+
+static enum ctl_exit write_configuration(struct run *r)
+{
+        _cleanup_(freep) char *text = setup_configuration(setup_of(r), SETUP_REAL);
+
+        SETUP_TRY(setup_save(setup_of(r)));
+        return setup_config_install(r->c, text);
+}
+
+static enum ctl_exit found(struct run *r)
+{
+        return setup_found(r->c);
+}
+
+static enum ctl_exit enrol(struct run *r)
+{
+        struct tls_invitation invitation;
+
+        if (!setup_token_parse(text_at(setup_of(r)->own, "token"), &invitation))
+                return ctl_fail(r->c, CTL_USAGE,
+                                "this needs the line that the first machine has printed");
+        return setup_enrol(r->c, &invitation);
+}
+
+static enum ctl_exit write_secrets(struct run *r)
+{
+        SETUP_TRY(setup_write_password(r->c, setup_service(setup_of(r))));
+        return setup_write_certificate(setup_of(r));
+}
+
+static enum ctl_exit make_accounts(struct run *r)
+{
+        return setup_of(r)->kind->prepare(setup_of(r));
+}
+
+static enum ctl_exit release(struct run *r)
+{
+        struct setup *s = setup_of(r);
+
+        SETUP_TRY(setup_mark(s, "is_bound"));
+        return s->kind->release(s);
+}
+
+static enum ctl_exit move_data(struct run *r)
+{
+        return setup_move_data(setup_of(r));
+}
+
+static enum ctl_exit start(struct run *r)
+{
+        if (!setup_is_first(setup_of(r)))
+                SETUP_TRY(setup_mark(setup_of(r), "is_released"));
+        return setup_start_daemon(r->c);
+}
+
+static enum ctl_exit complete(struct run *r)
+{
+        return setup_of(r)->kind->complete(setup_of(r));
+}
+
+/* --- The cluster */
+
+static bool has_quorum(struct run *r)
+{
+        return run_fetch(r) && has_value(r->status, "raft.leader") &&
+               bool_at(r->status, "raft.current");
+}
+
+static bool is_up(const struct run *r, const char *name)
+{
+        return bool_at(find_by(value_at(r->status, "members"), "name", name), "up");
+}
+
+/* Returns how many other members are up, and names the rest in @ret_missing. */
+static size_t count_up(const struct run *r, bool with_witnesses,
+                       char ret_missing[static PROBLEM_TEXT_SIZE])
+{
+        const struct setup *s = setup_of(r);
+        const json_t *m;
+        size_t i, n = 0;
+
+        ret_missing[0] = '\0';
+        json_array_foreach(value_at(s->plan, "members"), i, m) {
+                size_t at = strlen(ret_missing);
+
+                if (is_at(s->own, "node", text_at(m, "name")))
+                        continue;
+                if (is_up(r, text_at(m, "name")))
+                        n += with_witnesses || !bool_at(m, "witness");
+                else
+                        words_print(ret_missing + at, PROBLEM_TEXT_SIZE - at, "%s%s",
+                                    at ? ", " : "", text_at(m, "name"));
+        }
+        return n;
+}
+
+static enum step_state await_others(struct run *r, bool with_witnesses)
+{
+        char missing[PROBLEM_TEXT_SIZE];
+        bool is_quorate = has_quorum(r);
+
+        if (count_up(r, with_witnesses, missing) > 0 && is_quorate)
+                return STEP_DONE;
+        ctl_pause(IDLE_PAUSE);
+        return missing[0] ? run_wait(r, "the printed line has yet to be run on %s", missing)
+                          : run_wait(r, "there is no quorum yet");
+}
+
+static enum step_state look_for_quorum(struct run *r)
+{
+        return await_others(r, true);
+}
+
+static enum step_state look_for_second_database(struct run *r)
+{
+        return await_others(r, false);
+}
+
+static bool has_authentication(struct ctl *c)
+{
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+
+        ctl_ask(c, &(struct ctl_question){ .path = "/v1/auth" }, &a);
+        return bool_at(a.body, "enabled");
+}
+
+/* A token is shown only once, so one that was not saved is replaced. */
+static enum ctl_exit authenticate(struct run *r)
+{
+        const struct conf_path path = setup_path(r->c, SETUP_MONITORING_TOKEN);
+        _cleanup_(ctl_answer_done) struct ctl_answer removed = { 0 }, added = { 0 },
+                                                     enabled = { 0 };
+        _cleanup_(freep) char *line = NULL;
+        const char *url = "/v1/auth/tokens/monitoring";
+
+        if (!file_exists(path.s)) {
+                ctl_ask(r->c, &(struct ctl_question){ .method = CTL_DELETE, .path = url },
+                        &removed);
+                ctl_ask(r->c,
+                        &(struct ctl_question){
+                                .method = CTL_PUT, .path = url, .json = "{\"roles\":[\"read\"]}" },
+                        &added);
+                if (!has_text(added.body, "secret"))
+                        return ctl_complain(r->c, &added);
+                line = setup_print("%s\n", text_at(added.body, "secret"));
+                SETUP_TRY(setup_write_file(r->c, &(struct setup_file){ path.s, line, NULL, 0600 }));
+        }
+        ctl_ask(r->c,
+                &(struct ctl_question){
+                        .method = CTL_PUT, .path = "/v1/auth", .json = "{\"enabled\":true}" },
+                &enabled);
+        return enabled.status == 200 ? CTL_YES : ctl_complain(r->c, &enabled);
+}
+
+/* --- The first machine */
+
+static enum step_state look_at_front(struct run *r)
+{
+        return run_end(r, CTL_YES, "this machine is ready for the others");
+}
+
+static enum ctl_exit bind_service(struct run *r)
+{
+        return setup_mark(setup_of(r), "is_bound");
+}
+
+/* NULL removes the key. */
+static enum ctl_exit tell_others(struct ctl *c, const char *text)
+{
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+        char url[CTL_URL_SIZE] = KEY_URL;
+
+        if (text)
+                ctl_url_add(url, "value", text);
+        ctl_ask(c, &(struct ctl_question){ .method = text ? CTL_PUT : CTL_DELETE, .path = url },
+                &a);
+        return ctl_is_good(&a) || (!text && a.status == 404) ? CTL_YES : ctl_complain(c, &a);
+}
+
+void setup_tell_failure(struct setup *s)
+{
+        _cleanup_(freep) char *text = setup_print(KEY_FAILED "%s", text_at(s->own, "failure"));
+
+        (void)tell_others(s->c, text); /* or they wait until their limit */
+}
+
+static enum ctl_exit ask_others_to_wait(struct run *r)
+{
+        return tell_others(r->c, "working");
+}
+
+static enum ctl_exit let_others_clone(struct run *r)
+{
+        return tell_others(r->c, NULL);
+}
+
+static bool has_master(const struct run *r)
+{
+        return is_at(ctl_node_in(r->service, text_at(r->service, "holder")), "state", "master");
+}
+
+static enum step_state look_for_master(struct run *r)
+{
+        if (!has_quorum(r))
+                return run_wait(r, "there is no quorum");
+        if (has_master(r))
+                return STEP_DONE;
+        return r->has_acted || integer_at(r->service, "epoch") > 0
+                       ? run_wait(r, "the service has no master")
+                       : STEP_READY;
+}
+
+/* Nobody watches, so a server that was taken from its unit in vain must not stay down. */
+static void give_back(struct run *r)
+{
+        char unit[CTL_URL_SIZE];
+
+        if (setup_of(r)->kind == &setup_mysql && bool_at(setup_of(r)->own, "database.is_running") &&
+            run_fetch(r) && integer_at(r->service, "epoch") == 0)
+                (void)disown_database(r->c, setup_service(setup_of(r)), true,
+                                      unit); /* it complains */
+}
+
+static enum ctl_exit bootstrap(struct run *r)
+{
+        struct setup *s = setup_of(r);
+        enum ctl_exit exit_status = release(r);
+
+        if (exit_status == CTL_YES)
+                exit_status = setup_order(s, SETUP_ARGV("bootstrap", "--if-needed",
+                                                        creates(r) ? "--initdb" : "--adopt",
+                                                        restarts(r) ? "--restart" : NULL));
+        if (exit_status == CTL_NO || exit_status == CTL_REFUSED)
+                give_back(r);
+        return exit_status;
+}
+
+/* With fewer, a reboot of the only standby would stop all commits. */
+static enum step_state look_for_standbys(struct run *r)
+{
+        const json_t *node;
+        size_t i, n = 0;
+
+        if (r->has_acted)
+                return STEP_DONE;
+        (void)run_fetch(r); /* or there is none */
+        json_array_foreach(value_at(r->service, "nodes"), i, node)
+                n += bool_at(node, "streaming") && bool_at(node, "healthy");
+        if (n >= 2)
+                return STEP_READY;
+        ctl_pause(IDLE_PAUSE);
+        return run_wait(r, "fewer than two standbys stream");
+}
+
+/* The file is the operator's by now. Only the line that says so is changed. */
+static enum ctl_exit become_strict(struct run *r)
+{
+        const char *path = r->c->options.config;
+        _cleanup_(freep) char *before = NULL, *after = NULL;
+        const char *line = file_read(path, &before) == 0 ? strstr(before, SETUP_NOT_STRICT_YET)
+                                                         : NULL;
+
+        if (line) {
+                after = setup_print("%.*sreplication = strict%s", (int)(line - before), before,
+                                    line + strlen(SETUP_NOT_STRICT_YET));
+                if (file_write(path, after, 0644) < 0)
+                        return ctl_fail(r->c, CTL_NO, "cannot write %s", path);
+        }
+        return setup_do(r->c, "reload failoverd",
+                        &(struct setup_command){
+                                .argv = SETUP_ARGV("systemctl", "reload", SETUP_DAEMON_UNIT) });
+}
+
+/* --- The others */
+
+/* A vote that comes too early for a quorum has nothing to wait for. */
+static enum step_state look_for_cluster(struct run *r)
+{
+        const struct setup *s = setup_of(r);
+        const char *first = text_at(s->plan, "first");
+        char missing[PROBLEM_TEXT_SIZE];
+
+        if (has_quorum(r))
+                return has_authentication(r->c)
+                               ? STEP_DONE
+                               : run_wait(
+                                         r,
+                                         "%s has yet to go on; if this lasts, run \"failoverctl setup\" there",
+                                         first);
+        if (!is_up(r, first))
+                return run_wait(r, "there is no connection to %s", first);
+        if (!has_database(r) &&
+            2 * (count_up(r, true, missing) + 1) <= json_array_size(value_at(s->plan, "members")))
+                return STEP_DONE;
+        return look_for_quorum(r) == STEP_DONE ? run_wait(r, "the quorum is new") : STEP_WAITS;
+}
+
+/* The key is written before there is a master, so it is read afterwards. */
+static enum step_state look_at_first(struct run *r)
+{
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+        const char *first = text_at(setup_of(r)->plan, "first"), *text;
+        bool is_served = run_fetch(r) && has_master(r);
+
+        ctl_ask(r->c, &(struct ctl_question){ .path = KEY_URL "?quorum=true" }, &a);
+        text = text_at(a.body, "node.value");
+        if (strncmp(text, KEY_FAILED, strlen(KEY_FAILED)) == 0)
+                return run_end_told(
+                        r,
+                        ctl_fail(
+                                r->c, CTL_NO,
+                                "the set-up has failed on %s: %s\nRepeat \"failoverctl setup\" there, and then here",
+                                first, text + strlen(KEY_FAILED)));
+        if (is_served && a.status == 404)
+                return STEP_DONE;
+        return run_wait(r,
+                        "%s is taking its database over; \"journalctl -u " SETUP_UNIT
+                        "\" there shows how",
+                        first);
+}
+
+/* "clone --if-needed" cannot tell for a new MySQL, which has no account for the agent. Any clone refuses other data. */
+static enum step_state look_for_copy(struct run *r)
+{
+        const json_t *own = run_fetch(r) ? ctl_node_in(r->service, r->here) : NULL;
+        const json_t *master = ctl_node_in(r->service, text_at(r->service, "holder"));
+
+        if (r->has_acted)
+                return STEP_DONE;
+        if (!own || !master)
+                return run_wait(r, "the service has no master");
+        return !is_at(own, "system_id", "0") && has_text(own, "system_id") &&
+                               is_at(master, "system_id", text_at(own, "system_id"))
+                       ? STEP_DONE
+                       : STEP_READY;
+}
+
+static enum ctl_exit clone(struct run *r)
+{
+        return setup_order(setup_of(r), SETUP_ARGV("clone"));
+}
+
+static enum step_state look_for_stream(struct run *r)
+{
+        const json_t *own = run_fetch(r) ? ctl_node_in(r->service, r->here) : NULL;
+
+        if (bool_at(own, "streaming") || is_at(own, "state", "master"))
+                return STEP_DONE;
+        return run_wait(r, "the database here does not stream yet%s%s",
+                        has_text(own, "reason") ? ": " : "", text_at(own, "reason"));
+}
+
+/* The last machine sees the result. If that is not good, its last words point to "status". */
+static enum step_state look_for_protection(struct run *r)
+{
+        struct setup *s = setup_of(r);
+        char missing[PROBLEM_TEXT_SIZE];
+        bool is_well;
+
+        (void)run_fetch(r); /* or nothing is well */
+        (void)count_up(r, true, missing); /* the names are enough */
+        setup_set_text(s->own, "missing", missing);
+        is_well = bool_at(r->service, "can_failover.possible") &&
+                  (!s->kind || bool_at(r->service, "possible_loss.promised")) &&
+                  (!wants_strict(r) || is_at(r->service, "replication.mode", "strict"));
+        setup_set_bool(s->own, "is_protected", is_well);
+        if (is_well || missing[0] || ctl_time_until(r->deadline) < PROTECTION_PATIENCE)
+                return STEP_DONE;
+        return run_wait(r, "a failover is not possible yet");
+}
+
+/* --- The tables */
+
+#define TAKEN_OVER "failoverd has taken the database over"
+
+/* clang-format off */
+static const struct step first_steps[] = {
+        { "configure", "write the configuration", .applies = lacks_configuration, .act = write_configuration },
+        { "found",     "create the cluster's CA, and this member's certificate", .applies = lacks_certificate, .act = found },
+        { "secrets",   "write the password and the certificates for replication", .applies = prepares_database, .act = write_secrets },
+        { "accounts",  "create failoverd's accounts in the database, if it lacks them", .applies = needs_accounts, .act = make_accounts },
+        { "start",     "start failoverd, which leaves the database alone for now", .act = start },
+        { "invite",    "print a line for each other machine, and do the rest in the background", .applies = is_in_front, .look = look_at_front },
+        { "quorum",    "wait for a quorum", .look = look_for_quorum, .limit = JOINING_MAX },
+        { "auth",      "turn authentication on, with a token for monitoring", .act = authenticate },
+        { "second",    "wait for a second node that can be the master", .look = look_for_second_database, .limit = JOINING_MAX },
+        { "bind",      NULL, .act = bind_service, .binds = "other machines rely on it" },
+        { "announce",  NULL, .applies = has_database, .act = ask_others_to_wait },
+        { "adopt",     "make the database the master, without a restart", .applies = adopts,
+          .look = look_for_master, .act = bootstrap, .limit = MINUTES(60) },
+        { "restart",   "restart the database once, as the master", .applies = restarts,
+          .look = look_for_master, .act = bootstrap, .limit = MINUTES(60) },
+        { "create",    "create the database, as the master", .applies = creates,
+          .look = look_for_master, .act = bootstrap, .limit = MINUTES(60) },
+        { "complete",  "turn TLS on in the database", .applies = needs_completion, .act = complete },
+        { "open",      NULL, .applies = has_database, .act = let_others_clone },
+        { "strict",    "change replication from sync to strict, once two standbys stream", .applies = wants_strict,
+          .look = look_for_standbys, .act = become_strict, .limit = CLONING_MAX },
+};
+
+static const struct step joining_steps[] = {
+        { "configure", "write the configuration", .applies = lacks_configuration, .act = write_configuration },
+        { "enrol",     "get this member's certificate, which uses the token up", .applies = lacks_certificate, .act = enrol },
+        { "secrets",   "write the password and the certificates for replication", .applies = is_unreleased, .act = write_secrets },
+        { "release",   "take the database server over from its unit", .applies = is_unreleased, .act = release, .binds = TAKEN_OVER },
+        { "move",      "move its data away", .applies = moves_data, .act = move_data },
+        { "start",     "start failoverd", .act = start },
+        { "cluster",   "join the cluster", .look = look_for_cluster, .limit = MINUTES(30) },
+        { "first",     "wait until the first machine has taken its database over", .applies = has_database,
+          .look = look_at_first, .limit = MINUTES(60) },
+        { "clone",     "replace the database here with a clone of the master's", .applies = clones,
+          .look = look_for_copy, .act = clone, .limit = CLONING_MAX },
+        { "stream",    "wait until the database here is a standby", .applies = has_database, .look = look_for_stream, .limit = MINUTES(10) },
+        { "complete",  "turn TLS on in the database", .applies = needs_completion, .act = complete },
+        { "protect",   NULL, .look = look_for_protection, .limit = 2 * PROTECTION_PATIENCE },
+};
+/* clang-format on */
+
+const struct procedure setup_first = {
+        .name = "setup", .command = "setup", STEPS(first_steps), .is_local = true
+};
+const struct procedure setup_joining = {
+        .name = "setup-join", .command = "setup", STEPS(joining_steps), .is_local = true
+};
