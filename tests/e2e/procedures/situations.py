@@ -230,7 +230,11 @@ SITUATIONS = {
 }
 # A local procedure needs booted machines. This names the test that interrupts it there, as "FILE::TEST";
 # commands.with_shim() works on them too.
-LOCAL_TESTS = {}
+LOCAL_TESTS = {
+    "setup": "tests/machines/test_setup.py::test_three_databases_become_strict_although_each_step_is_killed",
+    "from-patroni": "tests/machines/test_patroni.py::test_commands_that_are_killed_at_each_step_end_the_same",
+    "to-patroni": "tests/machines/test_patroni.py::test_commands_that_are_killed_at_each_step_end_the_same",
+}
 
 
 def situation_of(command):

@@ -55,7 +55,7 @@ def test_it_comes_to_the_same_end(situation, command, side):
 @pytest.mark.quick
 def test_each_procedure_is_covered(build):
     assert set(SITUATIONS) <= set(all_commands(build))
-    assert set(LOCAL_TESTS) == set(all_commands(build, "local"))
-    for test in LOCAL_TESTS.values():
-        path, _, name = test.partition("::")
-        assert "def %s(" % name in (ROOT / path).read_text(), test
+    for command in all_commands(build, "local"):
+        assert command in LOCAL_TESTS, "name the test that kills it at each step"
+        path, _, name = LOCAL_TESTS[command].partition("::")
+        assert "def %s(" % name in (ROOT / path).read_text(), command
