@@ -289,6 +289,7 @@ void heal_start(struct sim *s)
         s->healed_at = s->now;
         s->wrote_since = 0;
         terrain_mend(s);
+        ports_mend(s);
         replace_clocks(s);
         if (!s->plan.heal_all)
                 bury_some(s);

@@ -120,10 +120,8 @@ static void change_walls(struct sim *s, struct occurrence *o)
         struct sim_ports *p = &s->ports;
         node_set *walls[] = { &p->address_closed, &p->address_closed, &p->closed, &p->blind };
 
-        if (s->faults_stopped) {
-                p->address_closed = p->closed = p->blind = 0;
+        if (s->faults_stopped)
                 return;
-        }
         *walls[sim_between(s, 0, 3)] ^= node_set_of((node_id)sim_between(s, 1, s->plan.n_nodes));
         STORY(s, NULL, "firewalls: address %#x, port %#x, outgoing %#x", p->address_closed,
               p->closed, p->blind);
@@ -134,6 +132,11 @@ void ports_start(struct sim *s)
 {
         if (s->plan.has_ports)
                 (void)sim_plan_at(s, s->now + s->plan.setup_max, change_walls, NULL);
+}
+
+void ports_mend(struct sim *s)
+{
+        s->ports.address_closed = s->ports.closed = s->ports.blind = 0;
 }
 
 /* The last story. */

@@ -993,6 +993,7 @@ void answers_check(struct sim *s, const struct machine *m, size_t service);
 void ports_plan(struct sim_plan *p);
 void ports_configure(const struct sim *s, struct node_service_config *c);
 void ports_start(struct sim *s);
+void ports_mend(struct sim *s);
 void ports_knock(struct sim *s, struct machine *m, const struct node_effect *e);
 void ports_moved(struct sim *s, const struct machine *m, const struct node_note *note);
 /* Returns whether it ends the seed, instead of successor.c. */
