@@ -18,7 +18,7 @@ LIBS_postgres    := libpq
 LIBS_mysql       := libmariadb libssl
 LIBS_cloud       := libcurl jansson libevent_core libevent_extra libcrypto expat
 LIBS_fence       := expat
-LIBS_failoverctl := libcurl jansson libconfuse libsystemd libssl libcrypto ncursesw
+LIBS_failoverctl := libcurl jansson libconfuse libsystemd libssl libcrypto ncursesw yaml-0.1
 PKG_CONFIG_LIBS  := $(sort $(LIBS_daemon) $(LIBS_netlink) $(LIBS_conf) $(LIBS_gossip) $(LIBS_failoverctl) $(LIBS_agent) \
                            $(LIBS_cloud) $(LIBS_fence) $(foreach database,$(DATABASES),$(LIBS_$(database))))
 

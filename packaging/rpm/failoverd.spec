@@ -26,6 +26,7 @@ BuildRequires:  pkgconfig(libpq)
 BuildRequires:  pkgconfig(libssl) >= 3.0
 BuildRequires:  pkgconfig(libsystemd)
 BuildRequires:  pkgconfig(ncursesw)
+BuildRequires:  pkgconfig(yaml-0.1)
 Requires(pre,post,preun,postun): coreutils grep systemd
 
 %description

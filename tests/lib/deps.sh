@@ -30,6 +30,7 @@ build libpcre2-dev           library libpcre2-8
 build libpq-dev              library libpq
 build libssl-dev             library openssl
 build libsystemd-dev         library libsystemd
+build libyaml-dev            library yaml-0.1
 demo  iproute2               program ip
 demo  postgresql             program initdb
 demo  procps                 program pgrep
@@ -56,7 +57,7 @@ all   debootstrap dbus-daemon e2fsprogs systemd systemd-container
 all   etcd-server fence-agents haproxy keepalived patroni pgbackrest pgbouncer redis-server
 all   libfaketime monitoring-plugins-basic nagios4-core prometheus
 all   chromium chromium-driver mkdocs python3-pymdownx python3-selenium tmux
-all   ca-certificates python3-etcd python3-idna python3-jeepney python3-jsonschema python3-venv
+all   ca-certificates python3-etcd python3-idna python3-jeepney python3-jsonschema python3-pip python3-venv
 '
 
 # The rows of a table that belong to the chosen tiers, without their first column.

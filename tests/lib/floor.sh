@@ -9,7 +9,7 @@
 set -eu
 umask 022 # other users run what this installs
 DEBIAN='libconfuse-dev libevent-dev libexpat1-dev libjansson-dev libmariadb-dev libmnl-dev libncurses-dev libpcre2-dev
-        libpq-dev libsystemd-dev uthash-dev'
+        libpq-dev libsystemd-dev libyaml-dev uthash-dev'
 SYSTEM='sysroot_linux-64=2.34 kernel-headers_linux-64=5.14 openssl=3.0.0'
 CURL='libcurl=7.76.1' # it brings OpenSSL 1.1, so it has a folder of its own
 cache=/var/cache/failoverd-tests/floor-$(echo "$DEBIAN $SYSTEM $CURL" | cksum | cut -d ' ' -f 1)

@@ -32,7 +32,8 @@ install_packages()
 {
         # shellcheck disable=SC2046 # a list of words
         set -- $(printf "%s${foreign:+:$foreign} " libevent-dev libmnl-dev libcurl4-openssl-dev libjansson-dev \
-                libconfuse-dev libpq-dev libmariadb-dev libsystemd-dev libncurses-dev libpcre2-dev libssl-dev libexpat1-dev) \
+                libconfuse-dev libpq-dev libmariadb-dev libsystemd-dev libncurses-dev libpcre2-dev libssl-dev libexpat1-dev \
+                libyaml-dev) \
                 iproute2 nftables procps e2fsprogs python3 python3-pytest python3-pytest-xdist python3-pytest-timeout "$@"
         [ "$(cat "$root/etc/failoverd-test-packages" 2>/dev/null)" != "$*" ] || return 0
         export DEBIAN_FRONTEND=noninteractive LC_ALL=C

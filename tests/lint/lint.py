@@ -57,6 +57,7 @@ LIBRARIES = {
                   "hazards", "daemon", "failoverctl"],
     "curl/": ["cloud", "etcd", "failoverctl"],
     "curses.h": ["failoverctl"],
+    "yaml.h": ["failoverctl"],
     "libpq-fe.h": ["postgres"],
     "mysql.h": ["mysql"],
     "errmsg.h": ["mysql"],
