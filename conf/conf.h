@@ -454,6 +454,14 @@ struct conf_watchdog {
         usec_t lateness;
 };
 
+struct conf_patroni_api {
+        char *listen; /* "ADDRESS:PORT"; "": none */
+        char *cert_file, *key_file;
+};
+
+/* In run_dir, after a service's name: its addresses that another program has left here are failoverd's to take. */
+#define CONF_INHERITS_SUFFIX ".inherits"
+
 /* In run_dir: a symbolic link to the device, while failoverd has it armed. */
 #define CONF_WATCHDOG_LINK "watchdog"
 
@@ -472,6 +480,7 @@ struct conf {
         struct conf_tls tls;
         struct conf_etcd etcd;
         struct conf_watchdog watchdog;
+        struct conf_patroni_api patroni_api;
         struct conf_gossip gossip; /* complete also when no block was written */
         /*
          * Above, a hash of the cluster's name; in the lower half, of the members' names in order.

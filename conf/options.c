@@ -28,6 +28,7 @@
 #define HOOK(field) offsetof(struct conf_hook, field)
 #define FENCE(field) offsetof(struct conf_fence, field)
 #define WATCHDOG(field) offsetof(struct conf_watchdog, field)
+#define PATRONI(field) offsetof(struct conf_patroni_api, field)
 #define RANGE(from, to) .min = (from), .max = (to)
 
 /* Where the blocks of a kind are: as a part of the structure around them, in a list there, or as the database. */
@@ -65,6 +66,8 @@ const struct conf_section conf_sections[] = {
           .meaning = "An external etcd in the place of the built-in store, so that two members are enough; see [Two machines and an existing etcd](../integrate/etcd.md)." },
         { "watchdog", INSIDE(conf, watchdog), .check = check_watchdog,
           .meaning = "The device that resets this machine if it is master and failoverd cannot release a service in time; see [The watchdog](../protect/watchdog.md)." },
+        { "patroni_api", INSIDE(conf, patroni_api),
+          .meaning = "A second port, which answers health checks, /patroni, /cluster and /metrics without a login, as Patroni does; see [Coming from Patroni](../migrate/patroni.md#port-8008)." },
         { "service", .is_titled = true, LIST(conf, services, conf_service, "services"),
           .complete = complete_service, .check = check_service,
           .meaning = "A service has one master at a time. It consists of a database, virtual IPs, or both." },
@@ -211,6 +214,13 @@ const struct conf_option conf_options[] = {
           .meaning = "How long the device waits after it was last fed, in whole seconds. The default of each service's demote_soft grows to cover this time." },
         { "watchdog", "lateness", &type_duration, WATCHDOG(lateness), BY_RESTART, RANGE(MSEC(10), SEC(120)), .defaults = { "100ms" },
           .meaning = "How much later than its timeout the device may reset the machine. The default of each service's demote_hard grows to twice this time plus 200ms." },
+
+        { "patroni_api", "listen", &type_endpoint, PATRONI(listen), BY_RELOAD, .defaults = { "" },
+          .meaning = "Where to listen, for example 0.0.0.0:8008. Without it, there is no such port." },
+        { "patroni_api", "cert_file", &type_path, PATRONI(cert_file), BY_RELOAD, .defaults = { "" },
+          .meaning = "A certificate, followed by any intermediate CAs. With it, the port speaks HTTPS as well as HTTP." },
+        { "patroni_api", "key_file", &type_path, PATRONI(key_file), BY_RELOAD, .defaults = { "" }, .computed = "cert_file",
+          .meaning = "The key of that certificate, without a passphrase. The engine's user must be able to read both files. They are read again every minute." },
 
         { "service", "ttl", &type_duration, SERVICE(ttl), BY_ALL, RANGE(MSEC(250), SEC(3600)),
           .defaults = { "1s", "3s", "10s", "500ms" },

@@ -6,6 +6,7 @@
 
 #include "daemon/api/auth/gate.h"
 #include "daemon/api/etcd/members.h"
+#include "daemon/api/monitoring/patroni-port.h"
 #include "daemon/api/procedures/procedures.h"
 #include "daemon/api/routes.h"
 #include "daemon/api/status/history.h"
@@ -53,6 +54,7 @@ static int api_open(struct engine *e, struct api **ret)
         a->gate = gate_new(a, &calls);
         a->http = http_new(engine_base(e), at, places_of(conf, a->port, at), enter, a);
         http_use_tls(a->http, engine_tls(e));
+        a->patroni_port = patroni_port_new(a);
         api_members_changed(a);
         *ret = a;
         return 0;
@@ -77,6 +79,7 @@ static void api_close(struct api *a)
         if (!a)
                 return;
         http_free(a->http); /* whoever waits is told that the client has gone */
+        patroni_port_free(a->patroni_port);
         gate_free(a->gate);
         api_live_free(a->live);
         buffer_done(&a->body);
@@ -100,6 +103,7 @@ static void api_second(struct api *a)
         if (!a)
                 return;
         gate_second(a->gate);
+        patroni_port_look(a->patroni_port);
         api_keys_tell_progress(a);
         if (node_is_connected(engine_node(a->engine)))
                 a->stats.leader_seen = clock_wall();

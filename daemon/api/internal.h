@@ -67,6 +67,7 @@ struct api {
         const struct conf *conf;
         struct http *http;
         struct gate *gate;
+        struct patroni_port *patroni_port;
         uint16_t port_first,
                 port; /* of ours, at which clients looked for us at the start, and look now */
         struct watching *watching; /* clients that wait for a change of a key */

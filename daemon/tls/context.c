@@ -3,6 +3,8 @@
 
 #include "conf/conf.h"
 #include "daemon/tls/internal.h"
+#include "election/base/memory.h"
+#include "election/base/try.h"
 
 enum { CHAIN_MAX = 12 * 1024 }; /* bytes of the other side's certificates, which are slow to read */
 
@@ -120,4 +122,31 @@ int context_load(const struct tls *t, SSL_CTX **ret, struct tls_dates *ret_dates
         if (r == 0)
                 *ret = TAKE_PTR(c);
         return r;
+}
+
+struct tls *tls_new_public(const struct conf *conf)
+{
+        struct tls *t = must_alloc(1, sizeof(*t));
+
+        t->conf = conf;
+        t->is_public = true;
+        return t;
+}
+
+int tls_show(struct tls *t, const struct tls_files *files, char problem[static TLS_PROBLEM_SIZE])
+{
+        _cleanup_(SSL_CTX_freep) SSL_CTX *c = context_new();
+        _cleanup_(certificates_freep) STACK_OF(X509) *chain = NULL;
+        _cleanup_(EVP_PKEY_freep) EVP_PKEY *key = NULL;
+        _cleanup_(X509_freep) X509 *own = NULL;
+
+        TRY(certificates_read(files->cert, &chain, problem));
+        TRY(private_key_read(files->key, &key, problem));
+        own = sk_X509_shift(chain);
+        if (SSL_CTX_use_cert_and_key(c, own, key, chain, 1) != 1)
+                return problem_set(problem, -EINVAL, "cannot use %s: %s", files->cert,
+                                   problem_of_openssl());
+        SSL_CTX_free(t->context);
+        t->context = TAKE_PTR(c);
+        return 0;
 }

@@ -28,6 +28,7 @@ struct tls {
         BIO_METHOD *transport; /* of sessions; made for the first one */
         struct buffer stamp; /* options and files, as they were when they were read */
         struct tls_dates database_dates; /* as of the last look */
+        bool is_public; /* see tls_new_public() */
         bool has_failed; /* the last attempt to read them */
         uint64_t generation;
         int64_t now; /* seconds since 1970, at the last refresh */

@@ -29,6 +29,16 @@ struct tls_session;
 struct tls *tls_new(const struct conf *conf);
 void tls_free(struct tls *t);
 
+/* For a port that is no member's: it trusts nobody, and asks for no certificate. Ready after tls_show(). */
+struct tls *tls_new_public(const struct conf *conf);
+
+struct tls_files {
+        const char *cert, *key;
+};
+
+/* Makes such a @t show this certificate. After a failure, it goes on as before. */
+int tls_show(struct tls *t, const struct tls_files *files, char problem[static TLS_PROBLEM_SIZE]);
+
 /*
  * These three follow the configuration and the files. Files that do not fit together replace nothing.
  * Only tls_look() can wait for a file system, and it may run on another thread.

@@ -14,6 +14,7 @@ static int move_settings(struct work *w)
 {
         static const char *const dropped[] = { WORK_FILE_HEAD, "include_if_exists", NULL };
         _cleanup_(freep) char *shared = NULL, *own = NULL, *lines = NULL;
+        _cleanup_(freep) char *pin = work_read_pin(w), *standbys = text_sql_quote(pin ? pin : "");
 
         TRY(work_read_or_empty(w, work_file(w, WORK_SHARED_CONF), &shared));
         TRY(work_read(w, work_file(w, WORK_REPLICATION_CONF), &own));
@@ -21,8 +22,8 @@ static int move_settings(struct work *w)
         return work_replace_includes(
                 w,
                 work_text(
-                        "# The settings that were in effect when the service was removed from failoverd.\n%s\n%ssynchronous_standby_names = ''\n",
-                        shared, lines));
+                        "# The settings that were in effect when the service was removed from failoverd.\n%s\n%ssynchronous_standby_names = %s\n",
+                        shared, lines, standbys));
 }
 
 /* If somebody has restarted the primary since the removal, the guard has made it a standby, so promote it. */

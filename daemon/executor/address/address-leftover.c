@@ -59,7 +59,7 @@ static void remove_configured(struct service *s)
 
                 if (netlink_vip_get(slot_netlink(a), &a->vip, &state) < 0)
                         continue;
-                if (state.foreign)
+                if (state.foreign && !addresses_are_inherited(s))
                         (void)log_warning(
                                 0,
                                 "%s of %s was added to this machine outside failoverd: this node "

@@ -13,6 +13,8 @@
 #include "daemon/executor/address/address-slot.h"
 #include "daemon/executor/grip.h"
 #include "daemon/executor/internal.h"
+#include "election/base/words.h"
+#include "system/files.h"
 
 void addresses_report(struct service *s)
 {
@@ -120,10 +122,26 @@ static void take_back(struct address_slot *a)
                 slot_announce_anew(a);
 }
 
+bool addresses_are_inherited(const struct service *s)
+{
+        char path[2 * CONF_VALUE_MAX];
+
+        words_print(path, sizeof(path), "%s/%s" CONF_INHERITS_SUFFIX, s->executor->conf->node.run_dir, s->conf->name);
+        return file_exists(path);
+}
+
+static void inherit(struct address_slot *a)
+{
+        char text[ADDRESS_SIZE];
+
+        if (slot_put(a) == 0) /* or else take_back() tries again, and says why it fails */
+                log_info("has taken over %s of %s in place", slot_print(a, text), a->service->conf->name);
+}
+
 static void look(struct address_slot *a, usec_t budget)
 {
         struct service *s = a->service;
-        bool served = addresses_are_served(s), was_here = a->is_here, fits, returns = false;
+        bool served = addresses_are_served(s), was_here = a->is_here, fits, returns = false, is_inherited;
         struct vip_state state = { .present = was_here };
         int r = 0;
 
@@ -131,17 +149,20 @@ static void look(struct address_slot *a, usec_t budget)
         a->problem[0] = '\0';
         fits = slot_fits(a, a->problem);
         (void)netlink_vip_get(slot_netlink(a), &a->vip, &state); /* if nobody knows, it is as it was */
-        a->is_ours |= served && state.present;
+        is_inherited = state.foreign && !a->is_ours && addresses_are_inherited(s);
+        a->is_ours |= served && (state.present || is_inherited);
         a->is_here = state.present || (a->is_ours && state.foreign);
         a->is_foreign = state.foreign && !a->is_here;
         if (!served || a->is_here)
                 a->is_removed = false;
         else if (was_here && !slot_has_run_out(a))
                 removal_note(a);
-        if (a->is_foreign) {
+        if (a->is_foreign && !is_inherited) {
                 slot_object(a, a->problem, "it was added to this machine outside failoverd and must be removed");
         } else if (served && fits && (!a->is_here || state.foreign) && grip_allows(s, s->hold.epoch, budget)) {
-                if (a->is_here)
+                if (is_inherited)
+                        inherit(a);
+                else if (a->is_here)
                         take_back(a);
                 else if (!removal_is_on(a))
                         put_back(a);

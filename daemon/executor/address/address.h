@@ -50,6 +50,8 @@ int addresses_remove(struct service *s, char *ret_error, size_t size);
 
 /* Whether @address was added to this host outside failoverd. */
 bool addresses_is_foreign(const struct service *s, const struct address *address);
+/* Whether a master takes foreign addresses over in place. Who asks for that stops their program first. */
+bool addresses_are_inherited(const struct service *s);
 
 /*
  * The kernel sends a reset only from an address that is here, and only along a route. So this puts back the addresses

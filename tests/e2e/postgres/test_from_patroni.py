@@ -1,77 +1,62 @@
-"""The commands of "Take over a running Patroni cluster" in docs/migrate/patroni.md, while a client writes."""
+"""What the daemon does for a handover. tests/machines/test_patroni.py has the commands, with Patroni itself."""
+
 import json
 import os
-import re
+import shutil
 from pathlib import Path
 
-import pytest
-
-from expect import now, run, wait_for
-from lab import SERVICE
-from patronis import start_on
-from postgres.settingslab import SettingsLab
-from synclab import configure, wait_until_told
-
-pytestmark = [pytest.mark.long, pytest.mark.needs("postgresql-common", "patroni")]
+from expect import run, wait_for
+from lab import SERVICE, VIP, Lab
+from synclab import wait_for_writes, wait_protected
 
 
-def commands_of_the_page():
-    page = (Path(__file__).parents[3] / "docs/migrate/patroni.md").read_text()
-    blocks = re.findall(r"```sh\n(.*?)\n *```", page.split("## Take over a running")[1], re.S)
-    return [line.strip() for block in blocks for line in block.splitlines()]
+def open_patronis_port(node):
+    """Returns a function that asks it by HTTPS, for the status and the body."""
+    pem = node.dir + "/api.pem"
+    run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=api",
+        "-addext", "subjectAltName=IP:" + node.address, "-keyout", pem, "-out", pem)
+    os.chmod(pem, 0o644)
+    with open(node.conf, "a", encoding="ascii") as file:
+        file.write('patroni_api { listen = "0.0.0.0:8008"  cert_file = "%s" }\n' % pem)
+    node.ctl("reload")
+
+    def ask(path, *options):
+        said = run(*node.inside("curl", "-s", "--noproxy", "*", "--cacert", pem, "-w", "%{http_code}", *options,
+                                "https://%s:8008%s" % (node.address, path)), check=False)
+        return int(said[-3:]), said[:-3]
+
+    return ask
 
 
-def type_in(node, command):
-    words = {"patronictl": "patronictl -c %s/patroni.yml" % node.dir,
-             "failoverctl": "%s/failoverctl -c %s" % (node.build, node.conf),
-             "psql": "psql -U postgres -h " + node.socket_dir}
-    program, rest = command.split(" ", 1)
-    return run(*node.inside("sh", "-c", words[program] + " " + rest), timeout=120)
-
-
-def test_failoverd_takes_over_without_a_restart(sandbox, build):
-    end_sync, pause, adopt, drop_slots, change_setting = commands_of_the_page()
-    with SettingsLab(build=build) as lab:
+def test_clients_notice_neither_removal_nor_adoption(sandbox, build):
+    with Lab(build=build, extra="  replication = sync\n") as lab:
         lab.start()
-        primary, standby = lab.databases()
-        patronis = [start_on(primary)]
-        wait_for("Patroni's primary", lambda: primary.sql(
-            "SELECT 1 FROM pg_roles WHERE rolname = 'rewinder'", check=False) == "1", poll=0.5)
-        patronis.append(start_on(standby))
+        lab.make_pair()
+        master, standby = lab.wait_whole()
+        wait_protected(master)
+        ask = open_patronis_port(master)
+        wait_for("Patroni's port", lambda: ask("/primary")[0] == 200, poll=0.2)
+        assert json.loads(ask("/patroni")[1])["role"] == "primary"
+        assert [ask("/replica")[0], ask("/v1/status")[0]] == [503, 404]
+        assert ask("/v1/services/%s/pause" % SERVICE, "-XPOST")[0] == 405
 
-        def roles():
-            return sorted(m["Role"] for m in json.loads(type_in(primary, "patronictl list -f json")))
+        pin = Path(master.dir, "lib/agents", SERVICE, "keep-waiting")
+        pin.write_text('FIRST 1 ("%s")' % standby.name)
+        shutil.chown(pin, master.user)
+        master.sql("ALTER TABLE ledger ADD standbys text DEFAULT current_setting('synchronous_standby_names')")
+        writer = lab.write_to(master, 1)
+        wait_for_writes(writer)
+        master.ctl("remove", SERVICE, "--yes")
+        assert master.sql("SHOW synchronous_standby_names") == pin.read_text()
 
-        wait_for("Patroni's standby", lambda: roles() == ["Leader", "Sync Standby"], poll=1)
-        primary.sql("CREATE TABLE ledger (n bigint PRIMARY KEY, at timestamptz); CREATE ROLE app LOGIN SUPERUSER")
-        servers = [node.postmaster() for node in lab.databases()]
-        writer = lab.write_to(primary, 1)
-
-        for node in lab.databases():
-            assert "settings that standbys need" not in type_in(node, "failoverctl preflight " + SERVICE)
-        type_in(primary, end_sync)
-        wait_for("no synchronous standby", lambda: roles() == ["Leader", "Replica"], poll=1)
-        type_in(primary, pause)
-        for patroni in patronis:
-            patroni.process.terminate()
-            patroni.process.wait(60)
-        type_in(primary, adopt)
-        wait_until_told(primary, "All is well", "status")
-        wait_for("failoverd's slot to be in use", lambda: primary.sql(
-            "SELECT slot_name FROM pg_replication_slots WHERE active") == "failoverd_db2", poll=0.2)
-        for node in lab.databases():
-            type_in(node, drop_slots)
-            assert node.sql("SHOW max_slot_wal_keep_size") != "-1"
-        configure(lab, ["replication = sync"])
-        wait_for("a synchronous standby", lambda: primary.sql(
-            "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'quorum'") == standby.name, poll=0.2)
-        type_in(primary, change_setting)
-        assert [node.sql("SHOW work_mem") for node in lab.databases()] == ["64MB", "64MB"]
-
-        since = now()
-        wait_for("writes", lambda: writer.last_ack() > since, poll=0.1)
-        assert [node.postmaster() for node in lab.databases()] == servers
-        assert not os.path.exists(standby.data_dir + ".old")
-        writer.stop()
-        primary.ctl("switchover", SERVICE)
-        assert lab.wait_whole()[0] is standby and not lab.missing(writer.acks())
+        # The address is now one like keepalived's.
+        Path(master.run_dir, SERVICE + ".inherits").touch()
+        run(*master.inside("ip", "address", "add", VIP + "/24", "dev", "eth0"), check=False)
+        wait_for("the address to be no obstacle", lambda: "outside failoverd" not in master.ctl("status", check=False),
+                 poll=0.2)
+        master.ctl("bootstrap", SERVICE, "--adopt")
+        wait_protected(master)
+        wait_for_writes(writer)
+        assert "has taken over %s" % VIP in master.log()
+        assert run(*master.inside("ip", "-o", "address")).count(VIP + "/") == 1
+        assert master.sql("SELECT count(*) FROM ledger WHERE standbys = ''") == "0"

@@ -46,6 +46,7 @@ DEFINE_CLEANUP(PGresult *, PQclear)
 #define WORK_GUARD_BESIDE ".failoverd-closed"
 /* Likewise, so that a backup that is restored elsewhere does not wait for standbys. */
 #define WORK_SYNC_CONF "sync.conf"
+#define WORK_SYNC_PIN "keep-waiting"
 #define WORK_SYNC_SETTING "synchronous_standby_names"
 /* Likewise, so that no copy of the data has it: the settings that failover slots need. */
 #define WORK_LOGICAL_CONF "failover-slots.conf"
@@ -110,6 +111,11 @@ int work_write_replication_conf(struct work *w, const char *dir, const struct me
 /* Writes this node's settings without any that concern recovery. */
 int work_write_restore_conf(struct work *w);
 
+/*
+ * While a database changes hands, WORK_SYNC_PIN has the value of WORK_SYNC_SETTING for the times when the engine wants
+ * commits to wait for nobody. The engine is not told, so it promises less than is true. Returns a new string, or NULL.
+ */
+char *work_read_pin(const struct work *w);
 /* Writes WORK_SYNC_SETTING into WORK_SYNC_CONF, so that the server has that @value after its next reload. */
 int work_write_sync_setting(struct work *w, const char *value);
 
