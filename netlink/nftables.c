@@ -325,6 +325,20 @@ void nft_reject_with_reset(struct nft_batch *b)
         end_rule(b);
 }
 
+void nft_divert(struct nft_batch *b, uint16_t port)
+{
+        struct expression e = begin_expression(b, "immediate");
+
+        put_number(b, NFTA_IMMEDIATE_DREG, NFT_REG_1);
+        put_value(b, NFTA_IMMEDIATE_DATA, &(uint16_t){ htons(port) }, sizeof(port));
+        end_expression(b, e);
+        e = begin_expression(b, "tproxy");
+        put_number(b, NFTA_TPROXY_FAMILY, NFPROTO_UNSPEC);
+        put_number(b, NFTA_TPROXY_REG_PORT, NFT_REG_1);
+        end_expression(b, e);
+        end_rule(b);
+}
+
 /* Reading. */
 
 int nft_list_tables(struct netlink *nl, netlink_answer_fn *answer, void *userdata)

@@ -75,6 +75,8 @@ void nft_test_in_set(struct nft_batch *b, const struct nft_set *set);
 void nft_accept(struct nft_batch *b);
 void nft_drop(struct nft_batch *b);
 void nft_reject_with_reset(struct nft_batch *b);
+/* Gives the packet, unchanged, to the transparent socket at @port. Without such a socket, it does nothing. */
+void nft_divert(struct nft_batch *b, uint16_t port);
 
 /* Calls @answer with a message for each table of every family. -EAGAIN: the list is incomplete. */
 int nft_list_tables(struct netlink *nl, netlink_answer_fn *answer, void *userdata);

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "daemon/failoverctl/ctl.h"
+#include "daemon/failoverctl/patroni/patroni.h"
 
 #define VALUE_DETAILS "Without VALUE, the value is read from standard input."
 #define ROLE_DETAILS                                                                               \
@@ -134,7 +135,7 @@ static const struct ctl_command checking[] = {
 
 static const struct ctl_command setup[] = {
         { "setup", "[--join TOKEN]", "set up a new cluster, with a database or an address",
-          0, 0, CTL_OPTION_SETUP | CTL_OPTION_RESTART | CTL_OPTION_YES | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, false, ctl_setup,
+          0, 0, CTL_OPTION_SETUP | CTL_OPTION_JOIN | CTL_OPTION_RESTART | CTL_OPTION_YES | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, false, ctl_setup,
           "setup --member db2=10.0.0.2 --witness w=10.0.0.3 --vip 10.0.0.9",
           "Run it as root on the machine that has the database. It asks what no option answers, tests the machines, "
           "shows its plan, and prints a line to run on each other machine. The cluster gets synchronous replication, "
@@ -167,6 +168,20 @@ static const struct ctl_command setup[] = {
           "a paused PostgreSQL service, --adopt replaces the service's database, as after pg_upgrade. A removed "
           "service returns on its last master, or with --master-is-off on another node. A standby cluster begins "
           "with a clone of its upstream or, with --adopt, with the database that is here." },
+        { "from-patroni", "[FILE...]", "take a running cluster over from Patroni",
+          0, CTL_STRINGS_MAX, CTL_OPTION_JOIN | CTL_OPTION_KEEP_ETCD | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, false, ctl_from_patroni,
+          "from-patroni --witness witness=10.0.0.3 --dry-run",
+          "Run it as root on Patroni's leader. It prints the line to run on each other machine, and waits for them. No "
+          "database restarts, and commits stay synchronous. Repeat it after an interruption. --dry-run prints the "
+          "configuration, and each setting that is dropped or changes its meaning. The first FILE is Patroni's, which "
+          "is needed only if it runs several times here, or not at all. A dry run also takes the files of keepalived "
+          "or vip-manager.\n"
+          "Exit status: 0 this node's part is done, 1 a step has failed, 4 refused, and nothing has changed, 5 timed out." },
+        { "to-patroni", "", "give the cluster back to Patroni",
+          0, 0, CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, false, ctl_to_patroni, "to-patroni --dry-run",
+          "Undoes from-patroni, with the same guarantees. Run it as root on all machines, in any order; they wait for "
+          "one another. Repeat it after an interruption.\n"
+          "Exit status: 0 this node's part is done, 1 a step has failed, 4 refused, and nothing has changed, 5 timed out." },
         { "clone", "[SERVICE]", "make this node a standby by cloning the master's database",
           1, 1, CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE | CTL_OPTION_IF_NEEDED | CTL_OPTION_YES, false, true, ctl_clone,
           "clone orders",

@@ -4,7 +4,7 @@
 FUZZ_SECONDS ?= 30
 FUZZ ?= $(patsubst tests/fuzz/fuzz-%.c,%,$(wildcard tests/fuzz/fuzz-*.c))
 
-FUZZ_NEEDS := testlib $(DATABASES) agent $(NEEDS_daemon)
+FUZZ_NEEDS := testlib $(DATABASES) agent failoverctl $(NEEDS_daemon)
 FUZZ_WRAPS_mysql-options := -Wl,--wrap=work_run_path,--wrap=file_read,--wrap=glob
 
 .PHONY: fuzz-programs fuzzers fuzz fuzz-corpus

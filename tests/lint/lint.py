@@ -23,7 +23,7 @@ PUBLIC = {
     "service": ["service.h", "backend.h", "history-keys.h", "keys.h"],
     "node": ["node.h", "describe.h", "members.h", "snapshot.h"],
     "system": None,
-    "netlink": ["netlink.h", "firewall.h", "gate.h", "isolation.h", "relay.h"],
+    "netlink": ["netlink.h", "firewall.h", "gate.h", "diversion.h", "isolation.h", "relay.h"],
     "conf": ["conf.h"],
     "agent": ["jobs/advice.h", "jobs/catch-up.h", "agent.h", "attempts.h", "cluster.h", "jobs/evidence.h",
               "jobs/place.h", "own-log.h", "report/loss.h", "report/replay.h", "settings.h", "jobs/environment.h",

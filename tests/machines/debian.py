@@ -61,7 +61,7 @@ def command(*words: str, check: bool = True, timeout: float = LIMIT) -> str:
 
 
 @contextlib.contextmanager
-def _made_once(name: str) -> Iterator[tuple[str, str]]:
+def made_once(name: str) -> Iterator[tuple[str, str]]:
     """A folder in the cache, and the one to make it in if it is missing, else an empty name."""
     os.makedirs(CACHE, exist_ok=True)
     path = os.path.join(CACHE, name)
@@ -90,7 +90,7 @@ def _mirror() -> str:
 
 def bare_system() -> str:
     """The folder with Debian and nothing more."""
-    with _made_once("debian-" + RELEASE.name) as (path, part):
+    with made_once("debian-" + RELEASE.name) as (path, part):
         if part:
             os.makedirs(part + "/etc/dpkg/dpkg.cfg.d")
             with open(part + "/etc/dpkg/dpkg.cfg.d/failoverd-tests", "w", encoding="ascii") as file:
@@ -106,7 +106,7 @@ def bare_system() -> str:
 def with_packages(script: str, layers: Sequence[str]) -> list[str]:
     """@layers, under one with what @script, run by a shell in them, has changed. No service is started meanwhile."""
     digest = hashlib.sha256("".join([script, *layers[:-1]]).encode()).hexdigest()[:12]
-    with _made_once("debian-%s-%s" % (RELEASE.name, digest)) as (path, part):
+    with made_once("debian-%s-%s" % (RELEASE.name, digest)) as (path, part):
         if part:
             with tempfile.TemporaryDirectory(dir=CACHE) as folder:
                 os.mkdir(part)

@@ -5,6 +5,7 @@ extern const struct procedure bootstrap_initdb, bootstrap_adopt, bootstrap_adopt
         bootstrap_standby, bootstrap_standby_adopt, restore_recover, restore_open;
 extern const struct procedure clone_here, restart_here, restart_all, remove_service;
 extern const struct procedure setup_first, setup_joining;
+extern const struct procedure from_patroni, to_patroni;
 
 static const struct procedure *const procedures[] = {
         &bootstrap_initdb,
@@ -20,6 +21,8 @@ static const struct procedure *const procedures[] = {
         &remove_service,
         &setup_first,
         &setup_joining,
+        &from_patroni,
+        &to_patroni,
         NULL,
 };
 

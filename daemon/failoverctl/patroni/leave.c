@@ -1,0 +1,528 @@
+/* from-patroni. Each node goes through the same table; they wait for one another by their stand-ins. */
+#include <string.h>
+#include <unistd.h>
+
+#include "daemon/failoverctl/patroni/internal.h"
+#include "election/base/words.h"
+#include "system/files.h"
+
+#define STAGE_PAUSED "paused"
+#define STAGE_RELEASED "released"
+
+static const char *service_of(const struct handover *h)
+{
+        return handover_fact(h, "terms.service");
+}
+
+static bool is_sync(const struct handover *h)
+{
+        return !is_at(h->facts, "terms.replication", "async");
+}
+
+static bool is_founder(const struct run *r)
+{
+        const struct handover *h = r->userdata;
+
+        return !has_value(h->facts, "token");
+}
+
+static bool is_sync_primary(const struct run *r)
+{
+        return handover_is_primary(r) && is_sync(r->userdata);
+}
+
+static const char *inheritance_of(struct handover *h)
+{
+        return handover_print(h, "%s/%s" CONF_INHERITS_SUFFIX, h->c->conf->node.run_dir,
+                              service_of(h));
+}
+
+/* --- A cluster that leaves the database alone */
+
+static enum ctl_exit configure(struct run *r)
+{
+        struct handover *h = r->userdata;
+
+        SETUP_TRY(handover_enter(h, "leaving"));
+        SETUP_TRY(configuration_copy_secrets(h));
+        return setup_config_install(r->c, configuration_main(h, false));
+}
+
+static enum ctl_exit certify(struct run *r)
+{
+        struct handover *h = r->userdata;
+        struct tls_invitation invitation;
+
+        if (!setup_has_certificate(r->c->conf))
+                SETUP_TRY(setup_token_parse(handover_fact(h, "token"), &invitation)
+                                  ? setup_enrol(r->c, &invitation)
+                                  : setup_found(r->c));
+        return handover_has_database(r)
+                       ? setup_write_password(r->c, conf_service_by_name(r->c->conf, service_of(h)))
+                       : CTL_YES;
+}
+
+/* Only the primary will be served, and only after the address's mover has been stopped. */
+static enum ctl_exit start_daemon(struct run *r)
+{
+        struct handover *h = r->userdata;
+
+        if (handover_has_mover(r))
+                SETUP_TRY(setup_write_file(
+                        r->c, &(struct setup_file){ inheritance_of(h), "", NULL, 0644 }));
+        return setup_start_daemon(r->c);
+}
+
+/* A repetition prints the same lines, because the operator may be typing one. */
+static enum ctl_exit invite(struct handover *h)
+{
+        json_auto_t *lines = json_object();
+        const json_t *member;
+        size_t i;
+
+        if (has_value(h->facts, "lines"))
+                return CTL_YES;
+        json_array_foreach(value_at(h->facts, "terms.members"), i, member) {
+                char token[SETUP_TOKEN_SIZE];
+
+                if (is_at(member, "name", handover_fact(h, "name")))
+                        continue;
+                SETUP_TRY(setup_invite(h->c, text_at(member, "name"), token));
+                json_object_set_new(lines, text_at(member, "name"),
+                                    json_string(terms_encode(h, token)));
+        }
+        handover_set(h, "lines", TAKE_PTR(lines));
+        return handover_save(h);
+}
+
+static enum ctl_exit print_lines(struct run *r)
+{
+        struct handover *h = r->userdata;
+        FILE *file = r->c->options.json ? stderr : stdout;
+        const char *name;
+        json_t *line;
+
+        SETUP_TRY(invite(h));
+        json_object_foreach(value_at(h->facts, "lines"), name, line)
+                fprintf(file, "\nOn %s, run:\n    failoverctl from-patroni%s --join %s\n", name,
+                        r->c->options.force ? " --force" : "", text_at(line, ""));
+        fputs("\n", file);
+        (void)fflush(file); /* somebody waits for them */
+        return CTL_YES;
+}
+
+static enum step_state look_for_members(struct run *r)
+{
+        struct handover *h = r->userdata;
+        const json_t *member;
+        size_t i;
+
+        if (is_founder(r) && !r->has_acted)
+                return STEP_READY;
+        ctl_pause(ASKING_INTERVAL);
+        if (!run_fetch(r))
+                return run_wait(r, "failoverd does not answer here");
+        json_array_foreach(value_at(h->facts, "terms.members"), i, member) {
+                const char *name = text_at(member, "name");
+                const json_t *seen = find_by(value_at(r->status, "members"), "name", name);
+
+                if (!is_at(r->status, "node", name) && !bool_at(seen, "connected"))
+                        return run_wait(
+                                r,
+                                "the command has not been run on %s yet, or ports 4001 and 7001 are closed",
+                                name);
+        }
+        return bool_at(r->status, "raft.current") ? STEP_DONE
+                                                  : run_wait(r, "the members have no leader yet");
+}
+
+/* --- Patroni lets go */
+
+/* Once this node's Patroni knows of the pause, it neither promotes nor stops its database. */
+static enum step_state look_at_pause(struct run *r)
+{
+        struct handover *h = r->userdata;
+        json_auto_t *state = rest_ask_here(h, "/patroni"), *cluster = rest_ask_here(h, "/cluster");
+        const json_t *leader = find_by(value_at(cluster, "json.members"), "role", "leader");
+
+        ctl_pause(ASKING_INTERVAL);
+        if (!has_value(state, "json") || !has_value(cluster, "json"))
+                return handover_retry(r);
+        if (!leader)
+                return run_wait(r, "Patroni has no leader");
+        if (!bool_at(state, "json.pause"))
+                return is_founder(r) && !r->has_acted
+                               ? STEP_READY
+                               : run_wait(r, "Patroni is not paused here yet");
+        handover_set(h, "primary", json_string(text_at(leader, "name")));
+        handover_set(h, "is_awaited",
+                     json_boolean(bool_at(state, "json.sync_standby") ||
+                                  bool_at(h->facts, "terms.any")));
+        return handover_save(h) == CTL_YES ? STEP_DONE : run_end_told(r, CTL_NO);
+}
+
+static enum ctl_exit pause_patroni(struct run *r)
+{
+        return rest_edit_config(r->userdata, json_pack("{s:b}", "pause", true));
+}
+
+static enum ctl_exit pin(struct run *r)
+{
+        SETUP_TRY(database_pin_for_failoverd(r->userdata));
+        return database_pin_for_patroni(r->userdata);
+}
+
+/* A standby that stopped before the pin would make Patroni give up synchronous commits. */
+static enum step_state look_at_turn(struct run *r)
+{
+        struct handover *h = r->userdata;
+        const json_t *member;
+        size_t i;
+
+        if (!stand_in_announce(h, STAGE_PAUSED))
+                return handover_retry(r);
+        ctl_pause(ASKING_INTERVAL);
+        json_array_foreach(value_at(h->facts, "cluster.members"), i, member) {
+                const char *name = text_at(member, "name");
+
+                if (is_at(h->facts, "name", name))
+                        continue;
+                if (handover_is_primary(r) && strcmp(rest_ask_stage(h, name), STAGE_RELEASED) != 0)
+                        return run_wait(r, "Patroni has not been stopped on %s yet", name);
+                if (is_at(h->facts, "primary", name) && !rest_ask_stage(h, name)[0])
+                        return run_wait(r, "the command on %s has not come so far yet", name);
+        }
+        return STEP_DONE;
+}
+
+static enum ctl_exit stop_mover(struct run *r)
+{
+        struct handover *h = r->userdata;
+        const json_t *vip;
+        size_t i;
+
+        SETUP_TRY(host_retire_unit(h, handover_fact(h, "mover.unit"), true));
+        if (handover_is_primary(r))
+                return CTL_YES;
+        json_array_foreach(value_at(h->facts, "mover.vips"), i, vip)
+                if (movers_is_here(vip))
+                        return ctl_fail(r->c, CTL_REFUSED,
+                                        "this standby has %s; remove it with \"ip address del\"",
+                                        text_at(vip, "address"));
+        (void)file_remove(inheritance_of(h)); /* the last step tries again */
+        return CTL_YES;
+}
+
+/* A Patroni that somebody has resumed would take its database with it. */
+static enum ctl_exit stop_patroni(struct run *r)
+{
+        struct handover *h = r->userdata;
+        json_auto_t *state = rest_ask_here(h, "/patroni");
+
+        if (has_value(state, "json") && !bool_at(state, "json.pause"))
+                return ctl_fail(r->c, CTL_REFUSED, "Patroni has been resumed; pause it again");
+        return host_retire_unit(h, handover_fact(h, "process.unit"), false);
+}
+
+/* failoverd would take them for a standby's own, and keep their WAL. It makes its own copies of physical slots. */
+static enum ctl_exit drop_copies(struct run *r)
+{
+        struct handover *h = r->userdata;
+        const char *name, *names = "";
+        json_t *slot;
+
+        json_object_foreach(value_at(h->facts, "config.slots"), name, slot)
+                if (!strpbrk(name, "'\\"))
+                        names = handover_print(h, "%s || '%s'::text", names, name);
+        return handover_check(
+                h,
+                database_ask(
+                        h,
+                        "SELECT count(pg_drop_replication_slot(slot_name)) FROM pg_replication_slots"
+                        " WHERE NOT active AND pg_is_in_recovery() AND slot_name::text = ANY (%s%s)",
+                        database_member_slots(h), names));
+}
+
+static enum ctl_exit open_port(struct run *r)
+{
+        struct handover *h = r->userdata;
+
+        /* Load balancers may send readers to the synchronous standby, so it is to stay the same one. */
+        if (handover_is_standby(r) && is_sync(h) && !bool_at(h->facts, "is_awaited"))
+                SETUP_TRY(configuration_stand_back(h, true));
+        SETUP_TRY(setup_write_file(r->c,
+                                   &(struct setup_file){ handover_path(h, CONFIGURATION_PORT_FILE),
+                                                         configuration_port(h), NULL, 0644 }));
+        return host_reload(h);
+}
+
+/* --- failoverd takes hold */
+
+static enum step_state look_at_adoption(struct run *r)
+{
+        const struct handover *h = r->userdata;
+        const json_t *step;
+
+        if (!run_fetch(r))
+                return run_wait(r, "failoverd does not answer here");
+        step = value_at(r->service, "step_here");
+        if (is_at(r->service, "holder", r->here))
+                return is_at(ctl_node_in(r->service, r->here), "state", "master")
+                               ? STEP_DONE
+                               : run_wait(r, "the promotion");
+        if (has_text(r->service, "holder") || integer_at(r->service, "epoch") > 0)
+                return STEP_DONE; /* it has failed over since */
+        if (!r->has_acted)
+                return has_text(r->service, "work_here") ? run_wait(r, "the adoption") : STEP_READY;
+        if (integer_at(step, "number") > integer_at(h->facts, "step_before") &&
+            is_false_at(step, "ok"))
+                return run_end(r, CTL_NO, "the adoption has failed: %s", text_at(step, "text"));
+        return run_wait(r, "the adoption");
+}
+
+static enum ctl_exit adopt(struct run *r)
+{
+        char url[CTL_URL_SIZE];
+
+        waiting_for_cluster(&r->waiting, true);
+        (void)run_fetch(r); /* or the order fails */
+        handover_set(r->userdata, "step_before",
+                     json_integer(integer_at(r->service, "step_here.number")));
+        order_url(url, service_of(r->userdata), "bootstrap");
+        ctl_url_add(url, "method", "adopt");
+        return run_post(r, url);
+}
+
+static enum step_state look_at_replication(struct run *r)
+{
+        struct handover *h = r->userdata;
+        const char *slot;
+
+        ctl_pause(ASKING_INTERVAL);
+        if (!run_fetch(r))
+                return run_wait(r, "failoverd does not answer here");
+        if (integer_at(r->service, "epoch") == 0) {
+                if (!stand_in_announce(h, STAGE_RELEASED))
+                        return handover_retry(r);
+                return run_wait(r, "%s has not adopted its database yet",
+                                handover_fact(h, "primary"));
+        }
+        slot = database_ask(
+                h, "SELECT NOT pg_is_in_recovery() OR EXISTS (SELECT FROM pg_stat_wal_receiver"
+                   " WHERE status = 'streaming' AND slot_name ~ '^failoverd_')");
+        if (!slot)
+                return handover_retry(r);
+        if (strcmp(slot, "t") != 0)
+                return run_wait(r, "this standby does not follow failoverd's master yet: %s",
+                                text_at(ctl_node_in(r->service, r->here), "reason"));
+        if (is_sync(h) && integer_at(r->service, "replication.copies") == 0)
+                return run_wait(r, "failoverd has no synchronous standby yet");
+        return STEP_DONE;
+}
+
+static enum ctl_exit unpin(struct run *r)
+{
+        return database_unpin_for_failoverd(r->userdata);
+}
+
+/* Standbys may have copied them from the master meanwhile; those copies go with the master's. */
+static enum step_state look_at_slots(struct run *r)
+{
+        struct handover *h = r->userdata;
+        const char *slots = database_member_slots(h), *left;
+
+        left = database_ask(
+                h,
+                "SELECT string_agg(slot_name, ', ') FROM pg_replication_slots WHERE slot_name::text = ANY (%s)",
+                slots);
+        if (!left)
+                return handover_retry(r);
+        if (!left[0])
+                return STEP_DONE;
+        /* One that is taken into use at this moment fails, and is tried again. */
+        (void)database_ask(
+                h,
+                "SELECT count(pg_drop_replication_slot(slot_name)) FROM pg_replication_slots"
+                " WHERE NOT active AND slot_name::text = ANY (%s)",
+                slots);
+        ctl_pause(ASKING_INTERVAL);
+        return run_wait(r, "standbys still use the slots %s", left);
+}
+
+static enum ctl_exit clean_settings(struct run *r)
+{
+        struct handover *h = r->userdata;
+
+        SETUP_TRY(database_clean_settings(h));
+        handover_set(h, "baseline", database_read_settings(h));
+        SETUP_TRY(handover_check(h, has_value(h->facts, "baseline")));
+        SETUP_TRY(handover_save(h));
+        SETUP_TRY(configuration_stand_back(h, false));
+        return host_reload(h);
+}
+
+static enum ctl_exit finish(struct run *r)
+{
+        struct handover *h = r->userdata;
+
+        (void)file_remove(inheritance_of(h)); /* or it goes at the next boot */
+        handover_set(h, "lines", NULL);
+        handover_set(h, "answers", NULL);
+        return handover_enter(h, "left");
+}
+
+/* clang-format off */
+static const struct step steps[] = {
+        { "configure", "write the configuration", .act = configure,
+          .binds = "failoverd is configured here, and \"failoverctl to-patroni\" undoes that" },
+        { "certify",   "get a certificate, and the password for replication", .act = certify },
+        { "start",     "start failoverd, which leaves the database alone", .act = start_daemon },
+        { "gather",    "wait until the command runs on all nodes", .look = look_for_members, .act = print_lines, PATIENT },
+        { "pause",     "pause Patroni", .applies = handover_has_database, .look = look_at_pause, .act = pause_patroni, PATIENT },
+        { "pin",       "keep commits waiting for their standbys, whoever manages them", .applies = is_sync_primary, .act = pin },
+        { "turn",      "stand in for Patroni's port, and wait for this node's turn", .applies = handover_has_database, .look = look_at_turn, PATIENT },
+        { "mover",     "stop and disable the mover of the virtual IP, which stays where it is", .applies = handover_has_mover, .act = stop_mover },
+        { "stop",      "stop and disable Patroni; the database goes on", .applies = handover_has_database, .act = stop_patroni },
+        { "copies",    "drop Patroni's copies of slots", .applies = handover_is_standby, .act = drop_copies },
+        { "port",      "let failoverd listen at Patroni's port", .applies = handover_has_database, .act = open_port },
+        { "adopt",     "adopt the running database, and its virtual IP", .applies = handover_is_primary, .look = look_at_adoption, .act = adopt, LIMITED },
+        { "follow",    "wait until replication runs under failoverd", .applies = handover_has_database, .look = look_at_replication, PATIENT },
+        { "unpin",     NULL, .applies = is_sync_primary, .act = unpin },
+        { "answer",    "let failoverd answer the health checks", .applies = handover_has_database, .look = stand_in_look_for_end, .act = stand_in_end, LIMITED },
+        { "slots",     "drop the slots of Patroni's members", .applies = handover_has_database, .look = look_at_slots, LIMITED },
+        { "settings",  "remove Patroni's own lines from postgresql.conf", .applies = handover_has_database, .act = clean_settings },
+        { "finish",    NULL, .act = finish },
+};
+/* clang-format on */
+
+static enum step_state admit(struct run *r)
+{
+        words_print(
+                r->result, sizeof(r->result),
+                "%s is a member of failoverd's cluster; the way back is \"failoverctl to-patroni\"",
+                handover_fact(r->userdata, "name"));
+        return STEP_READY;
+}
+
+const struct procedure from_patroni = { .name = "from-patroni",
+                                        .command = "from-patroni",
+                                        STEPS(steps),
+                                        .is_local = true,
+                                        .admit = admit };
+
+/* --- Before the first step */
+
+/* Those findings that are about who may read Patroni's files do not apply to our copies. */
+static void try_etcd(struct handover *h)
+{
+        json_auto_t *findings = json_array();
+        const json_t *finding;
+        size_t i;
+
+        h->c->conf->node.user[0] = '\0';
+        ctl_check_etcd(h->c->conf, findings);
+        json_array_foreach(findings, i, finding)
+                if (!is_at(finding, "verdict", "ok"))
+                        note_add(h,
+                                 (struct note){ is_at(finding, "verdict", "warn") ? NOTE_CHANGED
+                                                                                  : NOTE_REFUSED,
+                                                "--keep-etcd", NULL },
+                                 "%s", text_at(finding, "text"));
+}
+
+static enum ctl_exit try_configuration(struct handover *h)
+{
+        const char *text = configuration_main(h, true);
+        struct ctl *c = h->c;
+
+        if (notes_refuse(h))
+                return CTL_YES;
+        SETUP_TRY(setup_config_try(c, text));
+        if (dir_is_free(handover_print(h, "%s/raft", c->conf->node.data_dir)) != 1)
+                REFUSE(h, c->conf->node.data_dir,
+                       "it has the state of an earlier cluster; move it away first");
+        if (has_value(h->facts, "server") && ctl_adoption_needs_restart(c))
+                REFUSE(h, "PostgreSQL",
+                       "failoverd needs other settings, and a restart for them; see the manual's page \"What failoverd changes in PostgreSQL\"");
+        if (conf_uses_etcd(c->conf))
+                try_etcd(h);
+        return CTL_YES;
+}
+
+static const char *read_join(struct handover *h)
+{
+        _cleanup_(freep) char *line = NULL;
+        size_t size = 0;
+
+        if (strcmp(h->c->options.join, "-") != 0 || getline(&line, &size, stdin) < 0)
+                return h->c->options.join;
+        return handover_print(h, "%.*s", (int)strcspn(line, "\r\n"), line);
+}
+
+static enum ctl_exit prepare(struct handover *h)
+{
+        const struct ctl_options *o = &h->c->options;
+        const json_t *leader;
+        bool is_witness;
+
+        if (o->join && !terms_decode(h, read_join(h)))
+                return ctl_fail(h->c, CTL_USAGE,
+                                "--join takes the whole word that the leader has printed");
+        is_witness = bool_at(
+                find_by(value_at(h->facts, "terms.members"), "name", handover_fact(h, "name")),
+                "witness");
+        if (!is_witness) {
+                SETUP_TRY(survey_node(h));
+                if (o->join)
+                        terms_compare(h);
+                else
+                        SETUP_TRY(terms_make(h));
+                translation_note(h);
+        }
+        leader = find_by(value_at(h->facts, "cluster.members"), "role", "leader");
+        handover_set(h, "primary", json_string(text_at(leader, "name")));
+        if (leader && !o->join && !o->dry_run && !is_at(h->facts, "name", text_at(leader, "name")))
+                return ctl_fail(h->c, CTL_USAGE,
+                                "begin on the leader, %s; it prints the command for this node",
+                                text_at(leader, "name"));
+        h->c->options.arguments[0] = service_of(h);
+        SETUP_TRY(try_configuration(h));
+        return notes_tell(h, handover_print(h, "%s%s%s", configuration_main(h, false),
+                                            is_witness ? "" : "\n",
+                                            is_witness ? "" : configuration_port(h)));
+}
+
+enum ctl_exit ctl_from_patroni(struct ctl *c)
+{
+        _cleanup_(handover_done) struct handover h;
+        struct procedure p = from_patroni;
+        const struct ctl_options *o = &c->options;
+
+        handover_init(&h, c);
+        if (!o->dry_run && geteuid() != 0)
+                return ctl_fail(c, CTL_USAGE,
+                                "from-patroni changes this machine, so it needs root");
+        if (o->endpoint || o->witnesses.n + o->keep_etcd + (o->join != NULL) > 1)
+                return ctl_fail(
+                        c, CTL_USAGE,
+                        "give only one of --witness, --keep-etcd and --join, and no --endpoint");
+        if (!o->dry_run && o->n_arguments > 1)
+                return ctl_fail(
+                        c, CTL_USAGE,
+                        "only a dry run takes the files of keepalived or vip-manager; the handover finds them by their processes");
+        if (handover_load(&h) && !is_at(h.facts, "phase", "returned")) {
+                if (is_at(h.facts, "phase", "returning"))
+                        return ctl_fail(c, CTL_REFUSED,
+                                        "the way back is unfinished; run: failoverctl to-patroni");
+                p.n_steps = is_at(h.facts, "phase", "left") ? 0 : p.n_steps;
+        } else {
+                json_object_clear(h.facts);
+                SETUP_TRY(prepare(&h));
+                if (o->dry_run && o->json)
+                        return CTL_YES;
+        }
+        c->options.arguments[0] = service_of(&h);
+        c->options.n_arguments = 1;
+        SETUP_TRY(setup_config_try(c, configuration_main(&h, false)));
+        return procedure_run(c, &p, &h);
+}

@@ -1,0 +1,434 @@
+/*
+ * The programs that move Patroni's virtual IP. vip-manager follows Patroni's keys, and must be replaced. keepalived is
+ * replaced if all that it does is to follow the primary; any other goes on as before, by the same port.
+ */
+#include <errno.h>
+#include <fnmatch.h>
+#include <limits.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "daemon/failoverctl/machine/manager.h"
+#include "daemon/failoverctl/patroni/internal.h"
+#include "election/base/try.h"
+#include "election/base/words.h"
+#include "netlink/netlink.h"
+#include "system/files.h"
+
+#define KEEPALIVED_FILE "/etc/keepalived/keepalived.conf"
+#define ASKS_FOR_PRIMARY "*@(/primary|/master|/leader|/read-write|pg_is_in_recovery)*"
+#define NEEDS_PATRONI "*@(patronictl|etcdctl|@(pgrep|pidof|killall|systemctl)*([!\n/])patroni)*"
+/* In an instance. failoverd has all of these, or needs none. */
+#define PLAIN_KEYWORDS                                                                                           \
+        "@(state|interface|virtual_router_id|priority|advert_int|authentication|unicast_*|mcast_src_ip|version|" \
+        "nopreempt|preempt*|garp_*|track_script|track_interface|virtual_ipaddress?(_excluded)|debug|dont_track_primary)"
+
+/* Until it has read its key, it removes the address. If it is slower than this, clients wait for a moment. */
+#define VIP_MANAGER_START (5 * USEC_PER_SEC)
+
+enum { HOLD_SECONDS = 30 * 24 * 3600 }; /* old kernels tell our addresses by a limited lifetime */
+
+static bool matches(const char *pattern, const char *text)
+{
+        return fnmatch(pattern, text, FNM_EXTMATCH) == 0;
+}
+
+static const char *option_of(const json_t *process, const char *pattern, const char *otherwise)
+{
+        const json_t *arguments = value_at(process, "arguments"), *word;
+        size_t i;
+
+        json_array_foreach(arguments, i, word) {
+                const char *text = text_at(word, "");
+                char name[NAME_SIZE];
+
+                words_print(name, sizeof(name), "%.*s", (int)strcspn(text, "="), text);
+                if (matches(pattern, name))
+                        return strchr(text, '=') ? strchr(text, '=') + 1
+                                                 : text_at(json_array_get(arguments, i + 1), "");
+        }
+        return otherwise;
+}
+
+static void take_mover(struct handover *h, const char *kind, const json_t *process, json_t *vips)
+{
+        json_t *mover = process ? json_deep_copy(process) : json_object();
+
+        if (has_value(h->facts, "mover"))
+                REFUSE(h, kind, "%s moves an address of this cluster too; stop one of them",
+                       handover_fact(h, "mover.kind"));
+        if (process && !has_text(process, "unit"))
+                REFUSE(h, kind,
+                       "it must run as a systemd unit, so that it can be stopped for good");
+        json_object_update_new(mover, json_pack("{s:s, s:O}", "kind", kind, "vips", vips));
+        handover_set(h, "mover", mover);
+}
+
+/* --- keepalived */
+
+static const json_t *find_statement(const json_t *block, const char *keyword)
+{
+        return find_by(block, "words.0", keyword);
+}
+
+static const char *word_after(const json_t *statement, const char *keyword)
+{
+        const json_t *words = value_at(statement, "words"), *word;
+        size_t i;
+
+        json_array_foreach(words, i, word)
+                if (is_at(word, "", keyword))
+                        return text_at(json_array_get(words, i + 1), "");
+        return "";
+}
+
+static void put_without_comments(struct buffer *b, const char *path)
+{
+        _cleanup_(freep) char *content = NULL;
+        struct stat st;
+
+        if (stat(path, &st) < 0 || !S_ISREG(st.st_mode) || file_read(path, &content) < 0)
+                return;
+        for (char *rest = content, *line; (line = strsep(&rest, "\n"));) {
+                buffer_put_text(b, "\n");
+                buffer_put_text(b, line[strspn(line, " \t")] == '#' ? "" : line);
+        }
+}
+
+/* The command of a vrrp_script, and the files that it names. */
+static const char *script_text(struct handover *h, const json_t *script)
+{
+        const json_t *words = value_at(find_statement(value_at(script, "block"), "script"),
+                                       "words"),
+                     *word;
+        _cleanup_(buffer_done) struct buffer files = { 0 };
+        const char *command = "";
+        size_t i;
+
+        json_array_foreach(words, i, word)
+                command = handover_print(h, "%s %s", command, text_at(word, ""));
+        for (const char *path = command; (path = strstr(path, " /")); path++)
+                put_without_comments(
+                        &files, handover_print(h, "%.*s", (int)strcspn(path + 1, " "), path + 1));
+        buffer_put_u8(&files, '\0');
+        return handover_print(h, "%s%s", command, (const char *)files.bytes);
+}
+
+/* What the scripts and processes that @instance tracks have in them. */
+static const char *tracked_text(struct handover *h, const json_t *file, const json_t *instance)
+{
+        const json_t *body = value_at(instance, "block"), *statement;
+        const char *text = "";
+        size_t i;
+
+        json_array_foreach(file, i, statement) {
+                const char *name = text_at(statement, "words.1");
+                const json_t *block = value_at(statement, "block");
+
+                if (is_at(statement, "words.0", "vrrp_script") &&
+                    find_statement(value_at(find_statement(body, "track_script"), "block"), name))
+                        text = handover_print(h, "%s\n%s", text, script_text(h, statement));
+                if (is_at(statement, "words.0", "vrrp_track_process") &&
+                    find_statement(value_at(find_statement(body, "track_process"), "block"), name))
+                        text = handover_print(h, "%s\npgrep %s", text,
+                                              text_at(find_statement(block, "process"), "words.1"));
+        }
+        return text;
+}
+
+/* Returns a statement that failoverd has no equivalent for, or NULL. */
+static const json_t *add_addresses(struct handover *h, const json_t *instance, json_t *vips)
+{
+        const json_t *body = value_at(instance, "block"), *statement, *line;
+        size_t i, k;
+
+        json_array_foreach(body, i, statement) {
+                if (!matches(PLAIN_KEYWORDS, text_at(statement, "words.0")))
+                        return statement;
+                if (!matches("virtual_ipaddress*", text_at(statement, "words.0")))
+                        continue;
+                json_array_foreach(value_at(statement, "block"), k, line) {
+                        const char *text = text_at(line, "words.0"), *slash = strchr(text, '/');
+                        const char *address = handover_print(h, "%.*s", (int)strcspn(text, "/"),
+                                                             text);
+                        const char *device = word_after(line, "dev");
+                        struct address parsed;
+
+                        if (address_parse(address, &parsed) < 0 || parsed.family != AF_INET)
+                                return line;
+                        json_array_append_new(
+                                vips,
+                                json_pack("{s:s, s:i, s:s, s:s}", "address", address, "prefix",
+                                          slash ? (int)strtol(slash + 1, NULL, 10) : 32,
+                                          "interface",
+                                          device[0] ? device
+                                                    : text_at(find_statement(body, "interface"),
+                                                              "words.1"),
+                                          "label", word_after(line, "label")));
+                }
+        }
+        return NULL;
+}
+
+static void judge_keepalived(struct handover *h, const json_t *file, const json_t *process)
+{
+        const json_t *statement, *obstacle = NULL, *first = NULL, *dependent = NULL;
+        json_auto_t *vips = json_array();
+        size_t i;
+
+        json_array_foreach(file, i, statement) {
+                bool is_instance = is_at(statement, "words.0", "vrrp_instance");
+                const char *tracked = is_instance ? tracked_text(h, file, statement) : "";
+
+                if (matches(NEEDS_PATRONI, tracked))
+                        dependent = statement;
+                if (matches(ASKS_FOR_PRIMARY, tracked) ||
+                    matches("*patronictl*[Ll]eader*", tracked)) {
+                        first = first ? first : statement;
+                        obstacle = obstacle ? obstacle : add_addresses(h, statement, vips);
+                } else if (is_instance ||
+                           matches("virtual_server*", text_at(statement, "words.0"))) {
+                        obstacle = obstacle ? obstacle : statement;
+                }
+        }
+        if (first && !obstacle && json_array_size(vips) > 0) {
+                take_mover(h, "keepalived", process, vips);
+                note_add(
+                        h, (struct note){ NOTE_CHANGED, "keepalived", text_at(first, "place") },
+                        "it is stopped, and its address follows the lease; its priorities, scripts and VRRP settings are dropped");
+        } else if (dependent) {
+                note_add(
+                        h, (struct note){ NOTE_RISK, "keepalived", text_at(dependent, "place") },
+                        "this instance needs Patroni's process or keys; let its script ask Patroni's port instead");
+        } else if (obstacle) {
+                note_add(
+                        h, (struct note){ NOTE_CHANGED, "keepalived", text_at(obstacle, "place") },
+                        first ? "it goes on, and keeps its addresses, because failoverd does not take over \"%s\"; its checks will reach failoverd"
+                              : "it goes on, and keeps its addresses: no script that can be read here makes this %s follow the primary",
+                        text_at(obstacle, "words.0"));
+        }
+}
+
+static void read_keepalived(struct handover *h, const struct source *s, const json_t *process)
+{
+        _cleanup_(document_done) struct document d = { 0 };
+        char host[HOST_SIZE] = "";
+
+        (void)gethostname(host, sizeof(host) - 1); /* or no line is for this host */
+        host[strcspn(host, ".")] = '\0';
+        if (keepalived_read(&d, s, option_of(process, "@(-i|--config-id)", host)) < 0)
+                REFUSE(h, "keepalived", "%s", d.error);
+        else
+                judge_keepalived(h, d.tree, process);
+}
+
+/* --- vip-manager */
+
+static void judge_vip_manager(struct handover *h, const struct document *d, const json_t *process)
+{
+        const char *key = text_at(d->tree, "trigger-key"), *address = text_at(d->tree, "ip");
+        const char *scope = handover_text(h, value_at(h->facts, "local.scope"));
+        const char *type = text_at(d->tree, "manager-type");
+        bool asks_port = is_at(d->tree, "dcs-type", "patroni");
+        bool follows = !key[0] || (asks_port ? matches(ASKS_FOR_PRIMARY, key)
+                                             : strstr(handover_print(h, "/%s", key),
+                                                      handover_print(h, "/%s/", scope)) != NULL);
+        struct note note = { NOTE_CHANGED, "vip-manager", text_at(d->places, "ip") };
+        json_auto_t *vips = NULL;
+        struct address parsed;
+        bool is_plain = (!type[0] || strcmp(type, "basic") == 0) &&
+                        address_parse(address, &parsed) == 0 && parsed.family == AF_INET;
+
+        if (!follows || (asks_port && !is_plain)) {
+                note_add(h, note, "it goes on, and keeps %s, by \"%s\"", address, key);
+                return;
+        }
+        if (!is_plain) {
+                note.kind = NOTE_REFUSED;
+                note_add(
+                        h, note,
+                        "only an IPv4 address of manager-type basic is taken over, and ip is \"%s\"; with dcs-type patroni, vip-manager can stay",
+                        address);
+                return;
+        }
+        vips = json_pack("[{s:s, s:I, s:s, s:s}]", "address", address, "prefix",
+                         (json_int_t)document_number(value_at(d->tree, "netmask"), 32), "interface",
+                         text_at(d->tree, "interface"), "label", "");
+        take_mover(h, "vip-manager", process, vips);
+        note_add(h, (struct note){ NOTE_CHANGED, "vip-manager", NULL },
+                 "it is stopped, and %s follows the lease", address);
+}
+
+/* @s is NULL if it has no file. */
+static void read_vip_manager(struct handover *h, const struct source *s, const json_t *process)
+{
+        _cleanup_(document_done) struct document d = { 0 };
+        json_auto_t *variables = process ? json_deep_copy(value_at(process, "variables"))
+                                         : json_array();
+
+        if (s && matches("?(*\n)*([ \t])VIP_IP=*", s->text)) {
+                variables_read_file(variables, s->text);
+        } else if (s && yaml_read_text(&d, s) < 0) {
+                REFUSE(h, "vip-manager", "%s", d.error);
+                return;
+        }
+        variables_read_vip_manager(&d, variables, value_at(process, "arguments"));
+        judge_vip_manager(h, &d, process);
+}
+
+/* --- Finding them */
+
+static const char *config_by_variable(const json_t *process)
+{
+        const json_t *variable;
+        size_t i;
+
+        json_array_foreach(value_at(process, "variables"), i, variable)
+                if (matches("VIP_CONFIG=*", text_at(variable, "")))
+                        return strchr(text_at(variable, ""), '=') + 1;
+        return "";
+}
+
+static void read_file(struct handover *h, const char *path, const json_t *process)
+{
+        _cleanup_(freep) char *text = NULL;
+        int r;
+
+        if (process && path[0] != '/')
+                path = handover_print(h, "%s/%s", text_at(process, "cwd"), path);
+        r = file_read_plain(path, &text);
+        if (r < 0)
+                REFUSE(h, path, "%s", strerror(-r));
+        else if (process ? strstr(text_at(process, "program"), "keepalived") != NULL
+                         : matches("*@(vrrp_|global_defs|virtual_server)*", text))
+                read_keepalived(
+                        h,
+                        &(struct source){
+                                handover_print(h, "%s%s", strchr(path, '/') ? "" : "./", path),
+                                text },
+                        process);
+        else
+                read_vip_manager(h, &(struct source){ path, text }, process);
+}
+
+void movers_survey(struct handover *h, const char *const *files, size_t n_files)
+{
+        json_auto_t *processes = n_files == 0 ? host_find_processes(h, "@(keepalived|vip-manager)")
+                                              : NULL;
+        const json_t *process;
+        size_t i;
+
+        for (i = 0; i < n_files; i++)
+                read_file(h, files[i], NULL);
+        json_array_foreach(processes, i, process) {
+                const char *file = strstr(text_at(process, "program"), "keepalived")
+                                           ? option_of(process, "@(-f|--use-file)", KEEPALIVED_FILE)
+                                           : option_of(process, "-?(-)config",
+                                                       config_by_variable(process));
+
+                if (file[0])
+                        read_file(h, file, process);
+                else
+                        read_vip_manager(h, NULL, process);
+        }
+}
+
+/* --- The addresses */
+
+/* Its mover removes the address with its own prefix when it starts, so this has another one. */
+static struct vip placeholder_of(const json_t *address)
+{
+        struct vip vip = { .prefix_len = integer_at(address, "prefix") == 31 ? 30 : 31 };
+
+        (void)address_parse(text_at(address, "address"), &vip.address); /* it was checked */
+        words_print(vip.interface, sizeof(vip.interface), "%s", text_at(address, "interface"));
+        return vip;
+}
+
+static int look_at(const json_t *address, struct vip_state *ret)
+{
+        _cleanup_(netlink_freep) struct netlink *nl = NULL;
+        const struct vip vip = placeholder_of(address);
+
+        TRY(netlink_new(&nl));
+        return netlink_vip_get(nl, &vip, ret);
+}
+
+bool movers_is_here(const json_t *vip)
+{
+        struct vip_state state;
+
+        return look_at(vip, &state) == 0 && (state.present || state.stray || state.foreign);
+}
+
+static int hold(struct netlink *nl, const json_t *address)
+{
+        const struct vip vip = placeholder_of(address);
+
+        return netlink_vip_take(nl, &vip, HOLD_SECONDS);
+}
+
+/* vip-manager 1 takes the placeholder for its own, but could remove only what has its prefix. */
+static int release(struct netlink *nl, const json_t *address)
+{
+        const struct vip vip = placeholder_of(address);
+        struct vip_state state;
+        int r;
+
+        TRY(netlink_vip_get(nl, &vip, &state));
+        if (!state.foreign) {
+                struct vip theirs = vip;
+
+                theirs.prefix_len = (unsigned)integer_at(address, "prefix");
+                return netlink_vip_disown(nl, &theirs, theirs.prefix_len);
+        }
+        r = netlink_vip_remove(nl, &vip);
+        return r == -EEXIST ? 0 : r; /* the mover's stays */
+}
+
+static enum ctl_exit change_all(struct handover *h,
+                                int (*change)(struct netlink *nl, const json_t *address))
+{
+        _cleanup_(netlink_freep) struct netlink *nl = NULL;
+        int r = netlink_new(&nl);
+        const json_t *address;
+        size_t i;
+
+        json_array_foreach(value_at(h->facts, "mover.vips"), i, address)
+                r = r < 0 ? r : change(nl, address);
+        return r < 0 ? ctl_fail(h->c, CTL_NO, "cannot change the virtual IP: %s", strerror(-r))
+                     : CTL_YES;
+}
+
+enum ctl_exit movers_hold(struct run *r)
+{
+        return change_all(r->userdata, hold);
+}
+
+enum ctl_exit movers_release(struct run *r)
+{
+        return change_all(r->userdata, release);
+}
+
+enum step_state movers_look_for_release(struct run *r)
+{
+        const struct handover *h = r->userdata;
+        bool has_settled = is_at(h->facts, "mover.kind", "vip-manager") && r->waits_since != 0 &&
+                           ctl_now() - r->waits_since > VIP_MANAGER_START &&
+                           manager_is_active(handover_fact(h, "mover.unit"));
+        const json_t *address;
+        bool is_held = false;
+        size_t i;
+
+        json_array_foreach(value_at(h->facts, "mover.vips"), i, address) {
+                struct vip_state state;
+
+                if (look_at(address, &state) < 0 || (!state.foreign && !has_settled))
+                        return run_wait(r, "%s has not added %s yet",
+                                        handover_fact(h, "mover.kind"),
+                                        text_at(address, "address"));
+                is_held |= state.present || !state.foreign;
+        }
+        return is_held ? STEP_READY : STEP_DONE;
+}

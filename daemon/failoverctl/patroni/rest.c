@@ -1,0 +1,207 @@
+/*
+ * Reads from Patroni's port, and changes through patronictl, which writes to the store itself: that needs none of the
+ * API's passwords, and works while Patroni is stopped.
+ */
+#include <curl/curl.h>
+#include <netdb.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/socket.h>
+
+#include "daemon/failoverctl/patroni/internal.h"
+#include "election/base/words.h"
+#include "netlink/diversion.h"
+#include "system/files.h"
+
+enum { TIMEOUT_MSEC = 10000, BODY_MAX = 1024 * 1024, PORT_USUAL = 8008 };
+
+struct transfer {
+        struct buffer body;
+        char stage[NAME_SIZE];
+};
+
+static size_t on_body(char *bytes, size_t size, size_t n, void *userdata)
+{
+        struct transfer *t = userdata;
+
+        if (t->body.n + size * n > BODY_MAX)
+                return 0;
+        buffer_put(&t->body, bytes, size * n);
+        return size * n;
+}
+
+static size_t on_header(char *bytes, size_t size, size_t n, void *userdata)
+{
+        static const char name[] = STAND_IN_HEADER ": ";
+        const size_t n_name = sizeof(name) - 1;
+        struct transfer *t = userdata;
+
+        if (size * n >= n_name + 2 && strncasecmp(bytes, name, n_name) == 0)
+                words_print(t->stage, sizeof(t->stage), "%.*s", (int)(size * n - n_name - 2),
+                            bytes + n_name);
+        return size * n;
+}
+
+static int bypass_stand_in(void *userdata, curl_socket_t fd, curlsocktype purpose)
+{
+        const unsigned mark = DIVERSION_BYPASS_MARK;
+
+        (void)userdata;
+        (void)purpose;
+        /* It fails only for who is not root, and so has no stand-in. */
+        (void)setsockopt(fd, SOL_SOCKET, SO_MARK, &mark, sizeof(mark));
+        return CURL_SOCKOPT_OK;
+}
+
+static const char *file_of(struct handover *h, const char *section, const char *key)
+{
+        const char *path = text_at(value_at(value_at(h->facts, "local"), section), key);
+
+        if (!path[0])
+                return NULL;
+        return path[0] == '/' ? path
+                              : handover_print(h, "%s/%s", handover_fact(h, "process.cwd"), path);
+}
+
+/* The certificate is not verified: it seldom names the address, and nothing secret is sent. */
+static void use_tls(struct handover *h, CURL *curl)
+{
+        const char *section = file_of(h, "ctl", "certfile") ? "ctl" : "restapi";
+
+        (void)curl_easy_setopt(curl, CURLOPT_SSL_VERIFYPEER, 0L);
+        (void)curl_easy_setopt(curl, CURLOPT_SSL_VERIFYHOST, 0L);
+        if (!is_at(h->facts, "local.restapi.verify_client", "required"))
+                return;
+        (void)curl_easy_setopt(curl, CURLOPT_SSLCERT, file_of(h, section, "certfile"));
+        (void)curl_easy_setopt(curl, CURLOPT_SSLKEY, file_of(h, section, "keyfile"));
+}
+
+/* libcurl's options fail only for want of memory, which the transfer reports. */
+static json_t *ask(struct handover *h, const char *url, bool is_here)
+{
+        struct transfer t = { .stage = "" };
+        CURL *curl = curl_easy_init();
+        const char *type = NULL;
+        long status = 0;
+        CURLcode result;
+        json_t *answer;
+
+        (void)curl_easy_setopt(curl, CURLOPT_URL, url);
+        (void)curl_easy_setopt(curl, CURLOPT_NOPROXY, "*");
+        (void)curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, (long)TIMEOUT_MSEC);
+        (void)curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_body);
+        (void)curl_easy_setopt(curl, CURLOPT_WRITEDATA, &t);
+        (void)curl_easy_setopt(curl, CURLOPT_HEADERFUNCTION, on_header);
+        (void)curl_easy_setopt(curl, CURLOPT_HEADERDATA, &t);
+        if (is_here)
+                (void)curl_easy_setopt(curl, CURLOPT_SOCKOPTFUNCTION, bypass_stand_in);
+        use_tls(h, curl);
+        /* Python closes a connection without telling TLS, which is an error to OpenSSL 3 after a whole answer. */
+        result = curl_easy_perform(curl);
+        if (result != CURLE_OK)
+                h->error = handover_print(h, "%s: %s", url, curl_easy_strerror(result));
+        (void)curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
+        (void)curl_easy_getinfo(curl, CURLINFO_CONTENT_TYPE, &type);
+        buffer_put_u8(&t.body, '\0');
+        answer = json_pack("{s:i, s:o*, s:o*, s:o*, s:o*}", "status", (int)status, "body",
+                           json_string((const char *)t.body.bytes), "type", json_string(type),
+                           "json", json_loads((const char *)t.body.bytes, 0, NULL), "stage",
+                           json_string(t.stage));
+        curl_easy_cleanup(curl);
+        buffer_done(&t.body);
+        return answer;
+}
+
+bool rest_find_endpoint(struct handover *h, struct endpoint *ret)
+{
+        const char *listen = handover_fact(h, "local.restapi.listen");
+        const struct addrinfo hints = { .ai_family = AF_INET, .ai_socktype = SOCK_STREAM };
+        struct contact contact;
+        struct addrinfo *found;
+
+        if (listen[0] == '*' || listen[0] == ':')
+                listen = handover_print(h, "0.0.0.0%s", listen + (listen[0] == '*'));
+        if (contact_parse(listen, PORT_USUAL, &contact) < 0)
+                return false;
+        if (contact.host[0]) {
+                if (getaddrinfo(contact.host, NULL, &hints, &found) != 0)
+                        return false;
+                contact.endpoint.address = (struct address){
+                        .family = AF_INET,
+                        .v4 = ((struct sockaddr_in *)(void *)found->ai_addr)->sin_addr
+                };
+                freeaddrinfo(found);
+        }
+        *ret = contact.endpoint;
+        return true;
+}
+
+json_t *rest_ask_here(struct handover *h, const char *path)
+{
+        char text[ADDRESS_SIZE];
+        struct endpoint at;
+
+        if (!rest_find_endpoint(h, &at)) {
+                h->error = "restapi.listen must be ADDRESS:PORT";
+                return json_pack("{s:i}", "status", 0);
+        }
+        if (at.address.family == AF_INET && at.address.v4.s_addr == htonl(INADDR_ANY))
+                at.address.v4.s_addr = htonl(INADDR_LOOPBACK);
+        endpoint_print(&at, text, sizeof(text));
+        return ask(h,
+                   handover_print(h, "%s://%s%s",
+                                  file_of(h, "restapi", "certfile") ? "https" : "http", text, path),
+                   true);
+}
+
+const char *rest_ask_stage(struct handover *h, const char *name)
+{
+        const char *url = text_at(find_by(value_at(h->facts, "cluster.members"), "name", name),
+                                  "api_url");
+        json_auto_t *answer = strncmp(url, "http", strlen("http")) == 0 ? ask(h, url, false) : NULL;
+
+        return handover_print(h, "%s", text_at(answer, "stage"));
+}
+
+const char *rest_patronictl(struct handover *h, const char *const *words, const char *input)
+{
+        const char *program = handover_fact(h, "process.program"), *slash = strrchr(program, '/');
+        const char *beside = handover_print(h, "%.*spatronictl",
+                                            slash ? (int)(slash + 1 - program) : 0, program);
+        const char *file = handover_fact(h, "process.file");
+        const char *argv[CTL_ARGUMENTS_MAX] = { "-C", handover_fact(h, "process.cwd"), "sh", "-s" };
+        const char *script = "";
+        const json_t *variable;
+        size_t i, n = 4;
+
+        /* The variables may hold passwords, so they come on the input, and not on the command line. */
+        json_array_foreach(value_at(h->facts, "process.variables"), i, variable) {
+                script = handover_print(h, "%sexport '", script);
+                for (const char *s = text_at(variable, ""); *s;
+                     s += strcspn(s, "'"), s += *s != '\0')
+                        script = handover_print(h, "%s%.*s%s", script, (int)strcspn(s, "'"), s,
+                                                strchr(s, '\'') ? "'\\''" : "");
+                script = handover_print(h, "%s'\n", script);
+        }
+        argv[n++] = file_exists(beside) ? beside : "patronictl";
+        if (file[0]) {
+                argv[n++] = "-c";
+                argv[n++] = file;
+        }
+        for (; *words; words++)
+                argv[n++] = *words;
+        argv[n] = handover_text(h, value_at(h->facts, "local.scope"));
+        script = handover_print(h, "%sexec \"$@\" <<'END'\n%s\nEND\n", script, input ? input : "");
+        return host_run(h,
+                        &(struct setup_command){ argv, handover_fact(h, "process.user"), script });
+}
+
+enum ctl_exit rest_edit_config(struct handover *h, json_t *patch)
+{
+        static const char *const words[] = { "edit-config", "--force", "--quiet",
+                                             "--apply",     "-",       NULL };
+        _cleanup_(freep) char *text = json_dumps(patch, 0);
+
+        json_decref(patch);
+        return handover_check(h, rest_patronictl(h, words, text));
+}
