@@ -391,10 +391,10 @@ static json_t *new_record(struct run *r)
 {
         const struct procedure *p = r->procedure;
 
-        return json_pack("{s:s, s:s, s:b, s:b, s:b, s:s, s:s}", "name", p->name, "command",
+        return json_pack("{s:s, s:s, s:b, s:b, s:b, s:s, s:s, s:b}", "name", p->name, "command",
                          fill_in(r, p->command, r->command), "covers_service", p->covers_service,
                          "anywhere", p->is_anywhere, "ends_alone", p->ends_alone, "runner",
-                         r->runner, "text", "");
+                         r->runner, "text", "", "has_timeout", r->c->options.timeout != 0);
 }
 
 enum ctl_exit procedure_run(struct ctl *c, const struct procedure *p, void *userdata)

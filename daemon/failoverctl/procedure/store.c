@@ -23,11 +23,14 @@ static bool is_recorded(const struct run *r)
         return has_value(r->record, "revision");
 }
 
-/* Whoever has lost a terminal, or follows the advice of Ctrl-C, does not want a second restart. */
+/*
+ * Whoever has lost a terminal, or follows the advice of Ctrl-C, does not want a second restart. A script that has
+ * chosen not to wait for the first one does.
+ */
 static bool awaits_report(const struct run *r, const json_t *record)
 {
         return has_value(record, "unseen_ms") && integer_at(record, "end.exit") == CTL_YES &&
-               has_value(record, "done") &&
+               has_value(record, "done") && !bool_at(record, "has_timeout") &&
                integer_at(r->status, "time_ms") - integer_at(record, "unseen_ms") <
                        UNSEEN_MAX_MSEC &&
                r->procedure->stands && r->procedure->stands(r, record);
