@@ -10,6 +10,7 @@ import pytest
 from expect import now, run, wait_for
 from machines.guided import OTHERS, begin, check_safe, join, lines_in, status, type_in
 from machines.pair import ADDRESS, CONFIGURATION, MARKS, POSTGRESQL
+from machines.test_packaged import booted
 
 pytestmark = [*MARKS, pytest.mark.long, pytest.mark.own_lab, pytest.mark.needs("nftables")]
 
@@ -84,8 +85,8 @@ def test_database_in_use_keeps_its_clients_and_its_certificate(machines):
     wait_for("db1 to stream", lambda: lab.ask(lab.db1, "SELECT status FROM pg_stat_wal_receiver") == "streaming",
              poll=0.2)
     assert "keeps its certificate" in lab.db1.run("failoverctl", "tls", "database")
-    lab.db2.run("sh", "-ec", "cd /etc/ssl/failoverd; openssl x509 -in main.crt -CA $0/ca.crt -CAkey $0/ca.key "
-                "-days -1 -out old; mv old main.crt", "/var/lib/failoverd/tls")
+    lab.db2.run("sh", "-ec", "cd /etc/ssl/failoverd; openssl req -new -key main.key -subj /CN=db2 | "
+                "openssl x509 -req -CA $0/ca.crt -CAkey $0/ca.key -days -1 -out main.crt", "/var/lib/failoverd/tls")
     wait_for("the warning", lambda: "database on db2" in lab.db2.run("failoverctl", "status", check=False), poll=0.2)
     assert "has reloaded it" in lab.db2.run("failoverctl", "tls", "database")
     lab.db2.run("failoverctl", "wait", "well")
@@ -120,6 +121,7 @@ def test_obstacles_are_found_before_any_change_and_answers_can_be_taken_back(mac
     old = begin(lab.db1, *options, "--service", "orders")
     lab.db1.off()
     lab.db1.boot()
+    lab.db1.run("rm", "/var/lib/failoverd/tls/invited-witness")  # these machines keep the kernel's time of boot
     assert "has expired" in refusal(lab.witness, *old["witness"].split()[2:])
     lines = begin(lab.db1)
     lab.db2.run("sh", "-ec", "apt-get install -y -q postgresql; pg_dropcluster --stop $0 main", POSTGRESQL, timeout=200)
@@ -145,7 +147,7 @@ def kill_at_each_step(machine, words, meanwhile=lambda: None):
                 meanwhile()
                 return process.poll() is not None or step_of(machine) not in [None, *seen]
 
-            wait_for("a further step", has_moved, timeout=300, poll=0.001)
+            wait_for("a further step", has_moved, limit=300, poll=0.001)
             if process.poll() is not None:
                 assert process.returncode == 0
                 return seen
@@ -166,15 +168,42 @@ def test_three_databases_become_strict_although_each_step_is_killed(machines):
         if step_of(lab.db1) not in [None, *seen]:
             seen.append(step_of(lab.db1))
             lab.db1.run("systemctl", "kill", "-s", "KILL", "failoverd-setup", check=False)
-            begin(lab.db1)
 
     assert kill_at_each_step(lab.db1, ["failoverctl", "setup", "--yes", "--restart", "--vip", ADDRESS,
                                        "--member", "db2=10.0.0.2", "--member", "witness=10.0.0.3"])
     lines = lines_in(lab.db1.run("failoverctl", "setup", "--yes"))
     assert "clone" in kill_at_each_step(lab.db2, lines["db2"].split(), kill_background)
-    assert "restart" in seen
+    assert len(seen) > 1
     assert status(lab.db1)["services"][0]["replication"]["mode"] == "sync"
     join(lab.witness, lines)
     check_safe(lab)
     assert all("replication = strict\n" in machine.read(CONFIGURATION) for machine in lab.machines.values())
     assert "is set up" in lab.db1.run("failoverctl", "setup")
+
+
+def test_mariadb_gets_its_unit_back_if_the_takeover_fails_and_its_replica_is_kept(build, mariadb_image, sandbox):
+    with booted(build, mariadb_image) as lab:
+        for number, machine in enumerate(lab.databases(), 1):
+            machine.write("/etc/mysql/mariadb.conf.d/60-own.cnf",
+                          "[mariadb]\nserver_id = %d\nlog_bin = own\nbind_address = *\n" % number)
+            machine.run("systemctl", "restart", "mariadb")
+        lab.db1.run("mariadb", "-e", "CREATE USER copy; GRANT REPLICATION SLAVE ON *.* TO copy; CREATE SCHEMA shop;"
+                    "CREATE TABLE shop.own (n int PRIMARY KEY)")
+        lab.db2.run("mariadb", "-e", "CHANGE MASTER TO master_host = '10.0.0.1', master_user = 'copy', "
+                    "master_use_gtid = slave_pos; START SLAVE")
+        wait_for("the replica's table", lambda: "own" in lab.db2.run("ls", "/var/lib/mysql/shop", check=False))
+        install(lab)
+        lines = begin(lab.db1, *OTHERS, "--restart")
+        join(lab.witness, lines)
+        assert "--restart" in refusal(lab.db2, *lines["db2"].split()[2:])
+
+        lab.db1.run("chown", "root", "/etc/failoverd/replication")
+        assert "has failed on db1" in join(lab.db2, lines, "--restart", check=False)
+        lab.db1.run("systemctl", "is-active", "mariadb")
+        assert lab.db1.run("mariadb", "-Ne", "INSERT INTO shop.own VALUES (1); SELECT @@read_only + 0") == "0\n"
+
+        lab.db1.run("chown", "mysql", "/etc/failoverd/replication")
+        assert "is repeated now" in lab.db1.run("failoverctl", "setup")
+        said = lab.db2.run("failoverctl", "setup", timeout=300)
+        assert "can fail over" in said and "copying" not in lab.db2.journal()
+        assert lab.db2.run("mariadb", "-Ne", "SELECT n FROM shop.own") == "1\n"

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "daemon/executor/member-list.h"
 #include "daemon/failoverctl/base/login.h"
 #include "daemon/failoverctl/machine/manager.h"
 #include "daemon/failoverctl/procedure/procedure.h"
@@ -83,15 +84,16 @@ static enum ctl_exit start_background(struct setup *s)
         if (has_text(s->own, "failure"))
                 setup_note(s, false, "the last attempt has failed, and is repeated now: %s",
                            text_at(s->own, "failure"));
-        (void)json_object_del(s->own, "failure"); /* or there was none */
+        if (json_object_del(s->own, "failure") == 0)
+                setup_tell_others(s);
         SETUP_TRY(setup_mark(s, "has_invited"));
-        return setup_do(
-                s->c, "start " SETUP_UNIT,
-                &(struct setup_command){ .argv = SETUP_ARGV("systemd-run", "--quiet", "--collect",
-                                                            "--unit", SETUP_UNIT, "--description",
-                                                            "The rest of failoverd's set-up",
-                                                            "--property", "Restart=on-abnormal",
-                                                            self, "setup", "--in-background") });
+        return setup_do(s->c, "start " SETUP_UNIT,
+                        &(struct setup_command){
+                                .argv = SETUP_ARGV(
+                                        "systemd-run", "--quiet", "--collect", "--unit", SETUP_UNIT,
+                                        "--description", "The rest of failoverd's set-up",
+                                        "--property", "Restart=on-abnormal", "--property",
+                                        "RestartSec=3s", self, "setup", "--in-background") });
 }
 
 /* --- Last words */
@@ -214,8 +216,7 @@ static enum ctl_exit run_in_background(struct setup *s)
         if (!has_text(s->own, "failure"))
                 setup_set_text(s->own, "failure", "see \"journalctl -u " SETUP_UNIT "\"");
         (void)setup_save(s); /* it complains */
-        if (setup_database(s))
-                setup_tell_failure(s);
+        setup_tell_others(s);
         return exit_status;
 }
 
@@ -245,7 +246,7 @@ static enum ctl_exit go_on(struct setup *s)
         if (!setup_is_first(s))
                 return finish_joining(s);
         SETUP_TRY(invite_all(s, tokens));
-        if (!manager_is_active(SETUP_UNIT) && setup_load(s) && !bool_at(s->own, "is_finished"))
+        if (!manager_is_loaded(SETUP_UNIT) && setup_load(s) && !bool_at(s->own, "is_finished"))
                 SETUP_TRY(start_background(s));
         return conclude(s, tokens);
 }
@@ -284,6 +285,19 @@ static int64_t clock_offset(int64_t before_ms, int64_t theirs_ms)
                                       : 0;
 }
 
+static enum ctl_exit check_machine(struct setup *s)
+{
+        _cleanup_(freep) char *text = setup_configuration(s, SETUP_TRIAL);
+        struct conf_complaint mistake;
+
+        SETUP_TRY(setup_config_try(s->c, text));
+        if (member_is_mistaken(s->c->conf, &mistake))
+                return ctl_fail(s->c, CTL_REFUSED,
+                                "this line is for %s, but this machine is another member",
+                                text_at(s->own, "node"));
+        return CTL_YES;
+}
+
 static enum ctl_exit fetch_plan(struct setup *s)
 {
         json_auto_t *answer = NULL, *found = NULL;
@@ -303,6 +317,7 @@ static enum ctl_exit fetch_plan(struct setup *s)
                 return ctl_fail(
                         s->c, CTL_NO,
                         "cannot use the first machine's plan; install the same version of failoverd on both");
+        SETUP_TRY(check_machine(s));
         SETUP_TRY(setup_examine_clock(s, clock_offset(before_ms, integer_at(answer, "time_ms"))));
         if (!s->kind ||
             bool_at(find_by(value_at(s->plan, "members"), "name", invitation.name), "witness"))

@@ -35,16 +35,11 @@ static enum ctl_exit examine_host(struct setup *s)
         const struct conf *conf = s->c->conf;
         _cleanup_(freep) char *log = setup_print("%s/raft", conf->node.data_dir);
         _cleanup_(machine_done) struct machine m = { .conf = conf };
-        struct conf_complaint mistake;
 
         if (file_exists(log) || setup_has_certificate(conf))
                 return ctl_fail(s->c, CTL_REFUSED,
                                 "%s is left from an earlier cluster; move it away first",
                                 conf->node.data_dir);
-        if (member_is_mistaken(conf, &mistake))
-                return ctl_fail(s->c, CTL_REFUSED,
-                                "this line is for %s, but this machine is another member",
-                                conf->node.name);
         machine_look_at_addresses(&m);
         machine_look_at_ports(&m);
         machine_look_at_room(&m, conf->node.data_dir, STORE_ROOM);

@@ -176,12 +176,21 @@ static void echo(void *userdata, const char *bytes, size_t n)
         (void)fflush(order->file);
 }
 
+/* A complaint may be followed by a line of advice. */
+static const char *last_lines(const char *text)
+{
+        const char *start = text + strlen(text);
+
+        for (unsigned n = 0; start > text && (start[-1] != '\n' || ++n <= 2);)
+                start--;
+        return start;
+}
+
 enum ctl_exit setup_order(struct setup *s, const char *const *words)
 {
         const char *argv[CTL_ARGUMENTS_MAX] = { "failoverctl", words[0],
                                                 text_at(s->plan, "service") };
         struct setup_order order = { .file = s->c->options.json ? stderr : stdout };
-        const char *complaint;
         int status;
 
         for (size_t i = 1; words[i]; i++)
@@ -193,9 +202,8 @@ enum ctl_exit setup_order(struct setup *s, const char *const *words)
                 &(struct program_io){
                         .on_output = echo, .userdata = &order, .merges_errors = true });
         buffer_put_u8(&order.said, '\0');
-        complaint = strstr((const char *)order.said.bytes, "failoverctl: ");
-        if (status != 0 && complaint)
-                setup_set_text(s->own, "failure", complaint + strlen("failoverctl: "));
+        if (status != 0)
+                setup_set_text(s->own, "failure", last_lines((const char *)order.said.bytes));
         buffer_done(&order.said);
         if (status < 0 || !WIFEXITED(status))
                 return ctl_fail(s->c, CTL_UNKNOWN, "\"failoverctl %s\" has not come to its end",

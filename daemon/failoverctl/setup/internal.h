@@ -45,7 +45,7 @@
  *   token                     that by which it joins
  *   restarts, moves_data      the operator has consented to that
  *   keeps_data                its database is a standby of the first one already
- *   has_invited, is_released, is_bound, is_finished, failure   how far it has come
+ *   has_invited, is_released, is_bound, is_open, is_finished, failure   how far it has come
  *
  * A database has kind, title, user, data_dir, port, socket, exists, has_data and is_running. If it has a real
  * certificate, certificate, key and ca name the files. Each kind adds what it needs.
@@ -215,8 +215,8 @@ enum ctl_exit setup_discard(struct setup *s);
 struct procedure;
 extern const struct procedure setup_first, setup_joining;
 
-/* Lets the machines that wait for the first one know its failure. */
-void setup_tell_failure(struct setup *s);
+/* Lets the machines that wait for the first one know its failure, or that it tries again. */
+void setup_tell_others(struct setup *s);
 
 /* --- host.c */
 

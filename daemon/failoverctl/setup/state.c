@@ -58,7 +58,7 @@ static bool has_come_too_far(struct setup *s)
 /* The background may go on until its unit has stopped. */
 static enum ctl_exit stop_units(struct setup *s)
 {
-        if (has_come_too_far(s) || (manager_is_active(SETUP_UNIT) && !manager_stop(SETUP_UNIT)) ||
+        if (has_come_too_far(s) || (manager_is_loaded(SETUP_UNIT) && !manager_stop(SETUP_UNIT)) ||
             has_come_too_far(s))
                 return ctl_fail(
                         s->c, CTL_REFUSED,

@@ -17,11 +17,13 @@
 #include "system/files.h"
 
 #define KEY_URL "/v2/keys/_failoverd-setup"
+#define KEY_WORKING "working"
 #define KEY_FAILED "failed: "
 
 #define MINUTES(n) (60 * USEC_PER_SEC * (n))
-#define JOINING_MAX MINUTES(60 * (TLS_INVITATION_HOURS + 1))
-#define CLONING_MAX MINUTES(60 * 24 * 7)
+#define HOURS(n) (MINUTES(60) * (n))
+#define JOINING_MAX HOURS(TLS_INVITATION_HOURS + 1)
+#define CLONING_MAX (HOURS(24) * 7)
 #define IDLE_PAUSE (300 * USEC_PER_MSEC) /* in waits that can take hours */
 #define PROTECTION_PATIENCE MINUTES(1)
 
@@ -289,21 +291,25 @@ static enum ctl_exit tell_others(struct ctl *c, const char *text)
         return ctl_is_good(&a) || (!text && a.status == 404) ? CTL_YES : ctl_complain(c, &a);
 }
 
-void setup_tell_failure(struct setup *s)
+void setup_tell_others(struct setup *s)
 {
         _cleanup_(freep) char *text = setup_print(KEY_FAILED "%s", text_at(s->own, "failure"));
 
-        (void)tell_others(s->c, text); /* or they wait until their limit */
+        if (setup_database(s) && !bool_at(s->own, "is_open"))
+                (void)tell_others(s->c, has_text(s->own, "failure")
+                                                ? text
+                                                : KEY_WORKING); /* or they wait until their limit */
 }
 
 static enum ctl_exit ask_others_to_wait(struct run *r)
 {
-        return tell_others(r->c, "working");
+        return tell_others(r->c, KEY_WORKING);
 }
 
 static enum ctl_exit let_others_clone(struct run *r)
 {
-        return tell_others(r->c, NULL);
+        SETUP_TRY(tell_others(r->c, NULL));
+        return setup_mark(setup_of(r), "is_open");
 }
 
 static bool has_master(const struct run *r)
@@ -342,7 +348,7 @@ static enum ctl_exit bootstrap(struct run *r)
                 exit_status = setup_order(s, SETUP_ARGV("bootstrap", "--if-needed",
                                                         creates(r) ? "--initdb" : "--adopt",
                                                         restarts(r) ? "--restart" : NULL));
-        if (exit_status == CTL_NO || exit_status == CTL_REFUSED)
+        if (exit_status != CTL_YES)
                 give_back(r);
         return exit_status;
 }
