@@ -4,13 +4,18 @@
 FUZZ_SECONDS ?= 30
 FUZZ ?= $(patsubst tests/fuzz/fuzz-%.c,%,$(wildcard tests/fuzz/fuzz-*.c))
 
-FUZZ_NEEDS := testlib $(DATABASES) agent failoverctl $(NEEDS_daemon)
+FUZZ_NEEDS := testlib $(DATABASES) agent $(NEEDS_daemon)
 FUZZ_WRAPS_mysql-options := -Wl,--wrap=work_run_path,--wrap=file_read,--wrap=glob
 
 .PHONY: fuzz-programs fuzzers fuzz fuzz-corpus
 
 # Needs CC=clang and SAN=1. These mutate blindly; "fuzzers" adds the coverage that guides them.
 fuzz-programs: $(FUZZ:%=$(BUILD)/fuzz-%)
+
+# failoverctl has some names in common with the agents, so the others are not linked with it.
+$(BUILD)/fuzz-patroni-files: $(BUILD)/tests/fuzz/fuzz-patroni-files.o $(call archives,testlib $(NEEDS_failoverctl))
+	@echo "  LD   $@"
+	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -fsanitize=fuzzer -o $@ $^ $(call pkg_libs,$(PKG_CONFIG_LIBS)) -lm
 
 $(BUILD)/fuzz-%: $(BUILD)/tests/fuzz/fuzz-%.o $(call archives,$(FUZZ_NEEDS))
 	@echo "  LD   $@"

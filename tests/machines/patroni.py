@@ -87,6 +87,7 @@ class Patronis(Pair):
         self.mover = "vip-manager@" + self.instance if manner == "debian" else "keepalived"
         self.file = "/etc/patroni/%s.yml" % (self.instance if manner == "debian" else "config")
         self.n_writers = 0
+        self.standby_role = "sync_standby"
 
     def databases(self):
         return list(self.machines.values())[:3 if self.manner == "pigsty" else 2]
@@ -181,7 +182,7 @@ class Patronis(Pair):
     def wait_for_patroni(self):
         def is_whole():
             roles = [list(self.members(m).values()) for m in self.databases()]
-            return all(len(r) == len(self.databases()) and "leader" in r and "sync_standby" in r for r in roles)
+            return all(len(r) == len(self.databases()) and "leader" in r and self.standby_role in r for r in roles)
 
         wait_for("Patroni's leader and synchronous standby", is_whole, poll=1)
 
@@ -248,8 +249,9 @@ class Patronis(Pair):
     def unnoticed(self):
         """No client, check or neighbour may notice what happens in the block."""
         primary, servers, holders, is_over = self.primary(), self.servers(), set(), threading.Event()
+        paths = ("primary", "replica", "sync", "quorum")[:4 if self.newest else 3]
         urls = ["%s://%s:8008/%s" % (self.scheme, m.address, path)
-                for m in self.databases() for path in ("primary", "replica", "sync")]
+                for m in self.databases() for path in paths]
         backend = "%s port=5000 target_session_attrs=read-write" % self.witness.address
         self.witness.run("systemctl", "restart", "haproxy")
         wait_for("HAProxy to know the standbys", lambda: self.witness.run(
@@ -280,7 +282,8 @@ class Patronis(Pair):
         print("the longest waits, in seconds:", ["%.1f" % w.outage(since) for w in writers])
         equal([w.errors(since) for w in writers], [[], [], []], "the clients' errors")
         equal(checker.lines[len(urls):], [], "checks whose answer has changed")
-        equal(self.sql(primary, "SELECT count(*) FROM ledger WHERE standbys = ''"), "0", "asynchronous commits")
+        odd = "SELECT count(*) FROM ledger WHERE standbys %s ''" % ("<>" if self.standby_role == "replica" else "=")
+        equal(self.sql(primary, odd), "0", "commits in another mode of replication")
         equal(holders, {primary.name}, "who has had the virtual IP")
         equal(self.holders(), [primary], "who has the virtual IP")
         equal(self.servers(), servers, "when the databases were started")

@@ -109,6 +109,22 @@ def test_there_and_back_and_there(build, patroni_image, newest, manner, version)
                  lambda: lab.rest(old, "/replica").get("health") == "true", poll=1)
 
 
+@pytest.mark.parametrize("manner, mode, role", [("debian", False, "replica"), ("pigsty", "quorum", "quorum_standby")])
+def test_other_modes_of_replication_stay(build, patroni_image, newest, manner, mode, role):
+    with Patronis(build, patroni_image, manner, newest) as lab:
+        lab.set_up()
+        lab.db1.run("patronictl", "-c", lab.file, "edit-config", "--force", "-q", "--set", "synchronous_mode=%s" % mode)
+        lab.standby_role = role
+        wait_for("the new mode", lambda: all(set(lab.members(m).values()) == {"leader", role} for m in lab.databases()),
+                 poll=1)
+        with lab.unnoticed():
+            lab.leave(*OPTIONS[manner])
+            check_left(lab)
+            lab.come_back(members_of(lab))
+        check_back(lab)
+        equal(lab.rest(lab.db1, "/config")["synchronous_mode"], mode, "Patroni's mode")
+
+
 def test_commands_that_are_killed_at_each_step_end_the_same(build, patroni_image):
     with Patronis(build, patroni_image, "debian") as lab:
         lab.set_up()
@@ -161,4 +177,7 @@ def test_refusals_and_an_early_way_back_leave_patroni_alone(build, patroni_image
             wait_for("the lines", lambda: "--join" in lab.db1.run("journalctl", "-u", "first"), poll=0.5)
             lab.db1.run("systemctl", "stop", "first")
             lab.come_back([lab.db1])
-        check_back(lab)
+        check(not lab.rest(lab.db1, "/config").get("pause"), "Patroni is paused")
+        equal(lab.db1.run("systemctl", "is-active", lab.unit, "failoverd", check=False).split(), ["active", "inactive"],
+              "the units")
+        lab.db1.run("failoverctl", "from-patroni", "--dry-run", *WITNESS)

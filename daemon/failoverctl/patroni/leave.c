@@ -368,6 +368,10 @@ static enum ctl_exit finish(struct run *r)
         (void)file_remove(inheritance_of(h)); /* or it goes at the next boot */
         handover_set(h, "lines", NULL);
         handover_set(h, "answers", NULL);
+        words_print(
+                r->result, sizeof(r->result),
+                "%s is a member of failoverd's cluster; the way back is \"failoverctl to-patroni\"",
+                handover_fact(h, "name"));
         return handover_enter(h, "left");
 }
 
@@ -395,20 +399,9 @@ static const struct step steps[] = {
 };
 /* clang-format on */
 
-static enum step_state admit(struct run *r)
-{
-        words_print(
-                r->result, sizeof(r->result),
-                "%s is a member of failoverd's cluster; the way back is \"failoverctl to-patroni\"",
-                handover_fact(r->userdata, "name"));
-        return STEP_READY;
-}
-
-const struct procedure from_patroni = { .name = "from-patroni",
-                                        .command = "from-patroni",
-                                        STEPS(steps),
-                                        .is_local = true,
-                                        .admit = admit };
+const struct procedure from_patroni = {
+        .name = "from-patroni", .command = "from-patroni", STEPS(steps), .is_local = true
+};
 
 /* --- Before the first step */
 

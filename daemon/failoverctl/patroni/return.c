@@ -403,6 +403,8 @@ static enum ctl_exit put_aside(struct run *r)
                         fprintf(stderr,
                                 "failoverctl: warning: move %s away before the next handover: %s\n",
                                 paths[i], strerror(errno));
+        words_print(r->result, sizeof(r->result), "failoverd has left %s",
+                    handover_fact(h, "name"));
         return handover_enter(h, "returned");
 }
 
@@ -432,19 +434,11 @@ static const struct step steps[] = {
 };
 /* clang-format on */
 
-static enum step_state admit(struct run *r)
-{
-        words_print(r->result, sizeof(r->result), "failoverd has left %s",
-                    handover_fact(r->userdata, "name"));
-        return STEP_READY;
-}
-
 const struct procedure to_patroni = { .name = "to-patroni",
                                       .command = "to-patroni",
                                       STEPS(steps),
                                       .is_local = true,
-                                      .undoes = "from-patroni",
-                                      .admit = admit };
+                                      .undoes = "from-patroni" };
 
 /* --- Before the first step */
 
