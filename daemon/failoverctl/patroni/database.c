@@ -160,7 +160,10 @@ const char *database_member_slots(struct handover *h)
 
 /* --- Commits that keep waiting */
 
-/* The present synchronous standbys come first, and the others stand by. */
+/*
+ * The present synchronous standbys come first, and the others stand by. A quorum also has a name that is no member's,
+ * or Patroni would find nothing to change, and would never write its own value.
+ */
 static const char *pinned_value(struct handover *h)
 {
         const struct conf_service *s = conf_service_by_name(h->c->conf,
@@ -176,9 +179,10 @@ static const char *pinned_value(struct handover *h)
         value = database_ask(
                 h,
                 "SELECT '%s ' || least(%u, count(*)) || ' (' || string_agg('\"' || application_name || '\"', ', '"
-                " ORDER BY sync_state IN ('sync', 'quorum') DESC, application_name) || ')'"
+                " ORDER BY sync_state IN ('sync', 'quorum') DESC, application_name) || '%s)'"
                 " FROM pg_stat_replication WHERE application_name = ANY (ARRAY[%s]::text[])",
-                s->sync_standbys.any ? "ANY" : "FIRST", s->sync_standbys.number, names);
+                s->sync_standbys.any ? "ANY" : "FIRST", s->sync_standbys.number,
+                s->sync_standbys.any ? ", \"handover pin\"" : "", names);
         if (value && !value[0])
                 h->error = "no standby is connected for which commits could wait";
         return value && value[0] ? value : NULL;

@@ -448,7 +448,7 @@ static const char *read_join(struct handover *h)
         size_t size = 0;
 
         if (strcmp(h->c->options.join, "-") != 0 || getline(&line, &size, stdin) < 0)
-                return h->c->options.join;
+                return h->c->options.join; /* NOLINT(clang-analyzer-unix.Malloc): _cleanup_ */
         return handover_print(h, "%.*s", (int)strcspn(line, "\r\n"), line);
 }
 

@@ -252,9 +252,8 @@ int stand_in_check(struct handover *h)
         return netlink_diversion_check(f, &d);
 }
 
-static int open_listener(int *ret, uint16_t *ret_port)
+static int listen_anywhere(int fd, uint16_t *ret_port)
 {
-        _cleanup_(closep) int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
         struct sockaddr_in at = { .sin_family = AF_INET };
         socklen_t n = sizeof(at);
         const int on = 1;
@@ -265,22 +264,20 @@ static int open_listener(int *ret, uint16_t *ret_port)
             listen(fd, SOMAXCONN) < 0 || getsockname(fd, (struct sockaddr *)&at, &n) < 0)
                 return -errno;
         *ret_port = ntohs(at.sin_port);
-        *ret = fd;
-        fd = -1;
         return 0;
 }
 
 static int start(struct handover *h, int stage)
 {
         _cleanup_(netlink_filter_freep) struct netlink_filter *f = NULL;
-        _cleanup_(closep) int listener = -1;
+        _cleanup_(closep) int listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
         const char *cert = handover_path(h, "patroni/api.crt");
         struct netlink_diversion d;
         SSL_CTX *tls = NULL;
         int r = 0;
 
         TRY(plan_diversion(h, &d));
-        TRY(open_listener(&listener, &d.port_substitute));
+        TRY(listen_anywhere(listener, &d.port_substitute));
         if (has_text(h->facts, "local.restapi.certfile")) {
                 tls = SSL_CTX_new(TLS_server_method());
                 if (!tls || SSL_CTX_use_certificate_chain_file(tls, cert) != 1 ||
