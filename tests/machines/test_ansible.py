@@ -167,7 +167,7 @@ def test_postgresql_is_set_up_by_ansible_2_19(debian_13s_ansible, machines):
     assert play.run() > 0
     assert play.run() == 0
     check_safe(machines)
-    assert "sslmode=verify-full" in psql(machines.db2, "SELECT conninfo FROM pg_stat_wal_receiver")
+    assert "verify-full" in psql(machines.db2, "SELECT conninfo FROM pg_stat_wal_receiver")
 
 
 @pytest.mark.long

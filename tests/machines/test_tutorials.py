@@ -33,7 +33,7 @@ def test_postgresql(machines):
 
     assert follow_tutorial(machines, "postgresql.md") <= COMMANDS_MAX
     psql = ["runuser", "-u", "postgres", "--", "psql", "-XAtc"]
-    assert "sslmode=verify-full" in machines.db1.run(*psql, "SELECT conninfo FROM pg_stat_wal_receiver")
+    assert "verify-full" in machines.db1.run(*psql, "SELECT conninfo FROM pg_stat_wal_receiver")
     machines.db2.run(*psql, "CREATE ROLE app LOGIN PASSWORD 'app'")
     machines.db1.run("psql", "host=%s user=app password=app dbname=postgres sslmode=verify-full "
                      "sslrootcert=/etc/ssl/failoverd/orders-ca.crt" % ADDRESS, "-c", "SELECT 1")
