@@ -46,8 +46,9 @@ def install(lab, *with_database):
 
 def refusal(machine, *options):
     """What the command says. It must have left nothing behind."""
+    before = set(os.listdir(machine.root + "/etc/failoverd"))
     said = machine.run("failoverctl", "setup", *options, check=False, timeout=200)
-    assert os.listdir(machine.root + "/etc/failoverd") == ["failoverd.conf.sample"], said
+    assert set(os.listdir(machine.root + "/etc/failoverd")) == before, said
     return said
 
 
