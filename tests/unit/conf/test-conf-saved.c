@@ -31,6 +31,7 @@ static struct conf *load(struct tempdir *s, const void *bytes, size_t n)
         struct conf *conf = NULL;
 
         tempdir_write(s, "failoverd.conf", bytes, n);
+        assert_int_equal(chmod(tempdir_path(s, "failoverd.conf", path), 0640), 0); /* it has keys */
         if (conf_load(tempdir_path(s, "failoverd.conf", path), &conf, &complaint) < 0)
                 fail_msg("line %u: %s, in:\n%.*s", complaint.line, complaint.text, (int)n,
                          (const char *)bytes);
