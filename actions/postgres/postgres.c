@@ -277,7 +277,7 @@ const struct database postgres = {
         .find_unit = jobs_unit_of_cluster,
         .prepare = jobs_prepare,
         .inspect = work_inspect,
-        .after_close = work_after_close,
+        .after_close = work_after_shutdown,
         .synchronize = work_synchronize,
         .inspected = inspected,
 

@@ -118,10 +118,11 @@ def test_obstacles_are_found_before_any_change_and_answers_can_be_taken_back(mac
         machine.run("failoverctl", "setup", "--discard")
     assert psql(lab.db1, "SHOW listen_addresses") == "localhost"
 
-    # A token and the unit have ended. Where there is no database yet, a clone makes one.
+    # A reboot ends the tokens and the unit. Where there is no database yet, a clone makes one.
     old = begin(lab.db1, *options, "--service", "orders")
-    lab.db1.run("systemctl", "stop", "failoverd-setup")
-    lab.db1.run("rm", "/var/lib/failoverd/tls/invited-witness")
+    lab.db1.off()
+    lab.db1.boot()
+    lab.db1.run("rm", "/var/lib/failoverd/tls/invited-witness")  # these machines keep the kernel's time of boot
     assert "has expired" in refusal(lab.witness, *old["witness"].split()[2:])
     lines = begin(lab.db1)
     lab.db2.run("sh", "-ec", "apt-get install -y -q postgresql; pg_dropcluster --stop $0 main", POSTGRESQL, timeout=200)

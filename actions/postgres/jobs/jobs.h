@@ -120,6 +120,7 @@ void jobs_add_variables(const struct work *w, struct environment *e);
 /* The jobs. */
 work_job work_inspect; /* what is in the data directory */
 work_job work_after_close; /* standby.signal, and what the server left */
+work_job work_after_shutdown; /* the same, but no signal before the first bootstrap */
 work_job work_guard; /* puts standby.signal beside a running primary, as soon as that is safe */
 work_job work_guard_plainly; /* the same by a file that is no link */
 work_job work_guard_notes; /* prepares for a start by others, which gives a standby */

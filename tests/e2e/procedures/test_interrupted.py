@@ -11,6 +11,7 @@ from expect import kill_pids, wait_for
 from failover.test_cancelled_clone import partial_copies, set_option
 from harness.selection import databases
 from lab import SERVICE, Lab
+from pairlab import Journal, reported
 from procedures.commands import Command, acts_of, acts_since, hold, post, record_of, service_of, status_of
 from procedures.situations import LONG_LEASE, Pair, Recovered, Running
 from synclab import get, wait_until_told
@@ -76,6 +77,20 @@ def test_failoverd_ends_while_the_adopted_database_shuts_down(situation, victim)
     wait_for("the second order", lambda: node.log().count("bootstrap begins") > n_orders or again.process.poll())
     kill_pids([stopped], signal.SIGCONT)
     again.expect(0, "db1 is the master")
+    situation.end()
+
+
+@begins_with(Running)
+def test_a_reboot_before_the_adoption_leaves_the_database_a_primary(situation):
+    node = situation.begin(ADOPT)
+    wait_for("the server to be seen", lambda: reported(node, node).get("database") == "running", poll=0.1)
+    journal = Journal(node)
+    kill_pids(node.processes("executor"), signal.SIGPWR)
+    journal.wait("the database is shut down")
+    journal.wait("the engine is ready")  # of the next failoverd
+    situation.start(node)
+    assert node.is_primary()
+    Command(node, ADOPT).expect(0)
     situation.end()
 
 

@@ -111,6 +111,14 @@ int work_after_close(struct work *w)
         return work_mark_standby(w, w->settings->data_dir);
 }
 
+/* Before its adoption, a database that we have closed with the machine must come back as it was. */
+int work_after_shutdown(struct work *w)
+{
+        if (w->order.epoch == 0 && !work_has_file(w, WORK_REPLICATION_CONF))
+                return work_inspect(w);
+        return work_after_close(w);
+}
+
 /* --- Configuration */
 
 static void put_tls(struct buffer *b, const struct tls_settings *tls)
