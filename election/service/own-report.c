@@ -35,6 +35,15 @@ static bool has_joined_unfit(const struct node_service *s)
         return s->status.streaming && is_unhealthy(s) && s->status.reason[0] != '\0';
 }
 
+/* From the end of its recovery until it has the lease, the chosen database looks like any other. */
+static bool is_restoring(const struct node_service *s)
+{
+        return s->view.paused &&
+               (s->status.facts.restoring ||
+                (s->view.lease != FAILOVER_LEASE_UNUSED &&
+                 failover_ordered_work(s->failover, &s->view) == FAILOVER_STEP_BOOTSTRAP));
+}
+
 /* A switchover waits for a node that is rejoining, so that counts only if nothing else is in the way. */
 static unsigned conditions_of(const struct service_node *n, const struct node_service *s)
 {
@@ -56,7 +65,7 @@ static unsigned conditions_of(const struct service_node *n, const struct node_se
                 conditions |= CONDITION_NEVER_PROMOTED | CONDITION_NEVER_SYNCHRONOUS;
         if (s->view.drain == FAILOVER_DRAIN_STOP || failover_is_leaving(s->failover))
                 conditions |= CONDITION_LEAVING;
-        if (s->status.facts.restoring && s->view.paused)
+        if (is_restoring(s))
                 conditions |= CONDITION_RESTORING;
         if (s->status.facts.differs)
                 conditions |= CONDITION_DIFFERS;
