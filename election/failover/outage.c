@@ -47,6 +47,7 @@ static void end(struct failover *f, const struct failover_view *v, bool has_comm
         struct failover_outage *o = &f->outage;
 
         o->is_ending = false;
+        o->began = o->served_at;
         o->took = has_committed && o->served_at.usec != INSTANT_NEVER.usec
                           ? instant_until(v->now, o->served_at)
                           : 0;
@@ -115,9 +116,12 @@ const char *outage_describe(const struct failover *f, char ret[static FAILOVER_R
 
 usec_t failover_outage(const struct failover *f, const struct failover_view *v)
 {
-        usec_t age = instant_until(v->now, f->outage.served_at);
+        /* A master that nobody has reached gives the service back, and its test commits have ended nothing. */
+        bool is_unreached = f->trial.returns_to != NODE_NOBODY;
+        struct instant served_at = is_unreached ? f->outage.began : f->outage.served_at;
+        usec_t age = instant_until(v->now, served_at);
 
-        if (f->outage.is_well || f->outage.served_at.usec == INSTANT_NEVER.usec ||
+        if ((f->outage.is_well && !is_unreached) || served_at.usec == INSTANT_NEVER.usec ||
             v->holder != f->config.self)
                 return 0;
         return age > 0 ? age : 1;

@@ -108,6 +108,7 @@ struct failover_outage {
         bool is_well; /* this node was serving at the last look */
         bool is_ending; /* a change is complete, and its first commit is awaited */
         usec_t took; /* the last one; 0: not known */
+        struct instant began; /* the last one */
 };
 
 enum trial_stage {

@@ -77,6 +77,9 @@ def test_switchover_goes_back_if_the_virtual_ip_cannot_be_reached(lab):
     check(local.acks(), "nothing was committed on the new master, so nothing could be lost")
     equal(lab.wait_whole()[0], master)
     equal(lab.missing(local.acks() + writer.acks()), [])
+    # A way has failed only after 4 s, and nobody was served in that time.
+    outage = wait_for("the outage", lambda: master.ctl_json("history", SERVICE)["history"][-1].get("outage_ms"))
+    check(outage >= 4000, "an outage of %d ms is reported" % outage)
 
 
 @pytest.mark.long
