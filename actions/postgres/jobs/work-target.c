@@ -142,6 +142,8 @@ int work_await_target(struct work *w, PGconn *conn, usec_t *ret_took)
         };
         int r = catch_up_await(w, &how, ret_took);
 
+        if (t.is_held)
+                *ret_took = 0; /* another round would only find the same */
         PQfinishp(&t.conn);
         return r;
 }

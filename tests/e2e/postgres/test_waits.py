@@ -4,6 +4,7 @@ import signal
 import pytest
 
 from expect import LIMIT, check, equal, kill_pids, wait_for
+from failover.test_readers import server_log
 from harness.labs import shared_lab
 from lab import SERVICE, Lab
 from pairlab import Journal, fit_pair, in_background, reported
@@ -108,5 +109,8 @@ def test_the_query_that_holds_up_the_target_is_named_and_force_ends_it(lab):
 def test_a_short_backlog_behind_a_query_is_not_waited_for(lab):
     primary, standby = fit_pair(lab)
     hold_replay(lab, primary, standby, 1)
+    seen = len(server_log(primary))
     primary.ctl("drain")
     assert standby.is_primary()
+    checkpoints = [line for line in server_log(primary)[seen:] if "checkpoint starting: immediate" in line]
+    assert len(checkpoints) < 16, "the standstill was taken for a reason to write again"
