@@ -132,8 +132,8 @@ static enum step_state look_master(struct run *r)
         if (bootstrap_is_master_here(r->status, r->service, r->result))
                 return STEP_DONE;
         if (has_text(r->service, "holder") && !is_at(r->service, "holder", r->here))
-                return run_end(r, CTL_NO, "%s has become the master instead",
-                               text_at(r->service, "holder"));
+                return run_give_up(r, "%s has become the master instead",
+                                   text_at(r->service, "holder"));
         return STEP_WAITS;
 }
 

@@ -35,7 +35,9 @@ static enum ctl_exit tell_end(struct run *r, enum ctl_exit exit_status, const ch
 {
         bool has_told = *(bool *)r->userdata;
 
-        return exit_status == CTL_YES && has_told ? CTL_YES : tell(r, exit_status, text);
+        if (exit_status != CTL_YES)
+                return tell(r, exit_status, text);
+        return has_told ? CTL_YES : tell(r, CTL_YES, "the restart of all nodes is complete");
 }
 
 /* NULL for a standby that is restarted. */

@@ -24,15 +24,6 @@ static void assess(struct run *r, struct plan *p)
         plan_consult(p, (struct hazard_order){ .verb = "restart" });
 }
 
-static bool stands(const struct run *r, const json_t *record)
-{
-        const json_t *own = ctl_node_in(r->service, r->here);
-
-        (void)record;
-        return !has_text(own, "pending_restart") &&
-               (!has_text(own, "reason") || problems_node_has(own, CONDITION_REJOINING));
-}
-
 static bool is_master(const struct run *r)
 {
         return is_at(r->service, "holder", r->here);
@@ -88,7 +79,7 @@ static const struct step steps[] = {
 const struct procedure restart_here = { "restart",          "restart {service}",
                                         STEPS(steps),       .limit = SETUP_TIMEOUT,
                                         .ends_alone = true, .admit = admit,
-                                        .assess = assess,   .stands = stands };
+                                        .assess = assess };
 
 enum ctl_exit ctl_restart(struct ctl *c)
 {

@@ -125,15 +125,17 @@ static void show_wait(struct run *r)
 static void prepare_for_interrupt(const struct run *r)
 {
         bool goes_on = has_value(r->record, "work") || run_is_follower(r);
+        bool ends_by_itself = goes_on && (r->procedure->ends_alone || run_is_follower(r));
         const char *binds = text_at(r->record, "binds");
 
         ctl_on_interrupt(
-                "%s: %s.\nTo %s it, run: failoverctl %s\n%s%s",
+                "%s: %s.\nTo %s it, run: failoverctl %s\n%s%s%s",
                 goes_on ? "this goes on in the background"
                         : "this is unfinished, and no further step begins",
-                text_at(r->record, "text"),
-                goes_on && (r->procedure->ends_alone || run_is_follower(r)) ? "follow" : "finish",
-                r->command,
+                text_at(r->record, "text"), ends_by_itself ? "follow" : "finish", r->command,
+                ends_by_itself && !r->procedure->stands
+                        ? "Once it has ended, that command begins anew.\n"
+                        : "",
                 binds[0] ? "It cannot be cancelled: " : "To cancel it, run: failoverctl cancel ",
                 binds[0]                 ? binds
                 : r->procedure->is_local ? ""

@@ -115,6 +115,8 @@ enum ctl_exit procedure_run(struct ctl *c, const struct procedure *p, void *user
 enum step_state run_wait(struct run *r, const char *format, ...) RUN_PRINTF(2);
 enum step_state run_end(struct run *r, enum ctl_exit exit_status, const char *format, ...)
         RUN_PRINTF(3);
+/* The same with CTL_NO, if a repetition could not finish it either. */
+enum step_state run_give_up(struct run *r, const char *format, ...) RUN_PRINTF(2);
 /* The same after ctl_fail() or ctl_complain() has said why. */
 enum step_state run_end_told(struct run *r, enum ctl_exit exit_status);
 /* Renews the status. Returns whether the member here has answered, and knows the service. */

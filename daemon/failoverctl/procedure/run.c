@@ -23,6 +23,18 @@ enum step_state run_end(struct run *r, enum ctl_exit exit_status, const char *fo
         return STEP_ENDS;
 }
 
+enum step_state run_give_up(struct run *r, const char *format, ...)
+{
+        va_list ap;
+
+        va_start(ap, format);
+        words_vprint(r->text, sizeof(r->text), format, ap);
+        va_end(ap);
+        (void)json_object_del(r->record, "is_bound"); /* if it is there */
+        r->exit_status = CTL_NO;
+        return STEP_ENDS;
+}
+
 enum step_state run_end_told(struct run *r, enum ctl_exit exit_status)
 {
         r->has_complained = true;

@@ -24,7 +24,7 @@ static bool is_recorded(const struct run *r)
 }
 
 /*
- * Whoever has lost a terminal, or follows the advice of Ctrl-C, does not want a second restart. A script that has
+ * Whoever has lost a terminal, or follows the advice of Ctrl-C, does not want a second clone. A script that has
  * chosen not to wait for the first one does.
  */
 static bool awaits_report(const struct run *r, const json_t *record)

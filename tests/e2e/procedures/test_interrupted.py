@@ -12,7 +12,7 @@ from failover.test_cancelled_clone import partial_copies, set_option
 from harness.selection import databases
 from lab import SERVICE, Lab
 from pairlab import Journal, reported
-from procedures.commands import Command, acts_of, acts_since, hold, post, record_of, service_of, status_of
+from procedures.commands import LIMIT, Command, acts_of, acts_since, hold, post, record_of, service_of, status_of
 from procedures.situations import LONG_LEASE, Pair, Recovered, Running
 from synclab import get, wait_until_told
 
@@ -107,6 +107,24 @@ def test_the_terminal_of_restore_open_is_closed(situation):
     situation.end()
 
 
+@begins_with(Recovered)
+def test_no_resume_undoes_a_restore_that_is_being_opened(situation):
+    command = "restore orders --open"
+    node = situation.begin(command)
+    for other in situation.lab.nodes.values():
+        wait_for("the restore to be seen", lambda: "restoring" in reported(other, node).get("conditions", []), poll=0.1)
+    opening = Command(node, command)
+
+    def has_ended():
+        for other in situation.lab.nodes.values():
+            post(other, "resume")
+        return opening.process.poll() is not None
+
+    wait_for("the restored master", has_ended, LIMIT, poll=0.01)
+    opening.expect(0)
+    situation.end()
+
+
 @pytest.fixture
 def slow_copy(situation):
     """The standby of a pair where a copy would take minutes."""
@@ -179,13 +197,11 @@ def test_of_two_commands_that_have_both_found_the_lock_free_one_is_refused(situa
 
 
 @begins_with(Pair)
-def test_whoever_has_missed_the_end_of_a_restart_is_told_of_it_once(situation):
+def test_a_restart_that_has_ended_unseen_does_not_stand_in_for_the_next(situation):
     node = situation.begin(RESTART)
     before = acts_of(situation.lab)
     Command(node, RESTART, "after", 2, signal.SIGINT).expect(-signal.SIGINT, "follow it, run: failoverctl " + RESTART)
     wait_for_state(node, "ended")
-    Command(node, RESTART).expect(0, "has finished meanwhile", "has restarted")
-    assert sum(acts_since(situation.lab, before)) == 1
     Command(node, RESTART).expect(0)
     assert sum(acts_since(situation.lab, before)) == 2
     situation.end()

@@ -10,6 +10,8 @@ from harness.trees import ROOT
 from procedures.commands import Command, acts_of, acts_since, all_commands, record_of, service_in, status_of
 from procedures.situations import LOCAL_TESTS, SITUATIONS
 
+DONE_AGAIN = ["restart orders"]  # if it has ended before the repetition, because a setting may have changed since
+
 
 def after_the_kill(node, command, former):
     """Returns whether there is something to repeat, once the member has noticed the death of the command."""
@@ -40,11 +42,15 @@ def test_it_comes_to_the_same_end(situation, command, side):
         first = Command(node, command, side, number)
         is_killed = first.wait() == -signal.SIGKILL
         print("---- %s change %d\n%s" % (side, number, first.said))
+        said = ""
         if not is_killed:
             first.expect(0)
         elif after_the_kill(node, command, former):
-            print(Command(node, command).expect(0).said)
+            said = Command(node, command).expect(0).said
+            print(said)
         acts[number] = acts_since(situation.lab, before)
+        if command in DONE_AGAIN and said and "joining" not in said and "continuing" not in said:
+            acts[number] = [min(n, 1) for n in acts[number]]
         situation.end()
         if not is_killed:
             break
