@@ -131,7 +131,18 @@ const struct keeper keeper_in_file = { refresh, finds_conflict, save, leave };
 void procedure_add_local_problem(const struct ctl *c, json_t *problems)
 {
         json_auto_t *service = json_pack("{s:[o*]}", "procedures", load(c, false));
+        const json_t *record = value_at(service, "procedures.0");
+        json_t *problem;
+        size_t i;
 
+        /* The usual advice is a bootstrap, which is that command's business. */
+        json_array_foreach(problems, i, problem)
+                if (record && problem_is(problem, PROBLEM_NO_MASTER))
+                        (void)json_object_set_new(
+                                problem, "advice",
+                                json_sprintf(
+                                        "let \"failoverctl %s\" finish; until then, failoverd leaves the database as it is",
+                                        text_at(record, "command"))); /* or it stays */
         problems_of_procedures(problems, NULL, service);
 }
 

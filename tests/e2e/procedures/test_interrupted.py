@@ -2,6 +2,7 @@
 
 import json
 import signal
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -10,7 +11,7 @@ from earlier import build_of
 from expect import kill_pids, wait_for
 from failover.test_cancelled_clone import partial_copies, set_option
 from harness.selection import databases
-from lab import SERVICE, Lab
+from lab import PORT, SERVICE, Lab
 from pairlab import Journal, reported
 from procedures.commands import LIMIT, Command, acts_of, acts_since, hold, post, record_of, service_of, status_of
 from procedures.situations import LONG_LEASE, Pair, Recovered, Running
@@ -77,6 +78,21 @@ def test_failoverd_ends_while_the_adopted_database_shuts_down(situation, victim)
     wait_for("the second order", lambda: node.log().count("bootstrap begins") > n_orders or again.process.poll())
     kill_pids([stopped], signal.SIGCONT)
     again.expect(0, "db1 is the master")
+    situation.end()
+
+
+@begins_with(Running)
+def test_no_database_is_adopted_while_patroni_manages_it(situation):
+    node = situation.begin(ADOPT)
+    session = subprocess.Popen(node.inside("runuser", "-u", "postgres", "--", "psql", "-Xq", "-h", node.socket_dir,
+                                           "-p", str(PORT), "application_name='Patroni heartbeat'"),
+                               stdin=subprocess.PIPE, cwd="/")
+    wait_for("the session", lambda: node.sql("SELECT 1 FROM pg_stat_activity WHERE application_name ~ 'Patroni'"))
+    server = node.postmaster()
+    Command(node, ADOPT).expect(1, "Patroni still manages this server")
+    assert node.postmaster() == server and not Path(node.data_dir, "failoverd.replication.conf").exists()
+    session.communicate(timeout=LIMIT)
+    Command(node, ADOPT).expect(0)
     situation.end()
 
 

@@ -203,6 +203,19 @@ static int ask_for_restart(struct work *w, const char *missing)
                          command);
 }
 
+/* Even a paused Patroni rewrites the settings of replication. It keeps a session for as long as it runs. */
+static int refuse_patroni(struct work *w, PGconn *conn)
+{
+        char pid[TEXT_SIZE];
+
+        TRY(work_ask(w, conn, "SELECT coalesce(min(pid), 0) FROM pg_stat_activity WHERE backend_type = 'client backend'"
+                              " AND application_name IN ('Patroni', 'Patroni heartbeat')", pid));
+        if (strcmp(pid, "0") == 0)
+                return 0;
+        return work_fail(w, "Patroni still manages this server, in the session with pid %s; "
+                            "\"failoverctl from-patroni\" takes it over", pid);
+}
+
 static int adopt_running(struct work *w, const char *sql)
 {
         _cleanup_(PQfinishp)
@@ -213,6 +226,8 @@ static int adopt_running(struct work *w, const char *sql)
         work_log("info", "preparing the running server: settings, member access, role %s",
                  w->settings->replication_user);
         r = work_connect_locally(w, NULL, NULL, &conn);
+        if (r == 0)
+                r = refuse_patroni(w, conn);
         if (r == 0)
                 r = required_write_missing(w, conn, missing);
         if (r == 0)
