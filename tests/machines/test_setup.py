@@ -35,7 +35,8 @@ systemctl restart postgresql
 
 
 def psql(machine, query):
-    return machine.run("runuser", "-u", "postgres", "--", "psql", "-XAtqc", query).strip()
+    return machine.run("runuser", "-u", "postgres", "--", "psql", "-XAtq",
+                       "-c", "SET default_transaction_isolation = 'read committed'", "-c", query).strip()
 
 
 def install(lab, *with_database):
@@ -57,6 +58,7 @@ def test_database_in_use_keeps_its_clients_and_its_certificate(machines):
     install(lab, *lab.databases())
     lab.db1.run("sh", "-ec", IN_USE)
     lab.add_clients()
+    psql(lab.db1, "ALTER SYSTEM SET default_transaction_isolation = serializable")  # which a standby refuses
     psql(lab.db2, "CREATE TABLE own AS SELECT 'of db2' AS name")
     table = psql(lab.db2, "SELECT pg_relation_filepath('own')")
     server = psql(lab.db1, "SELECT pg_postmaster_start_time(), current_setting('ssl_cert_file')")

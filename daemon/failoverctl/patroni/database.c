@@ -12,8 +12,7 @@
 #include "system/files.h"
 #include "system/proc.h"
 
-#define OPTIONS                                                                                    \
-        "PGOPTIONS=-c synchronous_commit=local -c statement_timeout=60s -c search_path=pg_catalog"
+#define OPTIONS SETUP_PGOPTIONS " -c synchronous_commit=local -c statement_timeout=60s"
 
 enum { PIDFILE_PORT = 3, PIDFILE_SOCKET_DIR = 4 }; /* lines of postmaster.pid, from 0 */
 
@@ -133,7 +132,8 @@ void database_survey(struct handover *h)
                 h,
                 "SELECT json_build_object('version', current_setting('server_version_num')::int / 10000,"
                 " 'listen', current_setting('listen_addresses'), 'file', current_setting('config_file'),"
-                " 'pending', (SELECT string_agg(name, ', ') FROM pg_settings WHERE pending_restart),"
+                " 'pending', (SELECT string_agg(name, ', ') FROM pg_settings WHERE pending_restart"
+                " AND name !~ '^recovery_target'),"
                 " 'has_citus', current_setting('shared_preload_libraries') ~ '\\mcitus\\M')");
         if (answer)
                 json_object_update_new(server, json_loads(answer, 0, NULL));

@@ -400,12 +400,12 @@ static bool query(const struct conf_service *service, const struct setup *s, con
         _cleanup_(freep) char *key = setup_print("key=%s",
                                                  s ? setup_tls_in_use(s, SETUP_KEY).s : "");
 
-        return setup_run(
-                &(struct setup_command){ SETUP_ARGV(psql, "-XAtqw", "-v", "ON_ERROR_STOP=1", "-v",
-                                                    certificate, "-v", key, "-h", pg->socket_dir,
-                                                    "-p", port, "-d", "postgres"),
-                                         pg->database.user, sql },
-                ret);
+        return setup_run(&(struct setup_command){ SETUP_ARGV(SETUP_PGOPTIONS, psql, "-XAtqw", "-v",
+                                                             "ON_ERROR_STOP=1", "-v", certificate,
+                                                             "-v", key, "-h", pg->socket_dir, "-p",
+                                                             port, "-d", "postgres"),
+                                                  pg->database.user, sql },
+                         ret);
 }
 
 static enum ctl_exit ask(struct setup *s, const char *sql, char **ret)

@@ -8,6 +8,10 @@
 #include "daemon/failoverctl/ctl.h"
 #include "daemon/tls/invitation.h"
 
+/* For psql, whatever the server's defaults are. A standby refuses every serializable transaction. */
+#define SETUP_PGOPTIONS                                                                            \
+        "PGOPTIONS=-c default_transaction_isolation=read\\ committed -c default_transaction_read_only=off -c search_path=pg_catalog"
+
 /* --- text.c: a configuration as a person would write it. */
 
 /* Zero-initialise; release with setup_text_done(). */
