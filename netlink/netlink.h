@@ -184,6 +184,12 @@ int netlink_routing_add(struct netlink *nl, const struct routing *routing);
 /* 0 also if there is none. */
 int netlink_routing_remove(struct netlink *nl, const struct routing *routing);
 
+/*
+ * While @is_on, the host answers for @vip even if it does not have that address: by a route of the type "local",
+ * without our tag. It has no lifetime, so no node with a lease may rely on it.
+ */
+int netlink_vip_bridge(struct netlink *nl, const struct vip *vip, bool is_on);
+
 /* All that carry our tag, as an array for free(). -E2BIG: more than ROUTINGS_OURS_MAX. */
 int netlink_routing_list_ours(struct routing **ret, size_t *ret_n);
 

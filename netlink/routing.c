@@ -93,6 +93,29 @@ int netlink_routing_remove(struct netlink *nl, const struct routing *routing)
         return r == -ESRCH || r == -ENOENT || r == -ENODEV ? 0 : r;
 }
 
+int netlink_vip_bridge(struct netlink *nl, const struct vip *vip, bool is_on)
+{
+        struct netlink_message m;
+        struct rtmsg *header;
+        unsigned ifindex;
+        int r;
+
+        TRY(netlink_link_index(nl, vip->interface, &ifindex));
+        netlink_message_init(&m, is_on ? RTM_NEWROUTE : RTM_DELROUTE, is_on ? NLM_F_CREATE : 0);
+        header = netlink_message_put_body(&m, sizeof(*header));
+        header->rtm_family = (uint8_t)vip->address.family;
+        header->rtm_dst_len = (uint8_t)(8 * address_size(&vip->address));
+        header->rtm_table = RT_TABLE_LOCAL;
+        header->rtm_protocol = RTPROT_STATIC;
+        header->rtm_scope = RT_SCOPE_HOST;
+        header->rtm_type = RTN_LOCAL;
+        put_address(&m, RTA_DST, &vip->address);
+        netlink_message_put_u32(&m, RTA_OIF, ifindex);
+        netlink_message_put_u32(&m, RTA_PRIORITY, 1); /* the kernel's own has 0 */
+        r = netlink_request(nl, &m, NULL, NULL);
+        return r == (is_on ? -EEXIST : -ESRCH) ? 0 : r;
+}
+
 /* Listing. */
 
 struct listing {

@@ -261,6 +261,8 @@ class Patronis(Pair):
         writers = self.begin_clients([primary.address, ADDRESS, backend])
         checker = Follower(self.client(sys.executable, "-c", CHECKER, self.certificate, *urls))
 
+        routes = Follower(primary.inside("ip", "monitor", "route"))
+
         def watch_address():
             while not is_over.wait(0.1):
                 holders.update(machine.name for machine in self.holders())
@@ -277,6 +279,7 @@ class Patronis(Pair):
             is_over.set()
             watcher.join()
             checker.stop()
+            routes.stop()
             for writer in writers:
                 writer.stop()
         print("the longest waits, in seconds:", ["%.1f" % w.outage(since) for w in writers])
@@ -284,6 +287,8 @@ class Patronis(Pair):
         equal(checker.lines[len(urls):], [], "checks whose answer has changed")
         odd = "SELECT count(*) FROM ledger WHERE standbys %s ''" % ("<>" if self.standby_role == "replica" else "=")
         equal(self.sql(primary, odd), "0", "commits in another mode of replication")
+        self.routes = [line for line in routes.lines if "local %s " % ADDRESS in line]
+        equal(primary.run("ip", "route", "show", "table", "local", "proto", "static"), "", "routes that are left")
         equal(holders, {primary.name}, "who has had the virtual IP")
         equal(self.holders(), [primary], "who has the virtual IP")
         equal(self.servers(), servers, "when the databases were started")

@@ -73,6 +73,12 @@ def check_left(lab):
                       " AND name ~ '^(primary_|synchronous_standby)'"), "", "Patroni's settings")
 
 
+def check_bridge(routes):
+    """keepalived drops its address when ours goes, and TCP would hide that gap from the clients."""
+    begin, end = [i for i, line in enumerate(routes) if "proto static" in line]
+    check(routes[begin + 1].startswith("Deleted") and not routes[end - 1].startswith("Deleted"), routes)
+
+
 def check_back(lab):
     lab.wait_for_patroni()
     check(not lab.rest(lab.db1, "/config").get("pause"), "Patroni is paused")
@@ -98,6 +104,8 @@ def test_there_and_back_and_there(build, patroni_image, newest, manner, version)
             check_back(lab)
             lab.leave(*OPTIONS[manner])
         equal(lab.sql(lab.db1, READERS), readers, "the readers of the slots")
+        if "keepalived" in lab.mover:
+            check_bridge(lab.routes)
         if manner == "autobase":
             commands = lab.sql(lab.db1, "SELECT setting FROM pg_file_settings WHERE name = 'restore_command'")
             check("'/srv/wal/%f'" in commands, "the primary lacks the restore_command")
@@ -155,6 +163,7 @@ def test_way_back_keeps_what_has_changed_meanwhile(build, patroni_image, newest)
         lab.wait_for_sql(lab.db1, "SHOW work_mem", "7MB")
         check("host all new ::1/128 md5" in lab.db2.read(folder + "pg_hba.conf"), "the new rule is gone")
         equal(lab.sql(lab.db2, SLOTS), "barman db1", "the slots")
+        lab.db2.run("failoverctl", "from-patroni", "--dry-run", *WITNESS)
         lab.db2.run("patronictl", "-c", lab.file, "switchover", "--force", "--candidate", "db1")
         wait_for("the address to move", lambda: lab.holders() == [lab.db1], poll=0.5)
 
@@ -175,6 +184,7 @@ def test_refusals_and_an_early_way_back_leave_patroni_alone(build, patroni_image
             check("begin on the leader, db1" in lab.db2.run("failoverctl", "from-patroni", *WITNESS, check=False), "")
             lab.db1.run("systemd-run", "--unit=first", "failoverctl", "from-patroni", *WITNESS)
             wait_for("the lines", lambda: "--join" in lab.db1.run("journalctl", "-u", "first"), poll=0.5)
+            check("bootstrap" not in lab.db1.run("failoverctl", "status", check=False), "status advises a bootstrap")
             lab.db1.run("systemctl", "stop", "first")
             lab.come_back([lab.db1])
         check(not lab.rest(lab.db1, "/config").get("pause"), "Patroni is paused")

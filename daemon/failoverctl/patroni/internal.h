@@ -160,6 +160,8 @@ bool movers_is_here(const json_t *vip);
 enum ctl_exit movers_hold(struct run *r);
 enum step_state movers_look_for_release(struct run *r);
 enum ctl_exit movers_release(struct run *r);
+enum step_state movers_look_for_calm(struct run *r);
+enum ctl_exit movers_end_bridge(struct run *r);
 
 /* --- survey.c */
 

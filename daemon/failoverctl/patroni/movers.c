@@ -25,6 +25,7 @@
         "nopreempt|preempt*|garp_*|track_script|track_interface|virtual_ipaddress?(_excluded)|debug|dont_track_primary)"
 
 /* Until it has read its key, it removes the address. If it is slower than this, clients wait for a moment. */
+#define MOVER_REACTION (2 * USEC_PER_SEC) /* to the end of the placeholder */
 #define VIP_MANAGER_START (5 * USEC_PER_SEC)
 
 enum { HOLD_SECONDS = 30 * 24 * 3600 }; /* old kernels tell our addresses by a limited lifetime */
@@ -383,8 +384,17 @@ static int release(struct netlink *nl, const json_t *address)
                 theirs.prefix_len = (unsigned)integer_at(address, "prefix");
                 return netlink_vip_disown(nl, &theirs, theirs.prefix_len);
         }
+        /* keepalived takes this for the loss of its own copy, and gives that up for one election. */
+        TRY(netlink_vip_bridge(nl, &vip, true));
         r = netlink_vip_remove(nl, &vip);
         return r == -EEXIST ? 0 : r; /* the mover's stays */
+}
+
+static int end_bridge(struct netlink *nl, const json_t *address)
+{
+        const struct vip vip = placeholder_of(address);
+
+        return netlink_vip_bridge(nl, &vip, false);
 }
 
 static enum ctl_exit change_all(struct handover *h,
@@ -431,4 +441,26 @@ enum step_state movers_look_for_release(struct run *r)
                 is_held |= state.present || !state.foreign;
         }
         return is_held ? STEP_READY : STEP_DONE;
+}
+
+enum step_state movers_look_for_calm(struct run *r)
+{
+        const struct handover *h = r->userdata;
+        const json_t *address;
+        size_t i;
+
+        if (r->has_acted)
+                return STEP_DONE;
+        json_array_foreach(value_at(h->facts, "mover.vips"), i, address)
+                if (!movers_is_here(address))
+                        return run_wait(r, "%s has not added %s again yet",
+                                        handover_fact(h, "mover.kind"),
+                                        text_at(address, "address"));
+        return r->waits_since != 0 && ctl_now() - r->waits_since >= MOVER_REACTION ? STEP_READY
+                                                                                   : STEP_WAITS;
+}
+
+enum ctl_exit movers_end_bridge(struct run *r)
+{
+        return change_all(r->userdata, end_bridge);
 }

@@ -425,6 +425,7 @@ static const struct step steps[] = {
         { "unpin",    "leave the choice of synchronous standbys to Patroni", .applies = is_sync_primary, .look = look_at_sync, .act = unpin, LIMITED },
         { "mover",    "enable and start the mover of the virtual IP", .applies = is_moving_primary, .act = start_mover },
         { "release",  "leave the virtual IP to it", .applies = is_moving_primary, .look = movers_look_for_release, .act = movers_release, LIMITED },
+        { "calm",     NULL, .applies = is_moving_primary, .look = movers_look_for_calm, .act = movers_end_bridge, LIMITED },
         { "resume",   "resume Patroni", .applies = has_database, .look = look_at_resume, .act = resume, PATIENT },
         { "answer",   "let Patroni answer the health checks", .applies = has_database, .look = stand_in_look_for_end, .act = stand_in_end, LIMITED },
         { "movers",   "enable and start the mover of the virtual IP", .applies = is_moving_standby, .act = start_mover },
