@@ -118,6 +118,9 @@ void answers_check(struct sim *s, const struct machine *m, size_t service)
         if (s->tally.etcd_forks > 0 || s->disaster.survivor != NODE_NOBODY ||
             change.cause == FAILOVER_CAUSE_FIRST || a->certainty == CERTAINTY_NO_COMMITS)
                 return;
+        /* A copy whose original was cut off at once sees exactly what a rebooted machine sees. */
+        if (m->original && a->certainty == CERTAINTY_SAME_NODE)
+                return;
         if (a->from[0] && a->certainty == CERTAINTY_NONE) {
                 s->tally.losses_admitted += has_lost(s, service, a->from);
                 return;
