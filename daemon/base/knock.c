@@ -47,7 +47,7 @@ enum knock_result knock_begin(const struct endpoint *at, int *ret_fd)
         if (connect(fd, (const struct sockaddr *)&address, size) < 0 && errno != EINPROGRESS)
                 return result_of(errno);
         *ret_fd = fd;
-        fd = -1;
+        fd = -1; /* NOLINT(clang-analyzer-deadcode.DeadStores): _cleanup_ reads it */
         return KNOCK_SILENT;
 }
 

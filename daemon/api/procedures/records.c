@@ -86,7 +86,8 @@ void records_write(const struct records *all, json_t *record, struct http_reques
         struct call *c;
 
         (void)json_object_set_new(record, "revision", api_json_u64(all->index + 1));
-        command.value = value = json_dumps(all->by_node, JSON_COMPACT);
+        value = json_dumps(all->by_node, JSON_COMPACT);
+        command.value = value;
         words_print(path, sizeof(path), RECORDS_KEY, all->target.conf->name);
         if (!r) {
                 (void)engine_write(e, &command, ignore_answer, NULL); /* it is tried again */

@@ -175,6 +175,7 @@ static void a_shutdown_is_undone_only_when_it_stands_still(void **state)
 
 static void a_server_that_dies_during_its_shutdown_is_started_again_at_once(void **state)
 {
+        const struct failover_effect *end;
         struct world w;
 
         (void)state;
@@ -183,7 +184,8 @@ static void a_server_that_dies_during_its_shutdown_is_started_again_at_once(void
         end_step(&w, FAILOVER_STEP_ADDRESS_REMOVE, true, 0);
         end_step(&w, FAILOVER_STEP_DEMOTE, true, 0);
         assert_int_equal(failover_state(w.f), FAILOVER_RESTARTING);
-        assert_non_null(strstr(find(&w, FAILOVER_END_ORDER)->text, "it has crashed"));
+        end = find(&w, FAILOVER_END_ORDER);
+        assert_true(end && strstr(end->text, "it has crashed"));
         failover_free(w.f);
 }
 
