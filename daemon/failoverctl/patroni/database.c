@@ -12,7 +12,8 @@
 #include "system/files.h"
 #include "system/proc.h"
 
-#define OPTIONS SETUP_PGOPTIONS " -c synchronous_commit=local -c statement_timeout=60s"
+static const char options[] = SETUP_PGOPTIONS
+        " -c synchronous_commit=local -c statement_timeout=60s";
 
 enum { PIDFILE_PORT = 3, PIDFILE_SOCKET_DIR = 4 }; /* lines of postmaster.pid, from 0 */
 
@@ -20,7 +21,7 @@ const char *database_ask(struct handover *h, const char *format, ...)
 {
         _cleanup_(freep) char *sql = NULL;
         const char *const argv[] = {
-                OPTIONS,
+                options,
                 "PGAPPNAME=failoverd handover",
                 "PGCLIENTENCODING=UTF8",
                 handover_print(h, "%s/psql", handover_fact(h, "server.bin_dir")),
