@@ -7,7 +7,6 @@
 #include <sys/stat.h>
 
 #include "daemon/failoverctl/patroni/internal.h"
-#include "election/base/memory.h"
 #include "election/base/words.h"
 #include "system/files.h"
 #include "system/proc.h"
@@ -33,13 +32,10 @@ const char *database_ask(struct handover *h, const char *format, ...)
                 NULL
         };
         va_list args;
-        int n;
 
         va_start(args, format);
-        n = vasprintf(&sql, format, args);
+        sql = setup_vprint(format, args);
         va_end(args);
-        if (n < 0)
-                memory_end(0);
         return host_run(h, &(struct setup_command){ argv, handover_fact(h, "server.user"), sql });
 }
 

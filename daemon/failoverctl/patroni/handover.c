@@ -31,12 +31,11 @@ const char *handover_print(struct handover *h, const char *format, ...)
 {
         _cleanup_(freep) char *text = NULL;
         va_list args;
-        int n;
 
         va_start(args, format);
-        n = vasprintf(&text, format, args);
+        text = setup_vprint(format, args);
         va_end(args);
-        if (n < 0 || json_object_set_new_nocheck(h->texts, text, json_null()) < 0)
+        if (json_object_set_new_nocheck(h->texts, text, json_null()) < 0)
                 memory_end(0);
         return json_object_iter_key(json_object_iter_at(h->texts, text));
 }

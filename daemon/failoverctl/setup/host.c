@@ -129,17 +129,23 @@ bool setup_run(const struct setup_command *command, char **ret)
         return r == 0;
 }
 
+char *setup_vprint(const char *format, va_list args)
+{
+        char *text;
+
+        if (vasprintf(&text, format, args) < 0)
+                memory_end(0);
+        return text;
+}
+
 char *setup_print(const char *format, ...)
 {
         va_list args;
         char *text;
-        int n;
 
         va_start(args, format);
-        n = vasprintf(&text, format, args);
+        text = setup_vprint(format, args);
         va_end(args);
-        if (n < 0)
-                memory_end(0);
         return text;
 }
 

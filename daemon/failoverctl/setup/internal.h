@@ -2,6 +2,7 @@
 #pragma once
 
 #include <limits.h>
+#include <stdarg.h>
 
 #include "daemon/executor/privileges.h"
 #include "daemon/failoverctl/setup/setup.h"
@@ -236,6 +237,7 @@ void setup_set_text(json_t *object, const char *key, const char *text);
 void setup_set_bool(json_t *object, const char *key, bool value);
 /* A new string; free() it. */
 char *setup_print(const char *format, ...) __attribute__((format(printf, 1, 2)));
+char *setup_vprint(const char *format, va_list args) __attribute__((format(printf, 1, 0)));
 
 /* --- trust.c */
 

@@ -5,8 +5,7 @@
 #include <sys/mman.h>
 
 #include "daemon/executor/member-list.h"
-#include "daemon/failoverctl/setup/setup.h"
-#include "election/base/memory.h"
+#include "daemon/failoverctl/setup/internal.h"
 #include "election/base/words.h"
 #include "system/files.h"
 #include "system/io.h"
@@ -20,13 +19,12 @@ void setup_text_line(struct setup_text *t, const char *format, ...)
 {
         _cleanup_(freep) char *line = NULL;
         va_list args;
-        int n;
+        size_t n;
 
         va_start(args, format);
-        n = vasprintf(&line, format, args);
+        line = setup_vprint(format, args);
         va_end(args);
-        if (n < 0)
-                memory_end(0);
+        n = strlen(line);
         if (line[0] == '}' && t->depth > 0)
                 t->depth--;
         for (unsigned i = 0; n > 0 && i < t->depth; i++)
