@@ -8,6 +8,7 @@ import shutil
 
 import pytest
 
+import postgreses
 from expect import equal, run, wait_for
 from harness.labs import shared_lab
 from lab import PORT, SERVICE, VIP
@@ -17,7 +18,6 @@ from threelab import Three
 
 pytestmark = [pytest.mark.long, pytest.mark.needs("postgresql-common", "nftables")]
 
-CONDA = "/var/cache/failoverd-tests/conda-postgres-17"
 AS_POSTGRES = ("setpriv", "--reuid", "postgres", "--regid", "postgres", "--clear-groups")
 READY = "1 failover slot is ready"
 
@@ -31,11 +31,7 @@ def programs():
     for folder in filter(None, [os.environ.get("PG_BIN"), *glob.glob("/usr/lib/postgresql/*/bin")]):
         if version_of(folder) >= 17:
             return folder
-    if not os.path.exists(CONDA + "/bin/postgres") and shutil.which("micromamba"):
-        run("micromamba", "create", "-y", "-p", CONDA, "-c", "conda-forge", "postgresql=17", check=False, timeout=900)
-    if not os.path.exists(CONDA + "/bin/postgres"):
-        pytest.skip("needs PostgreSQL 17 or later: set PG_BIN or install micromamba")
-    return CONDA + "/bin"
+    return postgreses.programs(17)
 
 
 class Publisher(Three):
