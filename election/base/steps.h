@@ -32,6 +32,7 @@ enum failover_step {
         FAILOVER_STEP_BEFORE_RESTART,
         FAILOVER_STEP_AFTER_DEMOTE,
         FAILOVER_STEP_POWER_OFF, /* the machine of @peer, by its fence device */
+        FAILOVER_STEP_UPGRADE, /* one phase of a major upgrade; see docs/design/upgrade.md */
         FAILOVER_STEP_FOLLOW,
         FAILOVER_STEP_UNFREEZE,
         FAILOVER_STEP_SLOTS,

@@ -365,6 +365,7 @@ const char *database_step(struct world *w, struct machine *m, const struct node_
         case FAILOVER_STEP_AFTER_DEMOTE:
         case FAILOVER_STEP_BEFORE_RESTART:
         case FAILOVER_STEP_POWER_OFF:
+        case FAILOVER_STEP_UPGRADE:
         case FAILOVER_STEP_FOLLOW:
         case FAILOVER_STEP_UNFREEZE:
         case FAILOVER_STEP_SLOTS:

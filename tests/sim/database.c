@@ -529,6 +529,7 @@ const char *database_step(struct sim *s, struct machine *m, size_t service,
         case FAILOVER_STEP_BEFORE_RESTART:
         case FAILOVER_STEP_AFTER_DEMOTE:
         case FAILOVER_STEP_POWER_OFF:
+        case FAILOVER_STEP_UPGRADE:
         case FAILOVER_STEP_FOLLOW:
         case FAILOVER_STEP_UNFREEZE:
         case FAILOVER_STEP_SLOTS:
