@@ -1,6 +1,7 @@
 /* Reading PostgreSQL's part of the executor's hello. */
 #include "actions/postgres/own-settings.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -61,6 +62,17 @@ static int take_version(const json_t *config, const struct settings *s, struct o
                  version > 0 ? "version must be a major version from 13 on"
                              : "version is not set, and cannot be detected on this node");
         return -EINVAL;
+}
+
+void own_settings_install(struct settings *s, const struct installation *i)
+{
+        static_assert((int)PATH_SIZE == (int)INSTALLATION_PATH_SIZE, "paths are copied whole");
+
+        memcpy(s->data_dir, i->data_dir, PATH_SIZE);
+        memcpy(s->bin_dir, i->bin_dir, PATH_SIZE);
+        memcpy(s->own->config_file, i->config_file, PATH_SIZE);
+        s->own->major = i->version;
+        s->own->facts = version_facts(i->version);
 }
 
 static int read_own(const json_t *config, struct settings *s, char *why)

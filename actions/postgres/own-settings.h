@@ -5,6 +5,7 @@
 
 #include "actions/agent/settings.h"
 #include "actions/postgres/version.h"
+#include "system/installations.h"
 
 enum {
         DBNAME_SIZE = 64, /* NAMEDATALEN, with the final NUL */
@@ -38,6 +39,9 @@ struct own_settings {
 };
 
 extern const struct settings_kind postgres_settings;
+
+/* Gives @s the version and the paths of @i. */
+void own_settings_install(struct settings *s, const struct installation *i);
 
 /* For test commits. Their warnings go to us and not to the log, where escapes.c would take them for a client's. */
 #define SESSION_PROBE_OPTIONS " -c client_min_messages=warning -c log_min_messages=error"

@@ -85,6 +85,7 @@ static int init(struct agent *a)
         s->background = session_new(a->base, settings, 0, &background, a);
         s->probing = session_new(a->base, settings, 0, &probing, a);
         session_commit_as_client(s->probing);
+        server_read_marker(a);
         view_init(a);
         latch_init(a);
         return 0;
@@ -111,6 +112,7 @@ static void done(struct agent *a)
 
 static void begin(struct agent *a)
 {
+        server_read_marker(a); /* the previous agent may have changed it until now */
         unit_look(a);
         server_check_copy(a);
         view_hurry(a);
@@ -143,6 +145,9 @@ static int find(const struct agent *a, struct sighting *ret)
         ssize_t n;
         int fd, r;
 
+        /* Only pg_upgrade can start a server now, and that one is not ours to look after. */
+        if (a->server->marked.phase == UPGRADE_STOP || a->server->marked.phase == UPGRADE_CONVERT)
+                return -ENOENT;
         snprintf(path, sizeof(path), "%s/postmaster.pid", a->settings.data_dir);
         fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
         if (fd < 0)
@@ -316,6 +321,7 @@ const struct database postgres = {
                 [FAILOVER_STEP_POSITION] = &step_position,
                 [FAILOVER_STEP_CHECKPOINT] = &step_checkpoint,
                 [FAILOVER_STEP_SLOTS] = &step_slots,
+                [FAILOVER_STEP_UPGRADE] = &step_upgrade,
         },
         .notes_size = sizeof(struct notes),
         .take_args = stages_take_args,

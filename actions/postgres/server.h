@@ -229,6 +229,16 @@ void shutdown_kill_archiver(struct agent *a);
 /* Whether the last checkpoint is written and sent, and only the postmaster has yet to exit. */
 bool shutdown_is_complete(const struct agent *a);
 
+/* --- step-upgrade.c */
+
+/* What the marker of a major upgrade says; see jobs/upgrade/upgrade.h. */
+struct marked {
+        uint64_t id; /* 0: there is none */
+        enum upgrade_phase phase;
+};
+
+void server_read_marker(struct agent *a);
+
 /* --- The whole */
 
 /* What only PostgreSQL's agent knows. */
@@ -268,6 +278,7 @@ struct server {
         struct pulse pulse;
         struct loop_timer retry; /* the next try to connect to a server that starts */
         struct shutdown shutdown;
+        struct marked marked;
         struct findings directory; /* of a server that is closed */
         uint64_t adopted_at; /* see struct details; until a server runs */
         unsigned n_rewinds; /* in a row, that failed for a reason that may pass */

@@ -174,6 +174,8 @@ enum progress stage_starters(struct agent *a, struct step *s)
 void stages_end_step(struct agent *a, struct step *s)
 {
         process_cancel(s->notes->command);
+        if (s->type == FAILOVER_STEP_UPGRADE)
+                server_read_marker(a); /* its job may have been cut off */
         /* An idle session that outlived its step would hide that new ones are refused. */
         if (session_is_free(a->server->background))
                 session_reset(a->server->background);

@@ -91,6 +91,10 @@ extern const struct step_kind step_rejoin, step_clone, step_bootstrap,
         step_adopt_recovered; /* step-rejoin.c */
 extern const struct step_kind step_recover; /* step-recover.c */
 extern const struct step_kind step_adopt_backup; /* step-lead.c */
+extern const struct step_kind step_upgrade; /* step-upgrade.c */
+
+/* Returns what is wrong with them, or NULL. */
+const char *step_upgrade_take_args(struct step *s, const json_t *args);
 
 /* Begins a checkpoint that nobody waits for. */
 void step_checkpoint_in_background(struct agent *a);

@@ -45,6 +45,12 @@ const char *stages_take_args(const struct agent *a, struct step *s, const json_t
         const char *method = json_string_value(json_object_get(args, "method"));
         struct details *d = &s->notes->details;
 
+        if (s->type == FAILOVER_STEP_UPGRADE)
+                return step_upgrade_take_args(s, args);
+        /* The old version must not start if the upgrade was committed, nor the new one if it was not. */
+        if (a->server->marked.id != 0 && s->type != FAILOVER_STEP_DEMOTE &&
+            s->type != FAILOVER_STEP_POSITION)
+                return "a major upgrade is not concluded on this node yet";
         s->notes->before_restart = json_is_true(json_object_get(args, "restart"));
         memcpy(d->target, s->target, sizeof(d->target));
         d->in_standby_cluster = json_is_true(json_object_get(args, "standby_cluster"));

@@ -75,6 +75,14 @@ void lsn_print(uint64_t lsn, char ret[static LSN_SIZE]);
 /* Where the WAL file @name begins; 0 if that is not the name of one. */
 uint64_t lsn_of_segment(const char *name, uint32_t segment_size);
 
+/* --- path.c */
+
+/*
+ * Finds the last place where @path has the major @version: at the start of a name, as in "15/main", or behind a word
+ * such as "pg", as in "pgsql-15". It is the @ret_n bytes at @ret_at, which include a minor version.
+ */
+bool path_find_version(const char *path, unsigned version, size_t *ret_at, size_t *ret_n);
+
 /* --- waldump.c */
 
 /* What the lines of pg_waldump say of transactions. It is run with TZ=UTC; versions 13 to 18 are understood. */

@@ -29,6 +29,32 @@ enum work_cause {
         CAUSE_COPY, /* a copy that had begun */
 };
 
+/* Of a major upgrade. A node runs its share of them in this order. */
+enum upgrade_phase {
+        UPGRADE_NONE,
+        UPGRADE_READY,
+        UPGRADE_STOP,
+        UPGRADE_SETTLE,
+        UPGRADE_CONVERT,
+        UPGRADE_LINK,
+        UPGRADE_CONCLUDE,
+        UPGRADE_PHASES,
+};
+
+/* The arguments of the step "upgrade". The others are order.is_forced and order.primary. */
+struct upgrade_order {
+        enum upgrade_phase phase;
+        uint64_t id;
+        unsigned from, to; /* major versions; not for UPGRADE_CONCLUDE */
+        /* For UPGRADE_SETTLE and UPGRADE_LINK: the old master's last checkpoint, and its database. */
+        uint64_t checkpoint;
+        char system_id[24];
+        /* For UPGRADE_CONCLUDE. */
+        unsigned in_force; /* the service's major version */
+        bool is_committed;
+        bool is_linked; /* this node's new data directory counts */
+};
+
 struct details {
         uint32_t timeline; /* where this server is, if it runs */
         uint64_t lsn;
@@ -64,6 +90,7 @@ struct details {
         char target[NAME_SIZE]; /* of a switchover; or empty */
         struct idle_mark idle;
         const struct service_files *on_trial;
+        struct upgrade_order upgrade;
 };
 
 struct logical_findings {

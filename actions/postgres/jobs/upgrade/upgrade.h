@@ -1,0 +1,104 @@
+/* The jobs of a major upgrade; see docs/design/upgrade.md. */
+#pragma once
+
+#include "actions/postgres/jobs/base/base.h"
+#include "system/installations.h"
+
+/* --- layout.c */
+
+/*
+ * Where both versions are on this node. All that an upgrade builds has LAYOUT_SUFFIX in its path until the commit, so
+ * it is provably ours, and nobody starts it by habit. The only exception is PG_<version>_* in tablespaces, which is
+ * ours because layout_check() has found none before.
+ */
+
+#define LAYOUT_SUFFIX ".failoverd-upgrade"
+
+struct layout {
+        struct installation old,
+                new; /* as the configuration has them, and will be read; bin_dir is never empty */
+        char real[PATH_SIZE]; /* old.data_dir without symbolic links */
+        /* After the commit. If new.data_dir is old.data_dir, then @home is @real, and @kept is beside it. */
+        char home[PATH_SIZE]; /* the new data */
+        char kept[PATH_SIZE]; /* the old data */
+
+        /* Before the commit. Beside @real, so that hard links work. It may hold anything else, too. */
+        char scratch[PATH_SIZE];
+        char built[PATH_SIZE]; /* in it: the new data directory */
+
+        /* All empty unless pg_wal is a link. */
+        char old_wal[PATH_SIZE];
+        char built_wal[PATH_SIZE]; /* the target of pg_wal in @built, */
+        char wal[PATH_SIZE]; /* and its name after the commit */
+};
+
+/* Works out the layout of an upgrade to version @to. Changes nothing. Fails the job only if a path is too long. */
+int layout_find(struct work *w, unsigned to, struct layout *ret);
+
+/*
+ * Calls @tell with each reason why @l is impossible here, and its remedy. Returns how many there are. What has
+ * LAYOUT_SUFFIX is never in the way. Whether the new programs work is not tested.
+ */
+typedef void layout_tell(const char *text, const char *remedy, void *userdata);
+unsigned layout_check(const struct work *w, const struct layout *l, layout_tell *tell,
+                      void *userdata);
+
+/*
+ * The directory of the new version's configuration: @l->home, or a new one outside. NULL if config_file is outside and has
+ * no version in its path, so that both versions read the same files.
+ */
+const char *layout_conf_dir(const struct layout *l);
+
+/* Creates @l->scratch, if it is missing. */
+int layout_make_scratch(struct work *w, const struct layout *l);
+
+/* Removes @l->scratch and @l->built_wal. No server may run there. */
+int layout_clear(struct work *w, const struct layout *l);
+
+/*
+ * Settings for the helpers of other jobs: of the installation @i, or of the new programs with the data in @dir, which
+ * has its own postgresql.conf. Assign them to w->settings, and put the former ones back afterwards. They last until
+ * the job ends.
+ */
+const struct settings *layout_settings(const struct work *w, const struct installation *i);
+const struct settings *layout_settings_in(const struct work *w, const struct layout *l,
+                                          const char *dir);
+
+/* The directories PG_@version_* in the tablespaces of the data directory @dir, without links; NULL at the end. */
+const char *const *layout_spaces(const char *dir, unsigned version);
+
+/* --- marker.c */
+
+/*
+ * The marker says that an upgrade has touched this node, and that its outcome is not known here yet. It has the layout,
+ * which cannot be worked out again once directories have been renamed. step-upgrade.c writes it before the phases
+ * "stop" and "settle", and after each phase.
+ */
+
+#define MARKER_FILE "upgrade" /* in the state directory */
+
+struct marker {
+        uint64_t id;
+        enum upgrade_phase phase; /* the last one that has succeeded, or UPGRADE_NONE */
+        struct layout layout;
+};
+
+const char *upgrade_phase_name(enum upgrade_phase phase);
+
+/* Returns 0, -ENOENT, or another negative errno if it is there and cannot be read. The event loop may call it. */
+int marker_load(const struct settings *s, struct marker *ret);
+/* The same in a phase. Fails the job unless the marker is of the upgrade that is ordered. */
+int marker_read(struct work *w, struct marker *ret);
+int marker_write(struct work *w, const struct marker *m);
+int marker_remove(struct work *w);
+
+work_job
+        work_marker_begin; /* writes it, unless this upgrade has done so; fails if the layout is impossible */
+work_job work_marker_advance; /* notes that the ordered phase has succeeded */
+
+/*
+ * Keeps others from starting a server in the data directory, although it has no standby.signal. Call it before that file
+ * is removed. pg_upgrade can still start one, as can anybody who sets unix_socket_directories on the command line. It
+ * lasts until work_write_replication_conf().
+ */
+int marker_bar_starts(struct work *w);
