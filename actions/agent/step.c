@@ -177,8 +177,11 @@ static bool gives_way(const struct agent *a, const struct step *s)
 {
         enum failover_step running = a->step->type;
 
-        if (has_time(a->step))
+        /* A phase of an upgrade can be repeated, and its marker keeps out whatever would do harm. */
+        if (has_time(a->step) || running == FAILOVER_STEP_UPGRADE)
                 return true;
+        if (s->type == FAILOVER_STEP_UPGRADE)
+                return (running == FAILOVER_STEP_REJOIN || running == FAILOVER_STEP_START) && !is_at_risk(a);
         /* The release counts as soon as the server is gone. may_begin() waits for the rest of the close. */
         if (running == FAILOVER_STEP_DEMOTE && a->watch.state == WATCH_NONE && step_specs[s->type].starts_server)
                 return true;

@@ -46,6 +46,8 @@ const char *condition_name(enum condition condition)
                 return "check_warns";
         case CONDITION_RESTART:
                 return "restart";
+        case CONDITION_UPGRADE:
+                return "upgrade";
         case CONDITION_SWITCHOVER:
                 return "switchover";
         case CONDITION_HOOK_UNUSABLE:

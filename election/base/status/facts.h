@@ -51,6 +51,11 @@ struct database_facts {
         bool awaits_delay; /* a delayed standby does not connect before it has replayed its WAL */
         uint64_t disk_used_permille; /* the engine works it out from disk_size and disk_free */
         uint64_t group_id; /* a hash that all servers of an observed cluster share */
+        bool upgrades; /* the agent can do a major upgrade */
+        uint64_t upgrade; /* the id in its marker: it starts no server until it knows the outcome */
+        char upgrade_phase[FACT_TEXT_SIZE]; /* the last one of that upgrade that has succeeded */
+        /* PostgreSQL's major version of the data; the engine works it out from "version" */
+        uint64_t database_version;
         struct database_findings findings; /* a list, so it has no row; all members know it */
 };
 
