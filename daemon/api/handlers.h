@@ -5,6 +5,7 @@
 #include "daemon/api/internal.h"
 #include "daemon/api/monitoring/health.h"
 #include "daemon/hazards/hazards.h"
+#include "daemon/problems/problems.h"
 
 struct gossiper;
 
@@ -73,6 +74,12 @@ form_handler api_maintenance_begin, api_maintenance_restart, api_maintenance_end
 
 /* settings.c */
 service_handler api_settings, api_settings_propose, api_settings_apply;
+
+/* survey.c */
+service_handler api_survey, api_survey_renew;
+/* Whether the nodes' answers speak against that major upgrade, or are missing. */
+bool api_survey_objects(const struct api *a, const struct api_target *t, unsigned version,
+                        bool is_forced, char ret_why[static PROBLEM_TEXT_SIZE]);
 
 /* backup.c, drain.c, tls.c */
 form_handler api_backup, api_drain, api_secede;

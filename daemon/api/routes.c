@@ -122,6 +122,8 @@ const struct route routes[] = {
         { SERVICE "/settings",      GET_HEAD,    ASK(ADMIN),   CLOSED,         .service = api_settings },
         { SERVICE "/settings/propose", POST,     ASK(READ),    ORDER(ADMIN),   .service = api_settings_propose },
         { SERVICE "/settings/apply", POST,       ASK(READ),    ORDER(ADMIN),   .service = api_settings_apply },
+        { SERVICE "/survey",        GET_POST,    ASK(ADMIN),   ORDER(ADMIN),   .service = api_survey },
+        { SERVICE "/survey/renew",  POST,        ASK(READ),    ASK(ADMIN),     .service = api_survey_renew },
         { SERVICE "+",              ANY,         UNKNOWN,      UNKNOWN,        .form = not_found },
 
         { "/v1/gossip",             GET_HEAD,    ASK(READ),    CLOSED,         .gossip = api_gossip_state },

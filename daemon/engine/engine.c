@@ -649,6 +649,7 @@ static void on_alive(void *userdata)
         engine_vitals_second(e);
         engine_handlers_second(e);
         engine_settings_second(e);
+        engine_survey_second(e);
         engine_hosts_second(e);
         engine_etcd_second(e);
         clients_list_send(e);
@@ -781,6 +782,8 @@ static void on_message(struct link *l, const char *type, json_t *message, void *
                 lost_record(e, message);
         else if (strcmp(type, "settings") == 0)
                 engine_settings_heard(e, message);
+        else if (strcmp(type, "upgrade") == 0)
+                engine_survey_heard(e, message);
         else if (strcmp(type, "files") == 0)
                 engine_vitals_keep(&e->vitals.files, message, "files");
         else if (strcmp(type, "strays") == 0)
@@ -899,6 +902,7 @@ static void done(struct engine *e)
         engine_handlers_done(e);
         engine_vitals_done(e);
         engine_settings_done(e);
+        engine_survey_done(e);
         link_free(e->link);
         if (e->disk_event)
                 event_free(e->disk_event);

@@ -76,6 +76,14 @@ struct engine_settings {
         bool is_writing;
 };
 
+/* The same of a survey. */
+struct engine_survey {
+        bool has_told;
+        int64_t told; /* the request's id; 0: that there is none */
+        json_t *answer; /* the agent's last one, or NULL */
+        bool is_writing;
+};
+
 struct engine {
         struct conf *conf; /* its member list follows that of the cluster */
         struct endpoint home; /* of this member, as the files had it at the start */
@@ -156,6 +164,7 @@ struct engine {
         } divergences[SERVICES_MAX]; /* as the executor knows them */
         node_id last_masters[SERVICES_MAX]; /* while this node takes over from them; see slots.c */
         struct engine_settings settings[SERVICES_MAX];
+        struct engine_survey surveys[SERVICES_MAX];
 
         /* Of the start. */
         struct wal_recovered recovered;
@@ -320,6 +329,13 @@ void engine_settings_second(struct engine *e);
 /* A "settings" message of an agent. */
 void engine_settings_heard(struct engine *e, const json_t *message);
 void engine_settings_done(struct engine *e);
+
+/* survey.c */
+
+void engine_survey_second(struct engine *e);
+/* An "upgrade" message of an agent. */
+void engine_survey_heard(struct engine *e, const json_t *message);
+void engine_survey_done(struct engine *e);
 
 /* tls.c: each second, and after a reload. */
 void engine_tls_refresh(struct engine *e);

@@ -135,11 +135,11 @@ static void on_sync(struct executor *x, struct service *s, json_t *message)
                 agent_pass_on(service_database(s), message);
 }
 
-static void on_settings(struct executor *x, struct service *s, json_t *message)
+static void on_standing(struct executor *x, struct service *s, json_t *message)
 {
         (void)x;
         if (conf_service_postgres(s->conf))
-                agent_tell_settings(service_database(s), message);
+                agent_tell_standing(service_database(s), message);
 }
 
 static void on_release(struct executor *x, struct service *s, json_t *message)
@@ -228,8 +228,9 @@ static const struct {
         { "alive", false, on_alive },      { "reloaded", false, on_reloaded },
         { "members", false, on_members },  { "received", false, on_received },
         { "remove", true, on_remove },     { "check", true, on_check },
-        { "settings", true, on_settings }, { "tickle", true, on_tickle },
+        { "settings", true, on_standing }, { "tickle", true, on_tickle },
         { "diverged", true, on_diverged }, { "knock", false, on_knock },
+        { "upgrade", true, on_standing },
 };
 
 void engine_said(struct executor *x, const char *type, json_t *message)

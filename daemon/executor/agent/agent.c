@@ -371,7 +371,7 @@ static const struct {
 } messages[] = {
         { "hello", on_hello }, { "ack", on_ack }, { "status", on_status },
         { "done", on_done },   { "log", on_log }, { "lost", on_news_for_engine },
-        { "suspended", on_suspended }, { "settings", on_news_for_engine },
+        { "suspended", on_suspended }, { "settings", on_news_for_engine }, { "upgrade", on_news_for_engine },
 };
 
 static void on_message(void *userdata, const char *type, json_t *message)
@@ -490,8 +490,8 @@ void agent_start(struct agent *a)
         /* Before everything else: an older agent goes only when this one knows the deadline. */
         if (s->grip != GRIP_NONE)
                 tell_hold(a);
-        if (a->settings)
-                agent_pass_on(a, a->settings);
+        for (void *i = json_object_iter(a->standing); i; i = json_object_iter_next(a->standing, i))
+                agent_pass_on(a, json_object_iter_value(i));
 }
 
 void agent_configure(struct agent *a)
@@ -504,10 +504,11 @@ void agent_pass_on(struct agent *a, json_t *message)
         tell(a, json_incref(message));
 }
 
-void agent_tell_settings(struct agent *a, json_t *message)
+void agent_tell_standing(struct agent *a, json_t *message)
 {
-        json_decref(a->settings);
-        a->settings = json_incref(message);
+        if (!a->standing)
+                a->standing = json_object();
+        (void)json_object_set(a->standing, message_get_string(message, "type"), message);
         agent_pass_on(a, message);
 }
 
@@ -579,6 +580,6 @@ void agent_free(struct agent *a)
         supervisor_done(&a->supervisor);
         child_abandon(&a->killer);
         json_decref(a->status);
-        json_decref(a->settings);
+        json_decref(a->standing);
         free(a);
 }

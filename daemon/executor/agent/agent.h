@@ -29,7 +29,7 @@ struct agent {
         struct instant complained_at;
         char killed_for[64]; /* why we ended this one; empty: we did not */
         json_t *status; /* the last one */
-        json_t *settings; /* the engine's last message of that type, for the next agent; or NULL */
+        json_t *standing; /* by type: see agent_tell_standing(); or NULL */
         bool is_status_old; /* of an agent that has ended: nothing for a new engine */
         struct steps steps;
         struct database database;
@@ -45,8 +45,8 @@ void agent_start(struct agent *a);
 void agent_configure(struct agent *a);
 /* Gives it a message of the engine, which repeats what an agent has missed. */
 void agent_pass_on(struct agent *a, json_t *message);
-/* The same for a "settings" message, which the engine sends only once. */
-void agent_tell_settings(struct agent *a, json_t *message);
+/* The same for a message that the engine sends only once: a new agent gets the last one of each type. */
+void agent_tell_standing(struct agent *a, json_t *message);
 /* Tells a new engine what it said last. */
 void agent_tell_status(const struct agent *a);
 void agent_check(struct agent *a, struct instant now);
