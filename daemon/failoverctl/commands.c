@@ -198,6 +198,14 @@ static const struct ctl_command setup[] = {
           "Prints the difference. Each node tries the change on a test server first.\n"
           "Exit status: 0 applied, 1 a running database has not applied it, 4 refused, nothing has changed, 5 timed "
           "out." },
+        { "upgrade", "[SERVICE] --to VERSION|--remove-old", "upgrade PostgreSQL to a new major version",
+          1, 1, CTL_OPTION_TO | CTL_OPTION_REMOVE_OLD | CTL_OPTION_YES | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_upgrade,
+          "upgrade orders --to 18 --dry-run",
+          "Upgrades all nodes in one pause, without a clone. Install the new version on each of them first. The dry "
+          "run checks every node, rehearses the restore of the schema, and estimates the pause. Once ordered, the "
+          "upgrade ends by itself, forward or back, even if the command dies. --force gives up logical slots that "
+          "cannot be carried over. On a terminal, it asks for confirmation.\n"
+          "Exit status: 0 the service runs that version, 1 failed and undone, 4 refused, nothing has changed, 5 timed out." },
         { "remove", "[SERVICE]", "remove a service, and leave its database running by itself",
           1, 1, CTL_OPTION_YES | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_remove_service,
           "remove orders --dry-run",

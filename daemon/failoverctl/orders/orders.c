@@ -235,6 +235,7 @@ enum ctl_exit waiting_end(struct waiting *w, enum ctl_exit exit_status, const ch
                                       (json_int_t)(waiting_elapsed(w) / USEC_PER_MSEC), "exit",
                                       (int)exit_status, "changed", w->changed);
 
+                (void)json_object_update(o, w->details); /* if there are any */
                 ctl_print_json(o);
                 json_decref(o);
         } else if (exit_status == CTL_YES) {

@@ -16,6 +16,7 @@ struct waiting {
         int64_t epoch; /* of the mastership when it was ordered */
         int64_t before; /* index of the last result before the order */
         json_t *changed; /* true or false for the result, or NULL */
+        json_t *details; /* borrowed: more keys for the result in JSON; or NULL */
         bool skips_status; /* the look asks for what it needs, so no status is fetched */
         char seen[512]; /* states as they were last shown */
         bool is_open; /* the cursor stands behind a figure that will be replaced */

@@ -159,6 +159,7 @@ static void print_steps(const struct plan *p)
         for (const char *s = p->steps, *end; (end = strchr(s, '\n')); s = end + 1)
                 (void)json_array_append_new(steps, json_stringn(s, (size_t)(end - s)));
         if (p->c->options.json) {
+                (void)json_object_update(o, p->details); /* if there are any */
                 ctl_print_json(o);
                 return;
         }
@@ -187,11 +188,11 @@ bool ctl_is_confirmed(const struct ctl *c, const char *question, const char *ris
 }
 
 /* Ansible leaves a terminal on standard input only, and a job in the background would be stopped by reading it. */
-static bool has_operator(const struct ctl_options *o)
+bool ctl_has_operator(const struct ctl *c)
 {
         pid_t foreground = tcgetpgrp(STDIN_FILENO);
 
-        return !o->json && isatty(STDIN_FILENO) && isatty(STDERR_FILENO) &&
+        return !c->options.json && isatty(STDIN_FILENO) && isatty(STDERR_FILENO) &&
                (foreground <= 0 || foreground == getpgrp());
 }
 
@@ -226,7 +227,7 @@ enum ctl_exit plan_judge(const struct plan *p)
 {
         const struct ctl_options *o = &p->c->options;
         bool is_refused = p->hazard[0] && !o->force, asks = p->risk[0] && !o->yes;
-        bool offers = p->weakening[0] && !o->yes && has_operator(o);
+        bool offers = p->weakening[0] && !o->yes && ctl_has_operator(p->c);
         /* Otherwise the order itself is next, and its refusal belongs in the audit log. */
         enum ctl_exit tried = p->order && (o->dry_run || is_refused || asks || offers ||
                                            p->must_try)

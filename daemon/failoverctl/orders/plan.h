@@ -25,6 +25,7 @@ struct plan {
                 [PLAN_TEXT_SIZE]; /* what only an operator at a terminal is asked about, or "" */
         char notes[4 * PLAN_TEXT_SIZE]; /* one warning on each line */
         char steps[PLAN_STEPS_SIZE]; /* one on each line */
+        json_t *details; /* borrowed: more keys for the JSON of a dry run; or NULL */
 };
 
 #define PLAN_PRINTF __attribute__((format(printf, 2, 3)))
@@ -52,3 +53,6 @@ enum ctl_exit plan_make(struct plan *p, void (*describe)(struct plan *p, const j
 bool plan_approve(const struct plan *p, enum ctl_exit *ret);
 /* The same for a command that makes a plan only for --dry-run. Returns the exit status. */
 enum ctl_exit plan_judge(const struct plan *p);
+
+/* Whether somebody at a terminal can answer a question. */
+bool ctl_has_operator(const struct ctl *c);

@@ -3,7 +3,7 @@
 
 extern const struct procedure bootstrap_initdb, bootstrap_adopt, bootstrap_adopt_restart,
         bootstrap_standby, bootstrap_standby_adopt, restore_recover, restore_open;
-extern const struct procedure clone_here, restart_here, restart_all, remove_service;
+extern const struct procedure clone_here, restart_here, restart_all, remove_service, upgrade_major;
 extern const struct procedure setup_first, setup_joining;
 extern const struct procedure from_patroni, to_patroni;
 
@@ -19,6 +19,7 @@ static const struct procedure *const procedures[] = {
         &restart_here,
         &restart_all,
         &remove_service,
+        &upgrade_major,
         &setup_first,
         &setup_joining,
         &from_patroni,

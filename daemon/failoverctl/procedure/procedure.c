@@ -15,6 +15,7 @@ static const char *fill_in(const struct run *r, const char *text,
 {
         const char *const places[][2] = { { "{service}", r->waiting.service },
                                           { "{node}", r->node },
+                                          { "{to}", r->c->options.to },
                                           { "{master}", text_at(r->service, "holder") } };
         size_t n = 0;
 

@@ -41,7 +41,8 @@ struct step {
 
 struct procedure {
         const char *name; /* a format */
-        const char *command; /* what follows "failoverctl" to repeat it; {service} is filled in */
+        const char *
+                command; /* what follows "failoverctl" to repeat it; {service} and {to} are filled in */
         const struct step *steps;
         size_t n_steps;
         usec_t limit; /* of all steps together; 0: --timeout applies to each step */
