@@ -38,7 +38,7 @@ PUBLIC = {
     "executor": ["executor.h", "reading/fallback.h", "gate/gates.h", "agent/agent-hello.h", "agent/agent-program.h",
                  "scripts/child-guard.h", "fence/fence-call.h", "member-list.h", "ownership.h", "privileges.h"],
     "checks": ["checks.h"],
-    "engine": ["engine.h", "joining.h", "settings.h"],
+    "engine": ["engine.h", "joining.h", "settings.h", "survey.h"],
     "access": ["edit.h", "logins.h", "peer.h", "policy.h"],
     "problems": ["problems.h"],
     "hazards": ["hazards.h"],
