@@ -10,6 +10,7 @@
 
 #include "actions/agent/jobs/tree.h"
 #include "actions/postgres/jobs/rejoin/rejoin.h"
+#include "election/base/memory.h"
 #include "system/files.h"
 #include "system/io.h"
 
@@ -59,32 +60,48 @@ static void list_named(const struct work *w, bool with_settings, struct buffer *
         buffer_put_u8(ret, '\0');
 }
 
-/*
- * A directory that no setting names may have the data of an extension. What cannot be saved holds up
- * nothing: the service needs its standby, and a clone is also the remedy for a damaged disk.
- */
-static void save(struct work *w, bool with_settings, const char *to,
-                 int (*bring)(const char *from, const char *to))
+/* A directory that no setting names may have the data of an extension. */
+const char **own_files_list(const struct work *w, bool with_settings)
 {
         _cleanup_(buffer_done) struct buffer named = { 0 };
-        _cleanup_(closedirp) DIR *d = NULL;
+        _cleanup_(closedirp) DIR *d = opendir(w->settings->data_dir);
+        const char **list = must_alloc(1, sizeof(*list));
         const struct dirent *e;
+        size_t n = 0;
 
-        if (with_settings && work_admit_members_once(w) < 0)
-                w->error[0] = '\0'; /* status reports members that cannot log in */
         list_named(w, with_settings, &named);
-        d = opendir(w->settings->data_dir);
         while (d && (e = readdir(d))) {
                 const char *path = work_text("%s/%s", w->settings->data_dir, e->d_name);
                 struct stat st;
                 bool is_file = stat(path, &st) == 0 && S_ISREG(st.st_mode);
                 bool is_named = strstr((const char *)named.bytes, work_text("/%s/", e->d_name));
-                int r;
 
                 if (fnmatch(not_own, e->d_name, FNM_EXTMATCH) == 0 ||
                     !(is_named || (with_settings && is_file)))
                         continue;
-                r = bring(path, work_text("%s/%s", to, e->d_name));
+                list = (const char **)must_resize((void *)list, n + 2, sizeof(*list));
+                list[n++] = work_text("%s", e->d_name);
+                list[n] = NULL;
+        }
+        return list;
+}
+
+/*
+ * What cannot be saved holds up nothing: the service needs its standby, and a clone is also the remedy for a
+ * damaged disk.
+ */
+static void save(struct work *w, bool with_settings, const char *to,
+                 int (*bring)(const char *from, const char *to))
+{
+        _cleanup_(freep) const char **names = NULL;
+
+        if (with_settings && work_admit_members_once(w) < 0)
+                w->error[0] = '\0'; /* status reports members that cannot log in */
+        names = own_files_list(w, with_settings);
+        for (const char **name = names; *name; name++) {
+                const char *path = work_text("%s/%s", w->settings->data_dir, *name);
+                int r = bring(path, work_text("%s/%s", to, *name));
+
                 if (r < 0)
                         work_log("warning", "cannot keep this node's %s: %s", path, strerror(-r));
         }

@@ -10,6 +10,9 @@
 
 /* --- own-files.c: A node's logs, certificates and settings, where they are in the data directory. */
 
+/* Their names, with NULL at the end; free() the list. Without @with_settings, only logs and certificates. */
+const char **own_files_list(const struct work *w, bool with_settings);
+
 /* Moves them out of the reach of pg_rewind. @ret_conninfo logs in at the primary meanwhile. */
 int own_files_shelter(struct work *w, const char **ret_conninfo);
 
