@@ -201,6 +201,7 @@ help:
 	@echo 'make dist        an archive of the sources'
 	@echo 'make lint        layers, formatting and static checkers'
 	@echo 'make sim         the simulator; SEEDS=1-2000, or SEED=7 for one story'
+	@echo 'make mutate      what the tests miss; FILES=election/failover/quorum.c ROUNDS=40'
 	@echo 'make fuzz        the fuzzers; FUZZ=wal FUZZ_SECONDS=60'
 	@echo 'make bench       outages as a client sees them, beside Patroni (root)'
 	@echo 'make bench-large the same with a large, busy database (root, some hours)'

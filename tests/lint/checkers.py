@@ -69,7 +69,7 @@ def compiler_flags() -> list[str]:
 def typed_files() -> list[str]:
     """Python that is not a test."""
     return [name for name in newer_files() if name.endswith(".py")
-            and (not name.startswith("tests/") or name == "tests/lint/checkers.py")]
+            and re.match(r"(?!tests/)|tests/lint/checkers.py|tests/mutate/(?!test_)", name)]
 
 
 @dataclasses.dataclass

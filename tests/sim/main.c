@@ -443,11 +443,11 @@ static int run_one(const struct arguments *a)
         struct sim *s;
         bool failed;
 
-        options.record = true;
+        options.record = !a->quiet;
         options.print = a->verbose;
         s = sim_run(&options);
         failed = s->failed;
-        if (failed && !a->verbose)
+        if (failed && !a->verbose && !a->quiet)
                 story_print(s);
         if (failed)
                 printf("seed %" PRIu64 ": %s\n", a->seed_first, s->failure);

@@ -1,0 +1,108 @@
+"""Makes mutants of files in election/, runs the tests that reach them, and lists the survivors. See tests/README.md."""
+
+import argparse
+import contextlib
+import hashlib
+import os
+import shutil
+import signal
+import subprocess
+import sys
+from pathlib import Path
+from typing import Iterator
+
+from results import Results
+from schemata import Mutant, find_mutants, with_switches
+from trial import Bench, Test
+
+SOURCES = sorted(map(str, Path("election").rglob("*.c")))
+# Each file has its own range of switches, so a change to one file does not recompile the others.
+SWITCHES_PER_FILE = 2048
+# The options of tests/sim/test_sim.py.
+MODES = ["--seconds 60", "--seconds 60 --sync", "--seconds 60 --fence", "--seconds 60 --etcd",
+         "--seconds 60 --etcd --sync", "--seconds 30 --orders", "--seconds 30 --orders --sync",
+         "--seconds 30 --orders --etcd", "--seconds 30 --orders --fence", "--seconds 30 --ports",
+         "--seconds 10 --network", "--seconds 10 --network --etcd", "--seconds 5 --twin --etcd",
+         "--seconds 5 --disaster"]
+
+
+def version_of(*patterns: str) -> str:
+    paths = sorted(path for pattern in patterns for path in Path().glob(pattern))
+    return hashlib.sha256(b"".join(path.read_bytes() for path in paths)).hexdigest()[:12]
+
+
+def write_sources(build: Path, chosen: list[str]) -> list[Mutant]:
+    everything = []
+    for i, path in enumerate(SOURCES):
+        mutants = find_mutants(path, i * SWITCHES_PER_FILE) if path in chosen else []
+        assert len(mutants) <= SWITCHES_PER_FILE
+        copy, text = build / "switched" / path, with_switches(path, mutants)
+        if not copy.exists() or copy.read_bytes() != text:
+            copy.parent.mkdir(parents=True, exist_ok=True)
+            copy.write_bytes(text)
+        everything += mutants
+    return everything
+
+
+def unit_sources(chosen: list[str]) -> list[Path]:
+    folders = {"failover", "node", *(Path(path).parent.name for path in chosen)}
+    return sorted(path for folder in folders for path in Path("tests/unit", folder).glob("test-*.c"))
+
+
+def unit_tests(build: Path, source: Path, bench: Bench) -> Iterator[Test]:
+    program, version = str(build / "unit" / source.stem), version_of(str(source), "tests/lib/*-rig.[ch]")
+    variables = {"UNIT_LIST": "1", "MUTANT_SWITCHES": bench.file.name, "MUTANT_CPU_MSEC": "0"}
+    for name in subprocess.run([program], env=variables, stdout=subprocess.PIPE, text=True, check=True).stdout.split():
+        yield Test(f"{source}::{name}", version, [program], {"UNIT_TEST": name})
+
+
+def stages(build: Path, units: list[Path], seeds: int, bench: Bench) -> list[tuple[str, list[Test]]]:
+    stories = [Test(str(path), version_of(str(path)), [str(build / "scenarios"), str(path)])
+               for path in sorted(Path("tests/scenarios").glob("*.txt"))]
+    tests = [test for path in units for test in unit_tests(build, path, bench)]
+    found = [("unit tests and scenarios", tests + stories)]
+    version = version_of("tests/sim/*.[ch]")
+    for seed in range(1, seeds + 1):
+        options = [f"--seed {seed} {mode}" for mode in MODES]
+        found.append((f"seed {seed}", [Test("sim " + one, version, [str(build / "sim"), "--quiet", *one.split()],
+                                            is_random=True) for one in options]))
+    return found
+
+
+def parse_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--build", type=Path, required=True, help="the folder for programs and results")
+    parser.add_argument("--seeds", type=int, required=True, help="how many seeds to run in each mode of the simulator")
+    parser.add_argument("--sample", type=int, default=1, help="take one mutant in so many, always the same ones")
+    parser.add_argument("files", nargs="+")
+    arguments = parser.parse_args()
+    for path in set(arguments.files) - set(SOURCES):
+        parser.error(f"{path} is not a C file in election/")
+    if arguments.sample < 1:
+        parser.error("the sample must be 1 or more")
+    if not shutil.which("clang"):
+        parser.error('clang is not installed: run "make deps"')
+    return arguments
+
+
+def main() -> int:
+    arguments = parse_arguments()
+    build, units = arguments.build, unit_sources(arguments.files)
+    os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    mutants = [m for m in write_sources(build, arguments.files) if int(m.key, 16) % arguments.sample == 0]
+    programs = [build / "sim", build / "scenarios", *(build / "unit" / path.stem for path in units)]
+    if subprocess.run(["make", "-s", f"BUILD={build}", "SWITCHED=1", *programs], close_fds=False).returncode:
+        return 1
+    results, bench = Results(build / "results", mutants), Bench(len(SOURCES) * SWITCHES_PER_FILE)
+    with contextlib.suppress(KeyboardInterrupt):
+        for name, tests in stages(build, units, arguments.seeds, bench):
+            results.run(bench, tests)
+            print(f"{name}: {len(results.living())} of {len(mutants)} survive, after {bench.n_runs} runs", flush=True)
+    (build / "survivors").write_text("".join(line + "\n" for line in results.survivors()), encoding="utf-8")
+    print(*results.table(), f"The survivors are in {build}/survivors.", sep="\n")
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
