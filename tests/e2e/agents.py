@@ -116,7 +116,12 @@ class Agent:
             return [m for m in self.messages if m["type"] == kind]
 
     def logged(self, text):
+        """So far. To show that a line comes, use wait_logged()."""
         return [m for m in self.all("log") if text in m["text"]]
+
+    def wait_logged(self, text):
+        """A line can come after its cause has had its effect, and even after the end of its step."""
+        return wait_for("%s to log: %s" % (self.node.name, text), lambda: self.logged(text))
 
     def greeted(self):
         return wait_for("the agent's hello", lambda: self.all("hello"))[0]

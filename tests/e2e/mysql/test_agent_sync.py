@@ -321,7 +321,7 @@ def test_copy_is_made_while_commits_take_all_connections(w):
         return last["id"] == number
 
     wait_for("the copy", is_copied, 240)
-    assert has_told(a1, "block its clone")
+    a1.wait_logged("block its clone")
     assert not has_told(a1, "was killed"), "no client has heard of those commits"
     one.sql("INSERT INTO test.t VALUES (100)")
     w.caught_up(one, two)
@@ -336,7 +336,7 @@ def test_clone_that_waits_for_its_own_request_is_not_killed_again_and_again(w):
     a1.run("slots", 1)
     order(a1, STRICT)
     w.nodes[1].start_agent().run("clone", 1, primary=one.member(), sync=STRICT)
-    assert has_told(a1, "block its clone")
+    a1.wait_logged("block its clone")
     assert int(one.sql("SHOW GLOBAL STATUS LIKE 'Com_kill'").split()[1]) < 20
 
 

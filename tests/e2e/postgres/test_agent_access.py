@@ -238,7 +238,7 @@ def test_a_rewind_uses_the_certificates(w):
     two.agent.run("promote", 2)
     one.agent.run("rejoin", 2, primary=two.member(), method="rewind")
     w.caught_up(two, one)
-    assert one.agent.logged("rewinding to") and not copies(one.agent)
+    assert one.agent.wait_logged("rewinding to") and not copies(one.agent)
     assert one.sql("SELECT count(*) FROM t") == "0"
     assert two.sql("SELECT count(*) FROM pg_hba_file_rules WHERE user_name = '{replicator}'"
                    " AND options::text ~ 'clientcert' IS NOT TRUE") == "0"

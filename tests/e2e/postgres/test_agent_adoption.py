@@ -93,7 +93,7 @@ def test_adoption_keeps_unlogged_tables_unless_the_timeline_must_change(w):
     shut_down_and_remove(node, agent, 2)
     os.rename(node.data + "-backup", node.data)
     assert adopt_and_promote(agent, 3) == 2
-    assert [m for m in agent.all("log") if "unlogged tables will be emptied" in m["text"]]
+    agent.wait_logged("unlogged tables will be emptied")
 
 
 def test_server_on_another_port_is_named(w):

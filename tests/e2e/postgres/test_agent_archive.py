@@ -238,7 +238,7 @@ def test_archive_that_refuses_wal_of_a_former_primary_is_named(w):
     warning = "WAL files are waiting for the archive in " + one.state
     wait_for("a warning", lambda: warning in a1.status()["reason"])
     assert a1.status()["healthy"] and "archive_command failed" in a1.status()["reason"], a1.status()
-    assert [m for m in a1.all("log") if m["level"] == "warning" and "waiting for the archive" in m["text"]]
+    wait_for("its log line", lambda: [m for m in a1.logged("waiting for the archive") if m["level"] == "warning"])
     # Whoever is the primary again archives what it writes now by its server, and the rest by its agent.
     w.caught_up(two, one)
     a2.run("demote", 2, mode="fast")

@@ -32,7 +32,7 @@ def test_backups_are_used_where_they_work(w):
 
     agent.send(two.hello(clone_command="echo no such stanza; exit 1"))
     agent.run("clone", 1, primary=one.member())
-    assert agent.logged("clone_command failed: no such stanza; using pg_basebackup") and len(copies(agent)) == 1
+    assert agent.wait_logged("clone_command failed: no such stanza; using pg_basebackup") and len(copies(agent)) == 1
 
 
 @pytest.mark.long
@@ -47,7 +47,7 @@ def test_a_backup_whose_wal_is_gone_is_replaced_by_a_copy(w, step):
         one.sql("CHECKPOINT")
     agent = two.start_agent(clone_command='cp -a %s/. "$PGDATA"' % backup)
     agent.run(step, 1, primary=one.member())
-    assert agent.logged("the restored backup does not stream") and len(copies(agent)) == 1
+    assert agent.wait_logged("the restored backup does not stream") and len(copies(agent)) == 1
     follows(w, one, two, 1)
 
 
@@ -100,7 +100,7 @@ def test_a_backup_that_lacks_a_database_is_replaced_by_a_copy(w):
     agent.run("demote", 1, mode="fast")
     begun = clock()
     agent.run("clone", 1, primary=one.member())
-    told, = agent.logged("the clone lacks databases that db1 has: logs, shop; using pg_basebackup")
+    told, = agent.wait_logged("the clone lacks databases that db1 has: logs, shop; using pg_basebackup")
     assert not [m for m in agent.all("status") if begun < m["received"] < told["received"] and
                 (m["healthy"] or m["streaming"])], "it has counted as a standby"
     agent.wait_status(healthy=True, streaming=True)

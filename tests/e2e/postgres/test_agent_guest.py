@@ -193,7 +193,7 @@ def test_trust_is_not_written_if_it_is_ruled_out(w):
     agent.end()
     agent = node.start_agent(passfile=None)  # as in a cluster that an earlier version has made
     adopt(agent)
-    assert agent.logged("replicator has no password")
+    agent.wait_logged("replicator has no password")
     agent.send(node.hello())
     wait_for("the stricter lines", lambda: methods(node) == "scram-sha-256", poll=0.1)
 

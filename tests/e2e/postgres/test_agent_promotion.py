@@ -91,7 +91,7 @@ def test_promotion_ends_readers_of_old_rows_and_no_others(w):
             assert idle.ask("SELECT 2") == "2", "a session that was not in the way is gone"
             assert new.ask("SELECT 3") == "3", "a reader that was not in the way is gone"
     assert two.sql("SELECT count(*) FROM t") == "10"
-    assert a2.logged("is waiting for sessions")
+    a2.wait_logged("is waiting for sessions")
 
 
 @pytest.mark.timing
@@ -141,7 +141,7 @@ def test_promotion_does_not_wait_for_an_archive_that_hangs(w):
     open(w.dir + "/archive", "w").close()
     take_over(one, a1, two, a2)
     assert two.sql("SELECT id FROM t") == "1"
-    assert a2.logged("restore_command")
+    a2.wait_logged("restore_command")
 
 
 def bytes_of(lsn):

@@ -38,7 +38,7 @@ def test_each_discarded_setting_is_logged(w):
     for words in ("overriding recovery_target_name = 'old'", "overriding recovery_target_timeline = 'current'",
                   "overriding primary_conninfo in", "removing primary_conninfo from",
                   "removing primary_slot_name = 'mine'"):
-        assert agent.logged(words), words
+        agent.wait_logged(words)
     assert not agent.logged("hidden")
 
 
@@ -56,7 +56,7 @@ def test_a_rewind_keeps_the_delay(w):
     one, agent, two, _ = diverged(w)
     include(one, DELAY + " = 1h")
     agent.run("rejoin", 2, primary=two.member(), method="rewind")
-    assert agent.logged("rewinding to") and one.sql("SHOW " + DELAY) == "1h"
+    assert agent.wait_logged("rewinding to") and one.sql("SHOW " + DELAY) == "1h"
 
 
 def test_a_clone_keeps_the_delay_until_it_is_reset(w):

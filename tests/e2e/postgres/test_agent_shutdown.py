@@ -42,7 +42,7 @@ def receiver_that_hangs(w, node, name="pg_receivewal"):
 def was_closed_without_the_receiver(agent):
     """By a fast shutdown alone, which would wait for that receiver for ever."""
     agent.wait_status(state="down", clean=True)
-    return agent.logged("does not wait for pg_receivewal") and not agent.logged("an immediate shutdown")
+    return agent.wait_logged("does not wait for pg_receivewal") and not agent.logged("an immediate shutdown")
 
 
 def fill_buffers(node):
@@ -83,7 +83,7 @@ def test_slow_agent_waits_no_longer_for_a_receiver(w):
             acks = len(agent.all("ack"))
             agent.hold(1)
             wait_for("a turn of its loop", lambda: agent.all("ack")[acks:])
-        assert agent.logged("does not wait for pg_receivewal")
+        assert agent.logged("does not wait for pg_receivewal")  # by now, and its acks are behind that line
         assert agent.done(number)["ok"]
 
 
@@ -138,14 +138,14 @@ def test_restart_does_not_wait_for_a_stuck_standby(w):
     a1.run("demote", 1, mode="fast", restart=True)
     w.signal([receiver], signal.SIGCONT)
     a1.wait_status(state="down", clean=True)
-    assert a1.logged("does not wait for db-2") and not a1.logged("an immediate shutdown")
+    assert a1.wait_logged("does not wait for db-2") and not a1.logged("an immediate shutdown")
 
 
 def test_hand_over_does_not_wait_for_a_stranger_with_the_name_of_its_target(w):
     one, a1, _, a2 = w.pair()
     with receiver_that_hangs(w, one, "db-2"):
         done = a1.run("demote", 1, mode="fast", target="db-2")
-    assert a1.logged("does not wait for db-2") and not a1.logged("an immediate shutdown")
+    assert a1.wait_logged("does not wait for db-2") and not a1.logged("an immediate shutdown")
     wait_for("the shutdown checkpoint on the other", lambda: a2.run("position", 1)["lsn"] > done["lsn"])
 
 
@@ -182,7 +182,7 @@ def test_archive_command_that_ignores_the_shutdown_is_killed(w):
     node.sql("SELECT pg_switch_wal()")
     done = agent.run("demote", 1, mode="fast")
     agent.wait_status(state="down", clean=True)
-    assert done["lsn"] > 0 and agent.logged("archive_command does not end"), done
+    assert done["lsn"] > 0 and agent.wait_logged("archive_command does not end"), done
 
 
 def test_archiver_that_hangs_does_not_end_the_wait_for_the_target(w):

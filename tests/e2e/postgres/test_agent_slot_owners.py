@@ -235,7 +235,7 @@ def test_drop_outlasts_a_rewind_and_a_clone(w, step):
     hand_over(one, two, 2)
     assert "unseen" in slots(two)
     a1.run(step, 2, primary=two.member())
-    assert a1.logged("rewinding" if step == "rejoin" else "copying")
+    a1.wait_logged("rewinding" if step == "rejoin" else "copying")
     look(two, one)
     assert users(one) == users(two) == {"kept"}
 

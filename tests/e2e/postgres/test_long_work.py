@@ -102,7 +102,7 @@ def test_a_shutdown_is_forced_only_when_its_checkpoint_hangs(w):
     number = agent.begin("demote", 1, mode="fast")
     write_slowly(pid, 40)
     assert not agent.logged("an immediate shutdown")
-    assert agent.done(number)["ok"] and agent.logged("an immediate shutdown")
+    assert agent.done(number)["ok"] and agent.wait_logged("an immediate shutdown")
 
 
 @pytest.mark.long
