@@ -134,18 +134,12 @@ int certifying_init(const struct conf *conf, const struct arguments *a)
 
 int certifying_enrol(const struct conf *conf, const struct tls_invitation *invitation)
 {
-        const struct conf_path ca_key = conf_tls_path(conf, CONF_TLS_CA_KEY);
-        _cleanup_(tls_bundle_done) struct tls_bundle bundle = { 0 };
         char problem[TLS_PROBLEM_SIZE];
 
         if (!uses_cluster_ca(conf))
                 return EX_CONFIG;
-        if (tls_enrol(invitation, &bundle, problem) < 0 ||
-            tls_bundle_install(&bundle, conf, problem) < 0)
+        if (tls_enrol(conf, invitation, problem) < 0)
                 return log_error(EXIT_FAILURE, "%s", problem);
-        /* A key from before would sign for a CA that is replaced, or that nobody trusts. */
-        if (!bundle.ca_key && unlink(ca_key.s) < 0 && errno != ENOENT)
-                (void)log_warning(-errno, "cannot remove %s", ca_key.s);
         return EXIT_SUCCESS;
 }
 

@@ -143,7 +143,8 @@ void api_tls_certificate(struct api *a, struct http_request *r, const struct for
         }
         (void)snprintf(i.name, sizeof(i.name), "%s", name); /* good ones fit */
         (void)snprintf(i.secret, sizeof(i.secret), "%s", secret);
-        if (!(is_preview ? tls_invitation_is_open : tls_invitation_redeem)(a->conf, &i)) {
+        if (is_preview ? !tls_invitation_is_open(a->conf, &i)
+                       : !tls_invitation_redeem(a->conf, &i, text_at(body, "claim"))) {
                 refuse(a, r, TLS_REFUSED_TOKEN, BAD_TOKEN);
                 return;
         }

@@ -56,9 +56,13 @@ int tls_authority_certify_self(const struct conf *conf, char problem[static TLS_
 /* Invites the member @name to get a certificate here, in place of an earlier invitation. */
 int tls_invite(const struct conf *conf, const char *name, struct tls_invitation *ret,
                char problem[static TLS_PROBLEM_SIZE]);
+/* Whether @name has an invitation that has not expired. A machine may have claimed it. */
+bool tls_is_invited(const struct conf *conf, const char *name);
 bool tls_invitation_is_open(const struct conf *conf, const struct tls_invitation *i);
-/* The same, but it is used up then. */
-bool tls_invitation_redeem(const struct conf *conf, const struct tls_invitation *i);
+/* Uses it up, except for who comes again with the same @claim. With "", nobody can. */
+bool tls_invitation_redeem(const struct conf *conf, const struct tls_invitation *i,
+                           const char *claim);
+int tls_secret_make(char ret[static TLS_SECRET_SIZE], char problem[static TLS_PROBLEM_SIZE]);
 
 /* enrolment.c */
 
@@ -69,6 +73,9 @@ void tls_host_name(char ret[static HOST_SIZE]);
 int tls_preview(const struct tls_invitation *i, json_t **ret,
                 char problem[static TLS_PROBLEM_SIZE]);
 
-/* Makes a key, and gets its certificate from who has invited us. Blocks for some seconds at most. */
-int tls_enrol(const struct tls_invitation *i, struct tls_bundle *ret,
+/*
+ * Makes a key, gets its certificate from who has invited us, and installs both. Until that has succeeded, it can be
+ * repeated with the same invitation. Blocks for some seconds at most.
+ */
+int tls_enrol(const struct conf *conf, const struct tls_invitation *i,
               char problem[static TLS_PROBLEM_SIZE]);

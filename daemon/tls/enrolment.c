@@ -1,6 +1,7 @@
 /* A machine that trusts nobody yet asks for its certificate: one request, to the one fingerprint. */
 #include <errno.h>
 #include <jansson.h>
+#include <limits.h>
 #include <netdb.h>
 #include <signal.h>
 #include <string.h>
@@ -10,10 +11,14 @@
 #include "daemon/tls/authority.h"
 #include "daemon/tls/certificate.h"
 #include "election/base/memory.h"
+#include "election/base/try.h"
+#include "election/base/words.h"
 #include "system/clock.h"
+#include "system/files.h"
 #include "system/io.h"
 #include "system/json.h"
 
+#define CLAIM_FILE "claim" /* in the directory for TLS, while a request is unfinished */
 #define SILENCE_MAX (10 * USEC_PER_SEC)
 /* The issuer may only just have got its own certificate, which it reads within a second. */
 #define PATIENCE (4 * USEC_PER_SEC)
@@ -113,14 +118,19 @@ static char *copy(const char *text)
         return text ? must_copy(text, strlen(text)) : NULL;
 }
 
-static int ask(SSL *ssl, const struct tls_invitation *i, const char *host_name,
+struct applicant {
+        char host_name[HOST_SIZE];
+        char claim[TLS_SECRET_SIZE];
+};
+
+static int ask(SSL *ssl, const struct tls_invitation *i, const struct applicant *a,
                struct tls_bundle *ret, char problem[static TLS_PROBLEM_SIZE])
 {
         _cleanup_(EVP_PKEY_freep) EVP_PKEY *key = private_key_new();
         _cleanup_(freep) char *public_key = public_key_print(key);
-        json_auto_t *question = json_pack("{s:s, s:s, s:s, s:s}", "member", i->name, "secret",
+        json_auto_t *question = json_pack("{s:s, s:s, s:s, s:s, s:s}", "member", i->name, "secret",
                                           i->secret, "public_key", public_key, "host_name",
-                                          host_name);
+                                          a->host_name, "claim", a->claim);
         json_auto_t *answer = post(ssl, question);
         const char *error = json_string_value(json_object_get(answer, "error"));
         const char *ca, *certificate, *ca_key = NULL;
@@ -167,14 +177,44 @@ int tls_preview(const struct tls_invitation *i, json_t **ret, char problem[stati
         return 0;
 }
 
-int tls_enrol(const struct tls_invitation *i, struct tls_bundle *ret,
-              char problem[static TLS_PROBLEM_SIZE])
+/* That of an unfinished request, or else a new one, which is on the disk before anybody hears it. */
+static int take_claim(const struct conf *conf, const char *path, char ret[static TLS_SECRET_SIZE],
+                      char problem[static TLS_PROBLEM_SIZE])
 {
-        _cleanup_(SSL_freep) SSL *ssl = NULL;
-        char host_name[HOST_SIZE];
+        _cleanup_(freep) char *earlier = NULL;
         int r;
 
-        tls_host_name(host_name);
-        r = reach_patiently(i, &ssl, problem);
-        return r < 0 ? r : ask(ssl, i, host_name, ret, problem);
+        if (file_read(path, &earlier) == 0 && strlen(earlier) == TLS_SECRET_SIZE - 1) {
+                words_print(ret, TLS_SECRET_SIZE, "%s", earlier);
+                return 0;
+        }
+        TRY(tls_secret_make(ret, problem));
+        TRY(tls_bundle_install(&(struct tls_bundle){ 0 }, conf, problem)); /* only the directory */
+        r = file_write(path, ret, 0600);
+        return r < 0 ? problem_set(problem, r, "cannot write %s: %s", path, strerror(-r)) : 0;
+}
+
+int tls_enrol(const struct conf *conf, const struct tls_invitation *i,
+              char problem[static TLS_PROBLEM_SIZE])
+{
+        const struct conf_path ca_key = conf_tls_path(conf, CONF_TLS_CA_KEY);
+        _cleanup_(tls_bundle_done) struct tls_bundle bundle = { 0 };
+        _cleanup_(SSL_freep) SSL *ssl = NULL;
+        char claim_path[PATH_MAX];
+        struct applicant a;
+        int r;
+
+        words_print(claim_path, sizeof(claim_path), "%s/" CLAIM_FILE,
+                    conf_tls_path(conf, CONF_TLS_DIR).s);
+        tls_host_name(a.host_name);
+        TRY(take_claim(conf, claim_path, a.claim, problem));
+        TRY(reach_patiently(i, &ssl, problem));
+        TRY(ask(ssl, i, &a, &bundle, problem));
+        /* A key from before would sign for a CA that is replaced, or that nobody trusts. */
+        r = bundle.ca_key ? 0 : file_remove(ca_key.s);
+        if (r < 0)
+                return problem_set(problem, r, "cannot remove %s: %s", ca_key.s, strerror(-r));
+        TRY(tls_bundle_install(&bundle, conf, problem));
+        (void)file_remove(claim_path); /* it is as well guarded as the key, and expires */
+        return 0;
 }

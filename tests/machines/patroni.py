@@ -225,9 +225,11 @@ class Patronis(Pair):
                     started.append(threads.submit(self.command, others.pop(named[-1]), line.split()[1:],
                                                   is_killed=is_killed))
 
-            self.command(self.primary(), ["from-patroni", *options], on_line, is_killed)
-            for other in started:
-                other.result()
+            try:
+                self.command(self.primary(), ["from-patroni", *options], on_line, is_killed)
+            finally:  # if one of them has failed, that is why the leader has waited in vain
+                for other in started:
+                    other.result()
 
     def come_back(self, machines, is_killed=False):
         with ThreadPoolExecutor() as threads:

@@ -46,7 +46,7 @@ enum ctl_exit setup_found(struct ctl *c);
 /* A token by which @member gets its certificate here, once. It replaces an earlier one. */
 enum ctl_exit setup_invite(struct ctl *c, const char *member, char ret[static SETUP_TOKEN_SIZE]);
 bool setup_token_parse(const char *token, struct tls_invitation *ret);
-/* Uses @invitation up. The failoverd that has invited must be running. */
+/* Uses @invitation up, once it has succeeded. The failoverd that has invited must be running. */
 enum ctl_exit setup_enrol(struct ctl *c, const struct tls_invitation *invitation);
 /*
  * Writes the passfile of @service, unless it exists. The password is derived from the CA's key, which each database

@@ -108,10 +108,7 @@ bool setup_token_parse(const char *token, struct tls_invitation *ret)
 
 static int enrol(const struct conf *conf, void *userdata, char problem[static TLS_PROBLEM_SIZE])
 {
-        _cleanup_(tls_bundle_done) struct tls_bundle bundle = { 0 };
-        int r = tls_enrol(userdata, &bundle, problem);
-
-        return r < 0 ? r : tls_bundle_install(&bundle, conf, problem);
+        return tls_enrol(conf, userdata, problem);
 }
 
 enum ctl_exit setup_enrol(struct ctl *c, const struct tls_invitation *invitation)

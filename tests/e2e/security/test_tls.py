@@ -105,6 +105,20 @@ def test_a_token_works_once(lab):
         lab.wait_certificates()
 
 
+def test_only_the_same_machine_can_repeat_an_unfinished_join(lab):
+    _, n2, n3 = lab.stores
+    token = token_in(n2.ctl("tls", "token", "n3"))
+    obstacle, claim = n3.tls_dir + "/ca.crt.failoverd-new", n3.tls_dir + "/claim"
+    os.mkdir(obstacle)
+    check("cannot write" in n3.failoverd("--join", token, status=1), "it has not failed after the answer")
+    os.rmdir(obstacle)
+    os.rename(claim, claim + ".own")
+    check("has been used" in n3.failoverd("--join", token, status=1), "it is not said why")
+    os.rename(claim + ".own", claim)
+    n3.failoverd("--join", token)
+    lab.wait_certificates()
+
+
 def test_a_token_works_in_a_container(lab):
     """There the administrator's shell has another boot id than the unit."""
     n1, n2, _ = lab.stores
