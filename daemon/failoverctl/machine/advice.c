@@ -93,6 +93,7 @@ static char *make_hello(const struct question *q)
 struct call {
         const struct question *question;
         const struct user *user;
+        pid_t parent;
         struct buffer line; /* the output since the last newline */
 };
 
@@ -107,7 +108,7 @@ static int prepare(const struct program *p)
         fork_reset_signals();
         /* This ends it, with all that it runs. */
         (void)alarm((unsigned)((timeout + USEC_PER_SEC - 1) / USEC_PER_SEC));
-        return 0;
+        return fork_die_with(call->parent, SIGALRM); /* or a repeated command would run beside it */
 }
 
 static void complain_of_start(const struct program *p, int r)
@@ -162,7 +163,7 @@ static int run(const struct question *q, const struct agent_program *program,
         const char *argv[] = { program->argv[0], q->word, NULL };
         char home[USER_HOME_SIZE + 8];
         const char *environment[] = { PROGRAM_SEARCH_PATH, "LC_ALL=C", home, NULL };
-        struct call call = { .question = q, .user = user };
+        struct call call = { .question = q, .user = user, .parent = getpid() };
         const struct program p = { program->path,     argv, environment, prepare,
                                    complain_of_start, &call };
         _cleanup_(freep) char *hello = make_hello(q);

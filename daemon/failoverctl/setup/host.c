@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <libgen.h>
 #include <limits.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -14,6 +15,7 @@
 #include "election/base/try.h"
 #include "election/base/words.h"
 #include "system/files.h"
+#include "system/fork.h"
 #include "system/io.h"
 #include "system/program.h"
 
@@ -80,11 +82,20 @@ enum ctl_exit setup_write_file(struct ctl *c, const struct setup_file *file)
         return ctl_fail(c, CTL_NO, "cannot write %s: %s", file->path, strerror(-r));
 }
 
+struct child {
+        const struct user *user;
+        pid_t parent;
+};
+
+/* One that outlived a killed command would get in the way of its repetition, or undo a later step. */
 static int become(const struct program *p)
 {
+        const struct child *child = p->userdata;
+
         if (chdir("/") < 0)
                 return -errno;
-        return user_become(p->userdata);
+        TRY(user_become(child->user));
+        return fork_die_with(child->parent, SIGKILL);
 }
 
 static void complain_of_start(const struct program *p, int r)
@@ -118,7 +129,7 @@ bool setup_run(const struct setup_command *command, char **ret)
         words_print(home, sizeof(home), "HOME=%s", user.home);
         r = program_run(
                 &(struct program){ "/usr/bin/env", argv, environment, become, complain_of_start,
-                                   &user },
+                                   &(struct child){ &user, getpid() } },
                 &(struct program_io){ .input = command->input,
                                       .n_input = command->input ? strlen(command->input) : 0,
                                       .output = &output,

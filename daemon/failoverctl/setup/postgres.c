@@ -374,17 +374,18 @@ static enum ctl_exit release(struct setup *s)
         const json_t *db = setup_database(s);
         _cleanup_(freep) char *pg_ctl = setup_print("%s/pg_ctl", text_at(db, "bin_dir"));
         _cleanup_(freep) char *said = NULL;
+        _cleanup_(freep) char *state = NULL;
         const char *dir = text_at(db, "data_dir"), *user = text_at(db, "user");
+        const struct setup_command stop = {
+                SETUP_ARGV(pg_ctl, "stop", "-m", "fast", "-t", "110", "-D", dir), user, NULL
+        };
+        const struct setup_command status = { SETUP_ARGV(pg_ctl, "status", "-D", dir), user, NULL };
 
-        if (setup_is_first(s) || bool_at(s->own, "keeps_data") ||
-            !setup_run(
-                    &(struct setup_command){ SETUP_ARGV(pg_ctl, "status", "-D", dir), user, NULL },
-                    &said))
+        /* It is asked afterwards, because a server that an interrupted command has stopped can end at any moment. */
+        if (setup_is_first(s) || bool_at(s->own, "keeps_data") || setup_run(&stop, &said) ||
+            !setup_run(&status, &state))
                 return CTL_YES;
-        return setup_do(s->c, "stop PostgreSQL",
-                        &(struct setup_command){
-                                SETUP_ARGV(pg_ctl, "stop", "-m", "fast", "-t", "110", "-D", dir),
-                                user, NULL });
+        return ctl_fail(s->c, CTL_NO, "cannot stop PostgreSQL: %s", said);
 }
 
 /* @sql may use :'certificate' and :'key', which psql quotes. */

@@ -1,19 +1,26 @@
 /* The pieces of the guided set-up that need no running machine. */
+#include <poll.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
 #include "daemon/failoverctl/setup/setup.h"
+#include "election/base/compat.h"
 #include "election/base/words.h"
 #include "system/files.h"
 #include "tests/lib/scratch.h"
+#include "tests/lib/skip.h"
 
 #define FINGERPRINT "0123456789ABCDEF0123456789ABCDEF0123456789ABCDEF0123456789ABCDEF"
 #define SECRET "00112233445566778899AABBCCDDEEFF"
+
+enum { PATIENCE_MSEC = 60000 };
 
 struct rig {
         struct ctl c;
@@ -86,6 +93,33 @@ static void token_that_was_cut_or_extended_is_refused(void **state)
         }
 }
 
+/* The program kills its command, and would then run for minutes, with the pipe open. */
+static void program_ends_with_its_command(void **state)
+{
+        const char *const argv[] = { "sh", "-c", "kill -KILL $PPID; exec sleep 120", NULL };
+        struct pollfd end = { .events = POLLIN };
+        int fds[2], status, self = pidfd_open(getpid(), 0);
+        pid_t command;
+
+        (void)state;
+        if (self < 0)
+                skip_because("valgrind knows no pidfd");
+        assert_int_equal(close(self), 0);
+        assert_int_equal(pipe(fds), 0);
+        command = fork();
+        if (command == 0) {
+                char *said = NULL;
+
+                _exit(setup_run(&(struct setup_command){ .argv = argv }, &said));
+        }
+        assert_int_equal(close(fds[1]), 0);
+        assert_int_equal(waitpid(command, &status, 0), command);
+        assert_true(WIFSIGNALED(status));
+        end.fd = fds[0];
+        assert_int_equal(poll(&end, 1, PATIENCE_MSEC), 1);
+        assert_int_equal(close(fds[0]), 0);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -94,6 +128,7 @@ int main(void)
                 cmocka_unit_test_setup_teardown(another_configuration_is_never_replaced, rig_new,
                                                 rig_free),
                 cmocka_unit_test(token_that_was_cut_or_extended_is_refused),
+                cmocka_unit_test(program_ends_with_its_command),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
