@@ -1,6 +1,7 @@
 """From Patroni and back, under load: docs/migrate/patroni.md."""
 
 import json
+import re
 
 import pytest
 
@@ -168,6 +169,17 @@ def test_way_back_keeps_what_has_changed_meanwhile(build, patroni_image, newest)
         wait_for("the address to move", lambda: lab.holders() == [lab.db1], poll=0.5)
 
 
+def begin_on_leader(lab, unit):
+    """Returns the lines for the other machines."""
+    def lines():
+        said = lab.db1.run("journalctl", "--all", "-o", "cat", "-u", unit)
+        found = dict(re.findall(r"On (\S+), run:\s+(failoverctl .*)", said))
+        return len(found) == 2 and found
+
+    lab.db1.run("systemd-run", "--unit", unit, "failoverctl", "from-patroni", *WITNESS)
+    return wait_for("the lines", lines, poll=0.5)
+
+
 def test_refusals_and_an_early_way_back_leave_patroni_alone(build, patroni_image):
     with Patronis(build, patroni_image, "debian") as lab:
         lab.set_up()
@@ -182,11 +194,20 @@ def test_refusals_and_an_early_way_back_leave_patroni_alone(build, patroni_image
             equal(refused(*WITNESS), ["/root/confd"], "what is refused beside confd")
             lab.db1.run("systemctl", "stop", "confd")
             check("begin on the leader, db1" in lab.db2.run("failoverctl", "from-patroni", *WITNESS, check=False), "")
-            lab.db1.run("systemd-run", "--unit=first", "failoverctl", "from-patroni", *WITNESS)
-            wait_for("the lines", lambda: "--join" in lab.db1.run("journalctl", "-u", "first"), poll=0.5)
+            old = begin_on_leader(lab, "first")
             check("bootstrap" not in lab.db1.run("failoverctl", "status", check=False), "status advises a bootstrap")
             lab.db1.run("systemctl", "stop", "first")
-            lab.come_back([lab.db1])
+
+            lab.db1.run("rm", "/var/lib/failoverd/tls/invited-witness")  # as good as expired
+            check("has expired" in lab.witness.run(*old["witness"].split(), check=False), "the old line works")
+            new = begin_on_leader(lab, "second")
+            equal(new["db2"], old["db2"], "the line that is still good")
+            check("another line" in lab.witness.run(*new["db2"].split(), check=False), "it takes the line of db2")
+            lab.witness.run("systemd-run", "--unit=second", *new["witness"].split())
+            wait_for("the witness to join",
+                     lambda: "wait until the command" in lab.witness.run("journalctl", "-u", "second"), poll=0.5)
+            lab.on_each([lab.db1, lab.witness], "systemctl", "stop", "second")
+            lab.come_back([lab.db1, lab.witness])
         check(not lab.rest(lab.db1, "/config").get("pause"), "Patroni is paused")
         equal(lab.db1.run("systemctl", "is-active", lab.unit, "failoverd", check=False).split(), ["active", "inactive"],
               "the units")

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "daemon/failoverctl/patroni/internal.h"
+#include "daemon/tls/authority.h"
 #include "election/base/words.h"
 #include "system/files.h"
 
@@ -73,25 +74,33 @@ static enum ctl_exit start_daemon(struct run *r)
         return setup_start_daemon(r->c);
 }
 
-/* A repetition prints the same lines, because the operator may be typing one. */
+static bool needs_line(const struct handover *h, const char *name)
+{
+        char serial[TLS_SERIAL_SIZE];
+
+        if (is_at(h->facts, "name", name))
+                return false;
+        return !json_object_get(value_at(h->facts, "lines"), name) ||
+               (!tls_is_invited(h->c->conf, name) && !tls_last_serial(h->c->conf, name, serial));
+}
+
+/* A repetition replaces only a line that has expired unused, because the operator may be typing one. */
 static enum ctl_exit invite(struct handover *h)
 {
-        json_auto_t *lines = json_object();
         const json_t *member;
         size_t i;
 
-        if (has_value(h->facts, "lines"))
-                return CTL_YES;
+        if (!has_value(h->facts, "lines"))
+                handover_set(h, "lines", json_object());
         json_array_foreach(value_at(h->facts, "terms.members"), i, member) {
                 char token[SETUP_TOKEN_SIZE];
 
-                if (is_at(member, "name", handover_fact(h, "name")))
+                if (!needs_line(h, text_at(member, "name")))
                         continue;
                 SETUP_TRY(setup_invite(h->c, text_at(member, "name"), token));
-                json_object_set_new(lines, text_at(member, "name"),
+                json_object_set_new(value_at(h->facts, "lines"), text_at(member, "name"),
                                     json_string(terms_encode(h, token)));
         }
-        handover_set(h, "lines", TAKE_PTR(lines));
         return handover_save(h);
 }
 
@@ -452,15 +461,36 @@ static const char *read_join(struct handover *h)
         return handover_print(h, "%.*s", (int)strcspn(line, "\r\n"), line);
 }
 
+static enum ctl_exit take_line(struct handover *h)
+{
+        return terms_decode(h, read_join(h))
+                       ? CTL_YES
+                       : ctl_fail(h->c, CTL_USAGE,
+                                  "--join takes the whole word that the leader has printed");
+}
+
+/* Its token may replace one that has expired. */
+static enum ctl_exit take_line_again(struct handover *h)
+{
+        json_auto_t *before = json_deep_copy(h->facts);
+
+        SETUP_TRY(take_line(h));
+        if (!is_at(before, "name", handover_fact(h, "name")) ||
+            !json_equal(value_at(before, "terms"), value_at(h->facts, "terms")))
+                return ctl_fail(
+                        h->c, CTL_REFUSED,
+                        "a handover with another line has begun here; repeat it without --join, or take it back: failoverctl to-patroni");
+        return h->c->options.dry_run || json_equal(before, h->facts) ? CTL_YES : handover_save(h);
+}
+
 static enum ctl_exit prepare(struct handover *h)
 {
         const struct ctl_options *o = &h->c->options;
         const json_t *leader;
         bool is_witness;
 
-        if (o->join && !terms_decode(h, read_join(h)))
-                return ctl_fail(h->c, CTL_USAGE,
-                                "--join takes the whole word that the leader has printed");
+        if (o->join)
+                SETUP_TRY(take_line(h));
         is_witness = bool_at(
                 find_by(value_at(h->facts, "terms.members"), "name", handover_fact(h, "name")),
                 "witness");
@@ -507,7 +537,10 @@ enum ctl_exit ctl_from_patroni(struct ctl *c)
                 if (is_at(h.facts, "phase", "returning"))
                         return ctl_fail(c, CTL_REFUSED,
                                         "the way back is unfinished; run: failoverctl to-patroni");
-                p.n_steps = is_at(h.facts, "phase", "left") ? 0 : p.n_steps;
+                if (is_at(h.facts, "phase", "left"))
+                        p.n_steps = 0;
+                else if (o->join)
+                        SETUP_TRY(take_line_again(&h));
         } else {
                 json_object_clear(h.facts);
                 SETUP_TRY(prepare(&h));
