@@ -25,6 +25,9 @@ static const usec_t patience[] = {
 /* A member gets longer in a restart, because it must take over if the server does not start. */
 #define PATIENCE_IN_RESTART USEC_PER_SEC
 
+/* After an upgrade, a member that was sent away must be cloned, and a logical consumer has lost its last changes. */
+#define PATIENCE_IN_UPGRADE (10 * USEC_PER_SEC)
+
 /* For the server's answer: a part of the time that the shutdown has, within these limits. */
 #define ASK_PART 10
 #define ASK_MIN (200 * USEC_PER_MSEC)
@@ -76,6 +79,7 @@ void receivers_ask(struct agent *a, const struct step *s)
 
         receivers_forget(a);
         r->is_restart = s->notes->before_restart;
+        r->is_upgrade = s->type == FAILOVER_STEP_UPGRADE;
         r->is_planned = a->watch.state == WATCH_ALIVE && v->known &&
                         (!v->in_recovery || v->leads || r->is_restart);
         if (!r->is_planned || a->health.hung)
@@ -121,6 +125,9 @@ static struct receiver *find(struct agent *a, pid_t pid)
 
 static bool is_awaited(const struct receivers *r, const struct receiver *one, struct instant now)
 {
+        /* Only logical senders hold up the stages before the checkpoint for long. */
+        if (r->is_upgrade && (one->may_take_over || r->stage < SHUTDOWN_WRITES_CHECKPOINT))
+                return instant_until(now, r->stage_since) < PATIENCE_IN_UPGRADE;
         if (!one->may_take_over)
                 return false;
         return !r->is_restart || r->stage == SHUTDOWN_ENDS_CLIENTS ||

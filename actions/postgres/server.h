@@ -165,6 +165,7 @@ enum shutdown_stage {
 struct receivers {
         bool is_planned; /* otherwise nobody is sent away */
         bool is_restart; /* so nobody is to take over */
+        bool is_upgrade; /* so whoever misses WAL now will never get it */
         bool is_asked;
         unsigned n;
         struct receiver list[RECEIVERS_MAX];

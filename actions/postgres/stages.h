@@ -93,6 +93,9 @@ extern const struct step_kind step_recover; /* step-recover.c */
 extern const struct step_kind step_adopt_backup; /* step-lead.c */
 extern const struct step_kind step_upgrade; /* step-upgrade.c */
 
+/* Its phases before the commit; step-convert.c */
+step_stage phase_ready, phase_stop, phase_settle, phase_convert, phase_link;
+
 /* Returns what is wrong with them, or NULL. */
 const char *step_upgrade_take_args(struct step *s, const json_t *args);
 

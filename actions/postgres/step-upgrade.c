@@ -18,11 +18,11 @@ struct phase {
 
 /* clang-format off */
 static const struct phase phases[UPGRADE_PHASES] = {
-        [UPGRADE_READY]    = { NULL },
-        [UPGRADE_STOP]     = { NULL, .begins_marker = true, .advances_marker = true },
-        [UPGRADE_SETTLE]   = { NULL, .begins_marker = true, .advances_marker = true },
-        [UPGRADE_CONVERT]  = { NULL, .advances_marker = true },
-        [UPGRADE_LINK]     = { NULL, .advances_marker = true },
+        [UPGRADE_READY]    = { phase_ready },
+        [UPGRADE_STOP]     = { phase_stop, .begins_marker = true, .advances_marker = true },
+        [UPGRADE_SETTLE]   = { phase_settle, .begins_marker = true, .advances_marker = true },
+        [UPGRADE_CONVERT]  = { phase_convert, .advances_marker = true },
+        [UPGRADE_LINK]     = { phase_link, .advances_marker = true },
         [UPGRADE_CONCLUDE] = { NULL },
 };
 /* clang-format on */
@@ -52,10 +52,12 @@ static const char *take_checkpoint(const json_t *args, struct upgrade_order *o)
 {
         const char *system_id = text_at(args, "system_id");
 
-        if (integer_at(args, "checkpoint") <= 0 || system_id[0] == '\0' ||
+        if (integer_at(args, "checkpoint") <= 0 || integer_at(args, "timeline") <= 0 ||
+            integer_at(args, "timeline") > UINT32_MAX || system_id[0] == '\0' ||
             strlen(system_id) >= sizeof(o->system_id))
-                return "checkpoint or system_id is missing";
+                return "checkpoint, timeline or system_id is missing";
         o->checkpoint = (uint64_t)integer_at(args, "checkpoint");
+        o->timeline = (uint32_t)integer_at(args, "timeline");
         memcpy(o->system_id, system_id, strlen(system_id) + 1);
         return NULL;
 }

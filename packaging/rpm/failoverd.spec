@@ -27,6 +27,7 @@ BuildRequires:  pkgconfig(libssl) >= 3.0
 BuildRequires:  pkgconfig(libsystemd)
 BuildRequires:  pkgconfig(ncursesw)
 BuildRequires:  pkgconfig(yaml-0.1)
+Requires:       gzip tar
 Requires(pre,post,preun,postun): coreutils grep systemd
 
 %description

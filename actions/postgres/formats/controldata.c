@@ -10,6 +10,8 @@
 
 enum { OID_OF_MANY = 8 * 16384 }; /* a server begins with FirstNormalObjectId, 16384, and skips 8192 behind a crash */
 
+enum { CHECKPOINT_SIZE_MAX = 192 }; /* its record has 120 bytes, and may span the header of a page */
+
 const struct control_limit controldata_limits[CONTROL_LIMITS] = {
         { "max_connections", "max_connections setting" },
         { "max_worker_processes", "max_worker_processes setting" },
@@ -66,6 +68,8 @@ static void take(struct controldata *c, const char *name, const char *value)
                 c->next_oid = (uint32_t)strtoul(value, NULL, 10);
         else if (strcmp(name, "Bytes per WAL segment") == 0)
                 c->segment_size = (uint32_t)strtoul(value, NULL, 10);
+        else if (strcmp(name, "Catalog version number") == 0)
+                c->catalog_version = (uint32_t)strtoul(value, NULL, 10);
         else if (strcmp(name, "wal_log_hints setting") == 0)
                 c->wal_log_hints = strcmp(value, "on") == 0;
         else if (strcmp(name, "Data page checksum version") == 0)
@@ -116,6 +120,16 @@ bool controldata_is_clean(const struct controldata *c)
 bool controldata_was_primary(const struct controldata *c)
 {
         return c->state == CONTROL_SHUT_DOWN || c->state == CONTROL_IN_PRODUCTION;
+}
+
+bool controldata_is_copy_at(const struct controldata *standby, const struct controldata *primary)
+{
+        /* After a switch of the WAL file, two timelines easily have a checkpoint at the same position. */
+        return standby->state == CONTROL_SHUT_DOWN_IN_RECOVERY &&
+               strcmp(standby->system_id, primary->system_id) == 0 &&
+               standby->timeline == primary->timeline &&
+               standby->checkpoint == primary->checkpoint &&
+               standby->recovery_end <= standby->checkpoint + CHECKPOINT_SIZE_MAX;
 }
 
 void controldata_limit_names(const char *ret[static CONTROL_LIMITS + 1])

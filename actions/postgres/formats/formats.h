@@ -199,6 +199,7 @@ struct controldata {
         uint64_t redo; /* where a recovery from it begins; 0 if not known */
         uint64_t recovery_end; /* a standby is not consistent before it; 0 for none */
         uint32_t recovery_end_timeline;
+        uint32_t catalog_version; /* a part of the name of its directory in a tablespace */
         bool wal_log_hints;
         bool checksums;
         uint32_t next_oid; /* of the last checkpoint; 0 if not known */
@@ -217,6 +218,12 @@ bool controldata_is_clean(const struct controldata *c);
 
 /* The last server in this directory wrote, as a primary. */
 bool controldata_was_primary(const struct controldata *c);
+
+/*
+ * Whether @standby has all that @primary had at its shutdown checkpoint, on disk, and nothing else. No position of
+ * replay and no comparison of files can show that. Of @primary, only identifier, checkpoint and timeline count.
+ */
+bool controldata_is_copy_at(const struct controldata *standby, const struct controldata *primary);
 
 /* --- hba.c: failoverd's block in pg_hba.conf. Pure. */
 

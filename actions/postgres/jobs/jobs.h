@@ -48,6 +48,7 @@ struct upgrade_order {
         unsigned from, to; /* major versions; not for UPGRADE_CONCLUDE */
         /* For UPGRADE_SETTLE and UPGRADE_LINK: the old master's last checkpoint, and its database. */
         uint64_t checkpoint;
+        uint32_t timeline;
         char system_id[24];
         /* For UPGRADE_CONCLUDE. */
         unsigned in_force; /* the service's major version */

@@ -25,3 +25,115 @@ uint64_t upgrade_measure_servers(const struct layout *l);
  * the log of a pg_upgrade that has not succeeded. Returns 0, or fails the job.
  */
 int upgrade_end_servers(struct work *w, const struct layout *l);
+
+/* --- pg-upgrade.c */
+
+/* work_look() for the new data directory. */
+int upgrade_look_at_new(struct work *w, const struct layout *l);
+
+/*
+ * Runs pg_upgrade on the stopped database and the prepared cluster, whose first role is @superuser. Returns 0, or
+ * fails the job with the cause. Changes the working directory.
+ */
+int pg_upgrade_run(struct work *w, const struct layout *l, const char *superuser);
+
+/* --- bundle.c */
+
+/*
+ * The bundle is what a standby needs beside its own files: the new cluster without the relations that pg_upgrade has
+ * linked, and a list of those. The files are in compressed tar archives, one for each *piece*. A piece is a directory
+ * that may be anywhere on each node.
+ */
+
+#define PIECE_DATA "data"
+#define PIECE_WAL "pg_wal"
+
+struct piece {
+        char name[16]; /* one of the above, or a tablespace's OID */
+        const char *old, *new; /* its directory in each version */
+        const char *databases; /* where their directories are in both: "base" or "." */
+        pid_t tar; /* while it is being packed */
+};
+
+/* What a conversion was made from, and what it has made. */
+struct conversion {
+        struct controldata old; /* at the master's last checkpoint */
+        struct controldata new;
+};
+
+struct bundle {
+        struct piece pieces[PARTS_MAX + 2];
+        size_t n;
+        struct buffer
+                relations; /* for COPY: a line with piece, database and file number for each */
+};
+
+void bundle_done(struct bundle *b);
+
+/* Fails unless the programs for archives are installed. */
+int bundle_find_tools(struct work *w);
+
+/* Lists the pieces of this node. They need not exist in the new version yet. */
+int bundle_find_pieces(struct work *w, const struct layout *l, const struct conversion *c,
+                       struct bundle *b);
+
+/*
+ * Begins to pack the pieces into @dir, and fills b->relations. Fails if a linked file was written after the file
+ * @since, because no standby would have that change.
+ */
+int bundle_begin(struct work *w, struct bundle *b, const char *dir, const char *since);
+/* Waits until the archives are complete. */
+int bundle_finish(struct work *w, struct bundle *b, const char *dir);
+
+/* Unpacks @archive into p->new, which exists. Fails unless it is whole, and has only files and directories below that. */
+int bundle_unpack(struct work *w, const struct piece *p, const char *archive);
+
+/* Brings the file systems of the new pieces to disk. */
+int bundle_sync(struct work *w, const struct bundle *b);
+/* The same for the one that has @dir. */
+int bundle_sync_dir(struct work *w, const char *dir);
+
+/* --- courier.c */
+
+/*
+ * The courier is a scratch PostgreSQL that hands out the bundle. It takes the master's port during the pause, with
+ * the master's TLS settings and its rules for replication, so a standby reaches it exactly if it could stream.
+ */
+
+/* Creates it after the running server at @conn, and tests that it starts. */
+int courier_prepare(struct work *w, const struct layout *l, PGconn *conn);
+/* Starts it unless it runs, and does not wait. It outlasts the job. */
+int courier_launch(struct work *w, const struct layout *l, pid_t *ret);
+/* Waits until that process accepts connections. */
+int courier_await(struct work *w, const struct layout *l, pid_t pid);
+/* Where it finds the archives. */
+const char *courier_bundle_dir(const struct layout *l);
+/* Publishes the complete bundle, all at once. */
+int courier_load(struct work *w, const struct layout *l, const struct conversion *c,
+                 const struct bundle *b);
+
+/* A standby's side. All return 0, or fail the job. */
+int courier_connect(struct work *w, PGconn **ret);
+/* Fills in the identity and checkpoint of both, and the new one's catalog version and checksums. */
+int courier_ask_conversion(struct work *w, PGconn *conn, struct conversion *ret);
+/* Fails unless the bundle has as many pieces as @b. */
+int courier_check_pieces(struct work *w, PGconn *conn, const struct bundle *b);
+/* Copies the archive of @p to @path, and adds its size to @bytes. */
+int courier_fetch(struct work *w, PGconn *conn, const struct piece *p, const char *path,
+                  uint64_t *bytes);
+/* A row with the database's OID and the file number for each linked relation of @p. */
+int courier_ask_relations(struct work *w, PGconn *conn, const struct piece *p, PGresult **ret);
+
+/* --- work-convert.c: The master's phases. */
+
+work_job work_upgrade_ready; /* all that can be done while clients are served */
+work_job work_upgrade_await_standbys; /* gives them time to replay a backlog; never fails for one */
+work_job work_upgrade_stopped; /* tests that the shutdown was clean, and bars starts */
+work_job work_upgrade_convert; /* finds the new cluster's control data */
+
+/* --- work-link.c: A standby's phases. */
+
+work_job
+        work_upgrade_replay; /* waits until the running standby is past the master's last checkpoint */
+work_job work_upgrade_settled; /* tests that it has stopped exactly there */
+work_job work_upgrade_link;

@@ -1,0 +1,164 @@
+/* The master's phases of an upgrade: "ready", the end of "stop", and "convert". */
+#include <errno.h>
+#include <poll.h>
+#include <string.h>
+
+#include "actions/postgres/jobs/upgrade/conversion.h"
+#include "actions/postgres/jobs/upgrade/prepare.h"
+#include "system/clock.h"
+#include "system/files.h"
+
+#define BACKLOG_SMALL (UINT64_C(16) << 20) /* bytes of WAL that are replayed beside pg_upgrade */
+#define BACKLOG_STANDS_STILL (2 * USEC_PER_SEC)
+#define BACKLOG_PATIENCE (30 * USEC_PER_SEC)
+#define BEGUN "begun" /* in the scratch directory: pg_upgrade has had the prepared cluster */
+
+enum { BACKLOG_LOOK_MSEC = 100 };
+
+/* --- Before the pause */
+
+/*
+ * pg_upgrade would begin with timeline 1 again, and later promotions would then repeat the names of history files that
+ * are in the archive. It never lowers a timeline, though, so the prepared cluster gets ours.
+ */
+static int keep_timeline(struct work *w, const struct layout *l)
+{
+        uint32_t timeline = w->order.details->timeline;
+        const char *history = work_text("pg_wal/%08X.history", timeline);
+        const char *const args[] = { "-l", work_text("%08X%016X", timeline, 1), l->built, NULL };
+        int r;
+
+        TRY(work_run_path(w, work_text("%s/pg_resetwal", l->new.bin_dir), args, NULL, NULL));
+        if (!work_has_file(w, history))
+                return 0;
+        r = file_copy(work_file(w, history), work_text("%s/%s", l->built, history));
+        return r < 0 ? work_fail_errno(w, r, "cannot copy %s", work_file(w, history)) : 0;
+}
+
+static void fail_at_first(const char *text, const char *remedy, void *userdata)
+{
+        struct work *w = userdata;
+
+        if (w->error[0] == '\0')
+                (void)work_fail(w, "%s: %s", text, remedy);
+}
+
+int work_upgrade_ready(struct work *w)
+{
+        _cleanup_(PQfinishp) PGconn *conn = NULL;
+        char superuser[DBNAME_SIZE];
+        struct layout l;
+
+        TRY(layout_find(w, w->order.details->upgrade.to, &l));
+        if (layout_check(w, &l, fail_at_first, w) > 0)
+                return -EIO;
+        TRY(upgrade_find_prepared(w, &l, superuser));
+        TRY(bundle_find_tools(w));
+        TRY(work_connect_locally(w, NULL, NULL, &conn));
+        work_log("progress", "preparing the transfer to the standbys");
+        TRY(keep_timeline(w, &l));
+        TRY(courier_prepare(w, &l, conn));
+        /* What is written now need not be during the pause. */
+        return bundle_sync_dir(w, l.built);
+}
+
+int work_upgrade_await_standbys(struct work *w)
+{
+        static const char sql[] =
+                "SELECT max(pg_current_wal_flush_lsn() - replay_lsn) FROM pg_stat_replication"
+                " JOIN pg_replication_slots ON active_pid = pid WHERE starts_with(slot_name, 'failoverd_')";
+        _cleanup_(PQfinishp) PGconn *conn = NULL;
+        struct instant begun = clock_now(), shrunk = begun;
+        uint64_t least = UINT64_MAX;
+
+        TRY(work_connect_locally(w, NULL, NULL, &conn));
+        for (;;) {
+                struct instant now = clock_now();
+                char text[TEXT_SIZE];
+                uint64_t backlog;
+
+                TRY(work_ask(w, conn, sql, text));
+                backlog = text[0] == '-' ? 0 : strtoull(text, NULL, 10);
+                if (backlog < least) {
+                        least = backlog;
+                        shrunk = now;
+                }
+                if (backlog <= BACKLOG_SMALL || instant_until(now, begun) >= BACKLOG_PATIENCE ||
+                    instant_until(now, shrunk) >= BACKLOG_STANDS_STILL)
+                        return 0;
+                work_log("progress", "a standby has %u MB of WAL to replay",
+                         (unsigned)(backlog >> 20));
+                (void)poll(NULL, 0, BACKLOG_LOOK_MSEC);
+        }
+}
+
+/* --- The shutdown */
+
+static int look_at_old(struct work *w)
+{
+        TRY(work_inspect(w));
+        if (!w->found->has_control || w->found->control.state != CONTROL_SHUT_DOWN ||
+            work_finds_server(w))
+                return work_fail(w, "the database was not shut down cleanly as the primary");
+        return 0;
+}
+
+int work_upgrade_stopped(struct work *w)
+{
+        TRY(marker_bar_starts(w));
+        return look_at_old(w);
+}
+
+/* --- The conversion */
+
+static int hand_out(struct work *w, const struct layout *l, const struct conversion *c)
+{
+        _cleanup_(bundle_done) struct bundle b = { 0 };
+        const char *dir = courier_bundle_dir(l);
+        pid_t courier = 0;
+
+        work_log("progress", "packing the new catalogs");
+        TRY(bundle_find_pieces(w, l, c, &b));
+        TRY(bundle_begin(w, &b, dir, work_text("%s/" BEGUN, l->scratch)));
+        TRY(courier_launch(w, l, &courier));
+        /* The bundle has been listed, so it gets none of this node's own files. */
+        TRY(upgrade_configure(w, l, l->built));
+        TRY(work_mark_standby(w, l->built));
+        TRY(bundle_sync(w, &b));
+        TRY(bundle_finish(w, &b, dir));
+        TRY(courier_await(w, l, courier));
+        return courier_load(w, l, c, &b);
+}
+
+static int repeat(struct work *w, const struct layout *l)
+{
+        pid_t courier = 0;
+
+        TRY(upgrade_look_at_new(w, l));
+        TRY(courier_launch(w, l, &courier));
+        return courier_await(w, l, courier);
+}
+
+int work_upgrade_convert(struct work *w)
+{
+        char superuser[DBNAME_SIZE];
+        struct marker m = { 0 };
+        const struct layout *l = &m.layout;
+        struct conversion c;
+
+        TRY(marker_read(w, &m));
+        if (m.phase == UPGRADE_CONVERT)
+                return repeat(w, l);
+        if (m.phase != UPGRADE_STOP)
+                return work_fail(w, "the database has not been stopped as the master");
+        if (file_exists(work_text("%s/" BEGUN, l->scratch)))
+                return work_fail(w, "an earlier run of pg_upgrade was interrupted");
+        TRY(upgrade_find_prepared(w, l, superuser));
+        TRY(look_at_old(w));
+        c.old = w->found->control;
+        TRY(work_touch(w, work_text("%s/" BEGUN, l->scratch)));
+        TRY(pg_upgrade_run(w, l, superuser));
+        TRY(upgrade_look_at_new(w, l));
+        c.new = w->found->control;
+        return hand_out(w, l, &c);
+}
