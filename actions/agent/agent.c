@@ -196,6 +196,12 @@ static void take_settings(struct agent *a, const json_t *message)
                 a->database->take_settings(a, message);
 }
 
+static void take_upgrade(struct agent *a, const json_t *message)
+{
+        if (a->database->take_upgrade)
+                a->database->take_upgrade(a, message);
+}
+
 static void take_retire(struct agent *a, const json_t *message)
 {
         (void)message;
@@ -211,6 +217,7 @@ static const struct {
         { "release", hold_release, true }, { "run", take_run, true },
         { "retire", take_retire, false },  { "sync", take_sync, true },
         { "settings", take_settings, true }, { "cancel", take_cancel, true },
+        { "upgrade", take_upgrade, true },
 };
 
 static void on_message(struct link *l, const char *type, json_t *message, void *userdata)

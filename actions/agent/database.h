@@ -52,6 +52,8 @@ struct database {
         void (*follow)(struct agent *a); /* the settings or the members have changed; or NULL */
         /* takes a "settings" message, with what all databases of the service share; or NULL */
         void (*take_settings)(struct agent *a, const json_t *message);
+        /* takes an "upgrade" message, with a request about a major upgrade; or NULL */
+        void (*take_upgrade)(struct agent *a, const json_t *message);
         /* the agent is to end: calls agent_exit(), now or soon; or NULL */
         void (*leave)(struct agent *a);
 

@@ -101,6 +101,7 @@ static void done(struct agent *a)
         latch_done(a);
         guard_end(a);
         service_done(a);
+        preview_done(a);
         session_free(s->watching);
         session_free(s->acting);
         session_free(s->background);
@@ -115,6 +116,7 @@ static void begin(struct agent *a)
         server_read_marker(a); /* the previous agent may have changed it until now */
         unit_look(a);
         server_check_copy(a);
+        preview_begin(a);
         view_hurry(a);
         /* A service that has had a master is ours to start, whichever agent has set it up. */
         if (a->epoch.highest > 0)
@@ -251,6 +253,7 @@ const struct database postgres = {
         .begin = begin,
         .follow = follow,
         .take_settings = service_take,
+        .take_upgrade = preview_take,
         .leave = guard_leave,
 
         .signs = &postgres_signs,

@@ -265,6 +265,7 @@ struct server {
         struct access access;
         struct round round;
         struct service service;
+        struct previewing preview;
         struct idle_slots idle_slots;
         char archive_warning[TEXT_SIZE]; /* a warning of WAL that waits for the archive, or empty */
         char programs_warning[TEXT_SIZE]; /* likewise, of the programs that a rejoin runs */

@@ -99,7 +99,7 @@ ACYCLIC_ROOMS = {
     "failoverctl": None,
     "agent": ["jobs", "report", "hold"],
     "postgres": ["formats", "jobs/base", "jobs/config", "jobs/probes", "jobs/wal", "jobs/slots", "jobs/rejoin",
-                 "jobs/setup", "jobs/upgrade", "jobs", "tasks"],
+                 "jobs/setup", "jobs/upgrade", "jobs/preview", "jobs", "tasks"],
     "mysql": ["formats", "base", "jobs/base", "jobs/data", "jobs/rejoin", "jobs/setup", "jobs", "tasks", "."],
 }
 

@@ -56,6 +56,27 @@ struct upgrade_order {
         bool is_linked; /* this node's new data directory counts */
 };
 
+/* What failoverctl asks about a major upgrade; see tasks/preview.c. */
+enum request_action {
+        REQUEST_NONE, /* only remove what was cut off */
+        REQUEST_WITHDRAWN, /* and a prepared cluster */
+        REQUEST_CHECK,
+        REQUEST_PREPARE,
+        REQUEST_MEASURE,
+        REQUEST_REMOVE,
+};
+
+struct upgrade_request {
+        uint64_t id; /* 0: there is none */
+        enum request_action action;
+        unsigned to;
+        bool is_forced; /* logical slots may be lost */
+};
+
+enum { PREVIEW_ANSWER_SIZE = 16000 };
+/* In the state directory, for as long as a request may have left something on the data's disk. */
+#define PREVIEW_NOTE_FILE "upgrade-preview"
+
 struct details {
         uint32_t timeline; /* where this server is, if it runs */
         uint64_t lsn;
@@ -91,6 +112,7 @@ struct details {
         char target[NAME_SIZE]; /* of a switchover; or empty */
         struct idle_mark idle;
         const struct service_files *on_trial;
+        struct upgrade_request request;
         struct upgrade_order upgrade;
 };
 
@@ -134,6 +156,7 @@ struct findings {
         bool has_control;
         struct controldata control;
         unsigned version; /* major version of the data directory */
+        char answer[PREVIEW_ANSWER_SIZE]; /* to details->request, as JSON */
 };
 
 /* Runs at the start of each job. */
@@ -216,6 +239,7 @@ work_job work_disconnect_standbys;
 work_job work_access; /* repairs pg_hba.conf and the members' privileges */
 work_job work_service_trial; /* whether a server would work with details->on_trial */
 work_job work_service_apply; /* puts own->service_files in force in the running server */
+work_job work_preview; /* answers details->request */
 work_job work_grants; /* prints the statements that make our roles */
 work_job work_preflight; /* tells what the server lacks, and changes nothing */
 work_job work_bootstrap;

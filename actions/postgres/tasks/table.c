@@ -41,6 +41,7 @@ const struct task_rule postgres_tasks[] = {
 
         { &service_trial_task,  ON_OURS,     FINISH,   FINISH,   FINISH,   FINISH,    FINISH,    false },
         { &service_apply_task,  ON_RUNNING,  FINISH,   FINISH,   FINISH,   FINISH,    FINISH,    true },
+        { &preview_task,        ON_ANYTHING, FINISH,   CANCEL,   CANCEL,   FINISH,    FINISH,    false },
         { &upstream_task,       ON_STANDBY,  FINISH,   FINISH,   FINISH,   FINISH,    FINISH,    false },
         { &pause_task,          ON_ANY_ROLE, FINISH,   FINISH,   FINISH,   START,     START,     false },
         { &depose_task,         ON_MASTER,   FINISH,   FINISH,   FINISH,   FINISH,    FINISH,    false },

@@ -211,6 +211,23 @@ struct pause {
 
 extern const struct task_kind pause_task;
 
+/* --- preview.c: Requests about a major upgrade. */
+
+struct previewing {
+        struct upgrade_request request;
+        json_t *answer; /* the final one; or NULL */
+        bool is_running; /* the job works on @request, and does not only tidy up */
+        bool is_untidy; /* something may be left to remove */
+        bool has_told_of_wait;
+};
+
+extern const struct task_kind preview_task;
+
+/* An "upgrade" message. */
+void preview_take(struct agent *a, const json_t *message);
+void preview_begin(struct agent *a);
+void preview_done(struct agent *a);
+
 /* --- proofs.c: The probes of a PostgreSQL server; see actions/agent/report/report.h. */
 
 extern const struct task_kind commit_probe, server_probe;

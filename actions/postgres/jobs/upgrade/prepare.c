@@ -60,12 +60,11 @@ static int run_initdb(struct work *w, const struct layout *l, const char *const 
         return work_run_path(w, work_text("%s/initdb", l->new.bin_dir), args, NULL, NULL);
 }
 
-int upgrade_prepare(struct work *w, const struct layout *l, PGconn *conn)
+int upgrade_prepare(struct work *w, const struct layout *l, PGconn *conn, const char *libraries)
 {
         const struct controldata *old = &w->found->control;
         const char *args[INITDB_ARGS_MAX] = { "--no-sync", "--pgdata", l->built };
         _cleanup_(PQclearp) PGresult *options = PQexec(conn, initdb_options_sql);
-        _cleanup_(freep) char *libraries = NULL;
         struct stat st;
         size_t n = 3;
 
@@ -82,7 +81,6 @@ int upgrade_prepare(struct work *w, const struct layout *l, PGconn *conn)
                 args[n++] = "--allow-group-access";
         if (l->built_wal[0] != '\0')
                 args[n++] = work_text("--waldir=%s", l->built_wal);
-        TRY(work_get_setting(w, conn, "shared_preload_libraries", &libraries));
         TRY(layout_make_scratch(w, l));
         TRY(run_initdb(w, l, args));
         return upgrade_write_plain_settings(w, l, conn, l->built, libraries);

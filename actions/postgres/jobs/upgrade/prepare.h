@@ -27,8 +27,8 @@ bool upgrade_copies_file(const struct layout *l, const char *path);
  * upgrade_configure(): the node's own would archive its WAL, or keep pg_upgrade from logging in.
  */
 
-/* Creates it like the cluster of the server at @conn, without syncing. work_look() comes first. */
-int upgrade_prepare(struct work *w, const struct layout *l, PGconn *conn);
+/* Creates it like the cluster of the server at @conn, with @libraries to preload. work_look() comes first. */
+int upgrade_prepare(struct work *w, const struct layout *l, PGconn *conn, const char *libraries);
 
 /* Gives the cluster in @dir those plain settings, which are taken from @conn, and @libraries to preload. */
 int upgrade_write_plain_settings(struct work *w, const struct layout *l, PGconn *conn,

@@ -1,0 +1,120 @@
+/* Checks of what is under way between this server and others, and that pg_upgrade does not carry over. */
+#include <string.h>
+
+#include "actions/postgres/jobs/config/config.h"
+#include "actions/postgres/jobs/preview/preview.h"
+
+/* From this old version on, pg_upgrade keeps logical slots, and the state of subscriptions. */
+enum { KEEPS_LOGICAL = 17 };
+
+/*
+ * Each slot that would be lost, and why. A standby copies failover slots again. pg_upgrade wants a slot read to its
+ * end, which only a connected consumer can do once clients are paused.
+ */
+static const char slots_sql[] =
+        "SELECT slot_name, why FROM pg_replication_slots s, to_jsonb(s) j, LATERAL (SELECT CASE"
+        " WHEN pg_is_in_recovery() THEN CASE WHEN NOT j @> '{\"synced\": true}' THEN 'it is on a standby' END"
+        " WHEN current_setting('server_version_num')::int < %d0000 THEN 'only version %d and later can pass slots on'"
+        " WHEN j->>'invalidation_reason' IS NOT NULL THEN 'it is invalid'"
+        " WHEN NOT active THEN 'nobody reads it' END) r(why)"
+        " WHERE slot_type = 'logical' AND NOT temporary AND why IS NOT NULL ORDER BY 1";
+
+int check_slots(struct preview *p)
+{
+        _cleanup_(PQclearp) PGresult *slots = NULL;
+        bool is_forced = p->request->is_forced;
+
+        TRY(preview_query(p, p->old, work_text(slots_sql, KEEPS_LOGICAL, KEEPS_LOGICAL), &slots));
+        for (int i = 0; i < PQntuples(slots); i++) {
+                const char *name = PQgetvalue(slots, i, 0);
+                const char *drop = work_text(
+                        "%sSELECT pg_drop_replication_slot('%s'); or accept the loss with --force",
+                        p->layout.old.version >= KEEPS_LOGICAL && (p->has & HAS_MASTER)
+                                ? "start its consumer; or "
+                                : "",
+                        name);
+
+                preview_report(
+                        p, is_forced ? PREVIEW_WARNING : PREVIEW_REFUSAL,
+                        is_forced
+                                ? "create it again afterwards, and let its consumer copy the tables again"
+                                : drop,
+                        "the logical slot %s will be lost: %s", name, PQgetvalue(slots, i, 1));
+        }
+        return 0;
+}
+
+/* A subscription that is enabled again skips all changes until it is refreshed. */
+#define SUBSCRIPTIONS_SQL(enabled, before)                                                                             \
+        "SELECT format('the subscription %I in database %I will be disabled, and forget its tables and its position'," \
+        " subname, datname), format('" before                                                                          \
+        "after the upgrade, and before the publisher writes again:"                                                    \
+        " ALTER SUBSCRIPTION %1$I ENABLE; ALTER SUBSCRIPTION %1$I REFRESH PUBLICATION WITH (copy_data = false)',"      \
+        " subname) FROM pg_subscription JOIN pg_database d ON d.oid = subdbid WHERE " enabled
+
+int check_subscriptions(struct preview *p)
+{
+        if (p->layout.old.version >= KEEPS_LOGICAL)
+                return 0;
+        TRY(preview_report_rows(
+                p, PREVIEW_REFUSAL,
+                SUBSCRIPTIONS_SQL("subenabled", "stop the writes on the publisher, let it catch up,"
+                                                " and ALTER SUBSCRIPTION %1$I DISABLE; ")));
+        return preview_report_rows(p, PREVIEW_WARNING, SUBSCRIPTIONS_SQL("NOT subenabled", ""));
+}
+
+int check_prepared(struct preview *p)
+{
+        return preview_report_rows(
+                p, PREVIEW_REFUSAL,
+                "SELECT format('pg_upgrade cannot keep the prepared transaction %L in database %I', gid, database),"
+                " format('let its owner finish it, or run COMMIT PREPARED %1$L or ROLLBACK PREPARED %1$L there', gid)"
+                " FROM pg_prepared_xacts ORDER BY prepared LIMIT 10");
+}
+
+int check_delay(struct preview *p)
+{
+        return preview_report_rows(
+                p, PREVIEW_NOTE,
+                "SELECT format('it is delayed by %s, so it is cloned after the upgrade, and then holds no earlier state',"
+                " current_setting(name)), 'take a backup first, if you may need one of that time'"
+                " FROM pg_settings WHERE name = '" DELAY_SETTING
+                "' AND setting <> '0' AND pg_is_in_recovery()");
+}
+
+static void report_archiver(struct preview *p, const char *command)
+{
+        const struct layout *l = &p->layout;
+
+        if (strstr(command, "pgbackrest"))
+                preview_report(
+                        p, PREVIEW_WARNING,
+                        work_text("after the upgrade, set pg1-path=%s on each node, run pgbackrest "
+                                  "stanza-upgrade, and take a full backup",
+                                  l->new.data_dir),
+                        "pgBackRest refuses the new version's WAL until its stanza is upgraded, and pg_wal grows meanwhile");
+        else if (strstr(command, "barman") || strstr(command, "wal-g") ||
+                 strstr(command, "pg_probackup"))
+                preview_report(
+                        p, PREVIEW_WARNING,
+                        "after the upgrade, give it a new server name or prefix, and take a full backup",
+                        "the backup tool in archive_command sees another database after the upgrade, and may refuse its WAL");
+        else
+                preview_report(
+                        p, PREVIEW_NOTE, "take a base backup after the upgrade",
+                        "archiving goes on, but no earlier backup can replay the new version's WAL");
+}
+
+int check_archive(struct preview *p)
+{
+        char command[TEXT_SIZE];
+
+        TRY(work_ask(
+                p->work, p->old,
+                "SELECT concat(current_setting('archive_library', true), current_setting('archive_command'))"
+                " WHERE current_setting('archive_mode') <> 'off'",
+                command));
+        if (command[0] != '\0')
+                report_archiver(p, command);
+        return 0;
+}
