@@ -117,6 +117,7 @@ const struct route routes[] = {
         { SERVICE "/promote",       POST,        ASK(READ),    ORDER(ADMIN),   .order = DO(PROMOTE) },
         { SERVICE "/remove",        POST,        ASK(READ),    ORDER(ADMIN),   .order = DO(REMOVE) },
         { SERVICE "/bootstrap",     POST,        ASK(READ),    ORDER(ADMIN),   .order = DO(BOOTSTRAP) },
+        { SERVICE "/upgrade",       POST,        ASK(READ),    ORDER(ADMIN),   .order = DO(UPGRADE) },
         { SERVICE "/drill",         POST,        ASK(READ),    ORDER(ADMIN),   .service = api_drill },
         /* Settings may hold passwords, and archive_command runs as the database's user. */
         { SERVICE "/settings",      GET_HEAD,    ASK(ADMIN),   CLOSED,         .service = api_settings },

@@ -15,6 +15,7 @@
 enum {
         SAYINGS_MAX = 32, /* lines of an agent that are kept */
         SCHEDULE_SECONDS_MAX = 366 * 24 * 3600,
+        MAJOR_VERSION_MAX = 999,
 };
 
 /* Who is master. */
@@ -227,7 +228,7 @@ static void reply_ordered(struct call *c)
 /* What the store says of an order that is a key: another one stands there, or there is none. */
 static void reply_store_error(struct call *c, enum store_error error)
 {
-        if (error == STORE_NODE_EXIST)
+        if (error == STORE_NODE_EXIST || error == STORE_TEST_FAILED)
                 api_reply_json(c->request, 409,
                                json_pack("{s:s, s:b}", "error",
                                          "another operation is in progress; see \"failoverctl "
@@ -274,9 +275,30 @@ static void begin_order(struct api *a, struct http_request *r, const struct api_
                 on_ordered(c, &(struct node_effect){ .outcome = NODE_OVERLOADED });
 }
 
+/* The nodes' answers count only for the order itself: its dry run comes before they are asked. */
+static bool take_version(struct api *a, struct http_request *r, const struct api_target *t, const char *to,
+                         struct node_order *order)
+{
+        char why[PROBLEM_TEXT_SIZE];
+        uint64_t version;
+
+        if (!to || number_parse(to, &version) < 0 || version == 0 || version > MAJOR_VERSION_MAX) {
+                api_reply_error(r, HTTP_BADREQUEST, "name the new major version, such as ?to=18");
+                return false;
+        }
+        order->version = (unsigned)version;
+        if (order->is_dry_run || !conf_service_postgres(t->conf) ||
+            !api_survey_objects(a, t, order->version, order->is_forced, why))
+                return true;
+        api_reply_outcome(r, &(struct node_effect){ .outcome = NODE_REFUSED, .text = why });
+        return false;
+}
+
 static bool take_target(struct api *a, struct http_request *r, const struct api_target *t,
                         const char *to, struct node_order *order)
 {
+        if (order->type == NODE_ORDER_UPGRADE)
+                return take_version(a, r, t, to, order);
         if (!to && order->type != NODE_ORDER_FAILOVER)
                 return true;
         if (!to) {

@@ -2,6 +2,7 @@
 #include "daemon/engine/hands.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -65,6 +66,29 @@ static json_t *with_sync(const struct conf *conf, const struct sync_order *order
         return NULL;
 }
 
+static json_t *upgrade_arguments(const struct conf *conf, const struct conf_service *s, const struct node_run *run)
+{
+        const struct upgrade_arguments *u = &run->upgrade;
+        json_t *args = json_pack("{s:s, s:I, s:i, s:i, s:b}", "phase", failover_phase_name(u->phase), "upgrade",
+                                 integer(u->id), "from", (int)u->from, "to", (int)u->to, "force", u->is_forced);
+        json_t *versions;
+
+        /* The agent refuses a phase that lacks an argument. */
+        if (u->phase == FAILOVER_PHASE_SETTLE || u->phase == FAILOVER_PHASE_LINK)
+                (void)json_object_update_new(args, json_pack("{s:I, s:I, s:o, s:o}", "checkpoint", integer(u->last.lsn),
+                                                             "timeline", integer(u->last.timeline), "system_id",
+                                                             json_sprintf("%" PRIu64, u->last.system_id), "primary",
+                                                             peer_object(conf, s, run->peer)));
+        if (u->phase != FAILOVER_PHASE_CONCLUDE)
+                return args;
+        versions = json_array();
+        for (unsigned i = 0; i < u->versions.n; i++)
+                (void)json_array_append_new(versions, json_integer(u->versions.list[i]));
+        (void)json_object_update_new(args, json_pack("{s:o, s:b, s:b}", "versions", versions, "committed",
+                                                     u->is_committed, "linked", u->is_linked));
+        return args;
+}
+
 /* What a step needs to know, by the agent protocol. */
 static json_t *step_arguments(const struct conf *conf, const struct conf_service *s,
                               const struct node_run *run)
@@ -92,6 +116,8 @@ static json_t *step_arguments(const struct conf *conf, const struct conf_service
         case FAILOVER_STEP_CLONE:
                 return json_pack("{s:o, s:o*}", "primary", peer_object(conf, s, run->peer), "stale",
                                  run->is_stale ? json_true() : NULL);
+        case FAILOVER_STEP_UPGRADE:
+                return upgrade_arguments(conf, s, run);
         default:
                 return json_object();
         }
@@ -333,6 +359,15 @@ static uint64_t read_disk_use(const json_t *message)
         return 1000 - (uint64_t)(1000 * (double)left / (double)size);
 }
 
+/* PostgreSQL's, from a number such as 150004. */
+static uint64_t read_major_version(const json_t *message)
+{
+        uint64_t version = 0;
+
+        (void)message_get_u64(message, "version", &version); /* 0 if it is not told */
+        return version / 10000;
+}
+
 static void read_facts(const json_t *message, struct database_facts *ret)
 {
         for (const struct fact *f = fact_table; f->key; f++) {
@@ -413,6 +448,8 @@ bool hands_read_event(const struct conf *conf, const char *type, json_t *message
         } else if (strcmp(type, "status") == 0) {
                 e->type = NODE_HANDS_STATUS;
                 read_status(conf, message, &ret->status);
+                if (conf_service_postgres(conf->services[e->service]))
+                        ret->status.facts.database_version = read_major_version(message);
                 e->status = &ret->status;
         } else if (strcmp(type, "done") == 0) {
                 e->type = NODE_HANDS_DONE;

@@ -64,6 +64,7 @@ enum node_order_type {
          */
         NODE_ORDER_DRAIN,
         NODE_ORDER_SECEDE, /* all other members are lost: this node goes on as the only one */
+        NODE_ORDER_UPGRADE, /* of the database, to the major @version */
 };
 
 /* An operator's command, as it travels from the API to the services. */
@@ -76,6 +77,7 @@ struct node_order {
         size_t service;
         node_id target;
         enum failover_bootstrap bootstrap;
+        unsigned version;
         uint64_t due; /* of a switchover, by the wall clock; 0: now */
         enum failover_drain drain;
         uint64_t spared; /* a bit for each service */
@@ -107,6 +109,7 @@ struct node_run {
         bool for_stop;
         bool is_forced;
         node_id peer;
+        struct upgrade_arguments upgrade;
 };
 
 /* The ways on which a member tries to reach a service's databases. From 1 on, a node's id is its own address. */

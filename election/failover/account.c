@@ -28,6 +28,7 @@ static enum failover_trigger trigger_of(const struct failover *f, const struct f
         /* clang-format off */
         static const enum failover_trigger triggers[MASTER_EVENTS] = {
                 [MASTER_RESTART_ORDERED]      = TRIGGER_RESTART,
+                [MASTER_UPGRADE_READY]        = TRIGGER_RESTART,
                 [MASTER_STOPPED]              = TRIGGER_STOP,
                 [MASTER_OUTDATED]             = TRIGGER_UPGRADE,
                 [MASTER_OUTRANKED]            = TRIGGER_FAILBACK,
@@ -209,7 +210,8 @@ static void set_bound(const struct failover *f, const struct failover_view *v,
 {
         const struct failover_position *own = &own_report(f, v)->position;
         const struct failover_report *last = &v->reports[v->holder];
-        uint64_t reported = position_missing(own, &last->position);
+        /* In an upgrade that is undone, the master may last have reported its new copy. */
+        uint64_t reported = last->facts.upgrade != 0 ? 0 : position_missing(own, &last->position);
         uint64_t recorded = v->has_recorded ? position_missing(own, &v->recorded) : 0;
 
         a->behind = reported > recorded ? reported : recorded;

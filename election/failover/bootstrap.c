@@ -94,6 +94,8 @@ void bootstrap_look(struct failover *f, const struct failover_view *v)
         if (!is_current(f, v))
                 f->first.is_wanted = f->first.is_ready = false;
         store_kind(f, v);
+        if (f->first.is_ready && is_vacant(v) && upgrade_precedes_bootstrap(f, v))
+                upgrade_supersede(f, v);
         if (f->first.is_ready && is_stored(f, v) && sync_lacks_nomination(f, v))
                 sync_nominate(f, v);
         if (!f->first.is_wanted || !is_vacant(v))
@@ -111,5 +113,5 @@ void bootstrap_look(struct failover *f, const struct failover_view *v)
 bool bootstrap_is_ready(const struct failover *f, const struct failover_view *v)
 {
         return f->first.is_ready && is_current(f, v) && is_vacant(v) && is_stored(f, v) &&
-               !sync_lacks_nomination(f, v);
+               !sync_lacks_nomination(f, v) && !upgrade_precedes_bootstrap(f, v);
 }

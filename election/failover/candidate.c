@@ -26,6 +26,8 @@ bool candidate_may_run(const struct failover *f, const struct failover_view *v)
 {
         if (v->lease != FAILOVER_LEASE_FREE || v->drain != FAILOVER_DRAIN_NONE || v->deposed)
                 return false;
+        if (upgrade_is_open(&v->upgrade)) /* U3 */
+                return false;
         return is_ordered(f, v) || (f->config.options.automatic && !v->paused);
 }
 

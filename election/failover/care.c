@@ -79,6 +79,7 @@ void care_step_ended(struct failover *f, const struct failover_view *v, bool ok,
         f->repair.last_kind = kind;
         if (ok && (kind == FAILOVER_STEP_REJOIN || kind == FAILOVER_STEP_CLONE))
                 f->stream.joined_epoch = f->repair.epoch;
+        upgrade_care_ended(f, v, kind, ok);
         if (restart_step_ended(f, v, ok, text))
                 return;
         if (!ok) {
@@ -278,7 +279,8 @@ static void follow_master(struct failover *f, const struct failover_view *v)
                 return;
         if (running && own->streaming && own->upstream == v->holder && !may_have_diverged(f, v) &&
             !failover_is_stale(f, v)) {
-                if (own->facts.outdated && f->config.options.upgrade_restart && care_master_serves(f, v))
+                if (own->facts.outdated && f->config.options.upgrade_restart && care_master_serves(f, v) &&
+                    !upgrade_is_under_way(&v->upgrade))
                         close_for_upgrade(f, v);
                 return;
         }
@@ -429,6 +431,8 @@ void care_look(struct failover *f, const struct failover_view *v)
         look_whether_served(f, v);
         if (close_intruder(f, v))
                 return;
+        if (upgrade_care(f, v))
+                return;
         if (f->restart.stage == RESTART_LEAVING && restart_leave(f, v))
                 return;
         if (f->repair.clone_wanted && f->repair.step == 0 && v->lease == FAILOVER_LEASE_THEIRS)
@@ -460,7 +464,7 @@ enum failover_step failover_ordered_work(const struct failover *f, const struct 
                 return FAILOVER_STEP_BOOTSTRAP;
         if (failover_is_cloning(f, v))
                 return FAILOVER_STEP_CLONE;
-        return f->restart.stage == RESTART_NONE ? FAILOVER_STEP_NONE : FAILOVER_STEP_RESTART;
+        return f->restart.stage == RESTART_NONE || f->upgrade.task == TASK_PREPARE ? FAILOVER_STEP_NONE : FAILOVER_STEP_RESTART;
 }
 
 void care_clone(struct failover *f, const struct failover_view *v)

@@ -69,7 +69,7 @@ bool look_at_failback(struct failover *f, const struct failover_view *v)
                 b->penalty = 0;
         if (!f->config.options.failback || !f->config.options.automatic || v->paused ||
             f->state != FAILOVER_MASTER || f->restart.stage != RESTART_NONE ||
-            failover_is_preparing(f)) {
+            failover_is_preparing(f) || upgrade_is_under_way(&v->upgrade)) {
                 memset(b->ready_since, 0, sizeof(b->ready_since));
                 return false;
         }

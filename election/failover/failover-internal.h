@@ -32,6 +32,9 @@
 /* The longest back-off after bad health, failing checks or a failed hook. */
 #define FAILOVER_PATIENCE_MAX (300 * USEC_PER_SEC)
 #define FAILOVER_UPGRADE_PAUSE (5 * USEC_PER_SEC) /* for standbys that are restarted first */
+/* Of a phase of a major upgrade. The agent ends one that stands still much sooner. */
+#define FAILOVER_PHASE_LIMIT (USEC_PER_SEC * 3600 * 24)
+#define FAILOVER_UPGRADE_SETTLES (15 * USEC_PER_SEC) /* for standbys to stream after its outcome */
 /* until the agent has seen what was done to the database in a pause */
 #define FAILOVER_RESUME_PAUSE USEC_PER_SEC
 #define FAILOVER_LAG_MAX ((uint64_t)16 << 20) /* bytes behind, for a switchover to begin */
@@ -58,6 +61,8 @@ enum master_event {
         MASTER_DRAINED, /* another node can take over */
         MASTER_STOPPED, /* nobody can, and failoverd ends here */
         MASTER_RESTART_ORDERED, /* all is ready for it */
+        MASTER_UPGRADE_READY, /* all is ready for the pause of a major upgrade */
+        MASTER_UPGRADE_FOUND, /* the process before this one has ended in that pause */
         MASTER_OUTDATED, /* the database runs old programs, and another node can take over */
         MASTER_OUTRANKED, /* a node with a higher priority has been ready for long enough */
         MASTER_UNADDRESSED, /* nobody reaches it, and another node can take over */
@@ -176,10 +181,15 @@ void patience_look(struct failover *f, const struct failover_view *v);
 /* For a master whose database does not run. */
 enum patience_verdict patience_judge(struct failover *f, const struct failover_view *v);
 
+static inline bool upgrade_pauses(const struct failover *f)
+{
+        return f->upgrade.task >= TASK_STOP;
+}
+
 /* Whether this node has been serving, and means to go on. */
 static inline bool patience_applies(const struct failover *f)
 {
-        return f->config.has_database &&
+        return f->config.has_database && !upgrade_pauses(f) &&
                (f->state == FAILOVER_MASTER || f->state == FAILOVER_RESTARTING ||
                 (f->state == FAILOVER_PROMOTING && f->change.is_resuming));
 }
@@ -273,6 +283,12 @@ void sync_nominate(struct failover *f, const struct failover_view *v);
 /* The lease is ours: the record has to name this node before its database opens. */
 enum sync_claim sync_claim(struct failover *f, const struct failover_view *v);
 void sync_look(struct failover *f, const struct failover_view *v);
+/*
+ * The master is stopped, and the standbys in @linked, which suffice, have all its data. Returns
+ * whether the record relies on no other, and its floor is at most @floor; if not, asks for that.
+ */
+bool sync_rests_on(struct failover *f, const struct failover_view *v, node_set linked,
+                   uint64_t floor);
 
 /* standbys.c */
 node_set standbys_all(const struct failover *f);
@@ -280,6 +296,11 @@ node_set standbys_all(const struct failover *f);
 node_set standbys_allowed(const struct failover *f, const struct failover_view *v);
 void standbys_watch(struct failover *f, const struct failover_view *v);
 struct sync_order standbys_choose(const struct failover *f, const struct failover_view *v);
+/* The order in force if it names only standbys in @among; otherwise the best one of them. */
+struct sync_order standbys_confine(const struct failover *f, const struct failover_view *v,
+                                   node_set among);
+/* Whether commits can wait for as many standbys as now, if there are only those in @among. */
+bool standbys_suffice(const struct failover *f, const struct failover_view *v, node_set among);
 /* So many of @among that any @number of them, which is not 0, are where the policy wants a commit. */
 node_set standbys_by_site(const struct failover *f, const struct failover_view *v, node_set among,
                           unsigned number);
@@ -342,6 +363,54 @@ bool restart_step_ended(struct failover *f, const struct failover_view *v, bool 
 bool restart_leave(struct failover *f, const struct failover_view *v);
 /* If there is one, it ends without success. */
 void restart_fail(struct failover *f, const char *text);
+
+/* Ends the preparation of a master without a word. */
+void restart_drop(struct failover *f);
+
+/* upgrade.c: the record of a major upgrade. */
+/* Whether something in the view speaks against one, and why. */
+bool upgrade_is_hindered(const struct failover_config *c, const struct failover_view *v,
+                         char ret_why[static FAILOVER_REASON_SIZE]);
+/* Whether the mastership that the record belongs to goes on. */
+bool upgrade_has_its_master(const struct failover_view *v);
+/* Asks that @next replace the record in the view. Call it until the view has changed. */
+void upgrade_write(struct failover *f, const struct failover_view *v,
+                   const struct upgrade_record *next);
+void upgrade_look(struct failover *f, const struct failover_view *v);
+/* Whether the data of @r are from before the last commit. */
+bool upgrade_outdates(const struct failover_view *v, const struct failover_report *r);
+/* Rule U6: whether the database of @r must not become the master, whoever wants that, and why. */
+bool upgrade_bars(const struct failover_view *v, const struct failover_report *r,
+                  char ret_why[static FAILOVER_REASON_SIZE]);
+struct upgrade_arguments upgrade_arguments_for(const struct failover *f,
+                                               const struct failover_view *v,
+                                               enum failover_phase phase);
+/* Whether the record has to change before the operator's database here can take the lease. */
+bool upgrade_precedes_bootstrap(const struct failover *f, const struct failover_view *v);
+void upgrade_supersede(struct failover *f, const struct failover_view *v);
+
+/* upgrade-master.c */
+bool look_at_major_upgrade(struct failover *f, const struct failover_view *v);
+/* The master has a task, and will not ask for the commit. */
+void upgrade_give_up(struct failover *f, const char *why);
+/* The state is about to change, which only the upgrade's own pause may do. */
+void upgrade_moved(struct failover *f, const struct failover_view *v, enum master_event event);
+void upgrade_pause(struct failover *f, const struct failover_view *v);
+/* Whether this new process has taken up a lease in the pause; upgrade_resume() then ends that. */
+bool upgrade_was_interrupted(const struct failover *f, const struct failover_view *v);
+void upgrade_resume(struct failover *f, const struct failover_view *v);
+void upgrade_step_ended(struct failover *f, const struct failover_view *v,
+                        const struct failover_event *event);
+/* Whether a red check of the master may only be the echo of the pause. */
+bool upgrade_excuses_checks(const struct failover *f, const struct failover_view *v);
+
+/* upgrade-standby.c */
+/* Returns whether the database needs no other care now. */
+bool upgrade_care(struct failover *f, const struct failover_view *v);
+void upgrade_care_ended(struct failover *f, const struct failover_view *v, enum failover_step kind,
+                        bool ok);
+/* The database runs. Returns, once, whether the upgrade has kept it as it was when it stopped. */
+bool upgrade_vouches(struct failover *f, const struct failover_view *v);
 
 /* intruder.c: whether the database of this node accepts writes without the lease. */
 bool intruder_is_own(const struct failover_view *v, const struct failover_report *own);

@@ -24,6 +24,7 @@
 #include "election/failover/position.h"
 #include "election/failover/reach.h"
 #include "election/failover/sync.h"
+#include "election/failover/upgrade.h"
 
 enum {
         FAILOVER_REASON_SIZE = 160, /* bytes of a reason as text, with the final NUL */
@@ -228,6 +229,7 @@ struct failover_report {
         usec_t outage; /* see failover_outage() */
         uint64_t followed; /* see failover_followed() */
         struct reach_report reach;
+        struct upgrade_report upgrade;
 };
 
 /* How long a candidate waits for the last master, which has more, if it has not seen that fail. */
@@ -297,6 +299,7 @@ struct failover_view {
         struct sync_answer sync_answer; /* of the database here */
         bool waives_sync; /* for now, commits are to wait for no standby in any mode */
         struct fencing_record fencing;
+        struct upgrade_record upgrade;
         /* another node has announced, before this one's announcement, that it powers this one off */
         bool is_fenced_first;
         /* By node: when it may take a lease in etcd; INSTANT_FOREVER: it cannot write there. */
@@ -338,6 +341,7 @@ struct failover_event {
         bool ok;
         const char *text; /* error of a failed step */
         struct failover_position position; /* what a step reported */
+        struct failover_position reported; /* the same, with nothing filled in from the status */
         enum failover_bootstrap bootstrap;
         bool is_forced; /* of a restart */
 };
@@ -352,6 +356,7 @@ enum failover_effect_type {
         FAILOVER_REPORT, /* tell the others about us at once */
         /* @record replaces the version that it names; one without members removes it */
         FAILOVER_RECORD,
+        FAILOVER_UPGRADE_RECORD, /* @upgrade replaces the version that it names */
         FAILOVER_FOLLOWS, /* @ok is to be stored as whether the service is a standby cluster */
         FAILOVER_FENCING_RECORD, /* @fencing replaces the version that it names */
         FAILOVER_FENCING_RESULT, /* @peer was powered off, if @ok: @took, @text */
@@ -382,6 +387,8 @@ struct failover_effect {
         enum failover_state from;
         enum failover_state to;
         struct sync_record record;
+        struct upgrade_record upgrade;
+        struct upgrade_arguments arguments; /* of FAILOVER_STEP_UPGRADE */
         struct fencing_record fencing;
         struct failover_order order;
         enum failover_cause cause;
@@ -553,6 +560,19 @@ bool failover_objects_to_promotion(const struct failover_config *c, const struct
                                    char ret_why[static FAILOVER_REASON_SIZE]);
 /* Why the database of this node cannot be restarted now, or NULL. Valid until the next call. */
 const char *failover_restart_objection(const struct failover *f, const struct failover_view *view);
+/* Whether no upgrade to version @to can be ordered now, and why. @c->self may be nobody. */
+bool failover_objects_to_upgrade(const struct failover_config *c, const struct failover_view *v,
+                                 unsigned to, char ret_why[static FAILOVER_REASON_SIZE]);
+/* The record that orders it. */
+struct upgrade_record failover_order_upgrade(const struct failover_view *v, unsigned to,
+                                             bool is_forced);
+/* Whether the sender of @r would not heed the record of an upgrade. */
+bool failover_ignores_upgrades(const struct failover_report *r);
+/* Rule U7: replaces a recorded position from before an upgrade. Returns whether it has. */
+bool failover_correct_recorded(struct failover_view *v);
+struct upgrade_report failover_upgrade_report(const struct failover *f);
+/* Whether CONDITION_UPGRADE is the case. */
+bool failover_is_upgrading(const struct failover *f, const struct failover_view *v);
 /* Whether this standby is being restarted, so that commits should not wait for it. */
 bool failover_is_leaving(const struct failover *f);
 /* for the master to stop waiting for a standby that leaves; one of an earlier version never does */

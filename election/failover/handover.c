@@ -185,7 +185,8 @@ bool look_at_upgrade(struct failover *f, const struct failover_view *v)
                 f->primary.upgrade_at = INSTANT_NEVER;
                 return false;
         }
-        if (v->paused || !f->config.options.upgrade_restart || !f->config.options.automatic)
+        if (v->paused || !f->config.options.upgrade_restart || !f->config.options.automatic ||
+            upgrade_is_under_way(&v->upgrade))
                 return false;
         if (f->primary.upgrade_at.usec == 0)
                 f->primary.upgrade_at = instant_after(v->now, FAILOVER_UPGRADE_PAUSE);

@@ -127,7 +127,7 @@ bool health_yields(struct failover *f, const struct failover_view *v, node_id *r
         if (f->state != FAILOVER_MASTER || own->state != FAILOVER_MASTER)
                 return false;
         if (own->checks.color != FAILOVER_RED || v->paused || !f->config.options.automatic ||
-            !f->config.options.health_failover)
+            !f->config.options.health_failover || upgrade_excuses_checks(f, v))
                 return false;
         target = find_green(f, v);
         if (target == NODE_NOBODY)

@@ -348,6 +348,10 @@ static const struct master_rule rules[] = {
         { FAILOVER_SWITCHING,   MASTER_LEASE_ENDED,    demote,         FAILOVER_DEMOTING,    "lost the lease during the switchover" },
         { FAILOVER_RESTARTING,  MASTER_LEASE_ENDED,    demote,         FAILOVER_DEMOTING,    "lost the lease during the restart" },
 
+        /* A major upgrade is a long restart; see upgrade-master.c. */
+        { FAILOVER_MASTER,      MASTER_UPGRADE_READY,  upgrade_pause,  FAILOVER_RESTARTING,  "the database is stopped for a major upgrade" },
+        { FAILOVER_STANDBY,     MASTER_UPGRADE_FOUND,  upgrade_resume, FAILOVER_RESTARTING,  "this node has the lease, and has an upgrade to end" },
+
         /* A master that is only late waits for its lease, and serves nobody meanwhile. */
         { FAILOVER_MASTER,      MASTER_LEASE_LATE,     suspension_begin, FAILOVER_SUSPENDED, "cannot renew the lease: clients have to wait" },
         { FAILOVER_SUSPENDED,   MASTER_LEASE_OURS,     suspension_resume, FAILOVER_MASTER,   "has the lease again, and no other node has had it" },
@@ -419,6 +423,7 @@ static void move(struct failover *f, const struct failover_view *v, const struct
         preparation_moved(f, &moved);
         if (rule->event != MASTER_RESTART_ORDERED)
                 restart_moved(f, &moved);
+        upgrade_moved(f, v, rule->event);
         if (rule->action)
                 rule->action(f, v);
         account_moved(f, v, rule, detail);

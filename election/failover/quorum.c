@@ -25,7 +25,7 @@ static void confirm(struct failover *f, const struct failover_view *v)
         }
         if (c->running_since.usec == INSTANT_NEVER.usec)
                 c->running_since = v->now;
-        if (f->state == FAILOVER_MASTER)
+        if (upgrade_vouches(f, v) || f->state == FAILOVER_MASTER)
                 c->is_given = true;
         if (v->lease != FAILOVER_LEASE_THEIRS || !care_master_serves(f, v) ||
             !instant_reached(c->running_since, master->heard) ||

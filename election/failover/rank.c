@@ -151,6 +151,8 @@ static bool fit(const struct failover_config *c, const struct failover_view *v,
                 return reject(ret, "%s", r->checks.problem);
         if (!c->has_database)
                 return !c->observes || observed_is_primary(r, ret->reason);
+        if (upgrade_bars(v, r, ret->reason))
+                return false;
         return database_fit(v, r, ret) && data_fit(c, v, r, ret);
 }
 

@@ -81,10 +81,21 @@ static struct failover_effect *end(struct failover *f, const char *text)
         return e;
 }
 
+void restart_drop(struct failover *f)
+{
+        if (f->restart.stage == RESTART_PREPARING)
+                plan_drop(f);
+        f->restart.stage = RESTART_NONE;
+}
+
 void restart_fail(struct failover *f, const char *text)
 {
         if (f->restart.stage == RESTART_NONE)
                 return;
+        if (f->upgrade.task == TASK_PREPARE) {
+                upgrade_give_up(f, text);
+                return;
+        }
         if (f->restart.stage == RESTART_PREPARING && f->state == FAILOVER_MASTER)
                 plan_drop(f);
         (void)end(f, text);

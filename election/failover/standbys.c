@@ -135,6 +135,10 @@ static void watch(struct failover *f, const struct failover_view *v, node_id nod
         if (follows(f, v, node) && node_set_has(v->sync.order.standbys, node) &&
             !instant_reached(f->suspension.settles_at, v->now))
                 s->until = patience_ends(f, v);
+        /* One that an upgrade has stopped needs time to start, and commits are to wait for it. */
+        if ((v->reports[node].conditions & CONDITION_UPGRADE) && !s->keeps_up &&
+            rank_is_fresh(&f->config, v, node) && !instant_reached(f->upgrade.settles_by, v->now))
+                s->until = patience_ends(f, v);
         if (!instant_reached(s->until, v->now)) {
                 f->wake = instant_earlier(f->wake, s->until);
         } else if (s->keeps_up) {
@@ -264,6 +268,25 @@ struct sync_order standbys_choose(const struct failover *f, const struct failove
                                                         ? set
                                                         : best_of(f, v, set, number),
                                     .number = number };
+}
+
+struct sync_order standbys_confine(const struct failover *f, const struct failover_view *v,
+                                   node_set among)
+{
+        struct sync_order order = v->sync.order;
+        node_set set = among & standbys_allowed(f, v);
+
+        if (order.number == 0 ||
+            ((order.standbys & ~set) == 0 && node_set_count(order.standbys) >= order.number))
+                return order;
+        set = prefer_successors(v, standbys_by_site(f, v, set, order.number), order.number);
+        order.standbys = f->config.options.sync.any ? set : best_of(f, v, set, order.number);
+        return order;
+}
+
+bool standbys_suffice(const struct failover *f, const struct failover_view *v, node_set among)
+{
+        return node_set_count(standbys_confine(f, v, among).standbys) >= v->sync.order.number;
 }
 
 /* --- A standby that leaves */

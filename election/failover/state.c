@@ -105,6 +105,11 @@ static void assert_operator(const struct failover *f)
                 assert(f->state == FAILOVER_STANDBY || f->state == FAILOVER_CANDIDATE ||
                        f->state == FAILOVER_MASTER || f->state == FAILOVER_RESTARTING);
 
+        if (f->upgrade.task != TASK_NONE)
+                assert(f->state == (upgrade_pauses(f) ? FAILOVER_RESTARTING : FAILOVER_MASTER));
+        if (upgrade_pauses(f)) /* U3: no plan opens the database meanwhile */
+                assert(f->plan.step == 0 && !f->plan.is_done);
+
         assert(f->planned.condition == 0 || f->planned.condition == CONDITION_RESTART ||
                f->planned.condition == CONDITION_SWITCHOVER);
 }

@@ -317,6 +317,53 @@ struct failover_restart {
         struct instant down_since;
 };
 
+/* What the master does for a major upgrade, in this order. */
+enum upgrade_task {
+        TASK_NONE,
+        TASK_READY,
+        TASK_PREPARE, /* as for a restart */
+        TASK_STOP, /* clients wait from here on */
+        TASK_CONVERT,
+        TASK_AWAIT_LINKS,
+        TASK_AWAIT_OUTCOME, /* it has given up */
+        TASK_CONCLUDE,
+        TASK_OPEN,
+        TASKS,
+};
+
+/* How far is a major upgrade here? See upgrade.c. */
+struct failover_upgrade {
+        uint64_t joined, left; /* see struct upgrade_report */
+        uint64_t seen; /* the last open one, */
+        struct instant seen_at; /* and since when */
+        uint64_t written_over; /* the version that the last write replaces */
+        struct instant written_at;
+        enum failover_phase phase; /* of the last step */
+        struct instant conclude_at; /* that phase is not repeated before */
+        struct instant settles_by; /* the standbys should stream again by then */
+
+        /* As the master */
+        enum upgrade_task task;
+        char why[FAILOVER_REASON_SIZE]; /* it has left */
+        uint64_t step; /* id of the running one, or 0 */
+        struct instant step_began;
+        usec_t step_took;
+        unsigned n_failures; /* to conclude */
+        node_set standbys; /* that it asks to keep their files */
+        struct upgrade_checkpoint last, origin;
+        struct instant links_awaited_from;
+        bool has_paused; /* for the upgrade that is under way */
+        struct instant calm_until; /* red checks move nothing before */
+
+        /* As a standby */
+        struct upgrade_arguments arguments; /* of the last step, */
+        bool had_marker; /* and whether that found one */
+        enum failover_phase reached; /* the last phase that has succeeded */
+        bool was_confirmed; /* when it joined; see quorum.c */
+        bool is_intact; /* it has all that it ever acknowledged, and has not run since */
+        bool owes_start;
+};
+
 /* Is the database here to become the service's? See bootstrap.c. */
 struct failover_first {
         enum failover_bootstrap how;
@@ -373,6 +420,7 @@ struct failover {
         struct failover_orders orders;
         struct failover_draining drain;
         struct failover_restart restart;
+        struct failover_upgrade upgrade;
         struct failover_first first;
         struct failover_planned planned;
 

@@ -285,3 +285,23 @@ void sync_look(struct failover *f, const struct failover_view *v)
         else
                 write_record(f, v, claimed(f, v, alone(f, v)));
 }
+
+/* All members then have every commit, so this is true whichever version opens next. */
+bool sync_rests_on(struct failover *f, const struct failover_view *v, node_set linked,
+                   uint64_t floor)
+{
+        const struct sync_record *r = &v->sync;
+        struct sync_record next = *r;
+
+        if (!sync_exists(r))
+                return true;
+        next.order = standbys_confine(f, v, linked);
+        next.members = members_under(f, &next.order);
+        next.floor = r->floor < floor ? r->floor : floor;
+        if (next.order.standbys == r->order.standbys && next.members == r->members &&
+            next.floor == r->floor)
+                return true;
+        next.master = f->config.self;
+        write_record(f, v, next);
+        return false;
+}

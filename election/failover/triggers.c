@@ -5,11 +5,25 @@
 
 #include "election/failover/failover-internal.h"
 
+/* U3, U6: a request for the lease can be granted long after the choice that it followed from. */
+static bool awaits_upgrade(const struct failover *f, const struct failover_view *v)
+{
+        return (upgrade_is_open(&v->upgrade) && v->upgrade.epoch != v->epoch) ||
+               ((v->upgrade.lineage.id != 0 || upgrade_is_under_way(&v->upgrade)) &&
+                own_report(f, v)->database == FAILOVER_DATABASE_UNKNOWN);
+}
+
 static bool look_at_grant(struct failover *f, const struct failover_view *v)
 {
+        char why[FAILOVER_REASON_SIZE];
+
         assert(holds_lease(v) && !is_acting(f));
-        if (!master_rule_for(f->state, MASTER_LEASE_OURS))
+        if (!master_rule_for(f->state, MASTER_LEASE_OURS) || awaits_upgrade(f, v))
                 return false;
+        if (upgrade_was_interrupted(f, v))
+                return happen(f, v, MASTER_UPGRADE_FOUND, "");
+        if (upgrade_bars(v, own_report(f, v), why))
+                return happen(f, v, MASTER_LEASE_EARLIER, why);
         switch (sync_claim(f, v)) {
         case CLAIM_RECORDED:
                 return happen(f, v, MASTER_LEASE_OURS, "");
@@ -229,7 +243,7 @@ static const struct failover_verdict *verdict_of(const struct failover_verdict *
 
 static bool look_at_restart(struct failover *f, const struct failover_view *v)
 {
-        return restart_is_ready(f) && happen(f, v, MASTER_RESTART_ORDERED, "");
+        return restart_is_ready(f) && f->upgrade.task != TASK_PREPARE && happen(f, v, MASTER_RESTART_ORDERED, "");
 }
 
 /* An order to take a free lease, here, where the database does not become fit for it. */
@@ -290,6 +304,7 @@ static bool (*const triggers[])(struct failover *, const struct failover_view *)
         look_at_steps,
         look_at_following,
         look_at_target,
+        look_at_major_upgrade,
 
         /* A node that is leaving hands over, rather than restart a failed database. */
         look_at_drain,
@@ -343,6 +358,7 @@ static void look(struct failover *f, const struct failover_view *v)
         outage_look(f, v);
         arrival_look(f, v); /* this and the next one tell what outage_look() has found */
         restart_look(f, v);
+        upgrade_look(f, v);
         hooks_look(f, v);
         errant_look(f, v);
         sync_look(f, v);
@@ -405,6 +421,10 @@ static void step_ended(struct failover *f, const struct failover_event *event,
         }
         if (event->id != 0 && event->id == f->preparation.step) {
                 preparation_step_ended(f, v, ok ? NULL : event->text ? event->text : "");
+                return;
+        }
+        if (event->id != 0 && event->id == f->upgrade.step) {
+                upgrade_step_ended(f, v, event);
                 return;
         }
         if (event->id == 0 || event->id != f->plan.step)

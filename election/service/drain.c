@@ -74,6 +74,8 @@ static bool is_settled(const struct service_node *n, const struct node_service *
                 return false;
         if (!s->failover)
                 return true;
+        if (upgrade_is_open(&s->view.upgrade) && service_store_is_reachable(n))
+                return false; /* we are undoing it */
         switch (failover_state(s->failover)) {
         case FAILOVER_STANDBY:
                 return !is_still_needed(n, s);

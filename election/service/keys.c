@@ -33,6 +33,7 @@ void service_key_path(enum service_key key, const char *service,
                 [SERVICE_KEY_BYSTANDERS] = "bystanders",
                 [SERVICE_KEY_SYNC] = "sync",
                 [SERVICE_KEY_FENCING] = "fencing",
+                [SERVICE_KEY_UPGRADE] = "upgrade",
                 [SERVICE_KEY_HISTORY] = "history",
                 [SERVICE_KEY_LAST_MASTER] = "last-master",
                 [SERVICE_KEY_MAINTENANCE] = "maintenance",
@@ -326,6 +327,71 @@ bool service_fencing_parse(const char *value, struct fencing_record *ret)
             r.node > MEMBERS_MAX || end >= FENCING_ENDS)
                 return false;
         r.end = end;
+        *ret = r;
+        return true;
+}
+
+#define PRI_CHECKPOINT " %" PRIu64 " %" PRIu64 " %" PRIu64
+#define SCN_CHECKPOINT " %" SCNu64 " %" SCNu64 " %" SCNu64
+
+void service_upgrade_print(const struct upgrade_record *r, char ret[static SERVICE_KEY_VALUE_SIZE])
+{
+        const struct upgrade_lineage *l = &r->lineage;
+        char versions[UPGRADE_VERSIONS_MAX * sizeof("65535,")] = "";
+
+        for (unsigned i = 0; i < l->versions.n; i++)
+                words_print(versions + strlen(versions), sizeof(versions) - strlen(versions),
+                            "%s%u", i > 0 ? "," : "", l->versions.list[i]);
+        words_print(ret, SERVICE_KEY_VALUE_SIZE,
+                    "%" PRIu64 " %s %" PRIu64 " %u %u %u %u %u" PRI_CHECKPOINT " %u %" PRIu64
+                    " %" PRIu64 " %" PRIu64 " %u %u" PRI_CHECKPOINT " %s; %s",
+                    r->id, upgrade_stage_name(r->stage), r->epoch, r->master, r->from, r->to,
+                    r->is_forced, r->standbys, r->last.system_id, r->last.timeline, r->last.lsn,
+                    r->has_ended, r->ended_at, r->pause, l->id, l->linked, l->stragglers,
+                    l->origin.system_id, l->origin.timeline, l->origin.lsn, versions, r->text);
+}
+
+static bool parse_versions(const char *text, struct upgrade_versions *ret)
+{
+        for (char *end; ret->n < UPGRADE_VERSIONS_MAX; text = end + 1) {
+                unsigned long version = strtoul(text, &end, 10);
+
+                if (version == 0 || version > UINT16_MAX)
+                        return false;
+                ret->list[ret->n++] = (uint16_t)version;
+                if (*end != ',')
+                        return true;
+        }
+        return false;
+}
+
+bool service_upgrade_parse(const char *value, struct upgrade_record *ret)
+{
+        const char *text = value ? strchr(value, ';') : NULL;
+        struct upgrade_record r = { .stage = UPGRADE_ORDERED };
+        struct upgrade_lineage *l = &r.lineage;
+        unsigned is_forced, has_ended;
+        char stage[16];
+        int n = 0;
+
+        if (!text ||
+            sscanf(value,
+                   "%" SCNu64 " %15s %" SCNu64 " %" SCNu8 " %u %u %u %" SCNu16 SCN_CHECKPOINT
+                   " %u %" SCNu64 " %" SCNu64 " %" SCNu64 " %" SCNu16 " %" SCNu16 SCN_CHECKPOINT
+                   " %n",
+                   &r.id, stage, &r.epoch, &r.master, &r.from, &r.to, &is_forced, &r.standbys,
+                   &r.last.system_id, &r.last.timeline, &r.last.lsn, &has_ended, &r.ended_at,
+                   &r.pause, &l->id, &l->linked, &l->stragglers, &l->origin.system_id,
+                   &l->origin.timeline, &l->origin.lsn, &n) != 20 ||
+            r.id == 0 || r.master > MEMBERS_MAX || !parse_versions(value + n, &l->versions))
+                return false;
+        while (r.stage < UPGRADE_STAGES && strcmp(stage, upgrade_stage_name(r.stage)) != 0)
+                r.stage++;
+        if (r.stage == UPGRADE_STAGES)
+                return false;
+        r.is_forced = is_forced;
+        r.has_ended = has_ended && r.stage > UPGRADE_COMMITTED;
+        words_print(r.text, sizeof(r.text), "%s", text + 1 + strspn(text + 1, " "));
         *ret = r;
         return true;
 }

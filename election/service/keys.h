@@ -16,6 +16,8 @@
  *                                                              struct sync_record; sets have a bit for each node
  *      fencing/SERVICE         EPOCH NODE END SUCCESSOR_EPOCH TURN FAILURES
  *                                                              struct fencing_record
+ *      upgrade/SERVICE         ID STAGE EPOCH MASTER FROM TO FORCE STANDBYS LAST ENDED WALL PAUSE LINEAGE; TEXT
+ *                                                              struct upgrade_record; see below
  *      history/SERVICE/NUMBER  EPOCH NODE WALL TOOK TEXT       a change of master; times in microseconds
  *      last-master/SERVICE     NODE                            the last one in the history, once that has been empty
  *      maintenance/NODE        1                               that member takes no service
@@ -23,6 +25,9 @@
  *
  * The MARKS of an order are "force", and "from=NODE" for the master when it was given. The TEXT of a restart that is
  * asked for is "force" or empty.
+ *
+ * The LINEAGE of an upgrade is ID LINKED STRAGGLERS ORIGIN VERSIONS. LAST and ORIGIN are SYSTEM_ID TIMELINE LSN, and
+ * VERSIONS are separated by commas. Later versions may add fields before the semicolon.
  *
  * The TEXT of a change begins with "[CAUSE] ", unless it is one of the sentences that imply their cause. Earlier
  * versions write only those sentences, and show the prefix as part of the text. They do the same with its account:
@@ -63,6 +68,7 @@ enum service_key {
         SERVICE_KEY_BYSTANDERS,
         SERVICE_KEY_SYNC,
         SERVICE_KEY_FENCING,
+        SERVICE_KEY_UPGRADE,
         SERVICE_KEY_HISTORY, /* a directory */
         SERVICE_KEY_LAST_MASTER,
         SERVICE_KEY_MAINTENANCE, /* these two are named after a member */
@@ -127,6 +133,8 @@ void service_restart_print(const struct service_restart *restart,
 void service_sync_print(const struct sync_record *record, char ret[static SERVICE_KEY_VALUE_SIZE]);
 void service_fencing_print(const struct fencing_record *record,
                            char ret[static SERVICE_KEY_VALUE_SIZE]);
+void service_upgrade_print(const struct upgrade_record *record,
+                           char ret[static SERVICE_KEY_VALUE_SIZE]);
 
 /* False if @value, which may be NULL, is none. An order's id is not part of it. */
 bool service_order_parse(const char *value, struct failover_order *ret);
@@ -138,3 +146,4 @@ bool service_schedule_parse(const char *value, struct service_schedule *ret);
 bool service_restart_parse(const char *value, struct service_restart *ret);
 bool service_sync_parse(const char *value, struct sync_record *ret);
 bool service_fencing_parse(const char *value, struct fencing_record *ret);
+bool service_upgrade_parse(const char *value, struct upgrade_record *ret);

@@ -447,6 +447,10 @@ void service_lease_renewal(const struct service_node *n, size_t service, struct 
         ret->epoch = s->holder.epoch;
         ret->sequence = 0;
         ret->n_position = 0;
+        if (s->is_position_outdated) /* rule U9: earlier versions know only this one */
+                put_position(&s->view.recorded, ret);
+        if (s->status.facts.upgrade != 0) /* rule U7 */
+                return;
         if (s->status.role == (s->view.follows ? FAILOVER_ROLE_STANDBY : FAILOVER_ROLE_PRIMARY) &&
             position_is_known(&s->status.position))
                 put_position(&s->status.position, ret);
@@ -470,7 +474,7 @@ static void renew(struct service_node *n, size_t service)
         struct service_renewal r = { .service = service,
                                      .old_incarnation = s->holder.old_incarnation,
                                      .may_confirm = is_valid(n, s),
-                                     .must_store = service_pause_needs_entry(n, s) ||
+                                     .must_store = service_pause_needs_entry(n, s) || s->is_position_outdated ||
                                                    service_respite_needs_entry(n, service) ||
                                                    service_bystanders_need_entry(n, s),
                                      .interval = renew_interval(n, s),
@@ -549,7 +553,7 @@ static bool final_position(const struct node_service *s, const struct store_leas
         const struct failover_position *end = &s->status.position;
         struct failover_position logged;
 
-        if (!s->config.failover.has_database || !logged_position(l, &logged) ||
+        if (!s->config.failover.has_database || s->status.facts.upgrade != 0 || !logged_position(l, &logged) ||
             position_compare(end, &logged, NULL) != POSITION_AHEAD)
                 return false;
         *ret = (struct store_renewal){ .epoch = l->epoch };

@@ -167,6 +167,7 @@ void service_order_read_all(struct service_node *n)
                 read_stale(n, s);
                 service_deposed_read(n, s);
                 service_fencing_read(n, s);
+                service_upgrade_read(n, i);
                 read_deferred(n, s);
                 s->looked_at = false;
         }
@@ -430,7 +431,9 @@ static void look_at_restart(struct service_node *n, size_t service)
                 return;
         d->restart_taken = d->restart_id;
         service_refresh(n, service);
-        objection = local_objection(n, &order);
+        objection = service_upgrade_objection(n, &order.order);
+        if (!objection)
+                objection = local_objection(n, &order);
         write_restart(n, s,
                       &(struct service_restart){ .node = n->config.self,
                                                  .stage = objection ? SERVICE_RESTART_FAILED : SERVICE_RESTART_RUNNING,
@@ -476,6 +479,10 @@ static void cancel(struct service_node *n, const struct node_event *event)
         const struct node_service *s = &n->services[event->order.service];
         bool is_scheduled = s->view.order.type == FAILOVER_ORDER_NONE && s->deferred.schedule_id != 0;
 
+        if (upgrade_is_open(&s->view.upgrade)) {
+                service_upgrade_write(n, s, upgrade_undone(s->view.upgrade, "the operator has cancelled it"), event->request);
+                return;
+        }
         if (s->view.order.type == FAILOVER_ORDER_NONE && s->failover && n->current && failover_may_cancel(s->failover, &s->view)) {
                 answer(n, event, NULL);
                 service_step(n, event->order.service, &(struct failover_event){ .type = FAILOVER_EVENT_CANCEL });
@@ -536,8 +543,10 @@ static const char *objection_to(struct service_node *n, const struct node_event 
 {
         const struct node_order *order = &event->order;
         struct node_service *s = &n->services[order->service];
-        const char *objection;
+        const char *objection = service_upgrade_objection(n, order);
 
+        if (objection && !s->removal.is_removed)
+                return objection;
         if (order->type == NODE_ORDER_REMOVE || (s->removal.is_removed && order->type != NODE_ORDER_BOOTSTRAP))
                 return service_removal_objection(n, order);
         switch (order->type) {
@@ -648,6 +657,12 @@ void service_order_take(struct service_node *n, const struct node_event *event)
                         write_restart(n, &n->services[event->order.service],
                                       &(struct service_restart){ .node = event->order.target,
                                                                  .text = event->order.is_forced ? SERVICE_RESTART_FORCED : "" },
+                                      event->request);
+                break;
+        case NODE_ORDER_UPGRADE:
+                service_upgrade_write(n, &n->services[event->order.service],
+                                      failover_order_upgrade(&n->services[event->order.service].view, event->order.version,
+                                                             event->order.is_forced),
                                       event->request);
                 break;
         case NODE_ORDER_DRAIN: /* of no service */

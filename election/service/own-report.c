@@ -67,6 +67,8 @@ static unsigned conditions_of(const struct service_node *n, const struct node_se
                 conditions |= CONDITION_LEAVING;
         if (is_restoring(s))
                 conditions |= CONDITION_RESTORING;
+        if (failover_is_upgrading(s->failover, &s->view))
+                conditions |= CONDITION_UPGRADE;
         if (s->status.facts.differs)
                 conditions |= CONDITION_DIFFERS;
         return conditions | s->config.failover.options.exclusions |
@@ -109,6 +111,8 @@ static void explain(const struct service_node *n, const struct node_service *s, 
                 words_print(r->reason, sizeof(r->reason),
                             "it has until recovery_timeout, because %s%s%s",
                             failover_patience(s->failover), d->reason[0] ? "; " : "", d->reason);
+        else if (d->facts.upgrade != 0)
+                words_print(r->reason, sizeof(r->reason), "it is held for an upgrade");
         else if (d->facts.cloning && !d->streaming)
                 words_print(r->reason, sizeof(r->reason), "it is being cloned");
         else if (failover_is_stale(s->failover, &s->view))
@@ -166,6 +170,7 @@ void service_own_report(struct service_node *n, struct node_service *s)
                 .followed = s->view.lease == FAILOVER_LEASE_FREE ? failover_followed(s->failover)
                                                                  : 0,
                 .reach = failover_reach_report(s->failover, &s->view),
+                .upgrade = failover_upgrade_report(s->failover),
                 .upstream = d->upstream,
                 .priority = s->config.failover.options.priority
         };

@@ -34,6 +34,7 @@ enum extension {
         EXTENSION_TRIGGER_DETAIL = 97,
         EXTENSION_CRASHED = 98,
         EXTENSION_REACH = 111,
+        EXTENSION_UPGRADE = 134,
 };
 
 static void put_text(struct buffer *b, uint8_t tag, const char *text)
@@ -179,6 +180,26 @@ static void get_reach(struct reader *r, struct reach_report *ret)
         r->failed |= blob.failed || ret->returns_to > MEMBERS_MAX;
 }
 
+static void put_upgrade(struct buffer *b, const struct upgrade_report *upgrade)
+{
+        if (upgrade->joined == 0)
+                return;
+        buffer_put_u8(b, EXTENSION_UPGRADE);
+        buffer_put_u32(b, 2 * sizeof(uint64_t));
+        buffer_put_u64(b, upgrade->joined);
+        buffer_put_u64(b, upgrade->left);
+}
+
+static void get_upgrade(struct reader *r, struct upgrade_report *ret)
+{
+        struct reader blob = { 0 };
+
+        blob.bytes = reader_get_blob(r, &blob.n);
+        ret->joined = reader_get_u64(&blob);
+        ret->left = reader_get_u64(&blob);
+        r->failed |= blob.failed;
+}
+
 static void put_any_number(struct buffer *b, uint8_t tag, uint64_t number)
 {
         buffer_put_u8(b, tag);
@@ -288,6 +309,7 @@ static void put_extensions(struct buffer *b, const struct failover_report *r)
         put_number(b, EXTENSION_OUTAGE, r->outage);
         put_number(b, EXTENSION_FOLLOWED, r->followed);
         put_reach(b, &r->reach);
+        put_upgrade(b, &r->upgrade);
         for (unsigned i = 0; i < r->facts.findings.n; i++)
                 put_finding(b, &r->facts.findings.list[i]);
 }
@@ -308,6 +330,9 @@ static void get_extension(struct reader *r, struct failover_report *ret)
                 break;
         case EXTENSION_REACH:
                 get_reach(r, &ret->reach);
+                break;
+        case EXTENSION_UPGRADE:
+                get_upgrade(r, &ret->upgrade);
                 break;
         case EXTENSION_SITE:
                 reader_get_string(r, ret->site, sizeof(ret->site));

@@ -173,6 +173,7 @@ struct node_service {
                 struct failover_checks checks; /* FAILOVER_UNCHECKED in other services */
         } readers;
         bool has_campaigned; /* since the last grant to anybody */
+        bool is_position_outdated; /* the lease has one from before an upgrade */
         bool addresses;
         char objection[FAILOVER_REASON_SIZE]; /* to the last order; its answer points here */
         struct node_pace pace;
@@ -406,6 +407,16 @@ void service_sync_write(struct service_node *n, const struct node_service *s,
 void service_sync_read(struct service_node *n, size_t service); /* into the view */
 /* Tells the database what the record says, until it has answered. */
 void service_sync_order(struct service_node *n, size_t service);
+
+/* upgrade.c */
+/* @request is that of the order that waits for the write, or 0. */
+void service_upgrade_write(struct service_node *n, const struct node_service *s,
+                           struct upgrade_record record, uint64_t request);
+void service_upgrade_read(struct service_node *n, size_t service); /* into the view */
+/* Why no upgrade can be ordered, or why one keeps another order from being given; or NULL. */
+const char *service_upgrade_objection(struct service_node *n, const struct node_order *order);
+/* Rule U9: whether member @id could make the old version the master, if it had a quorum. */
+bool service_upgrade_keeps_out(const struct node_service *s, node_id id);
 
 /* fencing.c */
 void service_fencing_write(struct service_node *n, const struct node_service *s,

@@ -82,6 +82,7 @@ void service_refresh(struct service_node *n, size_t service)
                 if (l->state != STORE_LEASE_FREE)
                         s->over_at = instant_after(l->noted, l->ttl);
         }
+        s->is_position_outdated = failover_correct_recorded(v);
         if (s->removal.is_removed) { /* the epoch stays, because the hands refuse an older one */
                 v->holder = v->reserved_for = NODE_NOBODY;
                 v->has_recorded = false;
@@ -177,6 +178,7 @@ static void run_step(struct service_node *n, size_t service, const struct failov
                                    .for_restart = f->for_restart,
                                    .for_stop = f->for_stop,
                                    .is_forced = f->is_forced,
+                                   .upgrade = f->arguments,
                                    .follows = s->view.follows,
                                    .is_stale = failover_is_stale(s->failover, &s->view) || is_attached(s, f),
                                    .peer = f->peer };
@@ -246,6 +248,9 @@ static bool carry_out(struct service_node *n, size_t service, const struct failo
                 return true;
         case FAILOVER_RECORD:
                 service_sync_write(n, s, f->record);
+                return false;
+        case FAILOVER_UPGRADE_RECORD:
+                service_upgrade_write(n, s, f->upgrade, 0);
                 return false;
         case FAILOVER_FOLLOWS:
                 service_order_follows(n, s, f->ok);
@@ -394,7 +399,7 @@ static bool would_promote(const struct service_node *n, const struct node_servic
 bool service_keeps_out(const struct service_node *n, node_id id)
 {
         for (size_t i = 0; i < n->config.n_services; i++)
-                if (would_promote(n, &n->services[i], id))
+                if (would_promote(n, &n->services[i], id) || service_upgrade_keeps_out(&n->services[i], id))
                         return true;
         return false;
 }
@@ -524,7 +529,10 @@ static void got_done(struct service_node *n, const struct node_event *event)
                                     .id = event->id,
                                     .text = event->text };
 
-        take_position(s, event, &f);
+        if (event->status)
+                f.reported = event->status->position;
+        if (!ours || s->step_started_kind != FAILOVER_STEP_UPGRADE) /* it may be of the other version */
+                take_position(s, event, &f);
         note_step_ended(n, event);
         if (ours && event->ok && s->config.failover.has_database)
                 step_achieved(s, s->step_started_kind);

@@ -86,6 +86,7 @@ struct node_service_view {
         usec_t hooks_limit; /* by so much an order lives longer */
         struct sync_record sync;
         struct fencing_record fencing;
+        struct upgrade_record upgrade;
         struct reach_verdicts reach;
         struct failover_report reports[MEMBERS_MAX + 1];
         bool intruders[MEMBERS_MAX + 1]; /* whose databases accept writes without the lease */

@@ -84,6 +84,7 @@ void service_view(const struct service_node *n, size_t service, struct instant n
                 .hooks_limit = failover_hooks_limit(&s->config.failover),
                 .sync = s->view.sync,
                 .fencing = s->view.fencing,
+                .upgrade = s->view.upgrade,
                 .reach = s->view.reach,
         };
         ret->holds = ret->lease == FAILOVER_LEASE_OURS && !instant_reached(ret->valid_until, now);
@@ -96,6 +97,7 @@ void service_view(const struct service_node *n, size_t service, struct instant n
                 ret->work = failover_ordered_work(s->failover, &s->view);
                 ret->may_cancel = failover_may_cancel(s->failover, &s->view);
         }
+        ret->may_cancel |= upgrade_is_open(&s->view.upgrade);
         memcpy(ret->reports, s->view.reports, sizeof(ret->reports));
         for (unsigned id = 0; id <= MEMBERS_MAX; id++)
                 ret->intruders[id] = s->intruders[id].certain && !s->intruders[id].is_unrelated;

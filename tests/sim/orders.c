@@ -167,6 +167,8 @@ static const char *prepare(struct sim *s, struct machine *m, struct node_order *
         case NODE_ORDER_SECEDE: /* "all others are lost" is true only in disaster.c */
                 order->is_dry_run = true;
                 return "secede";
+        case NODE_ORDER_UPGRADE: /* see upgrades.c */
+                return NULL;
         }
         return NULL;
 }

@@ -214,6 +214,27 @@ static void put_deferred_orders(const struct api *a, const struct api_target *t,
                                                     api_json_string(restart.text)));
 }
 
+static json_t *names_json(const struct api *a, node_set set)
+{
+        json_t *list = json_array();
+
+        for (node_id id = 1; id <= MEMBERS_MAX; id++)
+                if (node_set_has(set, id) && api_member_name(a, id))
+                        (void)json_array_append_new(list, api_json_string(api_member_name(a, id)));
+        return list;
+}
+
+static json_t *upgrade_json(const struct api *a, const struct upgrade_record *r)
+{
+        return json_pack("{s:o, s:s, s:i, s:i, s:i, s:o, s:o, s:o, s:o, s:b, s:o*}", "id", api_json_u64(r->id), "stage",
+                         upgrade_stage_name(r->stage), "from", (int)r->from, "to", (int)r->to, "version",
+                         (int)upgrade_in_force(r), "master", api_json_string(api_member_name(a, r->master)), "linked",
+                         names_json(a, upgrade_is_open(r) ? 0 : r->standbys), "unlinked",
+                         names_json(a, r->lineage.stragglers & (node_set)~r->lineage.linked), "text",
+                         api_json_string(r->text[0] ? r->text : NULL), "ended", r->has_ended, "pause_ms",
+                         r->pause > 0 ? api_json_msec(r->pause) : NULL);
+}
+
 static json_t *service_json(struct api *a, const struct api_target *t, struct instant now)
 {
         struct node *n = engine_node(a->engine);
@@ -280,6 +301,8 @@ static json_t *service_json(struct api *a, const struct api_target *t, struct in
         (void)json_object_set_new(o, "writable_without_lease", intruders_json(a, t, &v));
         (void)json_object_set_new(o, "order", order_of(a, &v.order));
         put_deferred_orders(a, t, o);
+        if (v.upgrade.stage != UPGRADE_UNHEARD_OF)
+                (void)json_object_set_new(o, "upgrade", upgrade_json(a, &v.upgrade));
         (void)json_object_set_new(o, "step_here", step_json(&a->steps[t->service]));
         if (t->conf->n_checks > 0)
                 (void)json_object_set_new(o, "checks_here", engine_checks_json(a->engine, t->service));
