@@ -348,6 +348,7 @@ void check_engine(struct sim *s, struct machine *m)
         uint64_t committed = raft_index_committed(r);
         bool leads = raft_role(r) == RAFT_LEADER;
 
+        upgrades_observe(s, m);
         if (m->id == s->disaster.survivor)
                 return;
         s->tally.etcd_forks += s->tally.etcd_forks == 0 && brings_uncommitted(s, m);

@@ -58,6 +58,7 @@ void commits_open(struct sim *s, struct machine *m, size_t service)
         const struct database *d = &m->hands[service].database;
         struct database *acknowledged = record_of(s, m, service);
 
+        upgrades_check_opening(s, m, service);
         answers_open(s, m, service);
         if (s->plan.sync.mode == SYNC_ASYNC)
                 return;

@@ -81,6 +81,7 @@ void database_status(const struct sim *s, const struct machine *m, size_t servic
         };
         name_transactions(s, service, d, &ret->position.gtids);
         answers_report(s, m, service, ret);
+        conversion_report(s, d, ret);
         if (s->plan.has_own_agents && d->running && d->recovering && d->recovered_at > s->now) {
                 ret->facts.working = true;
                 ret->facts.crashed_at = d->crashed_at;
@@ -164,6 +165,8 @@ static void follow(struct sim *s, struct machine *m, size_t service)
         if (!d->running || d->hung || d->primary || d->frozen)
                 return;
         d->streaming = can_stream(s, m, service, d->upstream) &&
+                       database_of(sim_machine(s, d->upstream), service)->edition.origin ==
+                               d->edition.origin &&
                        database_has_all(s, service,
                                         database_of(sim_machine(s, d->upstream), service), d);
         if (d->streaming)
@@ -363,7 +366,7 @@ static void run_as(struct database *d, bool primary)
         d->streaming = false;
 }
 
-static void new_timeline(struct sim *s, size_t service, struct database *d)
+void database_new_timeline(struct sim *s, size_t service, struct database *d)
 {
         uint64_t timeline = s->timelines[service] + 1;
 
@@ -384,7 +387,7 @@ static const char *promote(struct sim *s, struct machine *m, size_t service)
         check_promotion(s, m, service);
         commits_open(s, m, service);
         if (!d->primary || d->guarded)
-                new_timeline(s, service, d);
+                database_new_timeline(s, service, d);
         run_as(d, true);
         s->tally.promotions++;
         return NULL;
@@ -400,7 +403,7 @@ static const char *restart(struct sim *s, struct machine *m, size_t service)
                 return "the database recovers";
         commits_open(s, m, service);
         if (d->guarded)
-                new_timeline(s, service, d);
+                database_new_timeline(s, service, d);
         run_as(d, true);
         return NULL;
 }
@@ -416,8 +419,10 @@ static const char *start_standby(struct sim *s, struct machine *m, size_t servic
         return NULL;
 }
 
-static const char *rejoin(struct sim *s, struct machine *m, size_t service, node_id peer)
+static const char *rejoin(struct sim *s, struct machine *m, size_t service,
+                          const struct node_run *run)
 {
+        node_id peer = run->peer;
         struct database *d = database_of(m, service);
         const struct database *from;
         bool fits;
@@ -425,7 +430,12 @@ static const char *rejoin(struct sim *s, struct machine *m, size_t service, node
         if (!can_stream(s, m, service, peer))
                 return "the master cannot be reached";
         from = database_of(sim_machine(s, peer), service);
-        fits = d->exists && database_has_all(s, service, from, d);
+        fits = d->exists && d->edition.origin == from->edition.origin;
+        if (d->exists && !fits && run->step == FAILOVER_STEP_REJOIN)
+                return "the master has another version";
+        fits = fits && database_has_all(s, service, from, d);
+        d->edition = from->edition;
+        d->is_retired = false;
         run_as(d, false);
         d->system_id = from->system_id;
         d->upstream = peer;
@@ -450,8 +460,11 @@ static const char *bootstrap(struct sim *s, struct machine *m, size_t service,
                 d->system_id = random_next(&s->random) | 1;
                 d->lsn = LSN_FIRST;
                 d->timeline = 0;
-                new_timeline(s, service, d);
+                database_new_timeline(s, service, d);
         }
+        s->upgrades[service].is_replaced |=
+                s->upgrades[service].record.version != 0 &&
+                conversion_version(d) != upgrade_in_force(&s->upgrades[service].record);
         /* The primary of a removed service is adopted without a break. */
         if (d->running && d->open)
                 return how >= FAILOVER_BOOTSTRAP_ADOPT && how <= FAILOVER_BOOTSTRAP_ADOPT_STANDBY ? NULL : "a primary runs here";
@@ -499,6 +512,8 @@ const char *database_step(struct sim *s, struct machine *m, size_t service,
 {
         struct database *d = database_of(m, service);
 
+        if (conversion_refuses(d, step->run.step))
+                return "an upgrade has not been concluded";
         switch (step->run.step) {
         case FAILOVER_STEP_PROMOTE:
                 return promote(s, m, service);
@@ -514,9 +529,11 @@ const char *database_step(struct sim *s, struct machine *m, size_t service,
                 return freeze(d);
         case FAILOVER_STEP_REJOIN:
         case FAILOVER_STEP_CLONE:
-                return rejoin(s, m, service, step->run.peer);
+                return rejoin(s, m, service, &step->run);
         case FAILOVER_STEP_BOOTSTRAP:
                 return bootstrap(s, m, service, step->run.bootstrap);
+        case FAILOVER_STEP_UPGRADE:
+                return conversion_step(s, m, service, &step->run);
         case FAILOVER_STEP_CHECKPOINT:
         case FAILOVER_STEP_POSITION:
                 return d->running && !d->hung ? NULL : "the database does not run";
@@ -529,7 +546,6 @@ const char *database_step(struct sim *s, struct machine *m, size_t service,
         case FAILOVER_STEP_BEFORE_RESTART:
         case FAILOVER_STEP_AFTER_DEMOTE:
         case FAILOVER_STEP_POWER_OFF:
-        case FAILOVER_STEP_UPGRADE:
         case FAILOVER_STEP_FOLLOW:
         case FAILOVER_STEP_UNFREEZE:
         case FAILOVER_STEP_SLOTS:

@@ -139,6 +139,8 @@ static bool is_at_rest(struct sim *s)
                 return false;
         if (orders_find_leftover(s))
                 return wait_for(s, "%s", orders_find_leftover(s));
+        if (upgrades_find_leftover(s))
+                return wait_for(s, "%s", upgrades_find_leftover(s));
         for (size_t i = 0; i < s->plan.n_services; i++)
                 if (!service_is_whole(s, i))
                         return false;
@@ -189,7 +191,7 @@ static void look(struct sim *s, struct occurrence *o)
                         progress_start(s);
                 else if (s->plan.has_twin)
                         twin_start(s);
-                else if (!ports_end(s) && !doubts_start(s))
+                else if (!ports_end(s) && !upgrades_end(s) && !doubts_start(s))
                         successor_start(s);
                 return;
         }

@@ -54,6 +54,7 @@ struct arguments {
         bool network;
         bool twin;
         bool ports;
+        bool upgrade;
         bool orders;
         bool verbose;
         bool keep_going;
@@ -90,6 +91,7 @@ static struct sim_options options_of(const struct arguments *a, uint64_t seed)
                                      .etcd = a->etcd,
                                      .twin = a->twin,
                                      .ports = a->ports,
+                                     .upgrade = a->upgrade,
                                      .orders = a->orders,
                                      .network = a->network };
 }
@@ -312,6 +314,11 @@ static const struct {
         { "copies of a machine kept out",         offsetof(struct tally, twins_kept_out),      false },
         { "copies that became the node",          offsetof(struct tally, twins_joined),        false },
         { "services removed under their master",  offsetof(struct tally, removals),            false },
+        { "upgrades committed",                    offsetof(struct tally, upgrades_committed),  false },
+        { "upgrades undone after the stop",        offsetof(struct tally, upgrades_undone),     false },
+        { "standbys linked",                       offsetof(struct tally, upgrade_links),       false },
+        { "standbys left to be cloned",            offsetof(struct tally, upgrade_clones),      false },
+        { "takeovers during an upgrade",           offsetof(struct tally, upgrade_takeovers),   false },
 };
 /* clang-format on */
 
@@ -327,6 +334,8 @@ static bool must_happen(const struct arguments *a, size_t i)
 {
         size_t offset = counts[i].offset;
 
+        if (a->upgrade || offset >= offsetof(struct tally, upgrades_committed))
+                return a->upgrade && offset >= offsetof(struct tally, upgrades_committed);
         if (offset == offsetof(struct tally, removals))
                 return a->orders;
         if (offset == offsetof(struct tally, returns))
@@ -426,12 +435,12 @@ static int run_many(const struct arguments *a)
         for (size_t i = 0; i < n && i < FAILURES_MAX; i++)
                 printf("seed %" PRIu64 ": %s\n", sh->failures[i].seed, sh->failures[i].text);
         if (n > 0)
-                printf("replay: sim --seed %" PRIu64 " --seconds %" PRIu64 "%s%s%s%s%s%s%s%s%s --verbose\n",
+                printf("replay: sim --seed %" PRIu64 " --seconds %" PRIu64 "%s%s%s%s%s%s%s%s%s%s --verbose\n",
                        sh->failures[0].seed, a->length / USEC_PER_SEC,
                        a->changes > 0 ? " --changes 1" : "", a->sync ? " --sync" : "",
                        a->fence ? " --fence" : "", a->etcd ? " --etcd" : "",
                        a->network ? " --network" : "", a->twin ? " --twin" : "",
-                       a->ports ? " --ports" : "",
+                       a->ports ? " --ports" : "", a->upgrade ? " --upgrade" : "",
                        a->disaster ? " --disaster" : "", a->orders ? " --orders" : "");
         (void)munmap(sh, sizeof(*sh));
         return n > 0 || !ok;
@@ -493,8 +502,9 @@ static void usage(void)
               "           [--twin]        each seed ends with a copy of a machine that is booted beside it\n"
               "           [--ports]       firewalls close ports, and each seed ends with a switchover\n"
               "           [--orders]      each seed has any order, on any node, at any time\n"
+              "           [--upgrade]     each seed has major upgrades of the database\n"
               "       sim --seed N [--seconds N] [--changes 1] [--sync] [--fence] [--etcd] [--network]\n"
-              "           [--twin] [--orders] [--ports] [--verbose]\n"
+              "           [--twin] [--orders] [--ports] [--upgrade] [--verbose]\n"
               "       sim --self-test [--seeds FIRST-LAST]\n",
               stderr);
 }
@@ -525,6 +535,7 @@ static bool parse(int argc, char **argv, struct arguments *a)
                 { "network", no_argument, NULL, 'n' },
                 { "twin", no_argument, NULL, 'w' },
                 { "ports", no_argument, NULL, 'P' },
+                { "upgrade", no_argument, NULL, 'U' },
                 { "orders", no_argument, NULL, 'O' },
                 { "keep-going", no_argument, NULL, 'k' },
                 { "self-test", no_argument, NULL, 'x' },
@@ -573,6 +584,9 @@ static bool parse(int argc, char **argv, struct arguments *a)
                         break;
                 case 'P':
                         a->ports = true;
+                        break;
+                case 'U':
+                        a->upgrade = true;
                         break;
                 case 'O':
                         a->orders = true;

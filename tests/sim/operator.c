@@ -45,7 +45,8 @@ static void make_copies(struct sim *s, size_t service)
         for (unsigned i = 1; s->plan.has_database && i <= s->plan.n_candidates; i++) {
                 struct machine *m = sim_machine(s, (node_id)i);
 
-                if (!m->hands[service].database.exists && s->accepting[service] != NODE_NOBODY &&
+                if (s->accepting[service] != NODE_NOBODY &&
+                    upgrades_want_clone(s, &m->hands[service].database, service) &&
                     can_be_asked(s, m) && may_order(s, m->id, service))
                         client_order(s, m, NODE_ORDER_CLONE, service, NODE_NOBODY);
         }

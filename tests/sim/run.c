@@ -86,6 +86,7 @@ static void configure_service(struct sim *s, size_t i)
                                                 .demote_hard = p->demote_hard,
                                                 .options.suspend_timeout = p->suspend_timeout };
         ports_configure(s, c);
+        upgrades_configure(s, c);
         c->failover.options.hook_limits[FAILOVER_STEP_BEFORE_DEMOTE] = planned_hook_limit(p);
         for (unsigned k = 1; k <= p->n_candidates; k++) {
                 c->failover.members[k - 1] = (node_id)k;
@@ -106,12 +107,14 @@ static struct sim *sim_new(const struct sim_options *options)
                 etcd_plan(&s->plan);
         if (options->orders)
                 orders_plan(&s->plan);
-        else if (!options->ports)
+        else if (!options->ports && !options->upgrade)
                 blips_plan(&s->plan);
         if (options->fence)
                 fence_plan(&s->plan);
         if (options->ports)
                 ports_plan(&s->plan);
+        if (options->upgrade)
+                upgrades_plan(&s->plan);
         s->plan.has_twin = options->twin;
         if (options->disaster)
                 disaster_plan(&s->plan);
@@ -161,6 +164,7 @@ static void begin(struct sim *s)
         hint_start(s);
         loss_start(s);
         ports_start(s);
+        upgrades_start(s);
         if (s->plan.has_database)
                 (void)sim_plan_at(s, s->now, database_tick, NULL);
 }

@@ -124,6 +124,7 @@ struct sim_plan {
         bool has_etcd;
         bool has_orders; /* see orders.c */
         bool has_ports; /* see ports.c */
+        bool has_upgrades; /* see upgrades.c */
         usec_t order_every; /* mean */
         unsigned mishap_permille; /* orders that a fault of the master follows at once */
         enum node_order_type favorite_order;
@@ -239,6 +240,20 @@ struct disk {
         char memo[SIM_MEMO_SIZE];
 };
 
+/* The major version of some data; see conversion.c. */
+struct edition {
+        unsigned n_upgrades;
+        uint64_t origin; /* the timeline with which it began; 0 for the first version */
+};
+
+/* What an agent has on its disk during an upgrade. */
+struct marker {
+        uint64_t id; /* 0: there is none */
+        enum failover_phase phase; /* the last one that has succeeded */
+        struct edition copy; /* that was converted or linked, */
+        uint64_t copy_lsn; /* and its position */
+};
+
 struct database {
         bool exists;
         bool running;
@@ -268,6 +283,9 @@ struct database {
         bool differs; /* from its master, by a comparison of their data */
         bool is_unflushed; /* its agent has noted that commits do not wait for the disk */
         usec_t note_stays_until; /* that of a crash is not replaced at once */
+        struct edition edition;
+        struct marker marker;
+        bool is_retired; /* by an upgrade, so no operator orders its clone */
 };
 
 /* All that clients were told, however early; see answers.c. */
@@ -610,6 +628,11 @@ struct tally {
         uint64_t twins_kept_out;
         uint64_t twins_joined; /* when the first machine was gone */
         uint64_t removals; /* that a master has carried out */
+        uint64_t upgrades_committed;
+        uint64_t upgrades_undone; /* after the master had stopped */
+        uint64_t upgrade_links;
+        uint64_t upgrade_clones;
+        uint64_t upgrade_takeovers; /* from a master that was lost in one */
         usec_t heal_usec;
         usec_t heal_max_usec;
 };
@@ -648,6 +671,14 @@ struct sim_planned {
         size_t n_grants;
         /* by machine: it is switching, and has closed nothing */
         bool serves_under_order[MEMBERS_MAX + 1];
+};
+
+/* Of one service; see upgrades.c. */
+struct sim_upgrades {
+        struct upgrade_record record; /* the newest that any member has applied */
+        bool has_opened; /* a database, since an upgrade last stopped one */
+        bool is_replaced; /* the operator has adopted data of another version than the one in force */
+        enum upgrade_stage fatal_stage; /* of the last upgrade, for its master; or none */
 };
 
 struct sim {
@@ -702,6 +733,7 @@ struct sim {
         node_id addressed[SIM_SERVICES_MAX];
         node_id accepted_last[SIM_SERVICES_MAX];
         struct sim_planned planned[SIM_SERVICES_MAX];
+        struct sim_upgrades upgrades[SIM_SERVICES_MAX];
         uint64_t epoch_accepted[SIM_SERVICES_MAX];
         usec_t accepting_since[SIM_SERVICES_MAX];
         uint64_t epoch_expired[SIM_SERVICES_MAX];
@@ -746,6 +778,7 @@ struct sim_options {
         bool orders; /* each seed has any order at any time */
         bool twin; /* each seed ends with a copy of a machine */
         bool ports; /* members test each other's databases, and firewalls close ports */
+        bool upgrade; /* each seed has major upgrades of the database */
         bool disaster; /* each seed ends with a secession, or with a change of sites */
         bool record; /* keep the last lines of the story */
         bool print; /* the whole story to standard output */
@@ -963,6 +996,8 @@ bool database_has_all(const struct sim *s, size_t service, const struct database
                       const struct database *a);
 /* Ends the server; @clean: after its standbys have everything. */
 void database_close(struct sim *s, struct machine *m, size_t service, bool clean);
+/* Puts @d on a timeline of its own, unless there are too many. */
+void database_new_timeline(struct sim *s, size_t service, struct database *d);
 void database_tick(struct sim *s, struct occurrence *o);
 
 /* commits.c: what the databases acknowledge under synchronous replication. */
@@ -1115,6 +1150,35 @@ void orders_start(struct sim *s);
 void orders_granted(struct sim *s, const struct node_note *note);
 /* A mode that the operator has yet to end, or NULL. The engines of all candidates must run. */
 const char *orders_find_leftover(const struct sim *s);
+
+/* conversion.c: the agent's part in a major upgrade. */
+unsigned conversion_version(const struct database *d);
+void conversion_report(const struct sim *s, const struct database *d,
+                       struct node_database_status *ret);
+/* Whether the marker keeps @step from running. */
+bool conversion_refuses(const struct database *d, enum failover_step step);
+/* Carries out the phase; returns NULL or why it failed. */
+const char *conversion_step(struct sim *s, struct machine *m, size_t service,
+                            const struct node_run *run);
+
+/* upgrades.c: who orders them, and what must hold. */
+void upgrades_plan(struct sim_plan *p);
+void upgrades_configure(const struct sim *s, struct node_service_config *c);
+void upgrades_start(struct sim *s);
+/* A fault may follow the phase that @m runs now. */
+void upgrades_aim(struct sim *s, struct machine *m, size_t service);
+/* After each step of the engine of @m. */
+void upgrades_observe(struct sim *s, const struct machine *m);
+void upgrades_check_outcome(struct sim *s, const struct machine *m, size_t service,
+                            const struct upgrade_arguments *a);
+/* The database on @m is about to accept writes. */
+void upgrades_check_opening(struct sim *s, const struct machine *m, size_t service);
+/* Whether it takes an operator to clone the standby @d. There is a master. */
+bool upgrades_want_clone(const struct sim *s, const struct database *d, size_t service);
+/* What has yet to end, or NULL. */
+const char *upgrades_find_leftover(const struct sim *s);
+/* Returns whether it ends the seed, instead of successor.c. */
+bool upgrades_end(struct sim *s);
 
 /* planned.c */
 /* Of before_demote; 0: there is none. */

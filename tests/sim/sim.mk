@@ -4,7 +4,7 @@ SEEDS ?= 1-2000
 SECONDS ?= 60
 JOBS ?= $(shell nproc)
 
-.PHONY: sim sim-members sim-sync sim-fence sim-etcd sim-network sim-twin sim-orders sim-ports sim-all sim-self-test mutants
+.PHONY: sim sim-members sim-sync sim-fence sim-etcd sim-network sim-twin sim-orders sim-ports sim-upgrade sim-all sim-self-test mutants
 
 $(BUILD)/sim: $(BUILD)/$(ROOM_sim)/main.o $(call archives,$(NEEDS_sim))
 	@echo "  LD   $@"
@@ -45,6 +45,10 @@ sim-orders: $(BUILD)/sim
 # Firewalls close ports. MODES may be --sync, --etcd or --orders.
 sim-ports: $(BUILD)/sim
 	$(Q)$< --ports $(MODES) --seeds $(SEEDS) --seconds $(SECONDS) --jobs $(JOBS)
+
+# Major upgrades of the database. MODES may be --sync, --etcd, --fence or --orders.
+sim-upgrade: $(BUILD)/sim
+	$(Q)$< --upgrade $(MODES) --seeds $(SEEDS) --seconds $(SECONDS) --jobs $(JOBS)
 
 # SEEDS in each combination of the modes.
 sim-all: $(BUILD)/sim
