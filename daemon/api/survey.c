@@ -150,6 +150,8 @@ void api_survey(struct api *a, struct http_request *r, const struct api_target *
                 api_reply_error(
                         r, HTTP_BADREQUEST,
                         "send application/json with the \"action\" check or prepare and the major version \"to\", or with the \"action\" measure or remove");
+        else if (survey_is_held(a->engine, t->service))
+                api_reply_error(r, 409, "an upgrade is in progress");
         else
                 begin(a, r, t, body);
 }

@@ -6,6 +6,7 @@
 #include "daemon/engine/internal.h"
 #include "election/base/cleanup.h"
 #include "election/base/words.h"
+#include "system/clock.h"
 #include "system/json.h"
 #include "system/link.h"
 
@@ -74,6 +75,14 @@ static void publish(struct engine *e, const char *service, const json_t *request
                 s->is_writing = false;
 }
 
+bool survey_is_held(const struct engine *e, size_t service)
+{
+        struct node_service_view v;
+
+        node_service_view(e->node, service, clock_now(), &v);
+        return upgrade_is_under_way(&v.upgrade);
+}
+
 /* A member that is catching up would pass old requests on. */
 static void look(struct engine *e, size_t service)
 {
@@ -87,7 +96,7 @@ static void look(struct engine *e, size_t service)
                 return;
         request = survey_request(e, conf->name);
         id = integer_at(request, "id");
-        if ((!s->has_told || s->told != id) &&
+        if ((!s->has_told || s->told != id) && !survey_is_held(e, service) &&
             link_send(e->link, json_pack("{s:s, s:s, s:O*}", "type", "upgrade", "service",
                                          conf->name, "request", request)) == 0) {
                 s->has_told = true;

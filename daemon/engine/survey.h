@@ -20,3 +20,5 @@ json_t *survey_request(const struct engine *e, const char *service);
 /* A new object, or NULL if @node has not answered @request. */
 json_t *survey_answer(const struct engine *e, const char *service, const json_t *request,
                       const char *node);
+/* During an upgrade, the agents keep what they have prepared, and get no other question. */
+bool survey_is_held(const struct engine *e, size_t service);

@@ -60,7 +60,7 @@ static const struct ctl_command moving[] = {
           1, 1, CTL_OPTION_FORCE, false, true, ctl_cancel, "cancel orders",
           "Works until the master begins to shut down, so also during its preparation and the hook before_demote. "
           "On the node concerned, it also cancels a drain, a failback or a restart that has not come so far. A clone "
-          "can be cancelled until its copy is complete. --force forgets an unfinished command that cannot be undone.\n"
+          "can be cancelled until its copy is complete, and an upgrade until its point of no return. --force forgets an unfinished command that cannot be undone.\n"
           "Exit status: 0 cancelled, or nothing was running, 1 too late, 4 it cannot be cancelled." },
         { "pause", "[SERVICE]", "suspend automatic failover and repairs of the service",
           1, 1, CTL_OPTION_KEEP_MASTER | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_pause_service, "pause orders",

@@ -112,7 +112,8 @@ static const char *why_not_in_office(const json_t *master)
         if (is_at(master, "state", "suspended"))
                 return " is suspended, so clients wait";
         if (is_at(master, "state", "restarting"))
-                return " is restarting its database";
+                return problems_node_has(master, CONDITION_UPGRADE) ? " is upgrading its database"
+                                                                    : " is restarting its database";
         if (is_at(master, "state", "promoting") || is_at(master, "state", "campaigning") ||
             is_at(master, "state", "candidate"))
                 return " is still taking over";

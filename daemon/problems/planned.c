@@ -1,5 +1,5 @@
 /*
- * What a restart or a switchover causes while it runs normally is a notice. The node that does the
+ * What a restart, a switchover or an upgrade causes while it runs normally is a notice. The node that does the
  * work says how long that is the case. A problem with another cause keeps its severity.
  */
 #include "daemon/problems/internal.h"
@@ -88,12 +88,36 @@ static bool is_alarm(const json_t *problem)
                (problem_is(problem, PROBLEM_HANDOVER_PENDING) && !problem_is_planned(problem));
 }
 
+/* All databases pause together. One that does not take part, or has failed to, has its own problems. */
+static bool is_expected_in_upgrade(const json_t *problem, const json_t *service)
+{
+        static const enum problem_code codes[] = {
+                PROBLEM_MASTER_NOT_SERVING, PROBLEM_DATABASE_DOWN,   PROBLEM_DATABASE_UNHEALTHY,
+                PROBLEM_NOT_WRITABLE,       PROBLEM_NOT_STREAMING,   PROBLEM_CANNOT_FAIL_OVER,
+                PROBLEM_UNPROTECTED,        PROBLEM_COMMITS_BLOCKED, PROBLEM_MASTER_UNREACHABLE,
+        };
+        const json_t *node = problems_node_named(service, has_text(problem, "node")
+                                                                  ? text_at(problem, "node")
+                                                                  : text_at(service, "holder"));
+
+        if (problems_node_is_silent(service, node) || !problems_node_has(node, CONDITION_UPGRADE))
+                return false;
+        for (size_t i = 0; i < sizeof(codes) / sizeof(codes[0]); i++)
+                if (problem_is(problem, codes[i]))
+                        return true;
+        return false;
+}
+
 void problems_excuse_planned_work(const struct subject *s, const json_t *service)
 {
         const json_t *node;
         json_t *problem;
         size_t i, k;
 
+        json_array_foreach(s->list, k, problem)
+                if (is_at(problem, "service", s->service) &&
+                    is_expected_in_upgrade(problem, service))
+                        problem_excuse(problem, "an upgrade of", s->service);
         json_array_foreach(json_object_get(service, "nodes"), i, node) {
                 if (!does_planned_work(service, node))
                         continue;

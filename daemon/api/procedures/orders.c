@@ -113,7 +113,7 @@ static bool cancel(struct api *a, struct http_request *r, const struct node_orde
 
         node_service_view(engine_node(a->engine), order->service, clock_now(), &v);
         /* What can be cancelled on this node is cancelled at once, and without a quorum. */
-        if (!record || has_value(service, "order") ||
+        if (!record || has_value(service, "order") || upgrade_is_open(&v.upgrade) ||
             (v.may_cancel && !(is_running && bool_at(record, "anywhere"))))
                 return false;
         (void)problems_name_procedure(status, record, name);
@@ -298,6 +298,21 @@ static void settle(const struct api *a, size_t service, json_t *record)
         }
 }
 
+/* The members end a major upgrade together, so its own record tells how. */
+static void settle_upgrade(const struct upgrade_record *upgrade, json_t *record)
+{
+        bool is_ordered = (int64_t)upgrade->id > integer_at(record, "work.upgrade_before");
+        bool ok = is_ordered && upgrade->stage == UPGRADE_DONE;
+
+        if (ok)
+                mark_work_done(record);
+        (void)json_object_del(record, "work"); /* it is there */
+        if (!is_ordered)
+                return;
+        record_end(record, ok, ok ? "done" : upgrade->text);
+        (void)json_object_set_new(record, "unseen_ms", api_json_msec(clock_wall()));
+}
+
 void api_procedure_look(struct api *a, size_t service)
 {
         _cleanup_(records_done) struct records all = records_of(a, service);
@@ -307,7 +322,12 @@ void api_procedure_look(struct api *a, size_t service)
         if (!has_value(record, "work") || !node_is_connected(engine_node(a->engine)))
                 return;
         node_service_view(engine_node(a->engine), service, clock_now(), &v);
-        if (v.work != FAILOVER_STEP_NONE) {
+        if (has_value(record, "work.upgrade_before")) {
+                if (upgrade_is_under_way(&v.upgrade) || record_is_attended(a, record))
+                        return;
+                settle_upgrade(&v.upgrade, record);
+                records_write(&all, record, NULL);
+        } else if (v.work != FAILOVER_STEP_NONE) {
                 if (has_text(record, "cancelled_by") && !bool_at(record, "cancel_refused"))
                         carry_out_cancel(&all, record, &v);
         } else if (!record_is_attended(a, record)) {

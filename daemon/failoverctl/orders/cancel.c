@@ -44,6 +44,47 @@ static enum ctl_exit cancel_clone(struct waiting *w, const json_t *service)
         return waiting_until(w, is_clone_over, &exit_status) ? exit_status : waiting_end_late(w);
 }
 
+/* --- A major upgrade */
+
+static bool is_upgrading(const json_t *service)
+{
+        return is_false_at(service, "upgrade.ended") && !is_at(service, "upgrade.stage", "undone");
+}
+
+static bool is_upgrade_over(struct waiting *w, const json_t *service, void *exit_status)
+{
+        enum ctl_exit *ret = exit_status;
+
+        if (is_at(service, "upgrade.stage", "committed") || is_at(service, "upgrade.stage", "done"))
+                *ret = waiting_end(
+                        w, CTL_NO,
+                        "too late to cancel the upgrade: it has passed its point of no return");
+        else if (bool_at(service, "upgrade.ended"))
+                *ret = waiting_end(w, CTL_YES,
+                                   "the upgrade is cancelled, and the old version serves");
+        else
+                return false;
+        return true;
+}
+
+/* The master's next write to the record may come before ours, which is then refused. */
+static bool is_upgrade_called_off(struct waiting *w, const json_t *service, void *exit_status)
+{
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+        char url[CTL_URL_SIZE];
+
+        if (is_upgrade_over(w, service, exit_status))
+                return true;
+        if (!is_upgrading(service))
+                return false;
+        order_url(url, w->service, "cancel");
+        order_ask(w->c, CTL_POST, url, &a);
+        if (order_was_accepted(&a) || a.status == 409)
+                return false;
+        *(enum ctl_exit *)exit_status = ctl_complain(w->c, &a);
+        return true;
+}
+
 /* --- A change of master */
 
 /* Until before_demote has ended, a master that is switching still serves. */
@@ -126,6 +167,10 @@ enum ctl_exit ctl_cancel(struct ctl *c)
         service = waiting_fetch(&w);
         is_moving = has_value(service, "order");
         w.epoch = integer_at(service, "order.epoch");
+        if (is_upgrading(service))
+                return waiting_until(&w, is_upgrade_called_off, &exit_status)
+                               ? exit_status
+                               : waiting_end_late(&w);
         if (!is_moving && is_cloning(c, service))
                 return cancel_clone(&w, service);
         if (!is_moving && procedure_cancel_local(c, &exit_status))

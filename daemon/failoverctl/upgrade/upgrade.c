@@ -29,7 +29,7 @@ static unsigned version_in_force(const struct run *r)
 {
         const json_t *master = ctl_node_in(r->service, text_at(r->service, "holder"));
 
-        return (unsigned)(integer_at(master, "database_version") / 10000);
+        return (unsigned)integer_at(master, "database_version");
 }
 
 static void make_order_url(const struct run *r, char ret[static CTL_URL_SIZE])
@@ -193,7 +193,7 @@ static enum ctl_exit send_order(struct run *r)
 /* The outcome is told only when it is true, or after a limit in words that say so. */
 static bool is_served(const struct run *r)
 {
-        return master_is(r->service, "master") &&
+        return bool_at(r->service, "upgrade.ended") && master_is(r->service, "master") &&
                bool_at(ctl_node_in(r->service, text_at(r->service, "holder")), "writable");
 }
 
@@ -252,12 +252,6 @@ static enum step_state look_started(struct run *r)
         return run_wait(r, "the new version does not serve yet; see \"failoverctl status\"");
 }
 
-static bool is_linked(const struct run *r, const char *node)
-{
-        return find_by(value_at(r->service, "upgrade.linked"), "", node) ||
-               is_at(r->service, "upgrade.master", node);
-}
-
 static void write_result(struct run *r)
 {
         struct upgrade *u = r->userdata;
@@ -265,13 +259,12 @@ static void write_result(struct run *r)
         const json_t *node;
         size_t i;
 
-        json_array_foreach(value_at(r->service, "nodes"), i, node) {
+        json_array_foreach(value_at(r->service, "upgrade.unlinked"), i, node) {
                 size_t n = strlen(others);
 
-                if (!is_linked(r, text_at(node, "node")))
-                        words_print(others + n, sizeof(others) - n, "%s%s",
-                                    n > 0 ? ", " : "; still to be cloned, which needs no command: ",
-                                    text_at(node, "node"));
+                words_print(others + n, sizeof(others) - n, "%s%s",
+                            n > 0 ? ", " : "; still to be cloned, which needs no command: ",
+                            json_string_value(node));
         }
         if (has_value(r->service, "upgrade.pause_ms"))
                 words_print(pause, sizeof(pause), "; clients paused for %.1f s",
@@ -289,8 +282,8 @@ static enum step_state look_protected(struct run *r)
         size_t i;
 
         json_array_foreach(value_at(r->service, "nodes"), i, node) {
-                if (ctl_is_holder(r->service, node) || !is_linked(r, text_at(node, "node")) ||
-                    problems_node_is_silent(r->service, node))
+                if (ctl_is_holder(r->service, node) || problems_node_is_silent(r->service, node) ||
+                    !find_by(value_at(r->service, "upgrade.linked"), "", text_at(node, "node")))
                         continue;
                 if (!bool_at(node, "streaming") || !bool_at(node, "healthy"))
                         return run_wait(r, "the new version serves, but %s does not stream yet",
