@@ -1,0 +1,518 @@
+/* A major upgrade, one decision at a time. The test plays the store, the agent and the other nodes. */
+#include <string.h>
+
+#include "election/base/words.h"
+#include "tests/lib/failover-pair.h"
+
+#define OLD_END ((struct failover_position){ .timeline = 3, .lsn = 6000 })
+#define NEW_START ((struct failover_position){ .system_id = 8, .timeline = 1, .lsn = 9000 })
+
+static struct failover_config three(void)
+{
+        struct failover_config c = config();
+
+        c.members[c.n_members++] = 3;
+        c.names[3] = "db3";
+        c.is_replaceable = c.watches_progress = true;
+        c.options.health_failover = true;
+        c.options.sync = (struct sync_policy){ .mode = SYNC_SYNC, .number = 1 };
+        c.options.hook_limits[FAILOVER_STEP_BEFORE_RESTART] = USEC_PER_SEC;
+        c.options.hook_limits[FAILOVER_STEP_AFTER_PROMOTE] = USEC_PER_SEC;
+        return c;
+}
+
+static struct failover_report of_version(struct failover_report r, unsigned version)
+{
+        r.epoch = 20;
+        r.facts.upgrades = true;
+        r.facts.database_version = version;
+        if (version > 15)
+                r.position = NEW_START;
+        return r;
+}
+
+static void go_by(struct world *w, usec_t length)
+{
+        w->view.reports[3].heard = instant_after(w->view.now, length);
+        pass(w, length);
+}
+
+static void mark(struct world *w, node_id node, const char *phase)
+{
+        struct failover_report *r = &w->view.reports[node];
+
+        r->database = FAILOVER_DATABASE_DOWN;
+        r->role = FAILOVER_ROLE_NONE;
+        r->healthy = r->writable = r->streaming = false;
+        r->facts.upgrade = phase ? 1 : 0;
+        words_print(r->facts.upgrade_phase, FACT_TEXT_SIZE, "%s", phase ? phase : "");
+}
+
+static struct failover_effect expect_phase(const struct world *w, enum failover_phase phase)
+{
+        const struct failover_effect *run = find_step(w, FAILOVER_STEP_UPGRADE);
+
+        assert_non_null(run);
+        assert_string_equal(failover_phase_name(run->arguments.phase), failover_phase_name(phase));
+        return *run;
+}
+
+static void finish(struct world *w, uint64_t id, struct failover_position reported)
+{
+        failover_step(w->f,
+                      &(struct failover_event){
+                              .type = FAILOVER_EVENT_STEP_DONE, .id = id, .reported = reported },
+                      &w->view, &w->effects);
+}
+
+static void put(struct world *w, struct upgrade_record record)
+{
+        record.version = w->view.upgrade.version + 1;
+        w->view.upgrade = record;
+        (void)failover_correct_recorded(&w->view);
+        look(w);
+}
+
+/* The store takes the write that the last step has asked for. */
+static void store(struct world *w, enum upgrade_stage stage)
+{
+        const struct failover_effect *e = find(w, FAILOVER_UPGRADE_RECORD);
+
+        assert_non_null(e);
+        assert_string_equal(upgrade_stage_name(e->upgrade.stage), upgrade_stage_name(stage));
+        assert_int_equal(e->upgrade.version, w->view.upgrade.version);
+        put(w, e->upgrade);
+}
+
+/* db1 is the master, and its commits wait for db2. */
+static void serve(struct world *w)
+{
+        struct failover_config c = three(), async = c;
+
+        async.options.sync.mode = SYNC_ASYNC;
+        make_master_with(w, async);
+        failover_configure(w->f, &c);
+        promise(w);
+        w->view.reports[1] = of_version(primary(20, 5000), 15);
+        w->view.reports[2] = w->view.reports[3] = of_version(standby(1, 5000), 15);
+        look(w);
+}
+
+static void run_until_hook(struct world *w)
+{
+        serve(w);
+        put(w, failover_order_upgrade(&w->view, 18, false));
+        (void)expect_phase(w, FAILOVER_PHASE_READY);
+        end_step(w, FAILOVER_STEP_UPGRADE, true, 0);
+        end_step(w, FAILOVER_STEP_CHECKPOINT, true, 0);
+}
+
+/* Returns the id of the phase "stop". */
+static uint64_t run_until_stop(struct world *w)
+{
+        run_until_hook(w);
+        end_step(w, FAILOVER_STEP_BEFORE_RESTART, true, 0);
+        assert_null(find_step(w, FAILOVER_STEP_AFTER_PROMOTE));
+        end_step(w, FAILOVER_STEP_CHECKPOINT, true, 0);
+        assert_int_equal(failover_state(w->f), FAILOVER_RESTARTING);
+        assert_null(find_step(w, FAILOVER_STEP_ADDRESS_REMOVE));
+        return expect_phase(w, FAILOVER_PHASE_STOP).id;
+}
+
+static void run_until_converted(struct world *w)
+{
+        uint64_t id = run_until_stop(w);
+
+        mark(w, 1, "stop");
+        finish(w, id, OLD_END);
+        id = expect_phase(w, FAILOVER_PHASE_CONVERT).id;
+        store(w, UPGRADE_STOPPED);
+        mark(w, 2, "settle");
+        mark(w, 3, "settle");
+        finish(w, id, NEW_START);
+        store(w, UPGRADE_CONVERTED);
+        assert_null(find(w, FAILOVER_UPGRADE_RECORD));
+}
+
+static void open_as(struct world *w, unsigned version)
+{
+        assert_null(find_step(w, FAILOVER_STEP_RESTART));
+        end_step(w, FAILOVER_STEP_UPGRADE, true, 0);
+        w->view.reports[1] = of_version(primary(20, 6000), version);
+        end_step(w, FAILOVER_STEP_RESTART, true, 0);
+        end_step(w, FAILOVER_STEP_ADDRESS_ADD, true, 0);
+        assert_int_equal(failover_state(w->f), FAILOVER_MASTER);
+        assert_non_null(find_step(w, FAILOVER_STEP_AFTER_PROMOTE));
+}
+
+static void run_to_end(struct world *w)
+{
+        run_until_converted(w);
+        mark(w, 2, "link");
+        mark(w, 3, "link");
+        go_by(w, USEC_PER_SEC);
+        store(w, UPGRADE_COMMITTED);
+        assert_true(expect_phase(w, FAILOVER_PHASE_CONCLUDE).arguments.is_linked);
+        open_as(w, 18);
+        store(w, UPGRADE_DONE);
+}
+
+static void record_keeps_the_version_the_origin_and_the_pause(void **state)
+{
+        struct world w;
+        const struct upgrade_record *r = &w.view.upgrade;
+
+        (void)state;
+        run_to_end(&w);
+        assert_int_equal(upgrade_in_force(r), 18);
+        assert_int_equal(r->last.system_id, 7);
+        assert_int_equal(r->last.lsn, OLD_END.lsn);
+        assert_int_equal(r->lineage.origin.system_id, NEW_START.system_id);
+        assert_int_equal(r->standbys, node_set_of(2) | node_set_of(3));
+        assert_true(r->has_ended);
+        assert_int_equal(r->pause, USEC_PER_SEC);
+        assert_false(failover_is_upgrading(w.f, &w.view));
+
+        put(&w, upgrade_undone(failover_order_upgrade(&w.view, 19, false), "no"));
+        assert_int_equal(r->id, 2);
+        assert_int_equal(r->lineage.id, 1);
+        assert_int_equal(r->lineage.versions.list[0], 15);
+        assert_int_equal(upgrade_in_force(r), 18);
+        failover_free(w.f);
+}
+
+static void hook_that_fails_undoes_it_and_clients_are_resumed(void **state)
+{
+        struct world w;
+
+        (void)state;
+        run_until_hook(&w);
+        end_step(&w, FAILOVER_STEP_BEFORE_RESTART, false, 0);
+        assert_int_equal(failover_state(w.f), FAILOVER_MASTER);
+        assert_non_null(find_step(&w, FAILOVER_STEP_AFTER_PROMOTE));
+        assert_null(find(&w, FAILOVER_RESTARTED));
+        store(&w, UPGRADE_UNDONE);
+        store(&w, UPGRADE_UNDONE);
+        assert_true(w.view.upgrade.has_ended);
+        assert_int_equal(w.view.upgrade.pause, 0);
+        failover_free(w.f);
+}
+
+static void cancelled_upgrade_lets_the_shutdown_end_first(void **state)
+{
+        struct world w;
+        uint64_t id = run_until_stop(&w);
+
+        (void)state;
+        put(&w, upgrade_undone(w.view.upgrade, "cancelled"));
+        assert_null(find_step(&w, FAILOVER_STEP_UPGRADE));
+        mark(&w, 1, "stop");
+        finish(&w, id, OLD_END);
+        assert_false(expect_phase(&w, FAILOVER_PHASE_CONCLUDE).arguments.is_committed);
+        open_as(&w, 15);
+        failover_free(w.f);
+}
+
+static void standby_that_hangs_is_left_behind_within_seconds(void **state)
+{
+        struct world w;
+
+        (void)state;
+        run_until_converted(&w);
+        mark(&w, 2, "link");
+        go_by(&w, 4 * USEC_PER_SEC);
+        assert_null(find(&w, FAILOVER_UPGRADE_RECORD));
+        assert_true(failover_is_upgrading(w.f, &w.view));
+        go_by(&w, USEC_PER_SEC);
+        store(&w, UPGRADE_COMMITTED);
+        assert_int_equal(w.view.upgrade.standbys, node_set_of(2));
+        assert_true(node_set_has(w.view.upgrade.lineage.stragglers, 3));
+        failover_free(w.f);
+}
+
+static void commits_wait_for_a_linked_standby_before_it_is_committed(void **state)
+{
+        const struct failover_effect *e;
+        struct world w;
+
+        (void)state;
+        run_until_converted(&w);
+        w.view.reports[2].upgrade.left = 1;
+        mark(&w, 3, "link");
+        go_by(&w, USEC_PER_SEC);
+        assert_null(find(&w, FAILOVER_UPGRADE_RECORD));
+        e = find(&w, FAILOVER_RECORD);
+        assert_non_null(e);
+        assert_int_equal(e->record.order.standbys, node_set_of(3));
+        assert_int_equal(e->record.members, node_set_of(1) | node_set_of(3));
+        assert_int_equal(e->record.copies, 1);
+        w.view.sync = e->record;
+        look(&w);
+        store(&w, UPGRADE_COMMITTED);
+        failover_free(w.f);
+}
+
+static void without_a_linked_standby_it_goes_back_once_the_store_says_so(void **state)
+{
+        struct world w;
+
+        (void)state;
+        run_until_converted(&w);
+        go_by(&w, 20 * USEC_PER_SEC);
+        go_by(&w, 600 * USEC_PER_SEC);
+        assert_null(find_step(&w, FAILOVER_STEP_UPGRADE));
+        store(&w, UPGRADE_UNDONE);
+        assert_non_null(strstr(w.view.upgrade.text, "too few have linked"));
+        open_as(&w, 15);
+        failover_free(w.f);
+}
+
+static void commit_that_lands_late_wins_over_a_drain(void **state)
+{
+        struct upgrade_record committed;
+        struct world w;
+
+        (void)state;
+        run_until_converted(&w);
+        mark(&w, 2, "link");
+        mark(&w, 3, "link");
+        go_by(&w, USEC_PER_SEC);
+        committed = find(&w, FAILOVER_UPGRADE_RECORD)->upgrade;
+        drain(&w, FAILOVER_DRAIN_MOVE);
+        go_by(&w, USEC_PER_SEC);
+        assert_int_equal(find(&w, FAILOVER_UPGRADE_RECORD)->upgrade.stage, UPGRADE_UNDONE);
+        put(&w, committed);
+        assert_true(expect_phase(&w, FAILOVER_PHASE_CONCLUDE).arguments.is_committed);
+        failover_free(w.f);
+}
+
+static void new_process_ends_the_pause_under_the_same_lease(void **state)
+{
+        struct failover_config c = three();
+        struct world w;
+
+        (void)state;
+        run_until_converted(&w);
+        failover_free(w.f);
+        w.f = failover_new(&c, w.view.now);
+        look(&w);
+        assert_int_equal(failover_state(w.f), FAILOVER_RESTARTING);
+        assert_null(find(&w, FAILOVER_RUN));
+        store(&w, UPGRADE_UNDONE);
+        open_as(&w, 15);
+        failover_free(w.f);
+}
+
+static void check_that_the_pause_has_turned_red_gets_time(void **state)
+{
+        struct world w;
+
+        (void)state;
+        run_to_end(&w);
+        w.view.reports[2] = w.view.reports[3] = of_version(standby(1, 0), 18);
+        w.view.reports[1].checks.color = FAILOVER_RED;
+        go_by(&w, 30 * USEC_PER_SEC);
+        assert_int_equal(failover_state(w.f), FAILOVER_MASTER);
+        go_by(&w, 30 * USEC_PER_SEC);
+        assert_int_equal(failover_state(w.f), FAILOVER_SWITCHING);
+        failover_free(w.f);
+}
+
+static void sync_stays_on_while_a_linked_standby_starts(void **state)
+{
+        struct world w;
+
+        (void)state;
+        run_to_end(&w);
+        w.view.reports[2].conditions = CONDITION_UPGRADE;
+        for (unsigned i = 0; i < 10; i++) {
+                go_by(&w, USEC_PER_SEC);
+                assert_null(find(&w, FAILOVER_RECORD));
+        }
+        go_by(&w, 10 * USEC_PER_SEC);
+        assert_non_null(find(&w, FAILOVER_RECORD));
+        failover_free(w.f);
+}
+
+static void order_is_refused_where_it_cannot_work(void **state)
+{
+        struct failover_config c = three();
+        char why[FAILOVER_REASON_SIZE];
+        struct failover_view fine;
+        struct world w;
+        bool *flags[] = { &w.view.paused, &w.view.follows, &w.view.deposed };
+
+        (void)state;
+        serve(&w);
+        w.view.reports[3] = (struct failover_report){ 0 }; /* a node may be away */
+        fine = w.view;
+        assert_false(failover_objects_to_upgrade(&c, &w.view, 18, why));
+        assert_true(failover_objects_to_upgrade(&c, &w.view, 15, why));
+        for (size_t i = 0; i < sizeof(flags) / sizeof(flags[0]); i++) {
+                *flags[i] = true;
+                assert_true(failover_objects_to_upgrade(&c, &w.view, 18, why));
+                w.view = fine;
+        }
+        w.view.reports[3] = standby(1, 5000);
+        assert_true(failover_objects_to_upgrade(&c, &w.view, 18, why));
+        assert_non_null(strstr(why, "db3 runs a failoverd or an agent that cannot"));
+        w.view = fine;
+        w.view.upgrade = failover_order_upgrade(&w.view, 18, false);
+        w.view.upgrade.version = 1;
+        assert_true(failover_objects_to_upgrade(&c, &w.view, 18, why));
+        failover_free(w.f);
+}
+
+/* --- db1 was away while db2 upgraded the database */
+
+static void come_back(struct world *w, enum failover_lease_state lease)
+{
+        struct failover_config c = three();
+
+        c.options.sync.mode = SYNC_ASYNC;
+        setup_with(w, c);
+        w->view.lease = lease;
+        w->view.holder = 2;
+        w->view.epoch = 20;
+        w->view.reports[1] = of_version(standby(NODE_NOBODY, 5000), 15);
+        w->view.upgrade = (struct upgrade_record){
+                .version = 5,
+                .id = 1,
+                .stage = UPGRADE_DONE,
+                .has_ended = true,
+                .epoch = 20,
+                .master = 2,
+                .lineage = { .versions = { { 15, 18 }, 2 },
+                             .id = 1,
+                             .linked = node_set_of(2),
+                             .stragglers = node_set_of(1),
+                             .origin = { 8, 1, 9000 } },
+        };
+}
+
+static void old_version_is_put_aside_and_cloned(void **state)
+{
+        struct upgrade_arguments a;
+        struct world w;
+
+        (void)state;
+        come_back(&w, FAILOVER_LEASE_THEIRS);
+        w.view.closed_by = INSTANT_FOREVER;
+        w.view.reports[2] = of_version(primary(20, 0), 18);
+        look(&w);
+        a = expect_phase(&w, FAILOVER_PHASE_CONCLUDE).arguments;
+        assert_true(a.is_committed && !a.is_linked);
+        w.view.reports[1] = (struct failover_report){ .database = FAILOVER_DATABASE_ABSENT };
+        end_step(&w, FAILOVER_STEP_UPGRADE, true, 0);
+        go_by(&w, USEC_PER_SEC);
+        w.view.reports[1] = of_version(standby(2, 0), 18);
+        end_step(&w, FAILOVER_STEP_CLONE, true, 0);
+        store(&w, UPGRADE_DONE);
+
+        /* From then on, a data directory that is missing is the operator's business again. */
+        w.view.reports[1] = (struct failover_report){ .database = FAILOVER_DATABASE_ABSENT };
+        go_by(&w, USEC_PER_SEC);
+        assert_null(find(&w, FAILOVER_RUN));
+        failover_free(w.f);
+}
+
+static void old_version_cannot_be_forced_to_take_over(void **state)
+{
+        struct world w;
+
+        (void)state;
+        come_back(&w, FAILOVER_LEASE_FREE);
+        w.view.paused = true;
+        w.view.has_recorded = false;
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_FAILOVER, 20, 1, 1, true };
+        look(&w);
+        assert_int_equal(failover_state(w.f), FAILOVER_CANDIDATE);
+        go_by(&w, 10 * USEC_PER_SEC);
+        assert_non_null(strstr(find(&w, FAILOVER_END_ORDER)->text, "its data have version 15"));
+        failover_free(w.f);
+}
+
+static void old_version_gives_back_a_lease_that_was_granted_late(void **state)
+{
+        struct failover_report old;
+        struct world w;
+
+        (void)state;
+        come_back(&w, FAILOVER_LEASE_FREE);
+        old = w.view.reports[1];
+        w.view.reports[1] = (struct failover_report){ 0 };
+        have_lease(&w);
+        w.view.epoch = 30;
+        look(&w);
+        assert_null(find(&w, FAILOVER_RUN));
+        w.view.reports[1] = old;
+        look(&w);
+        assert_int_equal(failover_state(w.f), FAILOVER_DEMOTING);
+        failover_free(w.f);
+}
+
+static void operator_can_adopt_the_old_version_in_a_pause(void **state)
+{
+        struct world w;
+
+        (void)state;
+        come_back(&w, FAILOVER_LEASE_FREE);
+        w.view.paused = true;
+        look(&w);
+        assert_null(find(&w, FAILOVER_RUN));
+        failover_step(w.f,
+                      &(struct failover_event){ .type = FAILOVER_EVENT_BOOTSTRAP,
+                                                .bootstrap = FAILOVER_BOOTSTRAP_ADOPT },
+                      &w.view, &w.effects);
+        end_step(&w, FAILOVER_STEP_BOOTSTRAP, true, 0);
+        assert_null(find(&w, FAILOVER_CAMPAIGN));
+        store(&w, UPGRADE_DONE);
+        assert_int_equal(upgrade_in_force(&w.view.upgrade), 15);
+        assert_non_null(find(&w, FAILOVER_CAMPAIGN));
+        have_lease(&w);
+        w.view.epoch = 30;
+        look(&w);
+        assert_non_null(find_step(&w, FAILOVER_STEP_PROMOTE));
+        failover_free(w.f);
+}
+
+static void order_that_the_master_does_not_take_up_is_undone(void **state)
+{
+        struct world w;
+
+        (void)state;
+        come_back(&w, FAILOVER_LEASE_THEIRS);
+        w.view.upgrade = (struct upgrade_record){ 0 };
+        w.view.reports[1] = of_version(standby(2, 5000), 15);
+        w.view.reports[2] = of_version(primary(20, 5000), 15);
+        put(&w, failover_order_upgrade(&w.view, 18, false));
+        go_by(&w, 29 * USEC_PER_SEC);
+        assert_null(find(&w, FAILOVER_UPGRADE_RECORD));
+        go_by(&w, USEC_PER_SEC);
+        store(&w, UPGRADE_UNDONE);
+        failover_free(w.f);
+}
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                cmocka_unit_test(record_keeps_the_version_the_origin_and_the_pause),
+                cmocka_unit_test(hook_that_fails_undoes_it_and_clients_are_resumed),
+                cmocka_unit_test(cancelled_upgrade_lets_the_shutdown_end_first),
+                cmocka_unit_test(standby_that_hangs_is_left_behind_within_seconds),
+                cmocka_unit_test(commits_wait_for_a_linked_standby_before_it_is_committed),
+                cmocka_unit_test(without_a_linked_standby_it_goes_back_once_the_store_says_so),
+                cmocka_unit_test(commit_that_lands_late_wins_over_a_drain),
+                cmocka_unit_test(new_process_ends_the_pause_under_the_same_lease),
+                cmocka_unit_test(check_that_the_pause_has_turned_red_gets_time),
+                cmocka_unit_test(sync_stays_on_while_a_linked_standby_starts),
+                cmocka_unit_test(order_is_refused_where_it_cannot_work),
+                cmocka_unit_test(old_version_is_put_aside_and_cloned),
+                cmocka_unit_test(old_version_cannot_be_forced_to_take_over),
+                cmocka_unit_test(old_version_gives_back_a_lease_that_was_granted_late),
+                cmocka_unit_test(operator_can_adopt_the_old_version_in_a_pause),
+                cmocka_unit_test(order_that_the_master_does_not_take_up_is_undone),
+        };
+
+        return cmocka_run_group_tests(tests, NULL, NULL);
+}
