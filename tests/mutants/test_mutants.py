@@ -18,7 +18,7 @@ SEEDS = os.environ.get("MUTANT_SEEDS", "20000")
 JOBS = os.environ.get("JOBS", str(os.cpu_count()))
 # The words that follow a patch's number select the simulator's modes, and the length of each run.
 MODES = {"twin-etcd": 5, "twin": 5, "network-etcd": 10, "network": 10, "disaster": 5,
-         "etcd": 60, "sync": 60, "fence": 60, "orders": 30, "ports": 30}
+         "etcd": 60, "sync": 60, "fence": 60, "orders": 30, "ports": 30, "upgrade-sync": 30, "upgrade": 30}
 
 
 def options_for(patch):

@@ -107,6 +107,14 @@ def test_closed_ports(build, options):
     simulate(build + "/sim", "--ports", *options.split(), "--seconds", "30")
 
 
+@pytest.mark.parametrize("options", [pytest.param("--seeds 1-30 --sync", marks=pytest.mark.quick), "--seeds 1-60",
+                                     "--seeds 31-90 --sync --orders",
+                                     pytest.param("--seeds 1-300 --sync --etcd", marks=pytest.mark.long),
+                                     pytest.param("--seeds 1-300 --fence", marks=pytest.mark.long)])
+def test_major_upgrades(build, options):
+    simulate(build + "/sim", "--upgrade", *options.split(), "--seconds", "30")
+
+
 def test_members_come_and_go(build):
     simulate(build + "/sim", "--seeds", "100001-100100", "--seconds", "60", "--changes", "500")
 

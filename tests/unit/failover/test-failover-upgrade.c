@@ -451,6 +451,29 @@ static void old_version_gives_back_a_lease_that_was_granted_late(void **state)
         failover_free(w.f);
 }
 
+static void free_lease_waits_for_the_outcome(void **state)
+{
+        struct upgrade_record undone;
+        struct world w;
+
+        (void)state;
+        come_back(&w, FAILOVER_LEASE_FREE);
+        w.view.upgrade = (struct upgrade_record){
+                .version = 5, .id = 1, .stage = UPGRADE_CONVERTED, .epoch = 20, .master = 2
+        };
+        look(&w);
+        assert_int_equal(failover_state(w.f), FAILOVER_STANDBY);
+        undone = find(&w, FAILOVER_UPGRADE_RECORD)->upgrade;
+        assert_string_equal(undone.text, "db2 is no longer the master");
+        have_lease(&w); /* by a request from long ago */
+        w.view.epoch = 30;
+        look(&w);
+        assert_int_equal(failover_state(w.f), FAILOVER_STANDBY);
+        put(&w, undone);
+        assert_int_equal(failover_state(w.f), FAILOVER_PROMOTING);
+        failover_free(w.f);
+}
+
 static void operator_can_adopt_the_old_version_in_a_pause(void **state)
 {
         struct world w;
@@ -510,6 +533,7 @@ int main(void)
                 cmocka_unit_test(old_version_is_put_aside_and_cloned),
                 cmocka_unit_test(old_version_cannot_be_forced_to_take_over),
                 cmocka_unit_test(old_version_gives_back_a_lease_that_was_granted_late),
+                cmocka_unit_test(free_lease_waits_for_the_outcome),
                 cmocka_unit_test(operator_can_adopt_the_old_version_in_a_pause),
                 cmocka_unit_test(order_that_the_master_does_not_take_up_is_undone),
         };

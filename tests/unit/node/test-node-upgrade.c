@@ -9,7 +9,7 @@
 
 #include "tests/lib/node-rig.h"
 
-#define KEY STORE_SYSTEM_DIRECTORY "/upgrade/orders"
+#define KEY STORE_SYSTEM_DIRECTORY "/upgrade/service0"
 
 /* As 1.2 writes it. */
 #define COMMITTED "2 committed 9 1 17 18 1 4 7 3 6000 0 0 0 2 6 4 8 1 9000 15,17,18; "
@@ -108,7 +108,7 @@ static void other_orders_are_refused_until_a_witness_cancels_it(void **state)
         bench_wait(&b, 2 * BENCH_REQUEST);
         assert_int_equal(bench_view(&b, 1).upgrade.stage, UPGRADE_UNDONE);
         assert_int_equal(bench_view(&b, 1).state, FAILOVER_MASTER);
-        backend_visit(b.machines[1].node, STORE_SYSTEM_DIRECTORY "/events/orders/upgrade", count,
+        backend_visit(b.machines[1].node, STORE_SYSTEM_DIRECTORY "/events/service0/upgrade", count,
                       &n_events);
         assert_int_equal(n_events, 1);
         bench_done(&b);
