@@ -91,6 +91,11 @@ bool failover_objects_to_upgrade(const struct failover_config *c, const struct f
         if (!is_held || !rank_is_fresh(c, v, v->holder) || master->state != FAILOVER_MASTER ||
             master->epoch != v->epoch || !master->writable || master->facts.database_version == 0)
                 return object(ret_why, "the service has no working master; see failoverctl status");
+        /* A report can arrive late. U6 must not depend on that. */
+        if (v->upgrade.lineage.id != 0 &&
+            master->facts.database_version != upgrade_in_force(&v->upgrade))
+                return object(ret_why, "the master has not reported version %u, which is in force",
+                              upgrade_in_force(&v->upgrade));
         if (to <= master->facts.database_version)
                 return object(ret_why, "the database already has version %u",
                               (unsigned)master->facts.database_version);
@@ -116,8 +121,7 @@ struct upgrade_record failover_order_upgrade(const struct failover_view *v, unsi
                 .from = from,
                 .to = to,
                 .is_forced = is_forced,
-                .lineage = upgrade_in_force(&v->upgrade) == from ? v->upgrade.lineage
-                                                                 : lineage_of(from),
+                .lineage = v->upgrade.lineage.id != 0 ? v->upgrade.lineage : lineage_of(from),
         };
 }
 

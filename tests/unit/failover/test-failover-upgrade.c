@@ -363,6 +363,20 @@ static void order_is_refused_where_it_cannot_work(void **state)
         failover_free(w.f);
 }
 
+static void report_from_before_the_commit_starts_no_upgrade(void **state)
+{
+        struct failover_config c = three();
+        char why[FAILOVER_REASON_SIZE];
+        struct world w;
+
+        (void)state;
+        run_to_end(&w);
+        assert_false(failover_objects_to_upgrade(&c, &w.view, 19, why));
+        w.view.reports[1] = of_version(primary(20, 5000), 15);
+        assert_true(failover_objects_to_upgrade(&c, &w.view, 19, why));
+        failover_free(w.f);
+}
+
 /* --- db1 was away while db2 upgraded the database */
 
 static void come_back(struct world *w, enum failover_lease_state lease)
@@ -530,6 +544,7 @@ int main(void)
                 cmocka_unit_test(check_that_the_pause_has_turned_red_gets_time),
                 cmocka_unit_test(sync_stays_on_while_a_linked_standby_starts),
                 cmocka_unit_test(order_is_refused_where_it_cannot_work),
+                cmocka_unit_test(report_from_before_the_commit_starts_no_upgrade),
                 cmocka_unit_test(old_version_is_put_aside_and_cloned),
                 cmocka_unit_test(old_version_cannot_be_forced_to_take_over),
                 cmocka_unit_test(old_version_gives_back_a_lease_that_was_granted_late),
