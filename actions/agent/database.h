@@ -91,6 +91,10 @@ struct database {
         bool (*does_long_work)(const struct agent *a, pid_t pid);
         /* Fills in what only the database knows. It may correct the rest. */
         void (*describe)(const struct agent *a, struct status *ret);
+        /* adds members to the message that change only together with others; or NULL */
+        void (*add_to_status)(const struct agent *a, json_t *status);
+        /* whether a major upgrade has the files to itself, so that no task may run; or NULL */
+        bool (*is_withheld)(const struct agent *a);
 
         /* --- Closing (hold/hold.h) */
 

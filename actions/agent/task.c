@@ -72,6 +72,8 @@ static enum task_permit permit_now(const struct agent *a, const struct task_rule
 {
         enum task_permit permit = a->step ? permit_beside(rule, a->step->type) : START;
 
+        if (a->database->is_withheld && a->database->is_withheld(a))
+                return CANCEL;
         if (!(rule->on & server_now(a)))
                 permit = MAX(permit, rule->elsewhere);
         if (a->promoting)

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/upgrade/upgrade.h"
 #include "actions/postgres/server.h"
 #include "election/base/words.h"
 #include "system/files.h"
@@ -49,7 +50,8 @@ static void describe_stopped(const struct agent *a, struct status *s)
                 s->state = "foreign";
         else if (disk->absent)
                 s->state = "absent";
-        s->version = disk->version * 10000;
+        /* A new node must learn that the service has been upgraded before it is cloned. */
+        s->version = (disk->absent ? a->settings.own->major : disk->version) * 10000;
         if (!disk->has_control)
                 return;
         s->facts.clean = controldata_is_clean(&disk->control);
@@ -189,6 +191,35 @@ static void describe_alive(const struct agent *a, struct status *s)
         snprintf(s->upstream, sizeof(s->upstream), "%s", upstream_name(a));
 }
 
+static void describe_upgrade(const struct agent *a, struct status *s)
+{
+        const struct marked *marked = &a->server->marked;
+
+        s->facts.upgrades = true;
+        s->facts.upgrade = marked->id;
+        aftermath_describe(a, s);
+        if (marked->id == 0)
+                return;
+        words_print(s->facts.upgrade_phase, FACT_TEXT_SIZE, "%s",
+                    upgrade_phase_name(marked->phase));
+        status_find_as(s, "upgrade", true, marked->trouble);
+        s->facts.restoring = false;
+        if (a->watch.state == WATCH_NONE)
+                s->state = "down";
+}
+
+void server_add_to_status(const struct agent *a, json_t *status)
+{
+        const struct settings *s = &a->settings;
+
+        if (s->own->former != 0) /* for the executor, which may not read our directory */
+                (void)json_object_set_new(status, "installation",
+                                          json_pack("{s:i, s:s, s:s, s:s}", "version",
+                                                    (int)s->own->major, "data_dir", s->data_dir,
+                                                    "bin_dir", s->bin_dir, "config_file",
+                                                    s->own->config_file));
+}
+
 void server_describe(const struct agent *a, struct status *ret)
 {
         ret->facts.restoring = is_restoring(a);
@@ -197,6 +228,7 @@ void server_describe(const struct agent *a, struct status *ret)
                 describe_stopped(a, ret);
         else
                 describe_alive(a, ret);
+        describe_upgrade(a, ret);
         ret->facts.passwordless = a->settings.passfile[0] == '\0' &&
                                   !a->settings.own->trusts_members;
 }

@@ -8,7 +8,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "actions/postgres/formats/formats.h"
 #include "election/base/memory.h"
+#include "election/base/try.h"
+#include "election/base/words.h"
 #include "system/distribution.h"
 
 enum { UNTESTED_VERSIONS = 10 }; /* how many versions beyond VERSION_NEWEST are searched for */
@@ -45,25 +48,6 @@ static unsigned find_version(const struct settings *s)
         return 0;
 }
 
-static int take_version(const json_t *config, const struct settings *s, struct own_settings *own,
-                        char *why)
-{
-        uint64_t version = 0;
-        int r;
-
-        r = settings_number(config, "version", 0, 1000, &version, why);
-        if (r < 0)
-                return r;
-        own->major = version > 0 ? (unsigned)version : find_version(s);
-        own->facts = version_facts(own->major);
-        if (own->facts)
-                return 0;
-        snprintf(why, TEXT_SIZE,
-                 version > 0 ? "version must be a major version from 13 on"
-                             : "version is not set, and cannot be detected on this node");
-        return -EINVAL;
-}
-
 void own_settings_install(struct settings *s, const struct installation *i)
 {
         static_assert((int)PATH_SIZE == (int)INSTALLATION_PATH_SIZE, "paths are copied whole");
@@ -73,6 +57,88 @@ void own_settings_install(struct settings *s, const struct installation *i)
         memcpy(s->own->config_file, i->config_file, PATH_SIZE);
         s->own->major = i->version;
         s->own->facts = version_facts(i->version);
+}
+
+/* As in "pg_ctlcluster 15 main start", "postgresql@15-main" or "/usr/pgsql-15/bin/pg_ctl". */
+static bool names_version(const struct command *c, unsigned version)
+{
+        size_t at, n;
+
+        for (size_t i = 0; i < c->n; i++)
+                if (path_find_version(c->args[i], version, &at, &n) &&
+                    (i == 0 || c->args[i - 1][0] != '-' ||
+                     at > 0)) /* not a timeout, as in "-t 15" */
+                        return true;
+        return false;
+}
+
+/* Such a command cannot start the new version, and sudo might not allow one with another number. */
+static void drop_if_former(struct command *c, unsigned version, struct own_settings *own)
+{
+        if (!names_version(c, version))
+                return;
+        for (size_t i = 0; i < c->n; i++)
+                free(c->args[i]);
+        *c = (struct command){ 0 };
+        own->ignores_commands = true;
+}
+
+static void take_formers(struct settings *s, const struct installations *all)
+{
+        for (size_t i = 0; i + 1 < all->n; i++) {
+                s->own->former = all->list[i].version;
+                s->own->has_moved |= strcmp(all->list[i].data_dir, s->data_dir) != 0;
+                drop_if_former(&s->start_command, s->own->former, s->own);
+                drop_if_former(&s->stop_command, s->own->former, s->own);
+        }
+}
+
+int own_settings_resolve(struct settings *s, char *why)
+{
+        struct own_settings *own = s->own;
+        struct installation now = own->configured;
+        struct installations all;
+        int r = installations_load(s->state_dir, &all);
+        bool is_upgraded;
+
+        /* Somebody who may not enter the directory asks for advice before failoverd has ever run. */
+        if (r < 0 && r != -EACCES) {
+                words_print(why, TEXT_SIZE, "cannot read %s/" INSTALLATIONS_FILE ": %s",
+                            s->state_dir, strerror(-r));
+                return -EINVAL;
+        }
+        is_upgraded = installations_apply(&all, &now);
+        own_settings_install(s, &now);
+        if (now.version == 0)
+                now.version = find_version(s);
+        if (!version_facts(now.version)) {
+                snprintf(why, TEXT_SIZE,
+                         own->configured.version > 0
+                                 ? "version must be a major version from 13 on"
+                                 : "version is not set, and cannot be detected on this node");
+                now.version = VERSION_NEWEST; /* an agent that runs goes on */
+                r = -EINVAL;
+        }
+        if (now.bin_dir[0] == '\0')
+                distribution_find_postgres("", now.version, now.bin_dir, sizeof(now.bin_dir));
+        own_settings_install(s, &now);
+        own->former = 0;
+        if (is_upgraded)
+                take_formers(s, &all);
+        return r == -EINVAL ? r : 0;
+}
+
+static int take_installation(const json_t *config, struct settings *s, char *why)
+{
+        struct installation *i = &s->own->configured;
+        uint64_t version = 0;
+
+        TRY(settings_number(config, "version", 0, 1000, &version, why));
+        i->version = (unsigned)version;
+        memcpy(i->data_dir, s->data_dir, PATH_SIZE);
+        memcpy(i->bin_dir, s->bin_dir, PATH_SIZE);
+        memcpy(i->config_file, s->own->config_file, PATH_SIZE);
+        return own_settings_resolve(s, why);
 }
 
 static int read_own(const json_t *config, struct settings *s, char *why)
@@ -94,14 +160,12 @@ static int read_own(const json_t *config, struct settings *s, char *why)
             settings_text(config, "upstream", own->upstream, sizeof(own->upstream), why) < 0 ||
             settings_text(config, "upstream_slot", own->upstream_slot, sizeof(own->upstream_slot),
                           why) < 0 ||
-            take_version(config, s, own, why) < 0)
+            take_installation(config, s, why) < 0)
                 return -EINVAL;
         own->trusts_members = json_is_true(json_object_get(config, "trust_members")) &&
                               !json_is_true(json_object_get(config, "trust_members_warns"));
         own->demands_password = json_is_false(json_object_get(config, "trust_members"));
         own->takes_service_settings = !json_is_false(json_object_get(config, "service_settings"));
-        if (s->bin_dir[0] == '\0')
-                distribution_find_postgres("", own->major, s->bin_dir, sizeof(s->bin_dir));
         if (own->socket_dir[0] == '\0')
                 snprintf(own->socket_dir, sizeof(own->socket_dir), "/var/run/postgresql");
         snprintf(own->dbname, sizeof(own->dbname), "postgres");
@@ -111,6 +175,7 @@ static int read_own(const json_t *config, struct settings *s, char *why)
 static void follow_own(struct own_settings *own, const struct own_settings *next)
 {
         own->tls = next->tls;
+        own->ignores_commands = next->ignores_commands;
         own->trusts_members = next->trusts_members;
         own->demands_password = next->demands_password;
         own->takes_service_settings = next->takes_service_settings;

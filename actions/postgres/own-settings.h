@@ -28,6 +28,10 @@ struct own_settings {
         const struct service_files *service_files; /* that have passed their trial here; or NULL */
         char upstream[SETTING_SIZE]; /* of a standby cluster, for libpq; empty: only the archive */
         char upstream_slot[NAME_SIZE]; /* or empty */
+        struct installation configured; /* before own_settings_resolve() */
+        unsigned former; /* the version from which this database was last upgraded; or 0 */
+        bool has_moved; /* and it has had another data_dir */
+        bool ignores_commands; /* start_command or stop_command was for a former version */
         unsigned major;
         const struct version_facts *facts;
         char config_file[PATH_SIZE]; /* empty: in the data directory */
@@ -39,6 +43,12 @@ struct own_settings {
 };
 
 extern const struct settings_kind postgres_settings;
+
+/*
+ * Gives @s the version and the paths that are in force; see system/installations.h. Returns 0, or -EINVAL with the reason
+ * in @why of TEXT_SIZE bytes.
+ */
+int own_settings_resolve(struct settings *s, char *why);
 
 /* Gives @s the version and the paths of @i. */
 void own_settings_install(struct settings *s, const struct installation *i);

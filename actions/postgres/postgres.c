@@ -113,7 +113,11 @@ static void done(struct agent *a)
 
 static void begin(struct agent *a)
 {
-        server_read_marker(a); /* the previous agent may have changed it until now */
+        /* The previous agent may have gone on with an upgrade until now. */
+        if (a->server->marked.id != 0)
+                server_follow_paths(a);
+        server_read_marker(a);
+        aftermath_read(a);
         unit_look(a);
         server_check_copy(a);
         preview_begin(a);
@@ -229,6 +233,11 @@ static void look(struct agent *a)
         step_background_look(a);
 }
 
+static bool is_withheld(const struct agent *a)
+{
+        return a->server->marked.id != 0 && a->watch.state != WATCH_ALIVE;
+}
+
 static int lend(struct agent *a, struct loan *ret)
 {
         return session_lend(a->server->probing, ret);
@@ -273,6 +282,8 @@ const struct database postgres = {
         .trouble = server_trouble,
         .does_long_work = recovery_does_long_work,
         .describe = server_describe,
+        .add_to_status = server_add_to_status,
+        .is_withheld = is_withheld,
 
         .signals = { [CLOSE_FAST] = SIGINT, [CLOSE_IMMEDIATE] = SIGQUIT },
         .is_rest_needless = shutdown_is_rest_needless,

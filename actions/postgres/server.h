@@ -230,15 +230,18 @@ void shutdown_kill_archiver(struct agent *a);
 /* Whether the last checkpoint is written and sent, and only the postmaster has yet to exit. */
 bool shutdown_is_complete(const struct agent *a);
 
-/* --- step-upgrade.c */
+/* --- marked.c */
 
 /* What the marker of a major upgrade says; see jobs/upgrade/upgrade.h. */
 struct marked {
         uint64_t id; /* 0: there is none */
         enum upgrade_phase phase;
+        char trouble[TEXT_SIZE]; /* why the phase "conclude" has failed; or empty */
 };
 
 void server_read_marker(struct agent *a);
+/* Takes up the paths and the version that are in force now. */
+void server_follow_paths(struct agent *a);
 
 /* --- The whole */
 
@@ -281,6 +284,7 @@ struct server {
         struct loop_timer retry; /* the next try to connect to a server that starts */
         struct shutdown shutdown;
         struct marked marked;
+        struct aftermath aftermath;
         struct findings directory; /* of a server that is closed */
         uint64_t adopted_at; /* see struct details; until a server runs */
         unsigned n_rewinds; /* in a row, that failed for a reason that may pass */
@@ -301,6 +305,7 @@ void server_check_copy(struct agent *a);
 void server_position(const struct agent *a, struct position *ret);
 const char *server_trouble(const struct agent *a);
 void server_describe(const struct agent *a, struct status *ret);
+void server_add_to_status(const struct agent *a, json_t *status);
 bool server_find_log(const char *data_dir, struct commit_log *ret);
 
 /* Begins the checkpoint after a promotion, if it is time and there is a connection for it. */

@@ -30,6 +30,21 @@ enum progress stage_user_slots(struct agent *a, struct step *s)
         return stage_work(a, s, work_user_slots);
 }
 
+enum progress stage_revive_slots(struct agent *a, struct step *s)
+{
+        enum progress progress;
+
+        if (s->fresh && !aftermath_has_slots(a))
+                return STEP_NEXT;
+        if (s->fresh)
+                s->work_limit = SLOTS_LIMIT;
+        progress = stage_work(a, s, work_revive_slots);
+        if (progress != STEP_FAILED)
+                return progress;
+        s->error[0] = '\0'; /* user_slots_task tries again */
+        return STEP_NEXT;
+}
+
 static void on_answer(const PGresult *result, int error, const char *why, void *userdata)
 {
         struct agent *a = userdata;
@@ -174,8 +189,11 @@ enum progress stage_starters(struct agent *a, struct step *s)
 void stages_end_step(struct agent *a, struct step *s)
 {
         process_cancel(s->notes->command);
+        /* The job of an upgrade may have been cut off anywhere. */
         if (s->type == FAILOVER_STEP_UPGRADE)
-                server_read_marker(a); /* its job may have been cut off */
+                server_read_marker(a);
+        if (s->notes->details.upgrade.phase == UPGRADE_CONCLUDE && !s->notes->has_followed_paths)
+                server_follow_paths(a);
         /* An idle session that outlived its step would hide that new ones are refused. */
         if (session_is_free(a->server->background))
                 session_reset(a->server->background);

@@ -50,6 +50,7 @@ struct notes {
         bool started_again; /* a server that ended was started once more */
         bool was_latched; /* others have started the server, and it was let in as the primary */
         unsigned crossed; /* others started a server while files were to be replaced */
+        bool has_followed_paths; /* after the phase "conclude" of an upgrade */
         bool explaining; /* the server has ended, and its log is being read */
 };
 
@@ -78,6 +79,7 @@ step_stage stage_open; /* asks a standby to become the primary */
 step_stage stage_opened; /* waits until it is */
 step_stage stage_guarded; /* waits for the guard of the primary that runs now */
 step_stage stage_inspect; /* looks at the data directory */
+step_stage stage_revive_slots; /* after a major upgrade; never fails */
 step_stage stage_starters; /* keeps service managers from starting it */
 step_stage stage_leave_target; /* closes a server that recovers to a target; refuses any other */
 
@@ -95,6 +97,7 @@ extern const struct step_kind step_upgrade; /* step-upgrade.c */
 
 /* Its phases before the commit; step-convert.c */
 step_stage phase_ready, phase_stop, phase_settle, phase_convert, phase_link;
+step_stage phase_conclude; /* step-conclude.c */
 
 /* Returns what is wrong with them, or NULL. */
 const char *step_upgrade_take_args(struct step *s, const json_t *args);

@@ -22,6 +22,7 @@ static enum progress start_stages(struct agent *a, struct step *s)
         STAGES(s) {
                 RUN(s, stage_start(a, s));
                 RUN(s, stage_known(a, s));
+                RUN(s, stage_revive_slots(a, s));
                 RUN(s, start_verify(a, s));
         }
         return STEP_NEXT;
@@ -149,6 +150,7 @@ static enum progress restart_stages(struct agent *a, struct step *s)
                                 return STEP_FAILED;
                         agent_log(a, "warning", "%s: starting it again", s->error);
                 }
+                RUN(s, stage_revive_slots(a, s));
                 RUN(s, stage_guarded(a, s));
                 RUN(s, restart_verify(a, s));
         }

@@ -1,5 +1,4 @@
 /* The step "upgrade": reads its arguments, and runs one phase between two updates of the marker. */
-#include <errno.h>
 #include <string.h>
 
 #include "actions/postgres/jobs/upgrade/upgrade.h"
@@ -23,7 +22,7 @@ static const struct phase phases[UPGRADE_PHASES] = {
         [UPGRADE_SETTLE]   = { phase_settle, .begins_marker = true, .advances_marker = true },
         [UPGRADE_CONVERT]  = { phase_convert, .advances_marker = true },
         [UPGRADE_LINK]     = { phase_link, .advances_marker = true },
-        [UPGRADE_CONCLUDE] = { NULL },
+        [UPGRADE_CONCLUDE] = { phase_conclude },
 };
 /* clang-format on */
 
@@ -86,16 +85,6 @@ const char *step_upgrade_take_args(struct step *s, const json_t *args)
 }
 
 /* --- The marker */
-
-void server_read_marker(struct agent *a)
-{
-        struct marked *marked = &a->server->marked;
-        struct marker m = { 0 };
-        int r = marker_load(&a->settings, &m);
-
-        /* One that cannot be read must keep the server down too. No upgrade is older than number 1. */
-        *marked = (struct marked){ .id = r == -ENOENT ? 0 : r < 0 ? 1 : m.id, .phase = m.phase };
-}
 
 static enum progress change_marker(struct agent *a, struct step *s, work_job *job)
 {

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "conf/upgraded.h"
 #include "daemon/base/journal.h"
 #include "daemon/executor/address/address.h"
 #include "daemon/executor/agent/agent.h"
@@ -27,6 +28,16 @@ static void print_complaint(const struct conf_complaint *c, char *ret, size_t si
                 (void)snprintf(ret, size, "%s: %s", c->file, c->text);
 }
 
+static void take_upgrades(struct executor *x, const struct conf *next)
+{
+        for (size_t i = 0; i < x->n_services; i++) {
+                const struct agent *a = service_database(&x->services[i]);
+
+                if (a && a->database.upgraded.version != 0)
+                        conf_take_installation(x->services[i].conf, next, &a->database.upgraded);
+        }
+}
+
 static int judge(struct executor *x, const struct reading *reading, char *why, size_t size)
 {
         const struct conf *next = reading->conf;
@@ -41,6 +52,7 @@ static int judge(struct executor *x, const struct reading *reading, char *why, s
                                "the secrets_file of a fence block is on a file system that hangs");
                 return -ETIMEDOUT;
         }
+        take_upgrades(x, next);
         r = conf_compare(x->conf, next, &x->reload.changes);
         if (r < 0) {
                 (void)snprintf(why, size,

@@ -259,6 +259,8 @@ static json_t *status_json(struct agent *a, const struct status *s)
         (void)json_object_set_new(status, "listeners", listeners_json(s));
         (void)json_object_set_new(status, "sync", sync_json(a)); /* takes no NULL */
         (void)json_object_set_new(status, "proofs", proofs_json(a));
+        if (a->database->add_to_status)
+                a->database->add_to_status(a, status);
         /* It changes all the time, and is never the reason for a status. */
         if (space->size > 0)
                 (void)json_object_update_new(status, json_pack("{s:I, s:I}", "disk_size",

@@ -27,6 +27,9 @@ void jobs_add_variables(const struct work *w, struct environment *e)
                 snprintf(path, sizeof(path), "%.*s/environment", n, own->config_file);
                 environment_add_file(e, path);
         }
+        /* pgBackRest refuses to archive from another directory than its configuration has. */
+        if (own->has_moved)
+                environment_set(e, "PGBACKREST_PG1_PATH", w->settings->data_dir);
         environment_set(e, "PGDATA", w->settings->data_dir);
 }
 

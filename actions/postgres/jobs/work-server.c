@@ -198,6 +198,13 @@ static int start_by_command(struct work *w)
         r = work_run_command(w, args[0], (const char *const *)args + 1, NULL);
         if (r < 0 && work_finds_server(w))
                 r = 0; /* others were faster */
+        /* A script or a unit may still be for the version before an upgrade. */
+        if (w->settings->own->former != 0 && !work_finds_server(w)) {
+                work_log("warning", "start_command has not started PostgreSQL %u%s%s; starting it directly",
+                         w->settings->own->major, r < 0 ? ": " : "", r < 0 ? w->error : "");
+                w->error[0] = '\0';
+                return start_directly(w);
+        }
         while (r == 0 && !server_is_up(w, 0))
                 if (!work_wait(w))
                         return work_fail(w, "start_command did not start the server in time");
@@ -252,6 +259,8 @@ static int check_directory(struct work *w)
                 return work_fail(w, "a rewind of %.180s was interrupted, so it must be cloned",
                                  w->settings->data_dir);
         work_let_servers_in(w, w->settings->data_dir); /* a copy was cut off */
+        /* An operator may have gone back to an older version. At worst, the next start notes that. */
+        (void)installations_end_with(w->settings->state_dir, w->found->version);
         return work_include_conf(w, w->settings->data_dir);
 }
 
@@ -326,7 +335,7 @@ int work_restart(struct work *w)
                 r = restore_refuse_pending(w);
         if (r < 0)
                 return r;
-        if (!controldata_was_primary(&w->found->control) && !work_is_guarded(w))
+        if ((!controldata_was_primary(&w->found->control) && !work_is_guarded(w)) || work_is_just_linked(w))
                 return work_fail(w, "the last server here was a standby; promote it instead");
         r = work_write_replication_conf(w, w->settings->data_dir, NULL, ARCHIVE_OFF);
         if (r == 0)

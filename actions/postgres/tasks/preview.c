@@ -153,6 +153,8 @@ static void on_done(struct agent *a, struct task *t, const struct work_result *r
         }
         p->is_running = false;
         p->is_untidy |= !result->ok;
+        if (p->request.action == REQUEST_REMOVE)
+                task_reset(a, &remains_task);
         answer = result->ok ? json_loads(result->found->answer, 0, NULL) : NULL;
         if (answer)
                 finish(a, answer);

@@ -57,6 +57,11 @@ const struct task_rule postgres_tasks[] = {
 
         { &unflushed_task,      ON_MASTER,   CANCEL,   FINISH,   CANCEL,   START,     FINISH,    false },
         { &mastership_task,     ON_MASTER,   FINISH,   FINISH,   FINISH,   START,     FINISH,    false },
+
+        /* After a major upgrade. ANALYZE writes, so it does not go on beside the preparation of a handover. */
+        { &statistics_task,     ON_MASTER,   CANCEL,   FINISH,   CANCEL,   CANCEL,    FINISH,    false },
+        { &stanza_task,         ON_MASTER,   FINISH,   FINISH,   FINISH,   FINISH,    FINISH,    false },
+        { &remains_task,        ON_OURS,     FINISH,   FINISH,   FINISH,   FINISH,    FINISH,    false },
         { 0 },
 };
 /* clang-format on */

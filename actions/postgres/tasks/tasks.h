@@ -342,6 +342,22 @@ extern const struct task_kind user_slots_task;
 /* Takes the columns of USER_SLOTS_SQL. */
 void user_slots_take(struct agent *a, const char *digest, const char *local);
 
+/* --- aftermath.c: The work after a major upgrade. */
+
+struct aftermath {
+        bool needs_statistics, needs_stanza;
+        unsigned version_left; /* whose files are still there; or 0 */
+        char statistics_trouble[TEXT_SIZE], stanza_trouble[TEXT_SIZE], backup_trouble[TEXT_SIZE];
+};
+
+extern const struct task_kind statistics_task, stanza_task, remains_task;
+
+/* Looks at what the state directory says is due. */
+void aftermath_read(struct agent *a);
+/* Whether the physical slots have yet to be created again. */
+bool aftermath_has_slots(const struct agent *a);
+void aftermath_describe(const struct agent *a, struct status *s);
+
 /* --- upstream.c: What the leader of a standby cluster knows of its upstream. */
 
 struct upstream {

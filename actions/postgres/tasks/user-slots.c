@@ -31,7 +31,7 @@ static bool is_due(const struct agent *a)
         const struct user_slots *u = &a->server->user_slots;
         struct member upstream;
 
-        if (!u->digest[0] && !u->digest_of_run[0])
+        if (!u->digest[0] && !u->digest_of_run[0] && !aftermath_has_slots(a))
                 return false;
         return v->in_recovery && !v->leads ? server_find_upstream(a, &upstream) : a->hold.armed;
 }

@@ -241,6 +241,8 @@ static void load(struct holding *h, const json_t *file)
         database_load(&a->database, file);
         if (!before || !a->conf->data_dir || cluster_is_in(a, before))
                 return;
+        if (a->database.upgraded.version != 0 && cluster_is_in(a, a->database.upgraded.data_dir))
+                return; /* the configuration has caught up with a major upgrade */
         (void)log_warning(0, "the data_dir of %s is no longer %s: releasing the service", h->service->conf->name, before);
         cluster_kill_postmaster(a);
         h->service->hold.close_by = INSTANT_NEVER;

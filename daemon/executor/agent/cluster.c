@@ -13,6 +13,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "conf/upgraded.h"
 #include "daemon/base/journal.h"
 #include "daemon/executor/agent/agent.h"
 #include "daemon/executor/agent/database.h"
@@ -100,18 +101,23 @@ static int kill_all_in(const char *directory)
 static int kill_cluster(const void *arg)
 {
         const struct agent *a = arg;
+        const struct service *s = a->holding.service;
         const struct timespec wait = { .tv_nsec = KILL_ROUND_NSEC };
         const char *directory = a->conf->data_dir;
         /* Our databases work in their data directories; others surely do if one was seen there, or named. */
         bool is_known = conf_database_is_ours(a->conf) || a->database.postmaster > 0;
+        struct installation now = { 0 };
+        bool has_moved;
 
         if (!directory || !directory[0])
                 return 1; /* nobody but the agent knows its processes */
+        /* A major upgrade may have moved it since the agent last spoke. */
+        has_moved = conf_find_installation(s->executor->conf, s->conf, &now) && strcmp(now.data_dir, directory) != 0;
         for (int round = 0; round < KILL_ROUNDS_MAX; round++) {
-                int n = kill_all_in(directory);
+                int n = kill_all_in(directory), n_moved = has_moved ? kill_all_in(now.data_dir) : 0;
 
                 is_known |= n > 0;
-                if (n == 0 && !cluster_is_alive(a))
+                if (n == 0 && n_moved == 0 && !cluster_is_alive(a))
                         return is_known ? 0 : 1;
                 cluster_kill_postmaster(a);
                 (void)nanosleep(&wait, NULL); /* shorter is as good */

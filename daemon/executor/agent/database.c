@@ -65,6 +65,8 @@ void database_status(struct agent *a, const json_t *status)
         struct database before, *d = &a->database;
 
         memcpy(&before, d, sizeof(before));
+        if (installation_from_json(json_object_get(status, "installation"), &d->upgraded) < 0)
+                d->upgraded = (struct installation){ 0 };
         if (state_is_closed(message_get_string(status, "state"))) {
                 set_closed(d);
         } else {
@@ -107,6 +109,8 @@ bool database_may_serve(const struct agent *a)
 
 int database_save(const struct database *d, json_t *file)
 {
+        if (d->upgraded.version != 0 && json_object_set_new(file, "installation", installation_to_json(&d->upgraded)) < 0)
+                return -1;
         return json_object_update_new(
                 file, json_pack("{s:b, s:i, s:I}", "may_write", (int)(d->may_write || !d->known), "postmaster",
                                 (int)d->postmaster, "postmaster_start", (json_int_t)d->postmaster_start));
@@ -122,5 +126,6 @@ void database_load(struct database *d, const json_t *file)
         if (message_get_u64(file, "postmaster", &postmaster) && postmaster <= INT32_MAX)
                 d->postmaster = (pid_t)postmaster;
         d->is_running = d->postmaster != 0;
+        (void)installation_from_json(json_object_get(file, "installation"), &d->upgraded); /* mostly there is none */
         (void)message_get_u64(file, "postmaster_start", &d->postmaster_start);
 }

@@ -6,6 +6,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "system/installations.h"
+
 struct agent;
 
 /* What an agent said of its database, as far as the executor itself must know it. */
@@ -16,6 +18,8 @@ struct database {
         bool is_running; /* something of it is */
         pid_t postmaster; /* 0: none, or its agent does not say */
         uint64_t postmaster_start; /* clock ticks since boot */
+        struct installation
+                upgraded; /* what is in force after a major upgrade; or its version is 0 */
 };
 
 /* What the executor must know from a status of the agent. */

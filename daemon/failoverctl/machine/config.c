@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "conf/upgraded.h"
 #include "daemon/executor/agent/agent-program.h"
 #include "daemon/executor/member-list.h"
 #include "daemon/failoverctl/machine/machine.h"
@@ -78,8 +79,12 @@ static json_t *changes_json(const struct conf *conf)
         _cleanup_(conf_freep) struct conf *last = read_in_effect(conf);
         _cleanup_(conf_changes_done) struct conf_changes changes = { 0 };
         struct conf_place places[MEMBERS_MAX];
+        struct installation in_force;
         json_t *list;
 
+        for (size_t i = 0; last && i < last->n_services; i++)
+                if (conf_find_installation(last, last->services[i], &in_force))
+                        conf_take_installation(last->services[i], conf, &in_force);
         if (!last || conf_compare(last, conf, &changes) < 0)
                 return NULL;
         conf_compare_members(conf, places, member_list_read(conf, places), &changes);

@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "conf/upgraded.h"
 #include "daemon/failoverctl/machine/machine.h"
 #include "system/distribution.h"
 
@@ -20,6 +21,7 @@ struct database {
         const char *service;
         const struct conf_postgres *conf;
         const struct passwd *user;
+        struct installation now; /* as configured, or after a major upgrade */
         unsigned version; /* major, of the data directory or as configured; 0: not known */
 };
 
@@ -53,21 +55,6 @@ static int ask_version(const char *program, char *ret, size_t size)
         return -r;
 }
 
-static unsigned version_of_data(const char *data_dir)
-{
-        char path[CONF_VALUE_MAX + 16];
-        unsigned version = 0;
-        FILE *file;
-
-        (void)snprintf(path, sizeof(path), "%s/PG_VERSION", data_dir);
-        file = fopen(path, "re");
-        if (file && fscanf(file, "%3u", &version) != 1)
-                version = 0;
-        if (file)
-                (void)fclose(file); /* read only */
-        return version;
-}
-
 static void look_at_programs(struct machine *m, const struct database *d)
 {
         char path[CONF_VALUE_MAX + 64], usual[64], install[DISTRIBUTION_COMMAND_SIZE], said[128];
@@ -76,8 +63,16 @@ static void look_at_programs(struct machine *m, const struct database *d)
 
         distribution_find_postgres("", d->version, usual, sizeof(usual));
         (void)snprintf(path, sizeof(path), "%s/postgres",
-                       d->conf->bin_dir[0] ? d->conf->bin_dir : usual);
+                       d->now.bin_dir[0] ? d->now.bin_dir : usual);
         distribution_install_postgres("", d->version, install);
+        /* The database's user has chosen this path, and we may be root. */
+        if (strcmp(d->now.bin_dir, d->conf->bin_dir) != 0 && strcmp(d->now.bin_dir, usual) != 0) {
+                bool is_there = access(path, X_OK) == 0;
+
+                machine_find(m, is_there ? MACHINE_GOOD : MACHINE_WRONG, "%s: %s is %s", d->service,
+                             path, is_there ? "installed" : "missing");
+                return;
+        }
         r = ask_version(path, said, sizeof(said));
         if (r == -ENOENT)
                 machine_find(m, MACHINE_WRONG, "%s: %s is missing; run: %s", d->service, path,
@@ -93,7 +88,7 @@ static void look_at_programs(struct machine *m, const struct database *d)
 
 static void look_at_data(struct machine *m, const struct database *d)
 {
-        const char *dir = d->conf->database.data_dir;
+        const char *dir = d->now.data_dir;
         char parent[CONF_VALUE_MAX];
         struct stat st;
 
@@ -193,18 +188,22 @@ void machine_look_at_database(struct machine *m, const struct conf_service *s)
                               .conf = conf_service_postgres(s),
                               .user = getpwnam(s->database->user) };
 
-        d.version = version_of_data(d.conf->database.data_dir);
+        if (conf_find_installation(m->conf, s, &d.now) && d.conf->version != 0 &&
+            d.conf->version != d.now.version)
+                machine_find(m, MACHINE_GOOD, "%s: version %u is read as %u since the upgrade",
+                             s->name, d.conf->version, d.now.version);
+        d.version = installation_version_of(d.now.data_dir);
         if (d.version == 0)
-                d.version = d.conf->version;
+                d.version = d.now.version;
         if (d.version == 0)
                 machine_find(
                         m, MACHINE_UNKNOWN,
                         "%s: unknown PostgreSQL version: it is neither in the configuration nor in %s",
-                        s->name, d.conf->database.data_dir);
-        else if (d.conf->version != 0 && d.conf->version != d.version)
+                        s->name, d.now.data_dir);
+        else if (d.now.version != 0 && d.now.version != d.version)
                 machine_find(m, MACHINE_WRONG,
                              "%s: %s has version %u, but the configuration says %u", s->name,
-                             d.conf->database.data_dir, d.version, d.conf->version);
+                             d.now.data_dir, d.version, d.now.version);
         else
                 look_at_programs(m, &d);
         if (!d.user) {
@@ -214,5 +213,5 @@ void machine_look_at_database(struct machine *m, const struct conf_service *s)
         }
         look_at_data(m, &d);
         look_at_passfile(m, &d);
-        machine_look_at_room(m, d.conf->database.data_dir, DATABASE_SPARE);
+        machine_look_at_room(m, d.now.data_dir, DATABASE_SPARE);
 }

@@ -31,6 +31,8 @@ DEFINE_CLEANUP(PGresult *, PQclear)
 /* The physical slots that follow the master; see jobs/slots/slots.h. */
 #define WORK_IS_USER_SLOT_SQL                                                                      \
         "slot_type = 'physical' AND NOT temporary AND slot_name !~ '^(failoverd_|pg_conflict_detection$)'"
+/* In a data directory that has only this node's own files, after a major upgrade, and waits for a clone. */
+#define WORK_SEED_MARK "failoverd.seed"
 /* How configuration begins that belongs to one node alone. */
 #define WORK_FILE_HEAD "# Written by failoverd"
 /* In the state directory: a rewind of the data directory has begun and has not ended. */
@@ -39,6 +41,10 @@ DEFINE_CLEANUP(PGresult *, PQclear)
 #define WORK_DISOWNED_MARK "disowned"
 /* Likewise: the data directory is a copy that has not streamed yet. */
 #define WORK_COPY_MARK "copied"
+/* Likewise: see struct marker. */
+#define WORK_UPGRADE_MARK "upgrade"
+/* Likewise: the checkpoint of a standby's data as a major upgrade has built them. */
+#define WORK_LINKED_MARK "linked"
 /* Likewise: the copy may lack databases, and is no standby until it was compared with the primary. */
 #define WORK_UNCHECKED_MARK "unchecked"
 /* Likewise: the target of the standby.signal link of a running primary. The second name is for better places. */
@@ -392,6 +398,11 @@ bool work_wrote_timeline(const struct work *w, uint32_t timeline);
 
 /* Whether the last primary on this node had another database than the one that is here now. */
 bool work_wrote_other_database(const struct work *w);
+
+/* A standby's data have the master's control file after a major upgrade, although no primary has run here. */
+int work_note_linked(struct work *w);
+/* After work_look(): whether no server has run since then. */
+bool work_is_just_linked(const struct work *w);
 
 /* The directory is a copy now: it holds nothing that this server wrote. */
 int work_forget_own_timeline(struct work *w);

@@ -72,6 +72,9 @@ int work_look(struct work *w, const char *dir)
         if (r < 0)
                 return work_fail_errno(w, r, "cannot read %s", path);
         w->found->version = (unsigned)strtoul(version, NULL, 10);
+        path_in(dir, "global/pg_control", path);
+        if (!file_exists(path) && file_exists(work_state_file(w, WORK_UPGRADE_MARK)))
+                return 0; /* pg_upgrade has renamed it */
         r = work_run(w, "pg_controldata", args, NULL, &output);
         if (r < 0)
                 return r;

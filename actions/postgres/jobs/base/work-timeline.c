@@ -58,13 +58,33 @@ int work_note_own_timeline(struct work *w)
         return 0;
 }
 
+static const char *name_checkpoint(const struct controldata *c)
+{
+        return work_text("%s %" PRIu64 "\n", c->system_id, c->checkpoint);
+}
+
+int work_note_linked(struct work *w)
+{
+        TRY(work_look(w, w->settings->data_dir));
+        return work_write(w, work_state_file(w, WORK_LINKED_MARK), name_checkpoint(&w->found->control));
+}
+
+bool work_is_just_linked(const struct work *w)
+{
+        _cleanup_(freep) char *text = NULL;
+
+        return w->found->control.state == CONTROL_SHUT_DOWN &&
+               file_read(work_state_file(w, WORK_LINKED_MARK), &text) == 0 &&
+               strcmp(text, name_checkpoint(&w->found->control)) == 0;
+}
+
 int work_keep_own_timeline(struct work *w)
 {
         char path[PATH_SIZE];
 
         /* A copy, or a rewound directory, has the control file of another primary and a label. */
         work_path(w, "backup_label", path);
-        if (!controldata_was_primary(&w->found->control) || file_exists(path))
+        if (!controldata_was_primary(&w->found->control) || file_exists(path) || work_is_just_linked(w))
                 return 0;
         return work_note_own_timeline(w);
 }

@@ -167,12 +167,6 @@ static int preview(struct preview *p, json_t *answer)
         return tidy(w, false);
 }
 
-static int handle_old_files(struct preview *p, json_t *answer)
-{
-        (void)answer;
-        return work_fail(p->work, "this agent cannot handle the old version's files");
-}
-
 int work_preview(struct work *w)
 {
         const struct upgrade_request *request = &w->order.details->request;
@@ -188,7 +182,7 @@ int work_preview(struct work *w)
                 p.findings[i] = json_array();
         r = request->action == REQUEST_CHECK || request->action == REQUEST_PREPARE
                     ? preview(&p, answer)
-                    : handle_old_files(&p, answer);
+                    : upgrade_old_files(w, request->action == REQUEST_REMOVE, answer);
         for (size_t i = 0; i < PREVIEW_LEVELS; i++)
                 json_decref(p.findings[i]);
         if (r == 0 && json_dumpb(answer, w->found->answer, PREVIEW_ANSWER_SIZE - 1, JSON_COMPACT) >=

@@ -194,6 +194,7 @@ int own_files_copy(struct work *w, const struct source *s, const char *dir)
                                                  ? carried_find(w, dir, "restore_command")
                                                  : NULL;
 
-        save(w, !s->is_other && !w->found->absent, dir, tree_copy);
+        save(w, (!s->is_other && !w->found->absent) || work_has_file(w, WORK_SEED_MARK), dir,
+             tree_copy);
         return command ? carried_set(w, dir, "restore_command", command) : 0;
 }

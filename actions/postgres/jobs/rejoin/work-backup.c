@@ -116,7 +116,9 @@ static int restore(struct work *w, const struct source *source, const struct pla
         struct stat st;
 
         if (file_exists(work_state_file(w, WORK_COPY_MARK)))
-                return work_fail(w, "the last clone has never streamed");
+                return work_fail(w, w->settings->own->former != 0 && w->found->absent
+                                            ? "the backups may be from before the upgrade"
+                                            : "the last clone has never streamed");
         if (parts->n > 0 && !parts->list[0].is_wal)
                 return work_fail(
                         w, "clone_command cannot restore tablespaces alongside the existing ones");

@@ -282,7 +282,7 @@ int work_tidy(struct work *w)
         r = place_find(w, &p);
         if (r < 0)
                 return r;
-        is_kept = place_keep(w, &p) == PLACE_KEPT;
+        is_kept = !file_exists(work_text("%s/" WORK_SEED_MARK, p.replaced)) && place_keep(w, &p) == PLACE_KEPT;
         parts_put_away(w, p.data, is_kept ? p.old : p.replaced, is_kept);
         r = is_kept ? 0 : dir_remove(p.replaced);
         if (r < 0)

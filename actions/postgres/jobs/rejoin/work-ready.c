@@ -35,6 +35,10 @@ static int check_version(struct work *w, const struct source *s)
 {
         if (s->version == w->settings->own->major)
                 return 0;
+        if (w->settings->own->former >= s->version)
+                return work_fail(w, "%s has PostgreSQL %u again: remove %s, and restart failoverd",
+                                 w->order.primary.name, s->version,
+                                 work_state_file(w, INSTALLATIONS_FILE));
         return work_fail(w, "%s has PostgreSQL %u, this machine has %u", w->order.primary.name,
                          s->version, w->settings->own->major);
 }

@@ -246,7 +246,7 @@ static bool is_new_copy(const struct work *w)
         char label[PATH_SIZE];
 
         work_path(w, "backup_label", label);
-        return file_exists(label);
+        return file_exists(label) || work_is_just_linked(w);
 }
 
 static bool was_rewind_interrupted(const struct work *w)

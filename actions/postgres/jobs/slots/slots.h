@@ -143,6 +143,16 @@ int survey_erase(struct work *w, const struct slots *ours);
 /* Before a rewind or a clone: keeps the ledger's drops for the next survey. A failure is only logged. */
 void survey_keep_drops(struct work *w);
 
+/* --- revival.c: Physical slots, the members' too, outlast a major upgrade. */
+
+#define REVIVAL_FILE "upgrade-slots" /* in the state directory */
+
+/* Notes those of the stopped server in @data_dir. */
+int revival_note(struct work *w, const char *data_dir);
+/* Creates any that are noted on the server at @conn. */
+int revival_run(struct work *w, PGconn *conn);
+work_job work_revive_slots;
+
 /* --- work-slots.c */
 
 /* Keeps the users' physical slots ready: on a standby of order.primary, or without that on the master. */

@@ -351,6 +351,7 @@ int work_user_slots(struct work *w)
         _cleanup_(survey_done) struct survey ours = { 0 };
 
         TRY(work_connect_locally(w, NULL, NULL, &ours.conn));
+        TRY(revival_run(w, ours.conn));
         if (w->order.has_primary) {
                 TRY(survey_ours(w, &ours, false));
                 return keep_copies(w, &ours);

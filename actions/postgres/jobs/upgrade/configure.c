@@ -305,18 +305,6 @@ int upgrade_configure(struct work *w, const struct layout *l, const char *dir)
 
 /* --- After the commit */
 
-/* As pg_createcluster does, whatever our umask is: anybody may list the clusters. */
-static int make_parents(const char *path)
-{
-        const char *parent = parent_of(path);
-
-        if (parent[0] == '\0' || file_exists(parent))
-                return 0;
-        TRY(make_parents(parent));
-        TRY(dir_make(parent, 0755));
-        return chmod(parent, 0755) < 0 ? -errno : 0;
-}
-
 /* Without it, the server writes to a log in the state directory. */
 static void make_debians_log(const struct layout *l)
 {
@@ -338,7 +326,7 @@ int upgrade_place_configuration(struct work *w, const struct layout *l)
                 make_debians_log(l);
         if (dir_is_free(dir) == 0 && file_exists(l->new.config_file))
                 return 0;
-        r = dir_is_free(dir) == 0 ? -ENOTEMPTY : make_parents(dir);
+        r = dir_is_free(dir) == 0 ? -ENOTEMPTY : layout_make_parents(dir);
         if (r == 0)
                 r = tree_copy(staged(l), dir);
         return r < 0 ? work_fail_errno(w, r, "cannot create %s", dir) : 0;

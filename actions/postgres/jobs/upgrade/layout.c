@@ -163,7 +163,10 @@ static int find_new(struct work *w, struct layout *l)
         const char *file = l->old.config_file, *inside = below(file, l->old.data_dir);
         bool is_outside = file[0] != '\0' && !inside;
 
-        TRY(put(w, l->new.bin_dir, find_bin_dir(l)));
+        /* The operator may have changed the configuration of a node that was away. */
+        TRY(put(w, l->new.bin_dir,
+                w->settings->own->major == l->new.version ? w->settings->bin_dir
+                                                          : find_bin_dir(l)));
         if (is_outside)
                 TRY(put(w, l->new.config_file, find_config_file(l)));
         /* Files that both versions read may name the data directory. */
@@ -189,7 +192,9 @@ static int find_wals(struct work *w, struct layout *l)
 int layout_find(struct work *w, unsigned to, struct layout *ret)
 {
         const struct settings *s = w->settings;
-        struct layout l = { .old.version = s->own->major, .new.version = to };
+        unsigned from = installation_version_of(s->data_dir);
+        struct layout l = { .old.version = version_facts(from) ? from : s->own->major,
+                            .new.version = to };
         bool stays;
 
         TRY(put(w, l.old.data_dir, s->data_dir));
@@ -312,6 +317,18 @@ unsigned layout_check(const struct work *w, const struct layout *l, layout_tell 
 }
 
 /* --- Using it */
+
+/* As pg_createcluster does, whatever our umask is: anybody may list the clusters. */
+int layout_make_parents(const char *path)
+{
+        const char *parent = parent_of(path);
+
+        if (file_exists(parent))
+                return 0;
+        TRY(layout_make_parents(parent));
+        TRY(dir_make(parent, 0755));
+        return chmod(parent, 0755) < 0 ? -errno : 0;
+}
 
 int layout_make_scratch(struct work *w, const struct layout *l)
 {

@@ -39,7 +39,8 @@ const char *upgrade_phase_name(enum upgrade_phase phase)
 
 static int parse(const json_t *object, struct marker *ret)
 {
-        struct marker m = { .id = (uint64_t)integer_at(object, "id") };
+        struct marker m = { .id = (uint64_t)integer_at(object, "id"),
+                            .is_unlinked = bool_at(object, "unlinked") };
 
         for (enum upgrade_phase phase = UPGRADE_NONE; phase < UPGRADE_PHASES; phase++)
                 if (is_at(object, "phase", upgrade_phase_name(phase)))
@@ -88,8 +89,8 @@ int marker_read(struct work *w, struct marker *ret)
 
 int marker_write(struct work *w, const struct marker *m)
 {
-        json_t *object = json_pack("{s:I, s:s, s:o, s:o}", "id", (json_int_t)m->id, "phase",
-                                   upgrade_phase_name(m->phase), "old",
+        json_t *object = json_pack("{s:I, s:b, s:s, s:o, s:o}", "id", (json_int_t)m->id, "unlinked",
+                                   m->is_unlinked, "phase", upgrade_phase_name(m->phase), "old",
                                    installation_to_json(&m->layout.old), "new",
                                    installation_to_json(&m->layout.new));
         _cleanup_(freep) char *text = NULL;
@@ -157,4 +158,17 @@ int marker_bar_starts(struct work *w)
         TRY(work_read_or_empty(w, path, &text));
         return strstr(text, BAR_LINE) ? 0
                                       : work_write_if_new(w, path, work_text("%s" BAR_LINE, text));
+}
+
+int marker_lift_bar(struct work *w, const char *dir)
+{
+        const char *path = work_text("%s/" WORK_REPLICATION_CONF, dir), *bar;
+        _cleanup_(freep) char *text = NULL;
+
+        TRY(work_read_or_empty(w, path, &text));
+        bar = strstr(text, BAR_LINE);
+        return bar ? work_write(
+                             w, path,
+                             work_text("%.*s%s", (int)(bar - text), text, bar + strlen(BAR_LINE)))
+                   : 0;
 }

@@ -49,6 +49,9 @@ unsigned layout_check(const struct work *w, const struct layout *l, layout_tell 
  */
 const char *layout_conf_dir(const struct layout *l);
 
+/* Creates the directories above @path. Returns 0 or a negative errno. */
+int layout_make_parents(const char *path);
+
 /* Creates @l->scratch, if it is missing. */
 int layout_make_scratch(struct work *w, const struct layout *l);
 
@@ -75,11 +78,12 @@ const char *const *layout_spaces(const char *dir, unsigned version);
  * "stop" and "settle", and after each phase.
  */
 
-#define MARKER_FILE "upgrade" /* in the state directory */
+#define MARKER_FILE WORK_UPGRADE_MARK
 
 struct marker {
         uint64_t id;
         enum upgrade_phase phase; /* the last one that has succeeded, or UPGRADE_NONE */
+        bool is_unlinked; /* written by the phase "conclude" on a node that has no new data */
         struct layout layout;
 };
 
@@ -102,3 +106,38 @@ work_job work_marker_advance; /* notes that the ordered phase has succeeded */
  * lasts until work_write_replication_conf().
  */
 int marker_bar_starts(struct work *w);
+/* Undoes that in the data directory @dir. */
+int marker_lift_bar(struct work *w, const char *dir);
+
+/* --- work-conclude.c */
+
+#define CONTROL_FILE "global/pg_control"
+#define CONTROL_FILE_AWAY CONTROL_FILE ".old" /* pg_upgrade's name for that of a disabled cluster */
+
+/* Whether this node's data, or without any its settings, are of an older version. The event loop may call it. */
+bool conclude_is_behind(const struct settings *s, unsigned in_force);
+/* No server may run if it is behind. Afterwards, own_settings_resolve() is due, also after a failure. */
+work_job work_conclude;
+
+/* --- work-statistics.c, work-pgbackrest.c: The master's work after an upgrade. */
+
+/* In the state directory, until the job has succeeded on this node. */
+#define AFTERMATH_STATISTICS "statistics-due"
+#define AFTERMATH_STANZA "stanza-due"
+
+work_job work_statistics;
+work_job work_upgrade_stanza;
+
+/* A configuration file of pgBackRest that has the data directory of one of @all and not today's; or NULL. */
+const char *pgbackrest_find_stale_file(const struct work *w, const struct installations *all);
+
+/* --- remains.c: The files of former versions. */
+
+/*
+ * Sets "paths" in @answer, and the "bytes" that removing them frees; then @removes them. Fails the job instead if
+ * today's database uses any of it.
+ */
+int upgrade_old_files(struct work *w, bool removes, json_t *answer);
+
+/* Puts the last version that has left files into found->version, and what pgBackRest still needs into found->doubt. */
+work_job work_find_remains;

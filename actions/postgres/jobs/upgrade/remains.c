@@ -1,0 +1,325 @@
+/* Finds, measures and removes what former versions have left on this node. */
+#include <ctype.h>
+#include <errno.h>
+#include <search.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "actions/postgres/jobs/upgrade/upgrade.h"
+#include "election/base/memory.h"
+#include "election/base/words.h"
+#include "system/files.h"
+#include "system/io.h"
+
+/* The old data directory gets this when its removal begins, since PG_VERSION cannot prove for long what it is. */
+#define GOING_SUFFIX ".failoverd-removed"
+
+struct remains {
+        struct work *work;
+        const char **
+                paths; /* real ones; each version's data directory comes after what only it leads to */
+        size_t n, n_max;
+        const char *wal; /* the real pg_wal of today, which may be in the old one */
+        void *links; /* a tree of struct links */
+        uint64_t bytes;
+};
+
+static const char *real_or_null(const char *path)
+{
+        _cleanup_(freep) char *real = realpath(path, NULL);
+
+        return real ? work_text("%s", real) : NULL;
+}
+
+static bool is_within(const char *path, const char *dir)
+{
+        return path && strncmp(path, dir, strlen(dir)) == 0 && strchr("/", path[strlen(dir)]);
+}
+
+static const char *parent_of(const char *path)
+{
+        return work_text("%.*s", (int)(strrchr(path, '/') - path), path);
+}
+
+/* --- Finding */
+
+/* Whether it still holds what the upgrade has left there, and not a database that somebody has put in its place. */
+static bool is_left(const struct installation *former)
+{
+        return former->kept[0] != '\0' &&
+               installation_version_of(former->kept) == former->version &&
+               file_exists(work_text("%s/" CONTROL_FILE_AWAY, former->kept)) &&
+               !file_exists(work_text("%s/" CONTROL_FILE, former->kept));
+}
+
+static bool is_going(const struct installation *former)
+{
+        return former->kept[0] != '\0' && file_exists(work_text("%s" GOING_SUFFIX, former->kept));
+}
+
+static void add(struct remains *r, const char *path)
+{
+        const char *real = real_or_null(path);
+
+        if (!real)
+                return;
+        MUST_GROW(r->paths, r->n, r->n_max);
+        r->paths[r->n++] = real;
+}
+
+/* Any other directory with a configuration may hold more than that. */
+static void add_debians(struct remains *r, const struct installation *former)
+{
+        const char *top = work_text("/etc/postgresql/%u", former->version);
+
+        if (is_within(former->config_file, top) && strcmp(parent_of(former->config_file), top) != 0)
+                add(r, parent_of(former->config_file));
+}
+
+static void add_version(struct remains *r, const struct installation *former)
+{
+        const char *wal = real_or_null(work_text("%s/pg_wal", former->kept));
+
+        if (is_going(former))
+                add(r, work_text("%s" GOING_SUFFIX, former->kept));
+        if (!is_left(former))
+                return;
+        for (const char *const *dir = layout_spaces(former->kept, former->version); *dir; dir++)
+                if (!is_within(*dir, former->kept))
+                        add(r, *dir);
+        if (wal && !is_within(wal, former->kept))
+                add(r, wal);
+        add_debians(r, former);
+        add(r, former->kept);
+}
+
+/* --- What the database of today needs */
+
+static int refuse_use(const struct remains *r, const char *path, const char *what)
+{
+        const char *real = path[0] == '\0' ? NULL : real_or_null(path);
+
+        for (size_t i = 0; i < r->n; i++)
+                if (is_within(real, r->paths[i]))
+                        return work_fail(r->work, "%s is in %s: move it out first", what,
+                                         r->paths[i]);
+        return 0;
+}
+
+static int refuse_entries(const struct remains *r, const char *dir)
+{
+        _cleanup_(closedirp) DIR *d = opendir(dir);
+        const struct dirent *e;
+
+        while (d && (e = readdir(d))) {
+                const char *path = work_text("%s/%s", dir, e->d_name);
+
+                /* The guard's link leads to a place beside the data directory, and the WAL is spared. */
+                if (strcmp(e->d_name, "..") != 0 && strcmp(e->d_name, "pg_wal") != 0)
+                        TRY(refuse_use(r, path, work_text("what %s leads to", path)));
+        }
+        return 0;
+}
+
+/* Tests every absolute path in @text that is not in a comment. */
+static int refuse_mentions(const struct remains *r, const char *text)
+{
+        for (const char *c = text; *c; c++) {
+                size_t n = strcspn(c, " \t\r\n'\",:;%");
+
+                if (strncmp(c, INCLUDES_PATH, strlen(INCLUDES_PATH)) == 0)
+                        continue;
+                if (*c == '#')
+                        c += strcspn(c, "\n") - 1;
+                if (*c != '/')
+                        continue;
+                TRY(refuse_use(r, work_text("%.*s", (int)n, c),
+                               work_text("%.*s, which the settings name,", (int)n, c)));
+                c += n - 1;
+        }
+        return 0;
+}
+
+static int refuse_uses(const struct remains *r)
+{
+        const struct work *w = r->work;
+        const struct settings *s = w->settings;
+        const char *const ours[] = { s->data_dir,          s->bin_dir,          s->state_dir,
+                                     s->passfile,          s->own->config_file, s->own->socket_dir,
+                                     s->own->tls.rootcert, s->own->tls.cert,    s->own->tls.key };
+        _cleanup_(freep) char *conf = work_read_conf(w, s->data_dir);
+        _cleanup_(freep) char *altered = includes_read(work_file(w, "postgresql.auto.conf"));
+
+        for (size_t i = 0; i < sizeof(ours) / sizeof(ours[0]); i++)
+                TRY(refuse_use(r, ours[i], ours[i]));
+        TRY(refuse_entries(r, s->data_dir));
+        TRY(refuse_entries(r, work_file(w, "pg_tblspc")));
+        if (s->own->config_file[0] != '\0')
+                TRY(refuse_entries(r, parent_of(s->own->config_file)));
+        TRY(refuse_mentions(r, conf));
+        return refuse_mentions(r, altered);
+}
+
+/* --- Measuring and removing */
+
+struct links {
+        dev_t device;
+        ino_t inode;
+        nlink_t n_seen;
+};
+
+static int compare_links(const void *a, const void *b)
+{
+        const struct links *x = a, *y = b;
+
+        if (x->device != y->device)
+                return x->device < y->device ? -1 : 1;
+        return (x->inode > y->inode) - (x->inode < y->inode);
+}
+
+/* A file's space is freed with its last name. Two former versions may share one that today's has dropped. */
+static bool is_last_name(struct remains *r, const struct stat *st)
+{
+        struct links *new, **found;
+
+        if (S_ISDIR(st->st_mode) || st->st_nlink == 1)
+                return true;
+        new = must_alloc(1, sizeof(*new));
+        *new = (struct links){ .device = st->st_dev, .inode = st->st_ino };
+        found = (struct links **)tsearch(new, &r->links, compare_links);
+        if (!found)
+                memory_end(0);
+        if (*found != new)
+                free(new);
+        return ++(*found)->n_seen == st->st_nlink;
+}
+
+/*
+ * Measures or removes a tree, without today's WAL, and without entering another disk. A directory that is a mount point,
+ * has one, or is in root's directory is left empty.
+ */
+static int walk(struct remains *r, const char *path, bool removes)
+{
+        _cleanup_(closedirp) DIR *d = NULL;
+        const struct dirent *e;
+        struct stat st;
+
+        if (lstat(path, &st) < 0 || (r->wal && strcmp(path, r->wal) == 0))
+                return 0;
+        d = S_ISDIR(st.st_mode) ? opendir(path) : NULL;
+        while (d && (e = readdir(d))) {
+                char entry[PATH_MAX];
+
+                words_print(entry, sizeof(entry), "%s/%s", path, e->d_name);
+                if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0 &&
+                    strcmp(e->d_name, "lost+found") != 0 && !dir_is_mount(entry))
+                        TRY(walk(r, entry, removes));
+        }
+        if (!removes)
+                r->bytes += is_last_name(r, &st) ? (uint64_t)st.st_blocks * 512 : 0;
+        else if (remove(path) < 0 && !d)
+                return work_fail_errno(r->work, -errno, "cannot remove %s", path);
+        return 0;
+}
+
+/* Such as /etc/postgresql/15. The target of the old guard goes too, unless a neighbour may need it. */
+static void remove_parent(const char *path, unsigned version)
+{
+        const char *parent = parent_of(path), *name = strrchr(parent, '/');
+        _cleanup_(closedirp) DIR *d = NULL;
+        const struct dirent *e;
+
+        if (!name || strcmp(name + 1, work_text("%u", version)) != 0 || !(d = opendir(parent)))
+                return;
+        while ((e = readdir(d)))
+                if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0 &&
+                    strcmp(e->d_name, WORK_GUARD_BESIDE) != 0)
+                        return;
+        (void)unlink(
+                work_text("%s/" WORK_GUARD_BESIDE, parent)); /* it is only untidy if they stay */
+        (void)rmdir(parent);
+}
+
+static int remove_version(struct remains *r, const struct installation *former)
+{
+        const char *going = work_text("%s" GOING_SUFFIX, former->kept);
+
+        r->n = 0;
+        add_version(r, former);
+        for (size_t i = 0; i < r->n; i++) {
+                const char *path = r->paths[i];
+
+                if (i == r->n - 1 && is_left(former)) {
+                        if (rename(path, going) < 0 || file_sync_parent(going) < 0)
+                                return work_fail_errno(r->work, -errno, "cannot rename %s", path);
+                        path = going;
+                }
+                TRY(walk(r, path, true));
+                remove_parent(path, former->version);
+        }
+        if (r->n > 0)
+                work_log("info", "removed the files of PostgreSQL %u", former->version);
+        return 0;
+}
+
+static void remains_done(struct remains *r)
+{
+        tdestroy(r->links, free);
+        free((void *)r->paths);
+}
+
+/* Only the versions before the one that this node runs have left anything. */
+static int load_formers(struct work *w, struct installations *ret)
+{
+        int r = installations_load(w->settings->state_dir, ret);
+
+        if (r < 0)
+                return work_fail_errno(w, r, "cannot read %s",
+                                       work_state_file(w, INSTALLATIONS_FILE));
+        while (ret->n > 0 && ret->list[ret->n - 1].version >= w->settings->own->major)
+                ret->n--;
+        return 0;
+}
+
+int upgrade_old_files(struct work *w, bool removes, json_t *answer)
+{
+        _cleanup_(remains_done) struct remains r = { .work = w,
+                                                     .wal = real_or_null(work_file(w, "pg_wal")) };
+        json_t *paths = json_array();
+        struct installations all;
+
+        (void)json_object_set_new(answer, "paths", paths); /* without memory, there is no answer */
+        TRY(load_formers(w, &all));
+        for (size_t i = 0; i < all.n; i++)
+                add_version(&r, &all.list[i]);
+        if (r.n > 0 && !work_has_file(w, CONTROL_FILE))
+                return work_fail(w, "this node has no other data yet: wait for its clone");
+        TRY(refuse_uses(&r));
+        for (size_t i = 0; i < r.n; i++) {
+                (void)json_array_append_new(paths, json_string(r.paths[i]));
+                TRY(walk(&r, r.paths[i], false));
+        }
+        (void)json_object_set_new(answer, "bytes", json_integer((json_int_t)r.bytes));
+        for (size_t i = 0; removes && i < all.n; i++)
+                TRY(remove_version(&r, &all.list[i]));
+        return 0;
+}
+
+int work_find_remains(struct work *w)
+{
+        struct installations all;
+        const char *stale;
+
+        TRY(load_formers(w, &all));
+        for (size_t i = 0; i < all.n; i++)
+                if (is_left(&all.list[i]) || is_going(&all.list[i]))
+                        w->found->version = all.list[i].version;
+        stale = pgbackrest_find_stale_file(w, &all);
+        if (stale)
+                words_print(w->found->doubt, sizeof(w->found->doubt),
+                            "backups fail until %s has pg1-path=%s", stale, w->settings->data_dir);
+        return 0;
+}
