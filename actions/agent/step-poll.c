@@ -60,12 +60,13 @@ void step_send_done(struct agent *a, const struct step *s, const char *error)
                 a->database->position(a, &here);
         gtid_print(&here.gtids, gtids, sizeof(gtids));
         (void)link_send(a->link,
-                        json_pack("{s:s, s:I, s:I, s:b, s:s, s:I, s:I, s:I, s:s*, s:b}", "type",
-                                  "done", "id", s->id, "epoch", (json_int_t)s->epoch, "ok",
+                        json_pack("{s:s, s:I, s:I, s:b, s:s, s:I, s:I, s:I, s:s*, s:b, s:s*}",
+                                  "type", "done", "id", s->id, "epoch", (json_int_t)s->epoch, "ok",
                                   error == NULL, "error", error ? error : "", "took_usec",
                                   (json_int_t)took, "timeline", (json_int_t)here.timeline, "lsn",
                                   (json_int_t)here.lsn, "gtid", gtids[0] ? gtids : NULL, "diverged",
-                                  s->result.diverged));
+                                  s->result.diverged, "system_id",
+                                  s->system_id[0] ? s->system_id : NULL));
 }
 
 void step_free(struct step *s)
@@ -217,6 +218,8 @@ static enum progress fail_late(const struct agent *a, struct step *s)
         if (s->type == FAILOVER_STEP_CHECKPOINT && hangs && !s->order.is_forced)
                 return step_fail(s, ERROR_REFUSAL_PREFIX "the preparation makes no progress%s%s",
                                  a->progress.text[0] ? ": " : "", a->progress.text);
+        if (s->type == FAILOVER_STEP_UPGRADE && a->progress.text[0])
+                why = a->progress.text;
         return step_fail(s, "timed out%s%s%s", hangs ? " without progress" : "", *why ? ": " : "",
                          why);
 }

@@ -100,6 +100,7 @@ struct step {
         enum close_mode mode;
         char target[NAME_SIZE]; /* of the hand-over for which the database is closed */
         char method[NAME_SIZE]; /* of a bootstrap */
+        char system_id[24]; /* for "done", in a major upgrade; or empty */
         /* A job of this step, and what became of it. */
         struct process *worker;
         usec_t work_limit; /* of the next job alone; 0: it has as long as the step */

@@ -1,6 +1,7 @@
 /* The phases of an upgrade before its commit. step-upgrade.c runs them, and keeps the marker. */
 #include "actions/postgres/jobs/upgrade/conversion.h"
 #include "actions/postgres/stages.h"
+#include "election/base/words.h"
 
 static enum progress need_primary(struct agent *a, struct step *s)
 {
@@ -14,10 +15,7 @@ enum progress phase_ready(struct agent *a, struct step *s)
         STAGES(s) {
                 RUN(s, need_primary(a, s));
                 RUN(s, stage_work(a, s, work_upgrade_ready));
-                /* The way back is a restart. */
-                RUN(s, stage_work(a, s, work_check_restart));
                 RUN(s, stage_work(a, s, work_upgrade_await_standbys));
-                RUN(s, stage_work(a, s, work_prepare));
         }
         return STEP_NEXT;
 }
@@ -35,6 +33,7 @@ static enum progress take_control(struct agent *a, struct step *s)
 {
         a->server->directory.control = s->found->control;
         a->server->directory.has_control = a->watch.inspected = true;
+        words_print(s->system_id, sizeof(s->system_id), "%s", s->found->control.system_id);
         return STEP_NEXT;
 }
 
