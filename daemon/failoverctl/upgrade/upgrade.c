@@ -105,6 +105,7 @@ static enum step_state try_order(struct run *r)
         char url[CTL_URL_SIZE];
 
         make_order_url(r, url);
+        ctl_url_add(url, "dry_run", "true");
         order_ask(r->c, CTL_GET, url, &a);
         return order_was_accepted(&a) ? STEP_READY : run_end_told(r, ctl_complain(r->c, &a));
 }
