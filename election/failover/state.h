@@ -337,7 +337,7 @@ struct failover_upgrade {
         uint64_t seen; /* the last open one, */
         struct instant seen_at; /* and since when */
         uint64_t written_over; /* the version that the last write replaces */
-        struct instant written_at;
+        struct instant asked_at, written_at; /* its first and its last attempt */
         enum failover_phase phase; /* of the last step */
         struct instant conclude_at; /* that phase is not repeated before */
         struct instant settles_by; /* the standbys should stream again by then */
@@ -362,6 +362,7 @@ struct failover_upgrade {
         bool was_confirmed; /* when it joined; see quorum.c */
         bool is_intact; /* it has all that it ever acknowledged, and has not run since */
         bool owes_start;
+        uint64_t concluded; /* the last commit that this process has told its agent of */
 };
 
 /* Is the database here to become the service's? See bootstrap.c. */

@@ -265,7 +265,7 @@ static void commit(struct failover *f, const struct failover_view *v, node_set l
         l->versions.list[l->versions.n++] = (uint16_t)next.to;
         l->id = next.id;
         l->linked = linked | node_set_of(f->config.self);
-        l->stragglers = standbys_all(f);
+        l->stragglers = standbys_all(f) | node_set_of(f->config.self);
         l->origin = f->upgrade.origin;
         next.stage = UPGRADE_COMMITTED;
         next.standbys = linked;

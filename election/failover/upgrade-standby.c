@@ -87,8 +87,11 @@ static bool must_conclude(const struct failover *f, const struct failover_view *
         if (own->facts.upgrade != 0)
                 return own->facts.upgrade < r->id ||
                        (own->facts.upgrade == r->id && !upgrade_is_open(r));
-        return own->facts.upgrades && own->database != FAILOVER_DATABASE_ABSENT &&
-               upgrade_outdates(v, own) && !v->paused;
+        if (!own->facts.upgrades || v->paused)
+                return false;
+        /* An agent without data has to learn the version too, or it would clone with the old programs. */
+        return own->database == FAILOVER_DATABASE_ABSENT ? f->upgrade.concluded < r->lineage.id
+                                                         : upgrade_outdates(v, own);
 }
 
 /* Returns whether @at has come. */
@@ -113,7 +116,7 @@ static bool start(struct failover *f, const struct failover_view *v)
         if (!u->owes_start || f->repair.step != 0)
                 return false;
         u->owes_start = false;
-        if (!upgrade_has_its_master(v) || v->upgrade.master == f->config.self ||
+        if ((!upgrade_has_its_master(v) && !v->paused) || v->upgrade.master == f->config.self ||
             own_report(f, v)->database != FAILOVER_DATABASE_DOWN)
                 return false;
         care_run(f, v, FAILOVER_STEP_START, FAILOVER_CLONE_LIMIT, NODE_NOBODY);
@@ -150,6 +153,8 @@ void upgrade_care_ended(struct failover *f, const struct failover_view *v, enum 
                 else
                         u->left = u->joined;
         } else if (ok) {
+                if (a->is_committed)
+                        u->concluded = a->id;
                 u->conclude_at = instant_after(v->now, STATUS_DELAY);
                 u->settles_by = instant_after(v->now, FAILOVER_UPGRADE_SETTLES);
                 u->owes_start = u->had_marker && a->is_linked == a->is_committed;

@@ -10,6 +10,7 @@
 #include "election/failover/failover-internal.h"
 
 #define WRITE_RETRY (200 * USEC_PER_MSEC)
+#define WRITE_OVERDUE (10 * USEC_PER_SEC) /* then the pause is an outage like any other */
 /* A master that hears of the order later must not surprise anybody with a pause. */
 #define TAKEN_UP_WITHIN (30 * USEC_PER_SEC)
 
@@ -132,6 +133,8 @@ void upgrade_write(struct failover *f, const struct failover_view *v,
 {
         struct failover_upgrade *u = &f->upgrade;
 
+        if (u->written_over != v->upgrade.version)
+                u->asked_at = v->now;
         if (u->written_over != v->upgrade.version ||
             instant_reached(instant_after(u->written_at, WRITE_RETRY), v->now)) {
                 failover_add(f, FAILOVER_UPGRADE_RECORD)->upgrade = *next;
@@ -279,7 +282,9 @@ struct upgrade_arguments upgrade_arguments_for(const struct failover *f,
                                                enum failover_phase phase)
 {
         const struct upgrade_record *r = &v->upgrade;
-        uint64_t marker = own_report(f, v)->facts.upgrade;
+        const struct failover_report *own = own_report(f, v);
+        bool lacks_version = upgrade_outdates(v, own) ||
+                             (own->database == FAILOVER_DATABASE_ABSENT && r->lineage.id != 0);
         struct upgrade_arguments a = { .phase = phase,
                                        .id = r->id,
                                        .from = r->from,
@@ -290,14 +295,14 @@ struct upgrade_arguments upgrade_arguments_for(const struct failover *f,
 
         if (phase != FAILOVER_PHASE_CONCLUDE)
                 return a;
-        if (marker != 0)
-                a.id = marker;
-        else if (upgrade_outdates(v, own_report(f, v)))
+        if (own->facts.upgrade != 0)
+                a.id = own->facts.upgrade;
+        else if (lacks_version)
                 a.id = r->lineage.id;
         /* A node with an older marker has taken no part in that commit, so it is not linked. */
         a.is_committed = a.id <= r->lineage.id;
         a.is_linked = a.is_committed && node_set_has(r->lineage.linked, f->config.self) &&
-                      (marker != 0 || !upgrade_outdates(v, own_report(f, v)));
+                      (own->facts.upgrade != 0 || !lacks_version);
         return a;
 }
 
@@ -344,7 +349,12 @@ bool failover_is_upgrading(const struct failover *f, const struct failover_view 
         const struct failover_upgrade *u = &f->upgrade;
 
         if (is_acting(f))
-                return u->has_paused;
+                return u->has_paused && u->n_failures == 0 &&
+                       (u->written_over != v->upgrade.version ||
+                        !instant_reached(instant_after(u->asked_at, WRITE_OVERDUE), v->now));
+        if (upgrade_is_open(&v->upgrade) &&
+            (!rank_is_fresh(&f->config, v, v->holder) || !upgrade_has_its_master(v)))
+                return false;
         if (u->joined == 0 || u->joined == u->left || f->repair.n_failures > 0)
                 return false;
         return own->facts.upgrade == u->joined || f->repair.kind == FAILOVER_STEP_UPGRADE ||

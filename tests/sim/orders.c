@@ -98,6 +98,8 @@ static void remove_comes(struct sim *s, struct occurrence *o)
 static const char *prepare_bootstrap(struct sim *s, struct machine *m, struct node_order *order)
 {
         order->bootstrap = FAILOVER_BOOTSTRAP_ADOPT;
+        /* What can be upgraded can also be replaced. */
+        order->is_dry_run |= s->plan.has_upgrades && !s->plan.accepts_loss;
         if (!s->plan.accepts_loss || sim_chance(s, 500))
                 return "bootstrap --adopt";
         if (s->plan.gtids == GTID_NONE && m->hands[order->service].database.exists &&

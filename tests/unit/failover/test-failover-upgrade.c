@@ -261,6 +261,7 @@ static void without_a_linked_standby_it_goes_back_once_the_store_says_so(void **
         go_by(&w, 20 * USEC_PER_SEC);
         go_by(&w, 600 * USEC_PER_SEC);
         assert_null(find_step(&w, FAILOVER_STEP_UPGRADE));
+        assert_false(failover_is_upgrading(w.f, &w.view)); /* this is no planned outage any more */
         store(&w, UPGRADE_UNDONE);
         assert_non_null(strstr(w.view.upgrade.text, "too few have linked"));
         open_as(&w, 15);
@@ -430,6 +431,23 @@ static void old_version_is_put_aside_and_cloned(void **state)
         failover_free(w.f);
 }
 
+static void node_without_data_learns_the_version_before_it_clones(void **state)
+{
+        struct world w;
+
+        (void)state;
+        come_back(&w, FAILOVER_LEASE_THEIRS);
+        w.view.reports[1] = (struct failover_report){ .database = FAILOVER_DATABASE_ABSENT,
+                                                      .facts.upgrades = true };
+        w.view.reports[2] = of_version(primary(20, 0), 18);
+        look(&w);
+        assert_true(expect_phase(&w, FAILOVER_PHASE_CONCLUDE).arguments.is_committed);
+        end_step(&w, FAILOVER_STEP_UPGRADE, true, 0);
+        go_by(&w, USEC_PER_SEC);
+        assert_non_null(find_step(&w, FAILOVER_STEP_CLONE));
+        failover_free(w.f);
+}
+
 static void old_version_cannot_be_forced_to_take_over(void **state)
 {
         struct world w;
@@ -546,6 +564,7 @@ int main(void)
                 cmocka_unit_test(order_is_refused_where_it_cannot_work),
                 cmocka_unit_test(report_from_before_the_commit_starts_no_upgrade),
                 cmocka_unit_test(old_version_is_put_aside_and_cloned),
+                cmocka_unit_test(node_without_data_learns_the_version_before_it_clones),
                 cmocka_unit_test(old_version_cannot_be_forced_to_take_over),
                 cmocka_unit_test(old_version_gives_back_a_lease_that_was_granted_late),
                 cmocka_unit_test(free_lease_waits_for_the_outcome),
