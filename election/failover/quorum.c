@@ -169,6 +169,7 @@ bool quorum_proves(const struct failover_config *c, const struct failover_view *
 /*
  * A member that was promoted would have to rewind such a standby, while commits wait for it. Positions
  * prove that only within one history, so it must have had its data from the master of the record.
+ * If the member has pledged, the master may have gone on alone, and the record says too much (P1).
  */
 static bool is_ahead_of_member(const struct failover_config *c, const struct failover_view *v,
                                node_id node)
@@ -182,6 +183,7 @@ static bool is_ahead_of_member(const struct failover_config *c, const struct fai
                 const struct failover_position *there = &v->reports[other].position;
 
                 if (node_set_has(v->sync.members, other) && vouches(c, v, other, node) &&
+                    !(v->reports[other].conditions & CONDITION_PLEDGED) &&
                     position_compare(&r->position, there, NULL) == POSITION_AHEAD)
                         return true;
         }

@@ -34,6 +34,8 @@ const char *condition_name(enum condition condition)
                 return "rejoin_fails";
         case CONDITION_MAINTENANCE:
                 return "maintenance";
+        case CONDITION_PLEDGED:
+                return "pledged";
         case CONDITION_AHEAD:
                 return "ahead";
         case CONDITION_BARRED:

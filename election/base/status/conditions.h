@@ -25,8 +25,10 @@ enum condition {
         CONDITION_RESTORING = 1 << 17, /* in a pause, a backup takes the place of its database */
         CONDITION_REJOIN_FAILS = 1 << 18, /* again and again */
         CONDITION_MAINTENANCE = 1 << 19, /* comes with CONDITION_NEVER_PROMOTED */
-        CONDITION_UPGRADE = 1 << 20, /* its database pauses for a major upgrade that runs normally */
-        CONDITION_LAST = CONDITION_UPGRADE,
+        CONDITION_UPGRADE =
+                1 << 20, /* its database pauses for a major upgrade that runs normally */
+        CONDITION_PLEDGED = 1 << 21, /* the master may commit without it, whatever etcd says */
+        CONDITION_LAST = CONDITION_PLEDGED,
 };
 
 /*

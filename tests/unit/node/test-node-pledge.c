@@ -185,6 +185,33 @@ static void master_commits_alone_only_when_all_standbys_have_pledged(void **stat
         assert_int_equal(e->b.machines[1].status.sync.number, 0);
 }
 
+/* Node 3 is ahead of the synchronous standby, which proves nothing once the master has done without that. */
+static void standby_that_has_pledged_vouches_for_no_other_one(void **state)
+{
+        struct etcd_bench *e = *state;
+
+        etcd_bench_start(e, 3, SYNC_SYNC);
+        e->b.services[0].failover.options.sync.any = false;
+        bench_feed(&e->b, 1,
+                   (struct node_event){
+                           .type = NODE_CONFIGURED,
+                           .config = &(struct node_config){ .services = e->b.services } });
+        etcd_bench_wait(e, BENCH_TTL);
+        assert_int_equal(service_at(e, 3)->sync_stored.members, node_set_of(1) | node_set_of(2));
+        etcd_bench_fail(e);
+        begin_to_stop(e, 2);
+        call_stop_off(e);
+        assert_int_equal(e->b.machines[1].status.sync.number, 0);
+        e->b.machines[1].status.position.lsn += 2;
+        e->b.machines[3].status.position.lsn += 1;
+        etcd_bench_wait(e, BENCH_TTL);
+
+        bench_stop(&e->b, 1);
+        e->members[2].link = e->members[3].link = ETCD_BENCH_WORKS;
+        etcd_bench_wait(e, 10 * BENCH_TTL);
+        assert_int_equal(bench_view(&e->b, 3).lease, FAILOVER_LEASE_FREE);
+}
+
 static void standby_is_released_only_when_the_record_is_true(void **state)
 {
         struct etcd_bench *e = *state;
@@ -195,6 +222,74 @@ static void standby_is_released_only_when_the_record_is_true(void **state)
         e->members[1].link = ETCD_BENCH_WORKS;
         etcd_bench_wait(e, BENCH_TTL);
         assert_false(service_at(e, 2)->pledge.given.gives_up_sync);
+}
+
+static void stop_receiving(struct etcd_bench *e)
+{
+        e->b.machines[2].endless = FAILOVER_STEP_REJOIN;
+        e->b.machines[2].status.streaming = false;
+        etcd_bench_wait(e, BENCH_TTL);
+}
+
+static void standby_that_receives_nothing_lets_the_master_commit_alone(void **state)
+{
+        struct etcd_bench *e = *state;
+
+        etcd_bench_start(e, 2, SYNC_SYNC);
+        etcd_bench_fail(e);
+        assert_false(master_relies_on_a_pledge(e));
+        stop_receiving(e);
+        assert_int_equal(e->b.machines[1].status.sync.number, 0);
+
+        /* The first thing that the master does with etcd is to make the record true. */
+        e->members[1].link = ETCD_BENCH_WORKS;
+        etcd_bench_wait(e, BENCH_TTL);
+        assert_int_equal(service_at(e, 1)->sync_stored.copies, 0);
+        assert_int_equal(service_at(e, 1)->sync_stored.members, node_set_of(1));
+}
+
+static void strict_master_never_commits_alone(void **state)
+{
+        struct etcd_bench *e = *state;
+
+        etcd_bench_start(e, 2, SYNC_STRICT);
+        e->b.services[0].failover.options.sync.mode = SYNC_SYNC; /* only in the standby's file */
+        bench_feed(&e->b, 2,
+                   (struct node_event){
+                           .type = NODE_CONFIGURED,
+                           .config = &(struct node_config){ .services = e->b.services } });
+        etcd_bench_fail(e);
+        stop_receiving(e);
+        assert_true(master_relies_on_a_pledge(e));
+        assert_int_equal(e->b.machines[1].status.sync.number, 1);
+}
+
+static void late_messages_change_no_pledge(void **state)
+{
+        struct service_statement back = { .from = 2, .stance = SERVICE_RETURNS };
+        struct etcd_bench *e = *state;
+        struct service_node *master, *member;
+        uint64_t epoch;
+
+        start_with_pledge(e, 2, SYNC_ASYNC);
+        master = e->b.machines[1].node->services;
+        member = e->b.machines[2].node->services;
+        back.epoch = epoch = bench_lease(&e->b, 1)->epoch;
+        back.stamp = service_at(e, 1)->pledges.stamps[2];
+        assert_false(service_pledge_heard(master, 0, &back));
+        back.stamp.usec++;
+        back.epoch--;
+        assert_false(service_pledge_heard(master, 0, &back));
+        assert_true(master_relies_on_a_pledge(e));
+
+        /* A release counts only as the answer to the newest request for one. */
+        assert_false(service_pledge_released(member, 0, epoch, back.stamp));
+        bench_isolate(&e->b, 1, true);
+        (void)bench_order(&e->b, 2, NODE_ORDER_DRAIN, NODE_NOBODY);
+        assert_int_equal(service_pledge_answer(member, 0, epoch, back.stamp), SERVICE_RETURNS);
+        assert_false(service_pledge_released(member, 0, epoch, instant_before(back.stamp, 1)));
+        assert_false(service_pledge_released(member, 0, epoch - 1, back.stamp));
+        assert_true(service_pledge_released(member, 0, epoch, back.stamp));
 }
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, etcd_bench_setup, etcd_bench_teardown)
@@ -211,7 +306,11 @@ int main(void)
                 TEST(master_needs_a_released_member_again),
                 TEST(release_counts_as_a_renewal),
                 TEST(master_commits_alone_only_when_all_standbys_have_pledged),
+                TEST(standby_that_has_pledged_vouches_for_no_other_one),
                 TEST(standby_is_released_only_when_the_record_is_true),
+                TEST(standby_that_receives_nothing_lets_the_master_commit_alone),
+                TEST(strict_master_never_commits_alone),
+                TEST(late_messages_change_no_pledge),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
