@@ -77,3 +77,13 @@ static inline void end_step(struct world *w, enum failover_step step, bool ok, u
         end_step_at(w, step, ok,
                     (struct failover_position){ .system_id = 7, .timeline = 1, .lsn = lsn });
 }
+
+/* @holds is true of the view @sound, and false after @change has been made to its copy "v". */
+#define ASSERT_SPOILS(holds, sound, change)                                                        \
+        do {                                                                                       \
+                struct failover_view v = (sound);                                                  \
+                                                                                                   \
+                assert_true(holds(&v));                                                            \
+                (change);                                                                          \
+                assert_false(holds(&v));                                                           \
+        } while (0)

@@ -1,6 +1,7 @@
 /* How a new master comes to rule out a loss, or to name its doubt. */
 #include <string.h>
 
+#include "election/failover/failover-internal.h"
 #include "tests/lib/failover-pair.h"
 
 static const char setting[] = "synchronous_commit = off";
@@ -151,6 +152,176 @@ static void unflushed_commits_survive_only_a_clean_shutdown(void **state)
         assert_doubt(restart_in_place(false), setting);
 }
 
+/* Node 2 is lost, and this node is its confirmed synchronous standby. */
+static struct failover_view after_the_master(void)
+{
+        struct world w;
+
+        follow(&w);
+        failover_free(w.f);
+        w.view.lease = FAILOVER_LEASE_FREE;
+        w.view.expired = true;
+        w.view.freed = 15;
+        w.view.freed_at = w.view.now = instant_after(w.view.now, 3 * USEC_PER_SEC);
+        return w.view;
+}
+
+/* The account with which the standby of follow() asks for the lease in @v. */
+static struct failover_account account_in(const struct failover_view *v)
+{
+        struct failover_account account;
+        struct world w;
+
+        follow(&w);
+        account_campaign(w.f, v);
+        account = w.f->change.account;
+        failover_free(w.f);
+        return account;
+}
+
+static bool rules_out_a_loss(const struct failover_view *v)
+{
+        return account_in(v).certainty != CERTAINTY_NONE;
+}
+
+static const struct failover_order forced = { FAILOVER_ORDER_FAILOVER, .epoch = 10, .target = 1 };
+
+static void each_certainty_needs_all_of_its_grounds(void **state)
+{
+        struct failover_view sound = after_the_master();
+
+        (void)state;
+        ASSERT_SPOILS(rules_out_a_loss, sound, v.sync.copies = 0);
+        ASSERT_SPOILS(rules_out_a_loss, sound, v.sync.order.id = 0);
+        ASSERT_SPOILS(rules_out_a_loss, sound, v.sync.floor = 5001);
+        ASSERT_SPOILS(rules_out_a_loss, sound, v.holder = 3); /* from before a secession */
+        ASSERT_SPOILS(rules_out_a_loss, sound, v.reports[2].facts.unflushed[0] = 'x');
+        ASSERT_SPOILS(rules_out_a_loss, sound, v.reports[1].escape[0] = 'x');
+
+        /* A promise of no copies is none, even if the last master is back with no more than this node has. */
+        sound.reports[2] = standby(NODE_NOBODY, 5000);
+        sound.reports[2].heard = sound.now;
+        sound.reports[2].frozen = true;
+        sound.reports[2].round = sound.freed;
+        ASSERT_SPOILS(rules_out_a_loss, sound, v.sync.copies = 0);
+
+        sound.sync = (struct sync_record){ 0 };
+        sound.reserved_for = 1;
+        assert_int_equal(account_in(&sound).certainty, CERTAINTY_HANDOVER);
+        ASSERT_SPOILS(rules_out_a_loss, sound, v.reserved_for = 2);
+        ASSERT_SPOILS(rules_out_a_loss, sound, v.order = forced);
+
+        sound.reserved_for = NODE_NOBODY;
+        sound.holder = 1;
+        assert_int_equal(account_in(&sound).certainty, CERTAINTY_SAME_NODE);
+        ASSERT_SPOILS(rules_out_a_loss, sound, v.recorded.lsn++);
+
+        sound.holder = 2;
+        sound.follows = true;
+        assert_int_equal(account_in(&sound).certainty, CERTAINTY_NO_COMMITS);
+}
+
+static void the_bound_on_a_loss_goes_by_the_newest_that_is_known_of_the_master(void **state)
+{
+        struct failover_view v = after_the_master();
+
+        (void)state;
+        v.sync = (struct sync_record){ 0 };
+        v.reports[2].position.lsn = 5300;
+        v.recorded.lsn = 5200;
+        assert_int_equal(account_in(&v).behind, 300);
+        v.recorded.lsn = 5400;
+        assert_int_equal(account_in(&v).behind, 400);
+        v.has_recorded = false;
+        assert_int_equal(account_in(&v).behind, 300);
+        assert_false(account_in(&v).counts_transactions);
+        v.reports[1].position.gtids.kind = GTID_MARIADB;
+        assert_true(account_in(&v).counts_transactions);
+
+        assert_int_equal(account_in(&v).unseen, 3 * USEC_PER_SEC);
+        v.reports[3] = v.reports[2];
+        v.reports[2].known = false;
+        assert_int_equal(account_in(&v).unseen, 0);
+        v.holder = 3;
+        assert_int_equal(account_in(&v).unseen, 0);
+}
+
+static void the_old_masters_reason_counts_only_if_it_explains_the_change(void **state)
+{
+        static const struct {
+                enum failover_trigger told;
+                uint64_t epoch;
+                bool expired, is_forced;
+                enum failover_trigger wanted;
+        } examples[] = {
+                { TRIGGER_DRAIN, 10, false, false, TRIGGER_DRAIN },
+                { TRIGGER_DRAIN, 9, false, false, TRIGGER_UNKNOWN },
+                { TRIGGER_DRAIN, 10, true, false, TRIGGER_SILENCE },
+                { TRIGGER_LEASE, 10, true, false, TRIGGER_LEASE },
+                { TRIGGER_STOP, 10, true, false, TRIGGER_STOP },
+                { TRIGGER_DRAIN, 10, false, true, TRIGGER_FAILOVER },
+                { TRIGGER_DRAIN, 10, true, true, TRIGGER_FAILOVER },
+        };
+
+        (void)state;
+        for (size_t i = 0; i < sizeof(examples) / sizeof(examples[0]); i++) {
+                struct failover_view v = after_the_master();
+
+                v.reports[2].departure.trigger = examples[i].told;
+                v.reports[2].epoch = examples[i].epoch;
+                v.expired = examples[i].expired;
+                v.order = examples[i].is_forced ? forced : v.order;
+                assert_int_equal(account_in(&v).departure.trigger, examples[i].wanted);
+        }
+}
+
+/* Otherwise the second attempt would find that this node follows itself, and has lost nothing. */
+static void a_failed_promotion_does_not_erase_the_doubt(void **state)
+{
+        struct failover_view v = after_the_master();
+        struct world w;
+
+        (void)state;
+        follow(&w);
+        v.sync = (struct sync_record){ 0 };
+        account_campaign(w.f, &v);
+        v.holder = 1;
+        account_campaign(w.f, &v);
+        assert_string_equal(w.f->change.account.from, "db2");
+        assert_int_equal(w.f->change.account.certainty, CERTAINTY_NONE);
+
+        /* The next change has an account of its own. */
+        (void)account_close(w.f, &v);
+        account_campaign(w.f, &v);
+        assert_string_equal(w.f->change.account.from, "db1");
+        v.holder = 2;
+        account_campaign(w.f, &v);
+        assert_string_equal(w.f->change.account.from, "db2");
+        failover_free(w.f);
+}
+
+static void what_one_master_has_examined_says_nothing_about_the_next(void **state)
+{
+        struct world w;
+
+        (void)state;
+        follow(&w);
+        assert_null(account_bypass(w.f, &w.view, 1));
+        w.view.holder = 3;
+        account_look(w.f, &w.view);
+        assert_non_null(account_bypass(w.f, &w.view, 1));
+
+        /* Its agent looks only as a primary whose commits wait for somebody. */
+        w.view.reports[3] = w.view.reports[2];
+        w.view.sync.copies = 0;
+        account_look(w.f, &w.view);
+        w.view.sync.copies = 1;
+        w.view.reports[3].role = FAILOVER_ROLE_STANDBY;
+        account_look(w.f, &w.view);
+        assert_non_null(account_bypass(w.f, &w.view, 1));
+        failover_free(w.f);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -160,6 +331,12 @@ int main(void)
                 cmocka_unit_test(a_bypass_that_has_ended_counts_until_its_commits_have_arrived),
                 cmocka_unit_test(a_master_that_has_not_examined_its_settings_promises_nothing),
                 cmocka_unit_test(unflushed_commits_survive_only_a_clean_shutdown),
+                cmocka_unit_test(each_certainty_needs_all_of_its_grounds),
+                cmocka_unit_test(
+                        the_bound_on_a_loss_goes_by_the_newest_that_is_known_of_the_master),
+                cmocka_unit_test(the_old_masters_reason_counts_only_if_it_explains_the_change),
+                cmocka_unit_test(a_failed_promotion_does_not_erase_the_doubt),
+                cmocka_unit_test(what_one_master_has_examined_says_nothing_about_the_next),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -272,6 +272,55 @@ static void a_node_that_is_about_to_be_powered_off_begins_no_attempt(void **stat
         failover_free(w.f);
 }
 
+static void only_a_release_of_the_recorded_mastership_spares_its_node(void **state)
+{
+        (void)state;
+        for (unsigned is_older = 0; is_older <= 1; is_older++) {
+                struct world w;
+
+                begin(&w,
+                      (struct fencing_policy){ FENCING_UNVERIFIED, .devices = node_set_of(OLD) },
+                      FENCING_END_NONE);
+                w.view.expired = false;
+                if (is_older)
+                        w.view.epoch--;
+                else
+                        w.view.holder =
+                                3; /* its promotion has failed before it powered anybody off */
+                acquire(&w);
+                commit(&w);
+                assert_non_null(find_step(&w, FAILOVER_STEP_POWER_OFF));
+                failover_free(w.f);
+        }
+}
+
+/* Rule F1. */
+static void a_promotion_waits_until_the_record_says_that_it_serves(void **state)
+{
+        static const struct fencing_record others[] = {
+                { .version = 1, .epoch = EPOCH, .node = 1 }, /* from before this promotion */
+                { .version = 2, .epoch = EPOCH, .node = 3 },
+                { .version = 2, .epoch = OLD_EPOCH, .node = 1 },
+                { .version = 2, .epoch = EPOCH, .node = 1, .end = FENCING_END_RELEASED },
+        };
+
+        (void)state;
+        for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++) {
+                struct world w;
+
+                begin(&w,
+                      (struct fencing_policy){ FENCING_UNVERIFIED, .devices = node_set_of(OLD) },
+                      FENCING_END_RELEASED);
+                acquire(&w);
+                w.view.fencing = others[i];
+                pass(&w, TTL);
+                assert_false(promotes(&w));
+                commit(&w);
+                assert_true(promotes(&w));
+                failover_free(w.f);
+        }
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -284,6 +333,8 @@ int main(void)
                 cmocka_unit_test(a_new_process_releases_before_it_records_that),
                 cmocka_unit_test(a_standby_records_a_master_that_does_not_know_fencing),
                 cmocka_unit_test(a_node_that_is_about_to_be_powered_off_begins_no_attempt),
+                cmocka_unit_test(only_a_release_of_the_recorded_mastership_spares_its_node),
+                cmocka_unit_test(a_promotion_waits_until_the_record_says_that_it_serves),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

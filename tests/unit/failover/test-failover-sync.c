@@ -734,6 +734,124 @@ static void a_returning_standby_is_not_waited_for_until_it_has_caught_up(void **
         failover_free(w.f);
 }
 
+static void the_record_lists_a_new_standby_at_once_and_drops_the_old_one_last(void **state)
+{
+        struct world w;
+
+        (void)state;
+        promote_and_choose_the_second(&w, &config);
+        assert_int_equal(w.view.sync.master, 1);
+        w.view.reports[2].conditions = CONDITION_NEVER_SYNCHRONOUS;
+        w.view.reports[3] = standby(1, 600);
+        w.view.reports[3].epoch = 10;
+        assert_true(writes(&w));
+        assert_int_equal(w.view.sync.order.standbys, THREE);
+        assert_int_equal(w.view.sync.members, ONE | TWO | THREE);
+
+        /* What db2 alone has acknowledged must first reach db3. */
+        answer(&w);
+        w.view.sync_answer.lsn = 0;
+        assert_false(writes(&w));
+        w.view.sync_answer.lsn = w.view.reports[2].position.lsn = 700;
+        assert_false(writes(&w));
+        w.view.reports[3].position.lsn = 700;
+        w.view.reports[3].n_errant = 1;
+        assert_false(writes(&w));
+        w.view.reports[3].n_errant = 0;
+        w.view.reports[3].epoch--;
+        assert_false(writes(&w));
+        w.view.reports[3].epoch++;
+        w.view.reports[3].upstream = 2;
+        assert_false(writes(&w));
+        w.view.reports[3].upstream = 1;
+        assert_true(writes(&w));
+        assert_int_equal(w.view.sync.members, ONE | THREE);
+        assert_int_equal(w.view.sync.floor, 700);
+        failover_free(w.f);
+}
+
+static void the_floor_follows_the_master(void **state)
+{
+        struct world w;
+
+        (void)state;
+        promote_and_choose_the_second(&w, &config);
+        answer(&w);
+        w.view.sync_answer.lsn = w.view.reports[2].position.lsn = 700;
+        assert_false(writes_after(&w, USEC_PER_SEC));
+        assert_true(writes_after(&w, 30 * USEC_PER_SEC));
+        assert_int_equal(w.view.sync.floor, 700);
+        answer(&w);
+        assert_false(writes_after(&w, 30 * USEC_PER_SEC));
+        failover_free(w.f);
+}
+
+static void a_stranger_that_can_acknowledge_is_reported_and_recorded(void **state)
+{
+        struct world w;
+
+        (void)state;
+        promote_and_choose_the_second(&w, &config);
+        for (unsigned i = 0; i < 2; i++) {
+                answer(&w);
+                w.view.sync_answer.number = 0;
+                assert_true(writes(&w));
+                assert_int_equal(w.view.sync.copies, 0);
+                assert_int_equal(failover_sync_conditions(w.f), CONDITION_FOREIGN_ACKS);
+                assert_true(has_effect(&w, FAILOVER_REPORT));
+                answer(&w);
+                w.view.reports[2].position.lsn = 600;
+                assert_true(writes(&w));
+                assert_int_equal(w.view.sync.copies, 1);
+                assert_int_equal(failover_sync_conditions(w.f), 0);
+        }
+        failover_free(w.f);
+}
+
+static void the_record_is_removed_only_when_commits_no_longer_wait(void **state)
+{
+        struct failover_config c = config;
+        struct world w;
+
+        (void)state;
+        promote_and_choose_the_second(&w, &config);
+        c.options.sync.mode = SYNC_ASYNC;
+        failover_configure(w.f, &c);
+        while (w.view.sync.order.number > 0) {
+                answer(&w);
+                assert_true(writes(&w));
+        }
+        assert_false(writes(&w));
+        answer(&w);
+        assert_true(writes(&w));
+        assert_int_equal(w.view.sync.members, 0);
+        failover_free(w.f);
+}
+
+static void a_standby_acknowledges_only_if_the_order_names_it(void **state)
+{
+        struct sync_record r = after_the_master().sync;
+
+        (void)state;
+        r.order.standbys = ONE;
+        assert_true(sync_relies_on(&r, 1));
+        assert_false(sync_relies_on(&r, 2));
+        assert_int_equal(sync_order_for(&r, 1).standbys, ONE);
+        assert_false(sync_order_for(&r, 1).is_spare);
+        assert_int_equal(sync_order_for(&r, 2).standbys, 0);
+        assert_int_equal(sync_order_for(&r, 3).standbys, ONE);
+        r.order.number = 2;
+        assert_false(sync_relies_on(&r, 1));
+
+        /* Whoever promotes a standby by hand gets a database that acknowledges nothing. */
+        r = sync_alone(r);
+        assert_int_equal(sync_order_for(&r, 2).standbys, TWO);
+        assert_int_equal(sync_order_for(&r, 2).number, 1);
+        assert_true(sync_order_for(&r, 2).is_spare);
+        r.order.id = 0;
+        assert_int_equal(sync_order_for(&r, 2).number, 0);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -767,6 +885,11 @@ int main(void)
                 cmocka_unit_test(a_returning_standby_is_not_waited_for_until_it_has_caught_up),
                 cmocka_unit_test(a_name_in_another_case_can_acknowledge_too),
                 cmocka_unit_test(the_store_comes_first_and_only_a_live_database_goes_on_alone),
+                cmocka_unit_test(the_record_lists_a_new_standby_at_once_and_drops_the_old_one_last),
+                cmocka_unit_test(the_floor_follows_the_master),
+                cmocka_unit_test(a_stranger_that_can_acknowledge_is_reported_and_recorded),
+                cmocka_unit_test(the_record_is_removed_only_when_commits_no_longer_wait),
+                cmocka_unit_test(a_standby_acknowledges_only_if_the_order_names_it),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
