@@ -382,6 +382,11 @@ bool upgrade_outdates(const struct failover_view *v, const struct failover_repor
 /* Rule U6: whether the database of @r must not become the master, whoever wants that, and why. */
 bool upgrade_bars(const struct failover_view *v, const struct failover_report *r,
                   char ret_why[static FAILOVER_REASON_SIZE]);
+/*
+ * Whether a node that has got the lease cannot tell yet if it may use it. A request can be granted
+ * long after the choice that it followed from.
+ */
+bool upgrade_delays_promotion(const struct failover *f, const struct failover_view *v);
 struct upgrade_arguments upgrade_arguments_for(const struct failover *f,
                                                const struct failover_view *v,
                                                enum failover_phase phase);

@@ -119,7 +119,8 @@ uint64_t failover_frozen_round(const struct failover *f, const struct failover_v
 
 bool failover_wants_lease(const struct failover *f)
 {
-        return is_acting(f) || f->state == FAILOVER_CAMPAIGNING || f->state == FAILOVER_SUSPENDED;
+        return is_acting(f) || f->state == FAILOVER_CAMPAIGNING || f->state == FAILOVER_SUSPENDED ||
+               f->upgrade.keeps_lease;
 }
 
 enum failover_cause failover_yielded(const struct failover *f)

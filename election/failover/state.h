@@ -340,6 +340,7 @@ struct failover_upgrade {
         struct instant asked_at, written_at; /* its first and its last attempt */
         enum failover_phase phase; /* of the last step */
         struct instant conclude_at; /* that phase is not repeated before */
+        bool keeps_lease; /* while upgrade_delays_promotion() */
         struct instant settles_by; /* the standbys should stream again by then */
 
         /* As the master */

@@ -5,20 +5,12 @@
 
 #include "election/failover/failover-internal.h"
 
-/* U3, U6: a request for the lease can be granted long after the choice that it followed from. */
-static bool awaits_upgrade(const struct failover *f, const struct failover_view *v)
-{
-        return (upgrade_is_open(&v->upgrade) && v->upgrade.epoch != v->epoch) ||
-               ((v->upgrade.lineage.id != 0 || upgrade_is_under_way(&v->upgrade)) &&
-                own_report(f, v)->database == FAILOVER_DATABASE_UNKNOWN);
-}
-
 static bool look_at_grant(struct failover *f, const struct failover_view *v)
 {
         char why[FAILOVER_REASON_SIZE];
 
         assert(holds_lease(v) && !is_acting(f));
-        if (!master_rule_for(f->state, MASTER_LEASE_OURS) || awaits_upgrade(f, v))
+        if (!master_rule_for(f->state, MASTER_LEASE_OURS) || upgrade_delays_promotion(f, v))
                 return false;
         if (upgrade_was_interrupted(f, v))
                 return happen(f, v, MASTER_UPGRADE_FOUND, "");

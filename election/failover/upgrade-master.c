@@ -89,6 +89,13 @@ bool upgrade_excuses_checks(const struct failover *f, const struct failover_view
 
 /* --- The standbys */
 
+/* A standby that is left out has to be cloned, so a few late reports are not enough for that. */
+static bool is_silent(const struct failover *f, const struct failover_view *v, node_id node)
+{
+        return !rank_is_fresh(&f->config, v, node) &&
+               instant_reached(instant_after(v->reports[node].heard, f->config.ttl), v->now);
+}
+
 /* Only these can have the last checkpoint, and replay it at once. */
 static node_set find_streaming(const struct failover *f, const struct failover_view *v)
 {
@@ -97,11 +104,12 @@ static node_set find_streaming(const struct failover *f, const struct failover_v
         for (node_id node = 1; node <= (node_id)MEMBERS_MAX; node++) {
                 const struct failover_report *r = &v->reports[node];
 
-                if (standbys_count_at(f, v, node_set_of(node), 0) > 0 && r->facts.delay == 0 &&
-                    r->facts.upgrade == 0 && r->facts.database_version == v->upgrade.from)
+                if (r->streaming && r->upstream == f->config.self && !is_silent(f, v, node) &&
+                    r->facts.delay == 0 && r->facts.upgrade == 0 &&
+                    r->facts.database_version == v->upgrade.from)
                         set |= node_set_of(node);
         }
-        return set;
+        return set & standbys_all(f);
 }
 
 /* U4: its own agent has tested its files against the last checkpoint, and has linked them. */
@@ -122,14 +130,13 @@ static struct links find_links(const struct failover *f, const struct failover_v
 
         for (node_id node = 1; node <= (node_id)MEMBERS_MAX; node++) {
                 const struct failover_report *r = &v->reports[node];
-                bool is_silent = !rank_is_fresh(&f->config, v, node) &&
-                                 instant_reached(instant_after(r->heard, f->config.ttl), v->now);
 
                 if (!node_set_has(f->upgrade.standbys & standbys_all(f), node))
                         continue;
                 if (is_linked(f, r))
                         l.linked |= node_set_of(node);
-                if (!is_silent && (is_linked(f, r) || r->upgrade.left != f->upgrade.joined))
+                if (!is_silent(f, v, node) &&
+                    (is_linked(f, r) || r->upgrade.left != f->upgrade.joined))
                         l.alive |= node_set_of(node);
         }
         return l;

@@ -230,6 +230,11 @@ void upgrade_look(struct failover *f, const struct failover_view *v)
         const struct upgrade_record *r = &v->upgrade;
         char why[FAILOVER_REASON_SIZE];
 
+        /* A master that serves must outlast the start of its agent, as it does without a record. */
+        f->upgrade.keeps_lease = holds_lease(v) && f->state == FAILOVER_STANDBY &&
+                                 upgrade_delays_promotion(f, v) &&
+                                 !instant_reached(instant_after(f->since, FAILOVER_STEP_LIMIT),
+                                                  v->now);
         if (!upgrade_is_under_way(r))
                 f->upgrade.has_paused = false;
         if (upgrade_is_open(r)) {
@@ -261,6 +266,14 @@ bool upgrade_bars(const struct failover_view *v, const struct failover_report *r
         return upgrade_outdates(v, r) &&
                object(ret_why, "its data have version %u, and the service was upgraded to %u",
                       (unsigned)r->facts.database_version, upgrade_in_force(&v->upgrade));
+}
+
+bool upgrade_delays_promotion(const struct failover *f, const struct failover_view *v)
+{
+        if (upgrade_is_open(&v->upgrade) && v->upgrade.epoch != v->epoch) /* U3 */
+                return true;
+        return (v->upgrade.lineage.id != 0 || upgrade_is_under_way(&v->upgrade)) &&
+               own_report(f, v)->database == FAILOVER_DATABASE_UNKNOWN;
 }
 
 bool failover_correct_recorded(struct failover_view *v)

@@ -189,7 +189,7 @@ static void run_step(struct service_node *n, size_t service, const struct failov
         if (f->step == FAILOVER_STEP_POSITION)
                 return; /* asked many times a second during a hand-over */
         add_note(n, service, (struct node_note){ .type = NODE_NOTE_STEP_STARTED, .step = f->step },
-                 NULL);
+                 f->step == FAILOVER_STEP_UPGRADE ? failover_phase_name(f->arguments.phase) : NULL);
 }
 
 static void note_text(struct service_node *n, size_t service, const struct failover_effect *f)

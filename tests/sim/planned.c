@@ -61,6 +61,9 @@ void planned_noted(struct sim *s, const struct machine *m, const struct node_not
                 p->serves_under_order[m->id] = note->state_to == FAILOVER_SWITCHING &&
                                                strstr(note->text, "the operator has requested") !=
                                                        NULL;
+        else if (note->type == NODE_NOTE_CURRENT) /* a new engine is not switching */
+                for (size_t k = 0; k < s->plan.n_services; k++)
+                        s->planned[k].serves_under_order[m->id] = false;
         else if (note->type == NODE_NOTE_STEP_STARTED)
                 check_step(s, m, note);
         else if (note->type == NODE_NOTE_FAILOVER)

@@ -477,6 +477,7 @@ static void old_version_gives_back_a_lease_that_was_granted_late(void **state)
         w.view.epoch = 30;
         look(&w);
         assert_null(find(&w, FAILOVER_RUN));
+        assert_true(failover_wants_lease(w.f)); /* until its agent has spoken */
         w.view.reports[1] = old;
         look(&w);
         assert_int_equal(failover_state(w.f), FAILOVER_DEMOTING);
