@@ -490,7 +490,9 @@ void problems_of_node(const struct subject *s, const json_t *status, const json_
         judge_gate(s, service, node);
         judge_slots(s, service, node);
         if (problems_node_has(node, CONDITION_REJOINING)) {
-                problem_add(s, PROBLEM_REJOINING, "%s is rejoining as a standby of %s", s->node,
+                problem_add(s, PROBLEM_REJOINING, "%s is %s as a standby of %s", s->node,
+                            problems_node_has(node, CONDITION_UPGRADE) ? "being upgraded"
+                                                                       : "rejoining",
                             s->service);
                 return;
         }

@@ -182,6 +182,40 @@ static void explain_change(const json_t *changes, size_t at, const json_t *event
                 set_text(change, "summary", "%s", text_at(command, "summary"));
 }
 
+/* --- Major upgrades */
+
+/* The last entry of @list before @end that has @value at @path. */
+static json_t *last_before(const json_t *list, const json_t *end, const char *path,
+                           const char *value)
+{
+        json_t *entry, *found = NULL;
+        size_t i;
+
+        json_array_foreach(list, i, entry)
+                if (is_at(entry, path, value) && is_earlier(entry, end))
+                        found = entry;
+        return found;
+}
+
+/* Its pause is recorded as a restart, which every version can read. That line has the outage. */
+static void explain_upgrade(const json_t *changes, const json_t *events, json_t *outcome)
+{
+        json_t *command = last_before(events, outcome, "details.command", "upgrade");
+        json_t *pause = last_before(changes, outcome, "cause", "restart");
+        bool has_paused = command && pause && is_earlier(command, pause) &&
+                          integer_at(outcome, "took_ms") > 0;
+
+        if (!command)
+                return;
+        fold(command);
+        set_author(has_paused ? pause : outcome, command);
+        if (!has_paused)
+                return;
+        fold(outcome);
+        set_text(pause, "label", "upgrade");
+        set_text(pause, "summary", "%s", text_at(outcome, "text"));
+}
+
 /* --- Spans without a synchronous standby */
 
 static bool takes_standby_away(const json_t *entry)
@@ -192,7 +226,8 @@ static bool takes_standby_away(const json_t *entry)
         for (size_t i = 0; i < sizeof(labels) / sizeof(labels[0]); i++)
                 if (is_at(entry, "label", labels[i]))
                         return !bool_at(entry, "folded");
-        return !has_value(entry, "kind") || is_at(entry, "kind", "upgrade");
+        return !has_value(entry, "kind") ||
+               (is_at(entry, "kind", "upgrade") && !bool_at(entry, "folded"));
 }
 
 /* The latest of @found and the entries of @list that can have caused the span that @begin opens. */
@@ -272,6 +307,9 @@ void problems_explain_history(const json_t *changes, const json_t *events, bool 
         fold_sequels(events, "shutdown", "shutdown"); /* each of the two units reports it */
         for (i = 0; i < json_array_size(changes); i++)
                 explain_change(changes, i, events);
+        json_array_foreach(events, i, entry)
+                if (is_at(entry, "kind", "upgrade") && has_text(entry, "details.outcome"))
+                        explain_upgrade(changes, events, entry);
         fold_sequels(events, "maintenance", "drain");
         json_array_foreach(events, i, entry)
                 if (is_at(entry, "kind", "unprotected"))

@@ -98,7 +98,7 @@ bool failover_objects_to_upgrade(const struct failover_config *c, const struct f
                 return object(ret_why, "the master has not reported version %u, which is in force",
                               upgrade_in_force(&v->upgrade));
         if (to <= master->facts.database_version)
-                return object(ret_why, "the database already has version %u",
+                return object(ret_why, "the database has version %u; name a later one",
                               (unsigned)master->facts.database_version);
         return false;
 }

@@ -38,6 +38,7 @@ static const struct command {
         { SERVICE "bootstrap*",            "bootstrap",   HERE,    "a bootstrap on ", " was requested" },
         { SERVICE "promote*",              "promote",     NOBODY,  "the standby cluster's promotion was requested", "" },
         { SERVICE "remove*",               "remove",      NOBODY,  "the service was removed", "" },
+        { SERVICE "upgrade*",              "upgrade",     NOBODY,  "a major upgrade was requested", "" },
         { "POST /v1/drain* shutdown=true*", "shutdown",   HERE,    "the machine ", " was shut down or rebooted" },
         { "POST /v1/drain* stop=true*",    "stop",        HERE,    "failoverd was stopped on ", "" },
         { "POST /v1/drain*",               "drain",       HERE,    "", " was drained" },

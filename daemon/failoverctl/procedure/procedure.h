@@ -131,6 +131,8 @@ void run_undo_mark(struct run *r, const char *step, const char *node);
 /* work.c: a step that the member here works on, from its order to its end. @name is that of the member's step. */
 
 enum step_state work_look(struct run *r, const char *name);
+/* For a step with a look of its own. Takes @work, by which the member can end the record. */
+void work_note(struct run *r, json_t *work);
 /* Makes the next look order it again. */
 void work_forget(struct run *r);
 

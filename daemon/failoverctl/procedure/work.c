@@ -36,14 +36,17 @@ void work_hear_agent(struct run *r, bool show)
         (void)fflush(stdout); /* for people who watch */
 }
 
+void work_note(struct run *r, json_t *work)
+{
+        (void)json_object_set_new(r->record, "work", work);
+        work_hear_agent(r, false);
+}
+
 static enum step_state note_work(struct run *r, enum step_state state)
 {
-        (void)json_object_set_new(r->record, "work",
-                                  json_pack("{s:I, s:I}", "before",
-                                            (json_int_t)integer_at(r->service, "step_here.number"),
-                                            "started_ms",
-                                            (json_int_t)integer_at(r->status, "started_ms")));
-        work_hear_agent(r, false);
+        work_note(r, json_pack("{s:I, s:I}", "before",
+                               (json_int_t)integer_at(r->service, "step_here.number"), "started_ms",
+                               (json_int_t)integer_at(r->status, "started_ms")));
         return state;
 }
 

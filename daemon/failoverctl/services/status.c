@@ -174,6 +174,8 @@ static void put_database(struct ctl_cell *row, const json_t *service, const json
                          has_text(node, "progress") ? "; " : "", text_at(node, "progress"));
         else if (has_text(node, "progress"))
                 ctl_cell(&row[7], CTL_YELLOW, "%s", text_at(node, "progress"));
+        else if (problems_node_has(node, CONDITION_UPGRADE))
+                ctl_cell(&row[7], CTL_YELLOW, "being upgraded");
         else if (problems_node_has(node, CONDITION_REJOINING))
                 ctl_cell(&row[7], CTL_YELLOW, "rejoining");
 }

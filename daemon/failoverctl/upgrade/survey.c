@@ -30,8 +30,11 @@ static void ask(struct ctl *c, const char *verb, const json_t *body, struct ctl_
 
         order_url(url, c->options.arguments[0], verb);
         ctl_ask_one(c, 0,
-                    &(struct ctl_question){
-                            .method = body ? CTL_POST : CTL_GET, .path = url, .json = json },
+                    &(struct ctl_question){ .method = body ? CTL_POST : CTL_GET,
+                                            .path = url,
+                                            .json = json,
+                                            .only_asks = !is_at(body, "action", "prepare") &&
+                                                         !is_at(body, "action", "remove") },
                     ret);
 }
 

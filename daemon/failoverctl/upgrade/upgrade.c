@@ -13,7 +13,7 @@
 #define SERVE_TIMEOUT (300 * USEC_PER_SEC) /* until a master serves again after the outcome */
 #define PROTECT_TIMEOUT (120 * USEC_PER_SEC)
 
-enum { VERSION_MIN = 10, VERSION_MAX = 99, POOLER_PATIENCE_SEC = 60 };
+enum { VERSION_MIN = 10, VERSION_MAX = 99, POOLER_PATIENCE_SEC = 60, HTTP_UNKNOWN_PATH = 404 };
 
 struct upgrade {
         unsigned version;
@@ -75,6 +75,7 @@ static enum step_state look_at_survey(struct run *r, struct survey *s)
                 return run_wait(r, "%s", s->text);
         if (state == SURVEY_FAILED)
                 return run_end(r, CTL_REFUSED, "refused: %s", s->text);
+        r->waiting.details = u->details;
         note_answers(r, s);
         if (!u->has_told) {
                 (void)survey_print(s, r->c, "note");
@@ -107,6 +108,10 @@ static enum step_state try_order(struct run *r)
         make_order_url(r, url);
         ctl_url_add(url, "dry_run", "true");
         order_ask(r->c, CTL_GET, url, &a);
+        if (a.status == HTTP_UNKNOWN_PATH && r->service)
+                return run_end(
+                        r, CTL_REFUSED,
+                        "refused: this member is too old; upgrade failoverd on all nodes first");
         return order_was_accepted(&a) ? STEP_READY : run_end_told(r, ctl_complain(r->c, &a));
 }
 
@@ -116,7 +121,6 @@ static enum step_state admit(struct run *r)
         struct upgrade *u = r->userdata;
         enum step_state state;
 
-        r->waiting.details = u->details;
         if (!u->is_tried) {
                 waiting_for_cluster(&r->waiting, true);
                 if (!run_fetch(r))
@@ -167,9 +171,17 @@ static bool is_ordered(const struct run *r)
 static enum step_state look_prepared(struct run *r)
 {
         struct upgrade *u = r->userdata;
+        enum step_state state = look_at_survey(r, &u->preparation);
+
+        return state == STEP_READY ? STEP_DONE : state;
+}
+
+/* If another process has begun, its preparation may have expired. */
+static enum step_state look_ordered(struct run *r)
+{
+        struct upgrade *u = r->userdata;
         enum step_state state;
 
-        r->waiting.details = u->details;
         if (is_ordered(r))
                 return STEP_DONE;
         if (r->has_acted)
@@ -177,9 +189,7 @@ static enum step_state look_prepared(struct run *r)
         state = look_at_survey(r, &u->preparation);
         /* By this, the member can end the record if no command is left to do so. */
         if (state == STEP_READY)
-                (void)json_object_set_new(
-                        r->record, "work",
-                        json_pack("{s:O}", "upgrade_before", value_at(r->notes, "before")));
+                work_note(r, json_pack("{s:O}", "upgrade_before", value_at(r->notes, "before")));
         return state;
 }
 
@@ -250,7 +260,7 @@ static enum step_state look_started(struct run *r)
 
         if (state == STEP_ENDS || (state == STEP_DONE && is_served(r)))
                 return state;
-        return run_wait(r, "the new version does not serve yet; see \"failoverctl status\"");
+        return run_wait(r, "the new version is starting");
 }
 
 static void write_result(struct run *r)
@@ -300,7 +310,8 @@ static enum step_state look_protected(struct run *r)
 
 /* clang-format off */
 static const struct step steps[] = {
-        { "prepare", "check all nodes, and prepare the new database on {master}", .look = look_prepared, send_order },
+        { "prepare", "check all nodes, and prepare the new database on {master}", .look = look_prepared },
+        { "order",   "leave the rest to the members, which finish or undo it by themselves", .look = look_ordered, send_order },
         { "stop",    "pause clients, and shut down all databases at the same checkpoint", .look = look_stopped },
         { "convert", "run pg_upgrade --link on {master}", .look = look_converted },
         { "link",    "send the new catalogs to the standbys, which keep their own files", .look = look_linked },

@@ -30,6 +30,9 @@
 #define RECOVERY(epoch, second) \
         ", {'epoch': " #epoch ", 'node': 'a', 'cause': 'restart', 'at': " AT(second) ", 'account': {'from': 'a'," \
         " 'trigger': 'outside_restart', 'certainty': 'same_node', 'crashed': true}}"
+#define RESTART(second) \
+        ", {'epoch': 1, 'node': 'a', 'cause': 'restart', 'at': " AT(second) ", 'account': {'from': 'a', 'trigger': 'restart'}}"
+#define UPGRADED(second) EVENT("upgrade", "a", second, "'outcome': 'done'")
 #define COMMAND(name, node, index) \
         EVENT("order", node, 19, "'command': '" name "', 'node': '" node "', 'who': 'ann', 'words': 'said', 'index': " #index)
 
@@ -76,6 +79,8 @@ static const struct {
         { "a was drained; unprotected for 9 s", 0, PLANNED("drain"), EVENT("unprotected", "b", 21, "") "," EVENT("protected", "b", 30, "") },
         { "a was drained", 1, PLANNED("drain"), EVENT("unprotected", "b", 41, "") "," EVENT("protected", "b", 50, "") },
         { "a was drained", 1, PLANNED("drain"), EVENT("unprotected", "b", 21, "'foreign_acks': true") },
+        { "x; ordered by ann via a", 0, FIRST RESTART(25), COMMAND("upgrade", "a", 19) "," UPGRADED(26) },
+        { "an operator restarted the database on a", 1, FIRST RESTART(10), COMMAND("upgrade", "a", 19) "," UPGRADED(26) },
 };
 /* clang-format on */
 
