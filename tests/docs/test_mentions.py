@@ -24,7 +24,7 @@ TROFF = ["packaging/manual/*.[158].in"]
 # Options of other programs: systemctl, useradd, the simulator, and the command in an example of "lock".
 FOREIGN = {"--now", "--no-block", "--system", "--seconds", "--full",
            "--load", "--follow-symlinks",  # augenrules and sed
-           "--link", "--stop",  # pg_upgrade and pg_dropcluster
+           "--check", "--link", "--stop",  # pg_upgrade and pg_dropcluster
            # etcd and etcdctl
            "--auto-compaction-retention", "--client-cert-auth", "--max-request-bytes", "--prefix",
            "--quota-backend-bytes"}

@@ -19,7 +19,7 @@ enum {
 #define ROOM_BASE (UINT64_C(96) << 20)
 #define ROOM_PER_DATABASE (UINT64_C(24) << 20)
 #define ROOM_PER_RELATION (UINT64_C(24) << 10)
-#define ROOM_SEGMENTS 3
+#define ROOM_SEGMENTS 4
 
 /* --- Programs */
 
@@ -88,6 +88,8 @@ int check_programs(struct preview *p)
         const char *missing = "";
 
         distribution_install_postgres("", l->new.version, install);
+        if (bundle_find_tools(p->work) < 0)
+                preview_report(p, PREVIEW_REFUSAL, "install them", "%s", p->work->error);
         (void)is_release_fit(p, &l->old, "repair that installation"); /* it has reported */
         if (access(scratch_program(p, "postgres"), X_OK) < 0) {
                 preview_report(p, PREVIEW_REFUSAL, install, "PostgreSQL %u is not installed in %s",
@@ -198,7 +200,7 @@ int check_checksums(struct preview *p)
                        &masters));
         if (strcmp(PQgetvalue(masters, 0, 0), "off") != 0)
                 preview_report(p, PREVIEW_REFUSAL,
-                               "clone this node, or stop it and run pg_checksums --enable",
+                               "clone this node, or stop it and enable them with pg_checksums",
                                "%s has data checksums, and this node has none",
                                p->work->order.primary.name);
         return 0;

@@ -1,4 +1,5 @@
 /* Checks of what is under way between this server and others, and that pg_upgrade does not carry over. */
+#include <fnmatch.h>
 #include <string.h>
 
 #include "actions/postgres/jobs/config/config.h"
@@ -86,19 +87,19 @@ static void report_archiver(struct preview *p, const char *command)
 {
         const struct layout *l = &p->layout;
 
-        if (strstr(command, "pgbackrest"))
+        /* work_upgrade_stanza() cannot look into a script. */
+        if (fnmatch("*pgbackrest?([\"']) *", command, FNM_EXTMATCH) == 0)
+                preview_report(
+                        p, PREVIEW_NOTE,
+                        work_text(
+                                "after the upgrade, see that pg1-path is %s, and take a full backup",
+                                l->new.data_dir),
+                        "failoverd runs pgBackRest's stanza-upgrade, but no earlier backup can replay the new version's WAL");
+        else if (fnmatch("*@(pgbackrest|barman|wal-g|pg_probackup)*", command, FNM_EXTMATCH) == 0)
                 preview_report(
                         p, PREVIEW_WARNING,
-                        work_text("after the upgrade, set pg1-path=%s on each node, run pgbackrest "
-                                  "stanza-upgrade, and take a full backup",
-                                  l->new.data_dir),
-                        "pgBackRest refuses the new version's WAL until its stanza is upgraded, and pg_wal grows meanwhile");
-        else if (strstr(command, "barman") || strstr(command, "wal-g") ||
-                 strstr(command, "pg_probackup"))
-                preview_report(
-                        p, PREVIEW_WARNING,
-                        "after the upgrade, give it a new server name or prefix, and take a full backup",
-                        "the backup tool in archive_command sees another database after the upgrade, and may refuse its WAL");
+                        "after the upgrade, tell it of the new version or give it a new name for the server, and take a full backup",
+                        "the backup tool in archive_command may refuse the new version's WAL, and pg_wal then grows");
         else
                 preview_report(
                         p, PREVIEW_NOTE, "take a base backup after the upgrade",
@@ -109,6 +110,12 @@ int check_archive(struct preview *p)
 {
         char command[TEXT_SIZE];
 
+        TRY(preview_report_rows(
+                p, PREVIEW_WARNING,
+                "SELECT format('%s receives WAL, and cannot go on with the new version', application_name),"
+                " 'after the upgrade, set it up again from a new backup' FROM pg_stat_replication r"
+                " JOIN pg_stat_activity a USING (pid, application_name) WHERE datid IS NULL AND r.state <> 'backup'"
+                " AND pid NOT IN (SELECT active_pid FROM pg_replication_slots WHERE slot_name ~ '^failoverd_' AND active)"));
         TRY(work_ask(
                 p->work, p->old,
                 "SELECT concat(current_setting('archive_library', true), current_setting('archive_command'))"

@@ -12,10 +12,10 @@ static const char lines_sql[] = "SELECT name, setting, sourcefile, sourceline FR
 
 /* A relative path starts at the real data directory. A passphrase command may ask a person. */
 static const char own_paths_sql[] =
-        "SELECT format('--%s=%s', name, CASE WHEN setting LIKE '/%' THEN setting"
-        " ELSE current_setting('data_directory') || '/' || setting END) FROM pg_settings"
+        "SELECT name, CASE WHEN setting LIKE '/%' THEN setting"
+        " ELSE current_setting('data_directory') || '/' || setting END FROM pg_settings"
         " WHERE name ~ '^(ssl_(cert|key|ca|crl|dh_params)_file|ssl_crl_dir|hba_file|ident_file)$' AND setting <> ''"
-        " UNION ALL SELECT '--ssl=off' WHERE current_setting('ssl_passphrase_command') <> ''";
+        " UNION ALL SELECT 'ssl', 'off' WHERE current_setting('ssl_passphrase_command') <> ''";
 
 static bool has_name(const char *path, const char *name)
 {
@@ -181,7 +181,8 @@ static int try_own_files(struct preview *p, const PGresult *paths, const char **
         arguments[n++] = work_text("--dynamic_library_path=%s",
                                    upgrade_correct_paths(&p->layout, libraries));
         for (int i = 0; i < PQntuples(paths); i++)
-                arguments[n++] = PQgetvalue(paths, i, 0);
+                arguments[n++] = work_text("--%s=%s", PQgetvalue(paths, i, 0),
+                                           PQgetvalue(paths, i, 1));
         TRY(work_read_or_empty(p->work, work_file(p->work, AUTO_CONF), &text));
         TRY(work_write(p->work, altered, text));
         r = try_start(p, arguments, ret_log);

@@ -5,10 +5,10 @@
  */
 #pragma once
 
-#include <jansson.h>
-
+#include "actions/postgres/jobs/upgrade/conversion.h"
 #include "actions/postgres/jobs/upgrade/prepare.h"
 #include "election/base/words.h"
+#include "system/json.h"
 
 /* What earlier checks have found or set up, and later ones need. */
 enum preview_has {
@@ -45,7 +45,7 @@ struct preview {
         bool lacks_library;
 
         bool is_rehearsed;
-        usec_t check_took, dump_took, restore_took;
+        usec_t initdb_took, check_took, dump_took, restore_took;
 };
 
 /* Reports what it finds. Returns 0, or fails the job if it cannot find out. */

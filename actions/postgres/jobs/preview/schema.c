@@ -17,18 +17,18 @@
 #include "system/clock.h"
 #include "system/files.h"
 #include "system/io.h"
+#include "system/program.h"
 
 #define DUMP_NAME "failoverd rehearsal" /* its application_name */
-#define DUMP_FILE "../schema.dump" /* these paths start at the scratch server's data directory */
+#define DUMP_FILE "../schema.dump" /* these paths start at either new data directory */
 #define OUTPUT_FILE "../output"
 
-/* Measured with 20 and with 2,000 tables; see docs/design/upgrade.md. */
-#define PAUSE_AROUND (2 * USEC_PER_SEC) /* shutdown, the standbys' links, and the start */
-#define PAUSE_PER_RELATION (250 * USEC_PER_MSEC / 1000) /* for its links, on all nodes */
-#define PAUSE_PER_CHECK 3 /* pg_upgrade starts servers so many times as often as its --check */
+/* What the pause has beside pg_upgrade. */
+#define PAUSE_AROUND USEC_PER_SEC /* the shutdown, the commit and the start */
+#define PAUSE_PER_RELATION (USEC_PER_MSEC / 4) /* the bundle, and the standbys' links */
 
 enum {
-        ARGS_MAX = 24,
+        ARGS_MAX = 32,
         DUMP_ATTEMPTS = 5,
         YIELD_MSEC = 20, /* a client waits about so long for the dump's locks */
         ERRORS_MAX = 5, /* that are reported of one restore */
@@ -82,15 +82,30 @@ static const char *to_scratch(const struct preview *p, const char *dbname)
         return conninfo(pairs, sizeof(pairs) / sizeof(pairs[0]));
 }
 
-static int begin(struct preview *p, const char *program, const struct arguments *a, pid_t *ret)
+static void complain(const struct program *program, int r)
+{
+        dprintf(STDERR_FILENO, "error: cannot execute %s: %s\n", program->path, strerror(-r));
+}
+
+/* With the variables of the real run, which a library may need to be loaded. */
+static int begin(struct preview *p, const char *name, const struct arguments *a, pid_t *ret)
 {
         _cleanup_(closep) int fd = open(OUTPUT_FILE,
                                         O_RDWR | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0600);
+        _cleanup_(environment_done) struct environment e = { 0 };
+        struct program program = { .path = scratch_program(p, name), .complain = complain };
+        struct arguments argv = { 0 };
+        int r;
 
         if (fd < 0)
                 return work_fail_errno(p->work, -errno, "cannot write in %s", p->layout.scratch);
-        return work_begin_program(p->work, scratch_program(p, program), a->list,
-                                  (const int[]){ fd, fd, fd }, ret);
+        ADD(&argv, program.path);
+        add(&argv, a->list);
+        pg_upgrade_environment(p->work, &p->layout, &e);
+        program.argv = argv.list;
+        program.environment = (const char *const *)e.list;
+        r = program_start(&program, (const int[]){ fd, fd, fd }, ret);
+        return r < 0 ? work_fail_errno(p->work, r, "cannot start %s", program.path) : 0;
 }
 
 /* Returns whether it has succeeded, or fails the job. What it has said is in OUTPUT_FILE. */
@@ -358,7 +373,7 @@ static bool is_reported(const struct preview *p, const char *report)
 static int run_check(struct preview *p)
 {
         const struct layout *l = &p->layout;
-        uint16_t port = p->work->settings->port;
+        const struct settings *s = p->work->settings;
         _cleanup_(freep) char *output = NULL;
         struct instant began = clock_now();
         struct arguments a = { 0 };
@@ -367,15 +382,16 @@ static int run_check(struct preview *p)
 
         ADD(&a, "--check", "--link", "--username", p->superuser, "--socketdir", SCRATCH_SOCKET_DIR,
             "-b", l->old.bin_dir, "-B", l->new.bin_dir, "-d", l->real, "-D", l->built, "-p",
-            work_text("%u", port), "-P", port == 50432 ? "50433" : "50432");
+            work_text("%u", s->port), "-P", work_text("%u", upgrade_port(s)));
         /* It finds out whether the old server runs by starting another. That must fail, even after a crash. */
         ADD(&a, "--old-options", "-c config_file=/dev/null/never");
         if (chdir(l->built) < 0)
                 return work_fail_errno(p->work, -errno, "cannot enter %s", l->built);
-        r = work_run_path(p->work, scratch_program(p, "pg_upgrade"), a.list, NULL, &output);
+        r = run(p, "pg_upgrade", &a);
         p->check_took = instant_until(clock_now(), began);
-        if (r == 0 || !output)
+        if (r != 0)
                 return r;
+        TRY(work_read(p->work, OUTPUT_FILE, &output));
         report = quote_report(output);
         if (!is_reported(p, report))
                 preview_report(p, PREVIEW_REFUSAL, "correct that, and try again",
@@ -412,8 +428,12 @@ int check_with_pg_upgrade(struct preview *p)
         return can_superuser_log_in(p) ? run_check(p) : 0;
 }
 
+/*
+ * pg_upgrade also starts servers and freezes the empty cluster, which takes about as long as an initdb. Listing and
+ * linking the restored relations adds a fifth to the restore.
+ */
 usec_t schema_estimate_pause(const struct preview *p)
 {
-        return PAUSE_AROUND + PAUSE_PER_CHECK * p->check_took + p->dump_took + p->restore_took +
-               PAUSE_PER_RELATION * p->n_relations;
+        return p->check_took + p->dump_took + p->initdb_took + p->restore_took +
+               p->restore_took / 5 + PAUSE_AROUND + PAUSE_PER_RELATION * p->n_relations;
 }

@@ -7,8 +7,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "actions/agent/agent.h"
 #include "actions/postgres/jobs/preview/preview.h"
+#include "system/clock.h"
 #include "system/files.h"
 #include "system/io.h"
 
@@ -53,11 +53,16 @@ const char *scratch_program(const struct preview *p, const char *name)
 int scratch_create(struct preview *p)
 {
         const char *dir = scratch_data_dir(&p->layout);
-        const char *const args[] = { "--no-sync",  "--no-locale", "--encoding=UTF8",
-                                     "--username", p->superuser,  "--pgdata",
-                                     dir,          NULL };
+        /* The node's min_wal_size must fit the size of a segment. */
+        const char *segment = work_text("--wal-segsize=%u",
+                                        p->work->found->control.segment_size >> 20);
+        const char *const args[] = { "--no-sync", "--no-locale", "--encoding=UTF8",
+                                     segment,     "--username",  p->superuser,
+                                     "--pgdata",  dir,           NULL };
+        struct instant began = clock_now();
 
         TRY(work_run_path(p->work, scratch_program(p, "initdb"), args, NULL, NULL));
+        p->initdb_took = instant_until(clock_now(), began);
         TRY(upgrade_write_plain_settings(p->work, &p->layout, p->old, dir, ""));
         if (chdir(dir) < 0)
                 return work_fail_errno(p->work, -errno, "cannot enter %s", dir);
@@ -131,9 +136,13 @@ int scratch_start(struct preview *p, const char *const *arguments, const char **
 
 int scratch_open(struct preview *p)
 {
-        const char *const arguments[] = { "-b",
-                                          work_text("--shared_preload_libraries=%s", p->preloaded),
-                                          NULL };
+        const char *const arguments[] = {
+                "-b", /* binary upgrade */
+                work_text("--shared_preload_libraries=%s", p->preloaded),
+                p->layout.new.version >= 17 ? "--event_triggers=off"
+                                            : NULL, /* one on login may reach out */
+                NULL,
+        };
         _cleanup_(buffer_done) struct buffer b = { 0 };
         const char *log = "";
         int r = scratch_start(p, arguments, &log);
@@ -206,24 +215,13 @@ static void remove_shared_memory(const char *dir)
 }
 
 /* The server that pg_upgrade starts has a session of its own, so it outlives the job. */
-static int end_server(struct work *w, const char *dir)
-{
-        struct instant late = instant_after(clock_now(), SERVER_LIMIT);
-        pid_t pids[CLUSTER_PROCESSES_MAX];
-        int n;
-
-        while ((n = cluster_processes(w->database->signs, dir, pids)) > 0) {
-                for (int i = 0; i < n; i++)
-                        (void)kill(pids[i], SIGKILL); /* or it has ended by itself */
-                if (!work_wait(w) || instant_reached(late, clock_now()))
-                        return work_fail(w, "the server in %s does not end", dir);
-        }
-        remove_shared_memory(dir);
-        return 0;
-}
-
 int scratch_end_servers(struct work *w, const struct layout *l)
 {
-        TRY(end_server(w, scratch_data_dir(l)));
-        return end_server(w, l->built);
+        const char *const dirs[] = { scratch_data_dir(l), l->built };
+
+        for (size_t i = 0; i < sizeof(dirs) / sizeof(dirs[0]); i++) {
+                TRY(upgrade_kill_server(w, dirs[i]));
+                remove_shared_memory(dirs[i]);
+        }
+        return 0;
 }

@@ -5,7 +5,6 @@
 
 #include "actions/postgres/jobs/preview/preview.h"
 #include "system/files.h"
-#include "system/json.h"
 
 enum { ANSWER_FRAME_SIZE = 256 }; /* bytes of an answer besides its findings */
 

@@ -31,6 +31,9 @@ int upgrade_end_servers(struct work *w, const struct layout *l);
 /* work_look() for the new data directory. */
 int upgrade_look_at_new(struct work *w, const struct layout *l);
 
+/* Adds the variables with which pg_upgrade runs. */
+void pg_upgrade_environment(const struct work *w, const struct layout *l, struct environment *ret);
+
 /*
  * Runs pg_upgrade on the stopped database and the prepared cluster, whose first role is @superuser. Returns 0, or
  * fails the job with the cause. Changes the working directory.

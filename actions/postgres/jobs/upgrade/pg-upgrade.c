@@ -117,7 +117,7 @@ static int write_old_settings(struct work *w, const struct layout *l)
 }
 
 /* The servers need the variables of ours, but libpq's would lead pg_upgrade elsewhere. */
-static void make_environment(const struct work *w, const struct layout *l, struct environment *ret)
+void pg_upgrade_environment(const struct work *w, const struct layout *l, struct environment *ret)
 {
         _cleanup_(environment_done) struct environment ours = { 0 };
 
@@ -280,7 +280,7 @@ static int launch(struct work *w, const struct run *r, pid_t *ret)
 
         if (input < 0 || fd < 0)
                 return work_fail_errno(w, -errno, "cannot write %s", r->output);
-        make_environment(w, l, &e);
+        pg_upgrade_environment(w, l, &e);
         program.environment = (const char *const *)e.list;
         error = program_start(&program, (const int[]){ input, fd, fd }, ret);
         return error < 0 ? work_fail_errno(w, error, "cannot start pg_upgrade") : 0;

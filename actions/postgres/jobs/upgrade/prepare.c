@@ -15,19 +15,19 @@ enum { INITDB_ARGS_MAX = 24 };
 /* The columns for other providers than libc came with 15, and were renamed in 17. */
 static const char initdb_options_sql[] =
         "SELECT o FROM pg_database d, to_jsonb(d) j, unnest(ARRAY["
-        " '--username=' || pg_get_userbyid(10), '--encoding=' || pg_encoding_to_char(encoding),"
-        " '--lc-collate=' || datcollate, '--lc-ctype=' || datctype,"
-        " '--locale-provider=' || CASE j->>'datlocprovider' WHEN 'i' THEN 'icu' WHEN 'b' THEN 'builtin' END,"
-        " CASE j->>'datlocprovider' WHEN 'i' THEN '--icu-locale=' WHEN 'b' THEN '--builtin-locale=' END"
+        " 'username=' || pg_get_userbyid(10), 'encoding=' || pg_encoding_to_char(encoding),"
+        " 'lc-collate=' || datcollate, 'lc-ctype=' || datctype,"
+        " 'locale-provider=' || CASE j->>'datlocprovider' WHEN 'i' THEN 'icu' WHEN 'b' THEN 'builtin' END,"
+        " CASE j->>'datlocprovider' WHEN 'i' THEN 'icu-locale=' WHEN 'b' THEN 'builtin-locale=' END"
         "  || coalesce(j->>'datlocale', j->>'daticulocale'),"
-        " '--icu-rules=' || (j->>'daticurules')]) o WHERE datname = 'template0' AND o IS NOT NULL";
+        " 'icu-rules=' || (j->>'daticurules')]) o WHERE datname = 'template0' AND o IS NOT NULL";
 
 /* What the restore needs, and what ends up in pg_control. */
 static const char carried_sql[] =
         "SELECT name, setting FROM pg_settings WHERE name IN ('dynamic_library_path', 'extension_control_path',"
         " 'wal_level', 'wal_log_hints', 'track_commit_timestamp', 'max_replication_slots', 'max_wal_senders',"
         " 'max_connections', 'max_locks_per_transaction', 'max_prepared_transactions', 'max_stack_depth',"
-        " 'max_active_replication_origins')";
+        " 'max_active_replication_origins', 'min_wal_size', 'max_wal_size')";
 
 /* Whoever can reach the socket is trusted. Background workers of extensions might reach other servers. */
 static const char isolation[] = "listen_addresses = ''\n"
@@ -71,7 +71,7 @@ int upgrade_prepare(struct work *w, const struct layout *l, PGconn *conn, const 
         if (PQresultStatus(options) != PGRES_TUPLES_OK)
                 return work_fail(w, "%s", PQerrorMessage(conn));
         for (int i = 0; i < PQntuples(options); i++)
-                args[n++] = PQgetvalue(options, i, 0);
+                args[n++] = work_text("--%s", PQgetvalue(options, i, 0));
         args[n++] = work_text("--wal-segsize=%u", old->segment_size >> 20);
         if (old->checksums)
                 args[n++] = "--data-checksums";
