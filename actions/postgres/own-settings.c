@@ -60,7 +60,7 @@ void own_settings_install(struct settings *s, const struct installation *i)
 }
 
 /* As in "pg_ctlcluster 15 main start", "postgresql@15-main" or "/usr/pgsql-15/bin/pg_ctl". */
-static bool names_version(const struct command *c, unsigned version)
+bool command_names_version(const struct command *c, unsigned version)
 {
         size_t at, n;
 
@@ -75,7 +75,7 @@ static bool names_version(const struct command *c, unsigned version)
 /* Such a command cannot start the new version, and sudo might not allow one with another number. */
 static void drop_if_former(struct command *c, unsigned version, struct own_settings *own)
 {
-        if (!names_version(c, version))
+        if (!command_names_version(c, version))
                 return;
         for (size_t i = 0; i < c->n; i++)
                 free(c->args[i]);

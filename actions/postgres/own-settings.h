@@ -44,6 +44,9 @@ struct own_settings {
 
 extern const struct settings_kind postgres_settings;
 
+/* Whether a start_command or stop_command is for that major version only. It is ignored after an upgrade. */
+bool command_names_version(const struct command *c, unsigned version);
+
 /*
  * Gives @s the version and the paths that are in force; see system/installations.h. Returns 0, or -EINVAL with the reason
  * in @why of TEXT_SIZE bytes.

@@ -4,6 +4,7 @@ import glob
 import itertools
 import json
 import os
+import re
 import subprocess
 from pathlib import Path
 
@@ -71,6 +72,12 @@ class Lab(World):
 @pytest.fixture(scope="module")
 def new_programs():
     return programs(NEW)
+
+
+@pytest.fixture(scope="module")
+def all_programs():
+    """No test can fetch them in its sandbox."""
+    return {version: programs(version) for version in (15, 17, 18)}
 
 
 @shared_lab
@@ -295,11 +302,11 @@ def control(bin_dir, data):
 
 @pytest.mark.long
 @pytest.mark.parametrize("old, new, megabytes", [(15, 17, 4), (15, 18, 64), (17, 18, 1)])
-def test_prepared_cluster_is_like_the_old_one(w, old, new, megabytes):
+def test_prepared_cluster_is_like_the_old_one(all_programs, w, old, new, megabytes):
     """pg_upgrade --check is the judge of locale and superuser. The rehearsal must stay out of the tablespace."""
     for version in (old, new):
         os.makedirs("%s/pg/%d" % (w.dir, version))
-        os.symlink(programs(version), "%s/pg/%d/bin" % (w.dir, version))
+        os.symlink(all_programs[version], "%s/pg/%d/bin" % (w.dir, version))
     node, bin_dir, wal = w.nodes[0], "%s/pg/%d/bin" % (w.dir, old), own_folder(w.dir + "/disk") + "/wal"
     locale = ["-EUTF8", "--locale-provider=builtin", "--builtin-locale=C.UTF-8"] if old >= 17 else ["-ELATIN1"]
     run(*as_user(USER), bin_dir + "/initdb", "--no-sync", "--username=founder", "--locale=C", *locale,
@@ -321,13 +328,80 @@ def test_prepared_cluster_is_like_the_old_one(w, old, new, megabytes):
         expect(ask(node, "prepare", to=new, force=True),
                ("warning", "slot idle", "nobody reads it" if old >= 17 else "only version 17"))
         built = node.data + ".failoverd-upgrade/data"
-        assert control(programs(new), built) == control(bin_dir, node.data)
+        assert control(all_programs[new], built) == control(bin_dir, node.data)
         assert os.stat(built).st_mode & 0o777 == 0o750 and os.stat(w.dir + "/far").st_mtime_ns == before
         assert os.path.dirname(os.readlink(built + "/pg_wal")) == os.path.dirname(wal)
         agent.send({"type": "upgrade"})
         wait_for("the end of the new pg_wal", lambda: os.listdir(w.dir + "/disk") == ["wal"])
     finally:
         agent.run("demote", 1, mode="fast")
+
+
+class DebianNode(NumberedNode):
+    """It has its own postgresql folders in /etc, /var/log and /var/run."""
+
+    def __init__(self, world, name):
+        super().__init__(world, name)
+        self.etc, self.logs = (own_folder("%s/%s-%s" % (world.dir, name, what), 0o755) for what in ("etc", "logs"))
+
+    def inside(self, *command):
+        script = 'mount --bind "$0" /var/log/postgresql; mount --bind "$0" /var/run/postgresql; exec "$@"'
+        return ["unshare", "-m", "sh", "-euc", script, self.logs, *super().inside(*command)]
+
+
+class DebianLab(Lab):
+    make_node = DebianNode
+
+
+def texts(folder):
+    return {str(path.relative_to(folder)): path.read_text() for path in Path(folder).rglob("*") if path.is_file()}
+
+
+@pytest.mark.long
+def test_debians_configuration_is_copied_and_corrected(new_programs, sandbox, build):
+    with contextlib.closing(DebianLab(os.path.join(build, "failoverd-postgres"))) as lab:
+        lab.install(VERSION, BIN)
+        lab.install(NEW, new_programs)
+        node = lab.nodes[0]
+        old, new, new_data = Path(node.etc, "15/shop"), Path(node.etc, "18/shop"), lab.dir + "/db1/18/data"
+        run(*node.inside("pg_createcluster", "--datadir", node.data, "--port", str(node.port), "15", "shop",
+                         "-o", "ssl=off", "--", "--no-sync"))
+        Path(node.data, "server.key").write_text("own", encoding="ascii")
+        Path(lab.dir, "managed.conf").write_text("own.linked = '%s'\n" % node.data, encoding="ascii")
+        (old / "conf.d/1.conf").symlink_to(lab.dir + "/managed.conf")
+        (old / "conf.d/2.conf").write_text("own.stays = '/srv/15/shop %s-archive'\n" % node.data)
+        agent = node.start_agent()
+        agent.run("bootstrap", 1, method="adopt")
+        agent.hold(1)
+        agent.run("promote", 1)
+        node.sql("ALTER SYSTEM SET work_mem = '7MB'")
+        before = texts(old)
+
+        run(*node.inside("sh", "-c", "cd /etc/postgresql; mkdir -p 18/shop; touch 18/shop/postgresql.conf"))
+        expect(ask(node), ("refusal", "pg_dropcluster --stop 18 shop"))
+        run("rm", "-r", str(new.parent))
+        expect(ask(node, "prepare"))
+        for phase in ("ready", "stop", "convert"):
+            agent.run("upgrade", 1, phase=phase, upgrade=1, to=NEW, **{"from": VERSION})
+            assert not new.exists()
+        agent.run("upgrade", 1, phase="conclude", upgrade=1, versions=[VERSION, NEW], committed=True, linked=True)
+        agent.run("restart", 1)
+        try:
+            wanted = {"cluster_name": "18/shop", "data_directory": new_data, "port": str(node.port), "work_mem": "7MB",
+                      "hba_file": "/etc/postgresql/18/shop/pg_hba.conf", "own.linked": new_data,
+                      "external_pid_file": "/var/run/postgresql/18-shop.pid",
+                      "own.stays": "/srv/15/shop %s-archive" % node.data}
+            assert {name: node.sql("SHOW " + name) for name in wanted} == wanted
+        finally:
+            agent.run("demote", 1, mode="fast")
+        assert texts(old) == before and texts(new).keys() == before.keys()
+        assert (new / "start.conf").read_text().endswith("\nmanual\n")
+        assert Path(new_data, "server.key").read_text(encoding="ascii") == "own"
+        assert "PostgreSQL 18" in Path(node.logs, "postgresql-18-shop.log").read_text(encoding="utf-8")
+
+
+def icu_of(bin_dir):
+    return re.findall(r"libicui18n\.so\.\d+", run("ldd", os.path.realpath(bin_dir + "/postgres")))[:1]
 
 
 @pytest.mark.spoils_lab
@@ -355,11 +429,12 @@ def test_all_mistakes_are_found_in_one_run(lab):
         file.write("db_user_namespace = off\n")
     two.sql("SELECT pg_reload_conf()")
     with open(two.data + "/pg_hba.conf", "a", encoding="ascii") as file:
-        file.write("host all all 10.0.0.0/8 pam\n")
+        file.write("host all all 10.0.0.0/8 crypt\n")
 
     requests = [begin(node, "prepare") for node in lab.nodes]
-    everywhere = [("refusal", "extension adminpack in database shop", "DROP EXTENSION adminpack"),
-                  ("refusal", "ICU collation de", "public.names_pkey"), ("warning", "ICU collation sv")]
+    everywhere = [("refusal", "extension adminpack in database shop", "DROP EXTENSION adminpack")]
+    if icu_of(BIN) != icu_of(lab.bin_dir(NEW)):
+        everywhere += [("refusal", "ICU collation de", "public.names_pkey"), ("warning", "ICU collation sv")]
     expect(end(one, requests[0]), *everywhere,
            ("refusal", "/%d/data is in the way" % NEW),
            ("refusal", "logical slot reader", "--force"),
@@ -375,6 +450,6 @@ def test_all_mistakes_are_found_in_one_run(lab):
            ("refusal", "of %s/postgresql.conf" % two.data, "promote_trigger_file"),
            ("refusal", "db_user_namespace", "failoverctl settings"),
            ("refusal", "cannot preload old_snapshot"),
-           ("refusal", "pg_hba.conf", '"pam"'),
+           ("refusal", "pg_hba.conf", '"crypt"'),
            ("note", "delayed by 1h"))
     assert not os.path.exists(one.scratch), "a refused upgrade keeps no cluster"

@@ -55,11 +55,8 @@ static void visit_each(struct preview *p,
                 _cleanup_(PQfinishp) PGconn *conn = NULL;
 
                 if (preview_connect(p, dbname, &conn) < 0 || visit(p, dbname, conn) < 0)
-                        preview_report(
-                                p, PREVIEW_REFUSAL,
-                                work_text("let %s log in there over the socket, and try again",
-                                          p->work->settings->user),
-                                "cannot check the database %s: %s", dbname, p->work->error);
+                        preview_report(p, PREVIEW_REFUSAL, "correct that, and try again",
+                                       "cannot check the database %s: %s", dbname, p->work->error);
         }
 }
 

@@ -111,17 +111,12 @@ int check_programs(struct preview *p)
 static void check_command(struct preview *p, const char *option, const struct command *command)
 {
         const char *remedy = work_text("remove %s, or let it find the version by itself", option);
-        size_t at, n;
 
-        for (size_t i = 0; i < command->n; i++) {
-                if (!path_find_version(command->args[i], p->layout.old.version, &at, &n))
-                        continue;
+        if (command_names_version(command, p->layout.old.version))
                 preview_report(p, PREVIEW_WARNING, remedy,
-                               "%s names version %u in \"%s\", so it is ignored after the upgrade",
-                               option, p->layout.old.version, command->args[i]);
-                return;
-        }
-        if (command->n > 0)
+                               "%s names version %u, so it is ignored after the upgrade", option,
+                               p->layout.old.version);
+        else if (command->n > 0)
                 preview_report(p, PREVIEW_WARNING, remedy,
                                "%s must work for version %u as soon as the upgrade is committed",
                                option, p->layout.new.version);
