@@ -21,13 +21,19 @@ enum { BACKLOG_LOOK_MSEC = 100 };
  * pg_upgrade would begin with timeline 1 again, and later promotions would then repeat the names of history files that
  * are in the archive. It never lowers a timeline, though, so the prepared cluster gets ours.
  */
-static int keep_timeline(struct work *w, const struct layout *l)
+static int keep_timeline(struct work *w, const struct layout *l, PGconn *conn)
 {
         uint32_t timeline = w->order.details->timeline;
         const char *history = work_text("pg_wal/%08X.history", timeline);
-        const char *const args[] = { "-l", work_text("%08X%016X", timeline, 1), l->built, NULL };
+        char segment[TEXT_SIZE];
+        const char *const args[] = { "-l", segment, l->built, NULL };
         int r;
 
+        /* By the history file, a checkpoint before the last promotion would be on an earlier timeline. */
+        TRY(work_ask(w, conn,
+                     "SELECT pg_walfile_name(pg_current_wal_insert_lsn()"
+                     " + pg_size_bytes(current_setting('wal_segment_size')))",
+                     segment));
         TRY(work_run_path(w, work_text("%s/pg_resetwal", l->new.bin_dir), args, NULL, NULL));
         if (!work_has_file(w, history))
                 return 0;
@@ -56,7 +62,7 @@ int work_upgrade_ready(struct work *w)
         TRY(bundle_find_tools(w));
         TRY(work_connect_locally(w, NULL, NULL, &conn));
         work_log("progress", "preparing the transfer to the standbys");
-        TRY(keep_timeline(w, &l));
+        TRY(keep_timeline(w, &l, conn));
         TRY(courier_prepare(w, &l, conn));
         /* What is written now need not be during the pause. */
         return bundle_sync_dir(w, l.built);
