@@ -10,6 +10,8 @@
 #include "system/files.h"
 #include "system/json.h"
 
+/* Enough for a million tables. The end of the command withdraws a request anyway. */
+#define REQUEST_LIMIT (USEC_PER_SEC * 3600 * 6)
 #define TIDY_AGAIN (60 * USEC_PER_SEC) /* after a failure */
 
 enum { VERSION_MAX = 1000 };
@@ -179,8 +181,7 @@ static void forget(struct agent *a)
 
 const struct task_kind preview_task = {
         .job = work_preview,
-        .limit = 6 * 3600 *
-                 USEC_PER_SEC, /* a million tables; the command's end withdraws it anyway */
+        .limit = REQUEST_LIMIT,
         .watch = watch,
         .is_due = is_due,
         .prepare = prepare,

@@ -251,6 +251,31 @@ def test_findings_of_pg_upgrade_and_all_broken_objects_are_named(lab):
 
 @pytest.mark.long
 @pytest.mark.spoils_lab
+def test_what_only_some_sessions_and_others_depend_on(lab):
+    one = lab.one
+    one.sql("CREATE DATABASE german TEMPLATE template0 ENCODING UTF8 LOCALE 'C' LOCALE_PROVIDER icu ICU_LOCALE 'de'")
+    one.sql("CREATE TABLE words (id int, word text); CREATE INDEX late ON words (id) WHERE word > 'm';"
+            "CREATE INDEX hashed ON words USING hash (word); CREATE INDEX plain ON words (id)", database="german")
+    one.sql("CREATE ROLE app; ALTER ROLE app SET session_preload_libraries = auto_explain, old_snapshot;"
+            "CREATE EXTENSION intagg; UPDATE pg_extension SET extname = 'gone' WHERE extname = 'intagg';"
+            "CREATE SUBSCRIPTION idle CONNECTION 'host=/nowhere' PUBLICATION p WITH (connect = false)")
+    one.sql("ALTER SYSTEM SET archive_command = 'true barman-wal-archive'")
+    one.sql("SELECT pg_reload_conf()")
+    command = [BIN + "/pg_receivewal", "-h", lab.dir, "-p", str(one.port), "-D", own_folder(lab.dir + "/received")]
+    with subprocess.Popen(one.inside(*command), cwd="/") as receiver:
+        try:
+            wait_for("the receiver", lambda: one.sql("SELECT count(*) FROM pg_stat_replication") == "2")
+            answer = ask(one)
+        finally:
+            receiver.kill()
+    icu = [("refusal", "public.late of database german", "with it: 1)")] * (icu_of(BIN) != icu_of(lab.bin_dir(NEW)))
+    expect(answer, *icu, ("refusal", "session_preload_libraries", "old_snapshot"),
+           ("warning", "lacks the extension gone"), ("warning", "ALTER SUBSCRIPTION idle REFRESH"),
+           ("warning", "backup tool"), ("warning", "pg_receivewal receives WAL"))
+
+
+@pytest.mark.long
+@pytest.mark.spoils_lab
 def test_disks_options_and_sizes_that_cannot_work(lab):
     one, two = lab.one, lab.two
     two.agent.run("demote", 1, mode="fast")

@@ -1,4 +1,5 @@
 /* Checks what the databases need of this node's new installation: libraries, extensions and collations. */
+#include <inttypes.h>
 #include <string.h>
 
 #include "actions/postgres/jobs/preview/preview.h"
@@ -39,8 +40,8 @@ static int measure(struct preview *p, const char *dbname, PGconn *conn)
                 return 0;
         p->has_too_many_tables = true;
         preview_report(p, PREVIEW_REFUSAL,
-                       work_text("raise max_locks_per_transaction to %llu, and restart",
-                                 (unsigned long long)(2 * n_tables / n_sessions + 1)),
+                       work_text("raise max_locks_per_transaction to %" PRIu64 ", and restart",
+                                 2 * n_tables / n_sessions + 1),
                        "the database %s has %s tables, which is more than pg_upgrade can lock",
                        dbname, PQgetvalue(row, 0, 1));
         return 0;

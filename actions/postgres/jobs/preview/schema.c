@@ -31,6 +31,7 @@ enum {
         ARGS_MAX = 32,
         DUMP_ATTEMPTS = 5,
         YIELD_MSEC = 20, /* a client waits about so long for the dump's locks */
+        LINE_SIZE = 4096,
         ERRORS_MAX = 5, /* that are reported of one restore */
 };
 
@@ -213,13 +214,11 @@ static bool is_attachment(const char *object)
 static unsigned refuse_errors(struct preview *p, const char *whole)
 {
         _cleanup_(fclosep) FILE *output = fopen(OUTPUT_FILE, "re");
-        _cleanup_(freep) char *line = NULL;
-        char object[TEXT_SIZE] = "";
+        char line[LINE_SIZE], object[TEXT_SIZE] = "";
         bool has_failed = false;
         unsigned n = 0;
-        size_t size;
 
-        while (output && n < ERRORS_MAX && getline(&line, &size, output) > 0) {
+        while (output && n < ERRORS_MAX && fgets(line, sizeof(line), output)) {
                 const char *creating = strstr(line, WORDS_OF(pg_restore, "pg_restore: creating "));
                 const char *error = strstr(line, WORDS_OF(postgres, "ERROR:  "));
 

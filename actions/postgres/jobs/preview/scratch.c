@@ -22,8 +22,8 @@ enum {
 /* These hold even with the node's own files. */
 static const char *const isolation[] = {
         "--listen_addresses=",
-        "--port=" SCRATCH_PORT,
-        "--unix_socket_directories=" SCRATCH_SOCKET_DIR,
+        ("--port=" SCRATCH_PORT),
+        ("--unix_socket_directories=" SCRATCH_SOCKET_DIR),
         "--external_pid_file=external.pid",
         "--archive_mode=off",
         "--max_worker_processes=0",
