@@ -337,6 +337,15 @@ int layout_make_scratch(struct work *w, const struct layout *l)
         return r < 0 ? work_fail_errno(w, r, "cannot create %s", l->scratch) : 0;
 }
 
+int layout_make_wal(struct work *w, const struct layout *l)
+{
+        int r = layout_make_parents(l->built_wal);
+
+        if (r == 0)
+                r = dir_make(l->built_wal, 0700);
+        return r < 0 ? work_fail_errno(w, r, "cannot create %s", l->built_wal) : 0;
+}
+
 int layout_clear(struct work *w, const struct layout *l)
 {
         const char *const dirs[] = { l->built_wal, l->scratch };

@@ -54,6 +54,8 @@ int layout_make_parents(const char *path);
 
 /* Creates @l->scratch, if it is missing. */
 int layout_make_scratch(struct work *w, const struct layout *l);
+/* The same for @l->built_wal, which must not be empty. Its parent may have the new version's number, and be missing too. */
+int layout_make_wal(struct work *w, const struct layout *l);
 
 /* Removes @l->scratch and @l->built_wal. No server may run there. */
 int layout_clear(struct work *w, const struct layout *l);

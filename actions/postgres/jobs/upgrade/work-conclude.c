@@ -221,9 +221,9 @@ static int make_seed(struct work *w, const struct layout *l)
         int r;
 
         TRY(layout_make_scratch(w, l));
+        if (l->built_wal[0] != '\0')
+                TRY(layout_make_wal(w, l));
         r = dir_make(l->built, 0700);
-        if (r == 0 && l->built_wal[0] != '\0')
-                r = dir_make(l->built_wal, 0700);
         if (r < 0)
                 return work_fail_errno(w, r, "cannot create the directories of PostgreSQL %u",
                                        l->new.version);

@@ -153,7 +153,7 @@ static int make_piece(struct work *w, const struct layout *l, const struct piece
         if (l->built_wal[0] == '\0')
                 return make_dir(w, p->new);
         TRY(clear(w, l->built_wal));
-        TRY(make_dir(w, l->built_wal));
+        TRY(layout_make_wal(w, l));
         return make_link(w, l->built_wal, p->new);
 }
 
