@@ -116,11 +116,19 @@ static void edit_startconf(const char *text)
         require(!startconf_unit_starts(text, "/data") || strstr(text, "/data"));
 }
 
+static void read_path(const char *text)
+{
+        size_t at, n;
+
+        if (path_find_version(text, 15, &at, &n))
+                require(at + n <= strlen(text) && strncmp(text + at, "15", 2) == 0);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t n)
 {
         static void (*const readers[])(const char *text) = {
-                read_waldump, read_controldata, read_history, read_pidfile,
-                edit_hba,     edit_settings,    read_log,     edit_startconf,
+                read_waldump,  read_controldata, read_history,   read_pidfile, edit_hba,
+                edit_settings, read_log,         edit_startconf, read_path,
         };
         _cleanup_(freep) char *text = must_copy(bytes, n);
 

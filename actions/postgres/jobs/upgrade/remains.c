@@ -1,6 +1,6 @@
 /* Finds, measures and removes what former versions have left on this node. */
-#include <ctype.h>
 #include <errno.h>
+#include <fnmatch.h>
 #include <search.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,12 +17,18 @@
 /* The old data directory gets this when its removal begins, since PG_VERSION cannot prove for long what it is. */
 #define GOING_SUFFIX ".failoverd-removed"
 
+/* What a server puts into pg_wal. If that has a disk to itself, people keep other things there too. */
+#define WAL_ENTRIES "@(+([0-9A-F])?(.*)|archive_status|summaries|xlogtemp.*|RECOVERY*|pgsql_tmp*)"
+
+struct remnant {
+        const char *path; /* a real one */
+        const char *entries; /* a pattern for those that belong to it */
+};
+
 struct remains {
         struct work *work;
-        const char **
-                paths; /* real ones; each version's data directory comes after what only it leads to */
+        struct remnant *list; /* each data directory comes after what only it leads to */
         size_t n, n_max;
-        const char *wal; /* the real pg_wal of today, which may be in the old one */
         void *links; /* a tree of struct links */
         uint64_t bytes;
 };
@@ -60,14 +66,17 @@ static bool is_going(const struct installation *former)
         return former->kept[0] != '\0' && file_exists(work_text("%s" GOING_SUFFIX, former->kept));
 }
 
+static void add_remnant(struct remains *r, struct remnant remnant)
+{
+        if (!remnant.path)
+                return;
+        MUST_GROW(r->list, r->n, r->n_max);
+        r->list[r->n++] = remnant;
+}
+
 static void add(struct remains *r, const char *path)
 {
-        const char *real = real_or_null(path);
-
-        if (!real)
-                return;
-        MUST_GROW(r->paths, r->n, r->n_max);
-        r->paths[r->n++] = real;
+        add_remnant(r, (struct remnant){ real_or_null(path), "*" });
 }
 
 /* Any other directory with a configuration may hold more than that. */
@@ -90,22 +99,36 @@ static void add_version(struct remains *r, const struct installation *former)
         for (const char *const *dir = layout_spaces(former->kept, former->version); *dir; dir++)
                 if (!is_within(*dir, former->kept))
                         add(r, *dir);
-        if (wal && !is_within(wal, former->kept))
-                add(r, wal);
+        if (!wal)
+                wal = real_or_null(work_text("%s/" WAL_LINK_AWAY, former->kept));
+        if (!is_within(wal, former->kept))
+                add_remnant(r, (struct remnant){ wal, WAL_ENTRIES });
         add_debians(r, former);
         add(r, former->kept);
 }
 
 /* --- What the database of today needs */
 
+static bool covers(const struct remnant *remnant, const char *path)
+{
+        const char *rest;
+
+        if (!is_within(path, remnant->path))
+                return false;
+        rest = path + strlen(remnant->path);
+        return *rest == '\0' ||
+               fnmatch(remnant->entries, work_text("%.*s", (int)strcspn(rest + 1, "/"), rest + 1),
+                       FNM_EXTMATCH) == 0;
+}
+
 static int refuse_use(const struct remains *r, const char *path, const char *what)
 {
         const char *real = path[0] == '\0' ? NULL : real_or_null(path);
 
         for (size_t i = 0; i < r->n; i++)
-                if (is_within(real, r->paths[i]))
+                if (covers(&r->list[i], real))
                         return work_fail(r->work, "%s is in %s: move it out first", what,
-                                         r->paths[i]);
+                                         r->list[i].path);
         return 0;
 }
 
@@ -117,8 +140,7 @@ static int refuse_entries(const struct remains *r, const char *dir)
         while (d && (e = readdir(d))) {
                 const char *path = work_text("%s/%s", dir, e->d_name);
 
-                /* The guard's link leads to a place beside the data directory, and the WAL is spared. */
-                if (strcmp(e->d_name, "..") != 0 && strcmp(e->d_name, "pg_wal") != 0)
+                if (strcmp(e->d_name, "..") != 0)
                         TRY(refuse_use(r, path, work_text("what %s leads to", path)));
         }
         return 0;
@@ -198,16 +220,17 @@ static bool is_last_name(struct remains *r, const struct stat *st)
 }
 
 /*
- * Measures or removes a tree, without today's WAL, and without entering another disk. A directory that is a mount point,
- * has one, or is in root's directory is left empty.
+ * Measures or removes a tree without entering another disk. A directory stays if something else is in it, or if it is
+ * a mount point or in a directory of root's.
  */
-static int walk(struct remains *r, const char *path, bool removes)
+static int walk(struct remains *r, struct remnant tree, bool removes)
 {
+        const char *path = tree.path;
         _cleanup_(closedirp) DIR *d = NULL;
         const struct dirent *e;
         struct stat st;
 
-        if (lstat(path, &st) < 0 || (r->wal && strcmp(path, r->wal) == 0))
+        if (lstat(path, &st) < 0)
                 return 0;
         d = S_ISDIR(st.st_mode) ? opendir(path) : NULL;
         while (d && (e = readdir(d))) {
@@ -215,8 +238,8 @@ static int walk(struct remains *r, const char *path, bool removes)
 
                 words_print(entry, sizeof(entry), "%s/%s", path, e->d_name);
                 if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0 &&
-                    strcmp(e->d_name, "lost+found") != 0 && !dir_is_mount(entry))
-                        TRY(walk(r, entry, removes));
+                    fnmatch(tree.entries, e->d_name, FNM_EXTMATCH) == 0 && !dir_is_mount(entry))
+                        TRY(walk(r, (struct remnant){ entry, "*" }, removes));
         }
         if (!removes)
                 r->bytes += is_last_name(r, &st) ? (uint64_t)st.st_blocks * 512 : 0;
@@ -250,14 +273,14 @@ static int remove_version(struct remains *r, const struct installation *former)
         r->n = 0;
         add_version(r, former);
         for (size_t i = 0; i < r->n; i++) {
-                const char *path = r->paths[i];
+                const char *path = r->list[i].path;
 
                 if (i == r->n - 1 && is_left(former)) {
                         if (rename(path, going) < 0 || file_sync_parent(going) < 0)
                                 return work_fail_errno(r->work, -errno, "cannot rename %s", path);
                         path = going;
                 }
-                TRY(walk(r, path, true));
+                TRY(walk(r, (struct remnant){ path, r->list[i].entries }, true));
                 remove_parent(path, former->version);
         }
         if (r->n > 0)
@@ -268,7 +291,7 @@ static int remove_version(struct remains *r, const struct installation *former)
 static void remains_done(struct remains *r)
 {
         tdestroy(r->links, free);
-        free((void *)r->paths);
+        free(r->list);
 }
 
 /* Only the versions before the one that this node runs have left anything. */
@@ -286,8 +309,7 @@ static int load_formers(struct work *w, struct installations *ret)
 
 int upgrade_old_files(struct work *w, bool removes, json_t *answer)
 {
-        _cleanup_(remains_done) struct remains r = { .work = w,
-                                                     .wal = real_or_null(work_file(w, "pg_wal")) };
+        _cleanup_(remains_done) struct remains r = { .work = w };
         json_t *paths = json_array();
         struct installations all;
 
@@ -299,8 +321,8 @@ int upgrade_old_files(struct work *w, bool removes, json_t *answer)
                 return work_fail(w, "this node has no other data yet: wait for its clone");
         TRY(refuse_uses(&r));
         for (size_t i = 0; i < r.n; i++) {
-                (void)json_array_append_new(paths, json_string(r.paths[i]));
-                TRY(walk(&r, r.paths[i], false));
+                (void)json_array_append_new(paths, json_string(r.list[i].path));
+                TRY(walk(&r, r.list[i], false));
         }
         (void)json_object_set_new(answer, "bytes", json_integer((json_int_t)r.bytes));
         for (size_t i = 0; removes && i < all.n; i++)

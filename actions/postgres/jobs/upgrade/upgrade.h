@@ -115,6 +115,8 @@ int marker_lift_bar(struct work *w, const char *dir);
 
 #define CONTROL_FILE "global/pg_control"
 #define CONTROL_FILE_AWAY CONTROL_FILE ".old" /* pg_upgrade's name for that of a disabled cluster */
+#define WAL_LINK_AWAY                                                                              \
+        "pg_wal.old" /* the old pg_wal, if the new WAL is in a directory below its target */
 
 /* Whether this node's data, or without any its settings, are of an older version. The event loop may call it. */
 bool conclude_is_behind(const struct settings *s, unsigned in_force);

@@ -13,6 +13,7 @@
 
 #include "actions/agent/report/mastership.h"
 #include "actions/agent/report/unflushed.h"
+#include "actions/postgres/jobs/config/config.h"
 #include "actions/postgres/jobs/slots/slots.h"
 #include "actions/postgres/jobs/upgrade/conversion.h"
 #include "actions/postgres/jobs/upgrade/prepare.h"
@@ -46,10 +47,7 @@ static int move(struct work *w, const char *from, const char *to)
 static int move_directory(struct work *w, const char *from, const char *to)
 {
         const char *aside = work_text("%s.was-in-the-way", to);
-        int r = layout_make_parents(to);
 
-        if (r < 0)
-                return work_fail_errno(w, r, "cannot create %s", to);
         if (is_there(to) && rmdir(to) < 0) {
                 work_log("warning", "moving %s to %s", to, aside);
                 TRY(move(w, to, aside));
@@ -118,9 +116,46 @@ static int place_wal(struct work *w, const struct layout *l)
 
 static int place_data(struct work *w, const struct layout *l)
 {
+        int r = layout_make_parents(l->home);
+
+        if (r < 0)
+                return work_fail_errno(w, r, "cannot create %s", l->home);
         if (strcmp(l->kept, l->real) != 0 && has_old_data(l, l->real))
                 TRY(move_directory(w, l->real, l->kept));
         return file_exists(l->built) ? move_directory(w, l->built, l->home) : 0;
+}
+
+/*
+ * pg_dropcluster deletes whatever the old cluster's data_directory and pg_wal lead to, and so does purging its package.
+ * Neither may lead to the new version's files.
+ */
+static int detach_old(struct work *w, const struct layout *l)
+{
+        const char *link = path_in(l->kept, "pg_wal"), *conf_dir = layout_conf_dir(l);
+        _cleanup_(buffer_done) struct buffer b = { 0 };
+        _cleanup_(freep) char *text = NULL;
+        _cleanup_(freep) char *value = NULL;
+
+        if (l->wal[0] != '\0' &&
+            strncmp(l->wal, path_in(l->old_wal, ""), strlen(l->old_wal) + 1) == 0 &&
+            has_old_data(l, l->kept) && is_there(link))
+                TRY(move(w, link, path_in(l->kept, WAL_LINK_AWAY)));
+        if (strcmp(l->kept, l->real) == 0 || !conf_dir || conf_dir == l->home ||
+            file_read(l->old.config_file, &text) < 0)
+                return 0;
+        value = text_setting_value(text, "data_directory");
+        if (!value || strcmp(value, l->kept) == 0)
+                return 0;
+        buffer_put_text(
+                &b,
+                work_text("%s\n# Added by failoverd: PostgreSQL %u has the directory above now.\n",
+                          text, l->new.version));
+        text_setting_put(&b, "data_directory", l->kept);
+        buffer_put_u8(&b, '\0');
+        if (file_write(l->old.config_file, (const char *)b.bytes, 0644) < 0)
+                work_log("warning", "%s still names the data directory: do not drop that cluster",
+                         l->old.config_file);
+        return 0;
 }
 
 /* All this is about the old data. */
@@ -157,6 +192,7 @@ static int go_forward(struct work *w, const struct layout *l)
                 TRY(upgrade_place_configuration(w, l));
         TRY(place_wal(w, l));
         TRY(place_data(w, l));
+        TRY(detach_old(w, l));
         TRY(note_paths(w, l));
         TRY(forget_old(w));
         TRY(work_touch(w, work_state_file(w, AFTERMATH_STATISTICS)));
@@ -227,6 +263,7 @@ static int make_seed(struct work *w, const struct layout *l)
         if (r < 0)
                 return work_fail_errno(w, r, "cannot create the directories of PostgreSQL %u",
                                        l->new.version);
+        TRY(carried_note(w));
         TRY(upgrade_configure(w, l, l->built));
         TRY(marker_lift_bar(w, l->built));
         return work_touch(w, path_in(l->built, WORK_SEED_MARK));
