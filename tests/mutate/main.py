@@ -19,7 +19,9 @@ SOURCES = sorted(map(str, Path("election").rglob("*.c")))
 # Each file has its own range of switches, so a change to one file does not recompile the others.
 SWITCHES_PER_FILE = 2048
 # The options of tests/sim/test_sim.py.
-MODES = ["--seconds 60", "--seconds 60 --sync", "--seconds 60 --fence", "--seconds 60 --etcd",
+MODES = ["--seconds 15 --varied", "--seconds 15 --varied --sync", "--seconds 15 --varied --sync --etcd",
+         "--seconds 15 --varied --orders --fence",
+         "--seconds 60", "--seconds 60 --sync", "--seconds 60 --fence", "--seconds 60 --etcd",
          "--seconds 60 --etcd --sync", "--seconds 30 --orders", "--seconds 30 --orders --sync",
          "--seconds 30 --orders --etcd", "--seconds 30 --orders --fence", "--seconds 30 --ports",
          "--seconds 10 --network", "--seconds 10 --network --etcd", "--seconds 5 --twin --etcd",

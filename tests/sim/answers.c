@@ -60,7 +60,7 @@ void answers_write(struct sim *s, struct machine *m, size_t service)
         enum setting setting = setting_of(s, m);
 
         d->is_unflushed &= setting == SETTING_UNFLUSHED || s->now < d->note_stays_until;
-        if (setting != SETTING_SAFE || s->plan.sync.mode == SYNC_ASYNC)
+        if (setting != SETTING_SAFE || sim_sync(s, service)->mode == SYNC_ASYNC)
                 answers_acknowledge(s, m, service, d->lsn + (setting == SETTING_UNFLUSHED));
 }
 

@@ -162,7 +162,7 @@ void check_promotion(struct sim *s, struct machine *m, size_t service)
         struct handover *h = &s->handovers[service];
         uint64_t lsn = m->hands[service].database.lsn;
 
-        if (s->calm_since != 0 && !check_clock_lies(s) && s->plan.sync.mode == SYNC_ASYNC)
+        if (s->calm_since != 0 && !check_clock_lies(s) && sim_sync(s, service)->mode == SYNC_ASYNC)
                 check_choice(s, m, service);
         loss_check_promotion(s, m, service);
         if (h->to == m->id && lsn < h->lsn)
@@ -192,10 +192,13 @@ void check_freeze(struct sim *s, struct machine *m, size_t service)
         const struct database *d = &m->hands[service].database;
         const struct machine *master = sim_machine(s, d->upstream);
         const struct node_hold *hold = &master->hands[service].hold;
-        usec_t soft = s->plan.demote_soft - s->plan.ttl * 4 * SIM_PPM_MAX / 1000000;
+        usec_t soft = s->plan.demote_soft * hold->ttl / s->plan.ttl - hold->ttl * 4 * SIM_PPM_MAX / 1000000;
 
         if (!d->streaming || s->accepting[service] != d->upstream || check_clock_lies(s) ||
             !is_up_to_date(s, m, service))
+                return;
+        /* Only the members' messages are clogged, and with them the renewals. Replication goes on. */
+        if (s->now < s->links[master->id][m->id].clogged_until)
                 return;
         /* A master that has not heard of this member's downgrade renews out of its sight. */
         if (master->downgrades_missed >> m->id & 1)

@@ -60,9 +60,9 @@ void commits_open(struct sim *s, struct machine *m, size_t service)
 
         upgrades_check_opening(s, m, service);
         answers_open(s, m, service);
-        if (s->plan.sync.mode == SYNC_ASYNC)
+        if (sim_sync(s, service)->mode == SYNC_ASYNC)
                 return;
-        if (d->differs)
+        if (d->differs && !s->is_forced[service])
                 sim_fail(s, "%s opens with data that were found to differ",
                          sim_node_name(s, m->id));
         take_up(s, m, service);
@@ -89,8 +89,9 @@ static unsigned count_copies(const struct sim *s, const struct machine *m, size_
 
         for (node_id id = 1; id <= (node_id)s->plan.n_candidates; id++) {
                 const struct database *d = &s->machines[id].hands[service].database;
-                const struct sync_order *order = s->plan.sync.is_nameless ? &d->in_force
-                                                                          : &master->in_force;
+                const struct sync_order *order = sim_sync(s, service)->is_nameless
+                                                         ? &d->in_force
+                                                         : &master->in_force;
 
                 n += id != m->id && node_set_has(order->standbys, id) && d->streaming &&
                      d->upstream == m->id && d->timeline == master->timeline && d->lsn >= lsn;
@@ -105,7 +106,7 @@ void commits_acknowledge(struct sim *s, size_t service)
         const struct database *d = &m->hands[service].database;
         struct database *acknowledged = record_of(s, m, service);
 
-        if (s->plan.sync.mode == SYNC_ASYNC || s->accepting[service] == NODE_NOBODY)
+        if (sim_sync(s, service)->mode == SYNC_ASYNC || s->accepting[service] == NODE_NOBODY)
                 return;
         for (node_id id = 1; id <= (node_id)s->plan.n_candidates; id++) {
                 uint64_t lsn = s->machines[id].hands[service].database.lsn;
@@ -114,8 +115,8 @@ void commits_acknowledge(struct sim *s, size_t service)
                     lsn <= s->timeline_fork[service][d->timeline] ||
                     count_copies(s, m, service, lsn) < d->in_force.number)
                         continue;
-                if (s->plan.sync.mode == SYNC_STRICT && !s->is_alone[service] &&
-                    count_copies(s, m, service, lsn) < s->plan.sync.number)
+                if (sim_sync(s, service)->mode == SYNC_STRICT && !s->is_alone[service] &&
+                    count_copies(s, m, service, lsn) < sim_sync(s, service)->number)
                         sim_fail(s, "%s acknowledges a commit with too few copies",
                                  sim_node_name(s, m->id));
                 *acknowledged = (struct database){ .system_id = d->system_id,
@@ -133,9 +134,9 @@ bool commits_are_protected(const struct sim *s, size_t service)
         const struct machine *m = &s->machines[s->accepting[service]];
         struct node_service_view v;
 
-        if (s->plan.sync.mode == SYNC_ASYNC)
+        if (sim_sync(s, service)->mode == SYNC_ASYNC)
                 return true;
         node_service_view(m->engine.node, service, machine_clock(s, m), &v);
-        return v.sync.copies == s->plan.sync.number &&
+        return v.sync.copies == sim_sync(s, service)->number &&
                s->acknowledged_at[service] > s->accepting_since[service];
 }

@@ -8,7 +8,6 @@
 
 #include "tests/sim/sim.h"
 
-#define TICK (200 * USEC_PER_MSEC)
 #define LSN_FIRST 1000
 #define TIMELINES_MAX (sizeof(((struct sim *)0)->timeline_fork[0]) / sizeof(uint64_t))
 /* How long a stopped server is asked in vain before the agent says that it hangs. */
@@ -78,6 +77,7 @@ void database_status(const struct sim *s, const struct machine *m, size_t servic
                 .upstream = d->streaming ? d->upstream : NODE_NOBODY,
                 .sync = d->answer,
                 .facts.differs = d->differs,
+                .proofs[PROOF_PROMOTION].state = d->is_flawed ? PROOF_FAILED : PROOF_NOT_OFFERED,
         };
         name_transactions(s, service, d, &ret->position.gtids);
         answers_report(s, m, service, ret);
@@ -180,9 +180,9 @@ static void follow(struct sim *s, struct machine *m, size_t service)
 
 static void take_writes(struct sim *s, struct machine *m, size_t service)
 {
-        if (s->accepting[service] != m->id)
+        if (s->accepting[service] != m->id || s->encore.is_idle)
                 return;
-        database_of(m, service)->lsn += sim_between(s, 1, 1000);
+        database_of(m, service)->lsn += sim_between(s, 1, SIM_WRITE_MAX);
         s->tally.database_writes++;
         answers_write(s, m, service);
 }
@@ -197,7 +197,8 @@ void database_tick(struct sim *s, struct occurrence *o)
                         }
         for (size_t k = 0; k < s->plan.n_services; k++)
                 commits_acknowledge(s, k);
-        queue_plan_again(&s->queue, o, s->now + TICK);
+        records_check(s);
+        queue_plan_again(&s->queue, o, s->now + SIM_TICK);
 }
 
 /* What the standbys still lack when a primary ends in good order, they get first. */
@@ -429,6 +430,10 @@ static const char *rejoin(struct sim *s, struct machine *m, size_t service,
 
         if (!can_stream(s, m, service, peer))
                 return "the master cannot be reached";
+        if (d->is_stuck) {
+                run_as(d, false);
+                return "it cannot be rewound";
+        }
         from = database_of(sim_machine(s, peer), service);
         fits = d->exists && d->edition.origin == from->edition.origin;
         if (d->exists && !fits && run->step == FAILOVER_STEP_REJOIN)

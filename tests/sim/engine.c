@@ -80,8 +80,20 @@ static void configure_services(const struct sim *s, const struct machine *m,
                 ret[i].failover.options.priority = s->plan.priorities ? m->node : 0;
                 if (m->lists_two)
                         ret[i].failover.n_members = 2;
+                variety_configure(s, m, i, &ret[i]);
                 fence_configure(s, m, &ret[i]);
         }
+}
+
+void engine_reload(struct sim *s, struct machine *m)
+{
+        struct node_service_config services[SIM_SERVICES_MAX];
+        const struct node_config config = { .snapshot_bytes = s->plan.snapshot_bytes,
+                                            .snapshot_age = s->plan.snapshot_age,
+                                            .services = services };
+
+        configure_services(s, m, services);
+        engine_feed(s, m, &(struct node_event){ .type = NODE_CONFIGURED, .config = &config });
 }
 
 static struct node *node_of(struct sim *s, struct machine *m, struct snapshot_reader *snapshot)
@@ -164,6 +176,7 @@ void engine_start(struct sim *s, struct machine *m)
         renewals_choose_version(s, m);
         e->node = node_of(s, m, snapshot);
         snapshot_reader_free(snapshot);
+        m->awaits_reload = s->plan.has_variety; /* that also tells it of its checks */
         hands_greet(s, m);
         wire_engine_started(s, m);
         if (disk_is_full(s, m)) {
@@ -277,6 +290,7 @@ static void note_taken(struct sim *s, struct machine *m, const struct node_note 
         case NODE_NOTE_STEP_STARTED:
                 if (note->step == FAILOVER_STEP_FREEZE)
                         check_freeze(s, m, note->service);
+                verdict_note_step(s, m, note);
                 fault_aim(s, m, AIM_STEP_STARTED);
                 return;
         case NODE_NOTE_STEP_ENDED:

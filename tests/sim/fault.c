@@ -516,7 +516,7 @@ void fault_strike(struct sim *s, struct machine *m, enum sim_fault fault)
         faults[fault].strike(s, m);
 }
 
-static enum sim_fault some_fault(struct sim *s)
+enum sim_fault fault_draw(struct sim *s)
 {
         uint64_t total = 0, drawn;
 
@@ -548,10 +548,13 @@ static void strike_randomly(struct sim *s, struct occurrence *o)
 {
         usec_t next = s->now + 1 + sim_about(s, s->plan.fault_every);
         struct machine *victim = some_victim(s);
+        enum sim_fault fault;
 
         if (s->faults_stopped)
                 return;
-        fault_strike(s, victim, some_fault(s));
+        fault = fault_draw(s);
+        fault_strike(s, victim, fault);
+        variety_follow_fault(s, victim, fault);
         if (next < s->heal_at)
                 queue_plan_again(&s->queue, o, next);
 }
@@ -578,7 +581,7 @@ void fault_aim(struct sim *s, struct machine *m, enum sim_aim aim)
             random_below(&s->random, 10000) >= s->plan.aim_permyriad[aim])
                 return;
         s->tally.aimed++;
-        fault = some_fault(s);
+        fault = fault_draw(s);
         if (m->engine.stepping && !m->engine.condemned && ends_engine(fault) &&
             sim_chance(s, 500)) {
                 m->engine.condemned = true;

@@ -261,7 +261,7 @@ static void renew_gate(struct sim *s, struct machine *m, size_t service)
 {
         struct hands *h = &m->hands[service];
 
-        h->gate_until = lease_gate_closes_at(s->plan.ttl, h->hold.demote_at, h->hold.close_by);
+        h->gate_until = lease_gate_closes_at(h->hold.ttl, h->hold.demote_at, h->hold.close_by);
         if (!instant_reached(h->hold.demote_at, h->gate_until))
                 sim_fail(s, "the gate of %s would close on a master whose lease is valid",
                          sim_node_name(s, m->id));

@@ -133,7 +133,7 @@ static bool stores_are_equal(struct sim *s)
         return true;
 }
 
-static bool is_at_rest(struct sim *s)
+bool heal_is_at_rest(struct sim *s)
 {
         if (!has_leader(s) || !store_takes_writes(s))
                 return false;
@@ -172,7 +172,7 @@ static void look(struct sim *s, struct occurrence *o)
 {
         usec_t took = s->now - s->healed_at;
 
-        if (is_at_rest(s)) {
+        if (heal_is_at_rest(s)) {
                 usec_t stall = renewals_stall_disks(s);
 
                 if (stall > 0) {
@@ -185,7 +185,9 @@ static void look(struct sim *s, struct occurrence *o)
                 s->has_healed = true;
                 s->tally.heal_usec += took;
                 s->tally.heal_max_usec = took;
-                if (s->plan.has_disaster)
+                if (s->plan.has_variety)
+                        encore_start(s);
+                else if (s->plan.has_disaster)
                         disaster_start(s);
                 else if (s->plan.has_wires)
                         progress_start(s);
@@ -292,6 +294,7 @@ void heal_start(struct sim *s)
         s->wrote_since = 0;
         terrain_mend(s);
         ports_mend(s);
+        variety_stop_faults(s);
         replace_clocks(s);
         if (!s->plan.heal_all)
                 bury_some(s);

@@ -47,6 +47,7 @@ struct arguments {
         unsigned jobs;
         uint64_t changes; /* of the members that must be carried out; 0: as the seeds draw */
         bool one;
+        bool varied;
         bool sync;
         bool fence;
         bool disaster;
@@ -85,6 +86,7 @@ static struct sim_options options_of(const struct arguments *a, uint64_t seed)
         return (struct sim_options){ .seed = seed,
                                      .length = a->length,
                                      .members = a->changes > 0,
+                                     .varied = a->varied,
                                      .sync = a->sync,
                                      .fence = a->fence,
                                      .disaster = a->disaster,
@@ -288,6 +290,7 @@ static const struct {
         { "changes told to watchers",             offsetof(struct tally, watched),             true },
         { "watchers who came too late",           offsetof(struct tally, watches_cleared),     false },
         { "writes of the databases",              offsetof(struct tally, database_writes),     true },
+        { "rounds in which the service moved",    offsetof(struct tally, encores),             false },
         { "secessions",                           offsetof(struct tally, secessions),          false },
         { "sites deposed, attached and promoted", offsetof(struct tally, sites_promoted),      false },
         { "outages of etcd",                      offsetof(struct tally, etcd_outages),        false },
@@ -334,6 +337,8 @@ static bool must_happen(const struct arguments *a, size_t i)
 {
         size_t offset = counts[i].offset;
 
+        if (offset == offsetof(struct tally, encores) || a->varied)
+                return offset == offsetof(struct tally, encores) && a->varied;
         if (a->upgrade || offset >= offsetof(struct tally, upgrades_committed))
                 return a->upgrade && offset >= offsetof(struct tally, upgrades_committed);
         if (offset == offsetof(struct tally, removals))
@@ -435,8 +440,8 @@ static int run_many(const struct arguments *a)
         for (size_t i = 0; i < n && i < FAILURES_MAX; i++)
                 printf("seed %" PRIu64 ": %s\n", sh->failures[i].seed, sh->failures[i].text);
         if (n > 0)
-                printf("replay: sim --seed %" PRIu64 " --seconds %" PRIu64 "%s%s%s%s%s%s%s%s%s%s --verbose\n",
-                       sh->failures[0].seed, a->length / USEC_PER_SEC,
+                printf("replay: sim --seed %" PRIu64 " --seconds %" PRIu64 "%s%s%s%s%s%s%s%s%s%s%s --verbose\n",
+                       sh->failures[0].seed, a->length / USEC_PER_SEC, a->varied ? " --varied" : "",
                        a->changes > 0 ? " --changes 1" : "", a->sync ? " --sync" : "",
                        a->fence ? " --fence" : "", a->etcd ? " --etcd" : "",
                        a->network ? " --network" : "", a->twin ? " --twin" : "",
@@ -494,6 +499,7 @@ static void usage(void)
 {
         fputs("usage: sim [--seeds FIRST-LAST] [--seconds N] [--jobs N] [--keep-going] [--quiet]\n"
               "           [--changes N]   members come and go in each seed, N times in all\n"
+              "           [--varied]      services and nodes have their own settings, and trouble comes again\n"
               "           [--sync]        replication is synchronous in each seed\n"
               "           [--fence]       each seed has fence devices, and many have paused machines\n"
               "           [--etcd]        each seed has an external etcd in the place of Raft\n"
@@ -504,7 +510,7 @@ static void usage(void)
               "           [--orders]      each seed has any order, on any node, at any time\n"
               "           [--upgrade]     each seed has major upgrades of the database\n"
               "       sim --seed N [--seconds N] [--changes 1] [--sync] [--fence] [--etcd] [--network]\n"
-              "           [--twin] [--orders] [--ports] [--upgrade] [--verbose]\n"
+              "           [--twin] [--orders] [--ports] [--upgrade] [--varied] [--verbose]\n"
               "       sim --self-test [--seeds FIRST-LAST]\n",
               stderr);
 }
@@ -528,6 +534,7 @@ static bool parse(int argc, char **argv, struct arguments *a)
                 { "jobs", required_argument, NULL, 'j' },
                 { "changes", required_argument, NULL, 'c' },
                 { "verbose", no_argument, NULL, 'v' },
+                { "varied", no_argument, NULL, 'V' },
                 { "sync", no_argument, NULL, 'y' },
                 { "fence", no_argument, NULL, 'f' },
                 { "etcd", no_argument, NULL, 'e' },
@@ -563,6 +570,9 @@ static bool parse(int argc, char **argv, struct arguments *a)
                         break;
                 case 'c':
                         a->changes = strtoull(optarg, NULL, 10);
+                        break;
+                case 'V':
+                        a->varied = true;
                         break;
                 case 'y':
                         a->sync = true;

@@ -112,7 +112,8 @@ static void look(struct sim *s, struct occurrence *o)
         for (size_t k = 0; k < s->plan.n_services; k++) {
                 make_first_master(s, k);
                 make_copies(s, k);
-                if (s->faults_stopped && s->disaster.stage != DISASTER_ATTACHING)
+                if (s->faults_stopped && s->disaster.stage != DISASTER_ATTACHING &&
+                    !s->encore.is_paused)
                         end_maintenance(s, k);
         }
         if (s->heal_at == 0 && (is_set_up(s) || s->now >= s->plan.setup_max))

@@ -188,7 +188,7 @@ static void write_own_key(struct sim *s, struct machine *m, enum service_key key
                 engine_feed(s, m, &(struct node_event){ .type = NODE_WRITE, .key = &command });
 }
 
-static void set_maintenance(struct sim *s, struct machine *m, bool begins)
+void orders_set_maintenance(struct sim *s, struct machine *m, bool begins)
 {
         STORY(s, m, "the operator %s its maintenance", begins ? "begins" : "ends");
         write_own_key(s, m, SERVICE_KEY_MAINTENANCE,
@@ -216,7 +216,7 @@ static void give_any(struct sim *s)
         const char *command = NULL;
 
         if (sim_chance(s, 100)) {
-                set_maintenance(s, m, sim_chance(s, 300));
+                orders_set_maintenance(s, m, sim_chance(s, 300));
                 return;
         }
         if (sim_chance(s, 50)) {
@@ -311,12 +311,17 @@ static void tidy_service(struct sim *s, struct machine *m, size_t service)
         }
 }
 
+void orders_end_maintenance(struct sim *s, struct machine *m)
+{
+        if (network_is_up(s, m) && has_key(m, SERVICE_KEY_MAINTENANCE, sim_node_name(s, m->id)))
+                orders_set_maintenance(s, m, false);
+}
+
 static void tidy(struct sim *s, struct machine *m)
 {
         for (size_t k = 0; k < s->plan.n_services && network_is_up(s, m); k++)
                 tidy_service(s, m, k);
-        if (network_is_up(s, m) && has_key(m, SERVICE_KEY_MAINTENANCE, sim_node_name(s, m->id)))
-                set_maintenance(s, m, false);
+        orders_end_maintenance(s, m);
 }
 
 const char *orders_find_leftover(const struct sim *s)

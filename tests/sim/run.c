@@ -7,6 +7,11 @@
 #include "election/base/memory.h"
 #include "tests/sim/sim.h"
 
+const struct sync_policy *sim_sync(const struct sim *s, size_t service)
+{
+        return &s->services[service].failover.options.sync;
+}
+
 bool sim_chance(struct sim *s, unsigned permille)
 {
         return permille != 0 && random_below(&s->random, 1000) < permille;
@@ -107,8 +112,10 @@ static struct sim *sim_new(const struct sim_options *options)
                 etcd_plan(&s->plan);
         if (options->orders)
                 orders_plan(&s->plan);
-        else if (!options->ports && !options->upgrade)
+        else if (!options->ports && !options->upgrade && !options->varied)
                 blips_plan(&s->plan);
+        if (options->varied)
+                variety_plan(&s->plan);
         if (options->fence)
                 fence_plan(&s->plan);
         if (options->ports)
@@ -149,6 +156,7 @@ static void describe_plan(struct sim *s)
 static void begin(struct sim *s)
 {
         describe_plan(s);
+        variety_start(s);
         for (unsigned i = 1; i <= s->plan.n_machines; i++) {
                 s->machines[i].id = (node_id)i;
                 if (i <= s->plan.n_nodes)

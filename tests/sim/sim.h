@@ -17,8 +17,11 @@
 #include "tests/sim/history.h"
 #include "tests/sim/queue.h"
 
+#define SIM_TICK (200 * USEC_PER_MSEC) /* between two writes of a database */
+
 enum {
         SIM_SERVICES_MAX = 2,
+        SIM_WRITE_MAX = 1000, /* bytes, or transactions, of one such write */
         SIM_ETCD = 0, /* the number of an external etcd on the network */
         SIM_FILES_KEPT = 4, /* snapshots that a disk keeps, with those that the log has passed */
         SIM_FILES_MAX = 32,
@@ -121,6 +124,7 @@ struct sim_plan {
         bool has_disaster; /* see disaster.c */
         bool has_wires; /* the network is that of wire.c */
         usec_t round_trip_max; /* up to which progress is promised */
+        bool has_variety; /* see variety.c */
         bool has_etcd;
         bool has_orders; /* see orders.c */
         bool has_ports; /* see ports.c */
@@ -281,6 +285,8 @@ struct database {
         struct sync_answer answer;
         enum { STRANGER_NONE, STRANGER_CONNECTED, STRANGER_ACKNOWLEDGES } stranger;
         bool differs; /* from its master, by a comparison of their data */
+        bool is_flawed; /* its proof of a promotion fails */
+        bool is_stuck; /* a rejoin starts it, but fails */
         bool is_unflushed; /* its agent has noted that commits do not wait for the disk */
         usec_t note_stays_until; /* that of a crash is not replaced at once */
         struct edition edition;
@@ -381,6 +387,13 @@ struct engine {
         uint64_t index_read; /* of the store: what a plain read has shown */
 };
 
+/* What one machine has of its own for one service, with --varied. */
+struct sim_settings {
+        struct failover_options options;
+        usec_t ttl;
+        bool is_red; /* its checks */
+};
+
 struct machine {
         node_id id; /* the machine's number; its name and its port say it, too */
         node_id node; /* the member that it is, or was; nobody: it has no log */
@@ -415,6 +428,8 @@ struct machine {
         usec_t to_hands_last; /* both directions keep their order */
         usec_t to_engine_last;
         struct hands hands[SIM_SERVICES_MAX];
+        struct sim_settings settings[SIM_SERVICES_MAX];
+        bool awaits_reload;
 };
 
 struct link_state {
@@ -485,6 +500,44 @@ struct disaster {
         usec_t ordered_at, attached_at;
         node_id survivor; /* who secedes; from then on there are two logs */
         usec_t told_at[MEMBERS_MAX + 1]; /* by the survivor; 0: not yet */
+};
+
+/* From HANDICAP_FLAWED on they need a database, and from HANDICAP_BEHIND on it receives nothing. */
+enum handicap {
+        HANDICAP_NONE,
+        HANDICAP_MAINTENANCE,
+        HANDICAP_EXCLUDED,
+        HANDICAP_RED,
+        HANDICAP_RESTARTED,
+        HANDICAP_FLAWED,
+        HANDICAP_DIFFERS,
+        HANDICAP_BEHIND,
+        HANDICAP_FAR_BEHIND,
+        HANDICAP_OTHER_SYSTEM,
+        HANDICAP_OLD_TIMELINE,
+        HANDICAPS,
+};
+
+/* The current round of encore.c. */
+struct encore {
+        unsigned n_rounds;
+        const struct happening *happening;
+        size_t service;
+        node_id master; /* before it, */
+        uint64_t epoch; /* under this epoch */
+        node_id standby; /* the one that a happening or a second fault is for */
+        enum handicap handicaps[MEMBERS_MAX + 1];
+        bool is_held; /* by the manual mode, */
+        bool is_paused; /* or by a pause */
+        bool is_idle; /* clients write nothing */
+        bool has_second_fault;
+        usec_t struck_at;
+        uint64_t lsns[MEMBERS_MAX + 1]; /* at that time */
+        uint32_t steps[MEMBERS_MAX + 1]; /* a bit for each that was started since */
+        node_id best; /* of the standbys that may take over; or nobody */
+        bool must_stay; /* without a gap */
+        bool must_serve; /* anew */
+        node_id successor; /* who has taken over; or nobody */
 };
 
 enum request_kind {
@@ -603,6 +656,7 @@ struct tally {
         uint64_t watches_cleared;
         uint64_t committed;
         uint64_t database_writes;
+        uint64_t encores; /* rounds in which the service has moved */
         uint64_t secessions;
         uint64_t sites_promoted;
         uint64_t etcd_outages;
@@ -691,6 +745,7 @@ struct sim {
         struct wire wires[MEMBERS_MAX + 1][MEMBERS_MAX + 1];
         usec_t flap_down, flap_up; /* of all links that flap */
         struct trial trial;
+        struct encore encore;
         struct sim_twin twin;
         struct sim_ports ports;
         struct disaster disaster;
@@ -770,6 +825,7 @@ struct sim {
 struct sim_options {
         uint64_t seed;
         usec_t length;
+        bool varied; /* services and nodes have their own settings, and faults repeat */
         bool members; /* come and go in each seed */
         bool sync; /* replication is synchronous in each seed */
         bool fence; /* each seed has fence devices */
@@ -790,6 +846,8 @@ void tally_add(struct tally *sum, const struct tally *t);
 
 /* Ends the run: what must never happen has happened. */
 void sim_fail(struct sim *s, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+const struct sync_policy *sim_sync(const struct sim *s, size_t service);
 
 /* Random numbers of the seed. */
 bool sim_chance(struct sim *s, unsigned permille);
@@ -833,6 +891,7 @@ void machine_free(struct machine *m);
 /* engine.c: the real node, and what its effects do. */
 void engine_start(struct sim *s, struct machine *m);
 void engine_crash(struct sim *s, struct machine *m);
+void engine_reload(struct sim *s, struct machine *m);
 void engine_feed(struct sim *s, struct machine *m, struct node_event *event);
 void engine_pause(struct sim *s, struct machine *m, usec_t length);
 bool engine_is_listening(const struct sim *s, const struct machine *m);
@@ -1010,6 +1069,9 @@ bool commits_are_protected(const struct sim *s, size_t service);
 /* The agent of @m has noticed that a stranger has come or gone. */
 void commits_answer_again(struct sim *s, struct machine *m, size_t service);
 
+/* records.c: whether what the store says about the services is true now. */
+void records_check(struct sim *s);
+
 /* answers.c: settings that acknowledge commits early, and whether the history denies a loss. */
 void answers_report(const struct sim *s, const struct machine *m, size_t service,
                     struct node_database_status *ret);
@@ -1089,10 +1151,29 @@ uint64_t check_store_digest(const struct node *n);
 /* Faults come until heal_at, which is set here. */
 void fault_start(struct sim *s);
 void fault_aim(struct sim *s, struct machine *m, enum sim_aim aim);
+enum sim_fault fault_draw(struct sim *s);
 void fault_strike(struct sim *s, struct machine *m, enum sim_fault fault);
 
 /* At most @length, but never beyond the end of the faults. */
 usec_t fault_length(struct sim *s, usec_t length);
+
+/* variety.c: settings that differ and change, and faults that repeat. */
+void variety_plan(struct sim_plan *p);
+void variety_start(struct sim *s);
+void variety_configure(const struct sim *s, const struct machine *m, size_t service,
+                       struct node_service_config *c);
+/* The engine of @m takes up its settings, now or when it can. */
+void variety_reload(struct sim *s, struct machine *m);
+void variety_tell_checks(struct sim *s, struct machine *m);
+/* @fault has struck @m at a random time. */
+void variety_follow_fault(struct sim *s, struct machine *m, enum sim_fault fault);
+/* @m gets settings that keep it from nothing. */
+void variety_calm(struct sim *s, struct machine *m);
+void variety_stop_faults(struct sim *s);
+
+/* encore.c: at rest, rounds of trouble and recovery. Ends the run. */
+void encore_start(struct sim *s);
+void verdict_note_step(struct sim *s, const struct machine *m, const struct node_note *note);
 
 /* blips.c: outages that a master must outlive. They take the place of all other faults. */
 void blips_plan(struct sim_plan *p);
@@ -1146,6 +1227,9 @@ void operator_start(struct sim *s);
 /* orders.c: any order, on any node, at any time. */
 void orders_plan(struct sim_plan *p);
 void orders_start(struct sim *s);
+void orders_set_maintenance(struct sim *s, struct machine *m, bool begins);
+/* If @m is in it. */
+void orders_end_maintenance(struct sim *s, struct machine *m);
 /* If that grant is for the return of a removed service, its master may never hear of it. */
 void orders_granted(struct sim *s, const struct node_note *note);
 /* A mode that the operator has yet to end, or NULL. The engines of all candidates must run. */
@@ -1187,6 +1271,8 @@ void planned_noted(struct sim *s, const struct machine *m, const struct node_not
 
 /* heal.c: the faults stop, and the cluster must come to rest. */
 void heal_start(struct sim *s);
+/* If not, sets waiting_for. */
+bool heal_is_at_rest(struct sim *s);
 /* A part of a snapshot has reached @m. */
 void heal_allow_for_snapshot(struct sim *s, struct machine *m, bool is_last);
 /* Whether there will be a majority, and a master for every service, without @m for ever. */
@@ -1209,4 +1295,6 @@ void twin_noted(struct sim *s, const struct machine *m, const struct node_note *
 
 /* successor.c: at rest, a master is lost, and another must follow. Ends the run. */
 void successor_start(struct sim *s);
+/* How long after the loss of a master the next one must serve. */
+usec_t successor_patience(const struct sim *s, bool disturbed);
 bool successor_waits_for_last_master(const struct sim *s, size_t service);

@@ -4,7 +4,7 @@ SEEDS ?= 1-2000
 SECONDS ?= 60
 JOBS ?= $(shell nproc)
 
-.PHONY: sim sim-members sim-sync sim-fence sim-etcd sim-network sim-twin sim-orders sim-ports sim-upgrade sim-all sim-self-test mutants
+.PHONY: sim sim-members sim-sync sim-fence sim-etcd sim-network sim-twin sim-orders sim-ports sim-upgrade sim-varied sim-all sim-self-test mutants
 
 $(BUILD)/sim: $(BUILD)/$(ROOM_sim)/main.o $(call archives,$(NEEDS_sim))
 	@echo "  LD   $@"
@@ -49,6 +49,10 @@ sim-ports: $(BUILD)/sim
 # Major upgrades of the database. MODES may be --sync, --etcd, --fence or --orders.
 sim-upgrade: $(BUILD)/sim
 	$(Q)$< --upgrade $(MODES) --seeds $(SEEDS) --seconds $(SECONDS) --jobs $(JOBS)
+
+# Services and nodes with their own settings, and trouble that comes again. MODES as above.
+sim-varied: $(BUILD)/sim
+	$(Q)$< --varied $(MODES) --seeds $(SEEDS) --seconds 15 --jobs $(JOBS)
 
 # SEEDS in each combination of the modes.
 sim-all: $(BUILD)/sim

@@ -18,7 +18,7 @@
  * From the loss on: the lease, an election, questions, and what the hands have to do. Whoever starts
  * meanwhile agrees to no expiry before another TTL is over (rule L6).
  */
-static usec_t patience(const struct sim *s, bool disturbed)
+usec_t successor_patience(const struct sim *s, bool disturbed)
 {
         usec_t most = s->plan.ttl + s->plan.renew + 4 * s->plan.election_timeout +
                       s->plan.step_max / 2;
@@ -103,10 +103,10 @@ static void look(struct sim *s, struct occurrence *o)
                 s->over = true;
                 return;
         }
-        if (o->epoch && took < patience(s, true) + FAILOVER_RETURN_WAIT &&
+        if (o->epoch && took < successor_patience(s, true) + FAILOVER_RETURN_WAIT &&
             successor_waits_for_last_master(s, o->service))
                 s->waited_until = s->now;
-        if (took > patience(s, o->epoch) && s->now > s->waited_until + patience(s, false)) {
+        if (took > successor_patience(s, o->epoch) && s->now > s->waited_until + successor_patience(s, false)) {
                 s->over = is_held_back_by_restart(s, o->service);
                 if (!s->over)
                         fail(s, o, took);

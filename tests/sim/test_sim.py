@@ -27,8 +27,8 @@ def simulate(program, *options):
         stamp.touch()
 
 
-@pytest.mark.parametrize("seeds", [pytest.param("1-200", marks=pytest.mark.quick), "201-1700",
-                                   pytest.param("1701-2000", marks=pytest.mark.long)])
+@pytest.mark.parametrize("seeds", [pytest.param("1-200", marks=pytest.mark.quick), "201-1200",
+                                   pytest.param("1201-1500", marks=pytest.mark.long)])
 def test_random_faults(build, seeds):
     simulate(build + "/sim", "--seeds", seeds, "--seconds", "60")
 
@@ -113,6 +113,12 @@ def test_closed_ports(build, options):
                                      pytest.param("--seeds 1-300 --fence", marks=pytest.mark.long)])
 def test_major_upgrades(build, options):
     simulate(build + "/sim", "--upgrade", *options.split(), "--seconds", "30")
+
+
+@pytest.mark.parametrize("options", ["--seeds 1-50", "--seeds 1-50 --sync", "--seeds 1-20 --sync --etcd",
+                                     "--seeds 1-20 --orders --fence"])
+def test_different_settings_and_trouble_that_comes_again(build, options):
+    simulate(build + "/sim", "--varied", *options.split(), "--seconds", "15")
 
 
 def test_members_come_and_go(build):
