@@ -44,9 +44,12 @@ def wait_current(node):
     wait_for(node.name + " to catch up", is_current, poll=0.2)
 
 
+def problems_of(node):
+    return [p["code"] for p in node.ctl_json("status")["problem_details"] if p["service"]]
+
+
 def wait_for_no_problem(node):
-    wait_for("the service to have no problem", poll=0.2,
-             condition=lambda: not [p for p in node.ctl_json("status")["problem_details"] if p["service"]])
+    wait_for("the service to have no problem", lambda: not problems_of(node), poll=0.2)
 
 
 def restart(node, configuration):
@@ -236,4 +239,6 @@ def test_removal_spares_a_server_with_a_masked_unit_outlasts_its_login_and_repor
     assert "its unit does not start" in removal.communicate()[0]
     wait_until_told(standby, "runs no primary", "status")
     start_by_hand(primary)
+    wait_for("only the failed command to be left", lambda: problems_of(standby) == ["procedure_unfinished"], poll=0.2)
+    primary.ctl("remove", SERVICE, "--yes")
     wait_for_no_problem(standby)
