@@ -163,6 +163,15 @@ void engine_handlers_noted(struct engine *e, const struct node_note *note)
         }
 }
 
+/* The standbys of a major upgrade are down on purpose, and start again if their master dies. */
+static bool pauses_for_upgrade(const struct engine *e, size_t service)
+{
+        struct node_service_view v;
+
+        node_service_view(e->node, service, clock_now(), &v);
+        return upgrade_is_under_way(&v.upgrade) && (v.reports[v.holder].conditions & CONDITION_UPGRADE);
+}
+
 static void look_at_prospect(struct engine *e, size_t service)
 {
         static const char *const events[] = { "failover-impossible", "failover-possible" };
@@ -172,7 +181,8 @@ static void look_at_prospect(struct engine *e, size_t service)
         struct failover_prospect prospect;
         const char *event = NULL;
 
-        if (note.epoch > 0 && !node_service_is_removed(e->node, service) && engine_foresee(e, service, &prospect))
+        if (note.epoch > 0 && !node_service_is_removed(e->node, service) && !pauses_for_upgrade(e, service) &&
+            engine_foresee(e, service, &prospect))
                 event = events[prospect.successor != NODE_NOBODY];
         p->n_seconds = event == p->seen ? p->n_seconds + 1 : 0;
         p->seen = event;

@@ -339,6 +339,7 @@ static void tell_what_is_left(const struct ctl *c, const struct upgrade *u)
 {
         printf("\nStatistics are being rebuilt; \"failoverctl status\" says until when. Left for you to do:\n"
                "- Take a new base backup: the old ones cannot be rolled forward into version %u.\n"
+               "- If you keep backups of the store, take a new one with \"failoverctl backup\".\n"
                "- When you no longer need the old files, run: failoverctl upgrade %s --remove-old\n",
                u->version, c->options.arguments[0]);
         (void)survey_print(&u->preparation, c, "note");
