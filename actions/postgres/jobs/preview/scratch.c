@@ -71,9 +71,14 @@ int scratch_create(struct preview *p)
 }
 
 /* To tell shared_memory_size, the server loads its libraries. */
+/*
+ * Asked for its port, the server only parses the setting. For the size of its memory, it also loads libraries, and
+ * refuses what does not fit the other settings: ssl = on, for one, whose certificate is named on another line.
+ */
 const char *scratch_try_setting(struct preview *p, const char *name, const char *value)
 {
-        const char *const args[] = { "-C", "shared_memory_size",
+        bool loads = strcmp(name, "shared_preload_libraries") == 0;
+        const char *const args[] = { "-C", loads ? "shared_memory_size" : "port",
                                      "-D", scratch_data_dir(&p->layout),
                                      "-c", work_text("%s=%s", name, value),
                                      "-c", "lc_messages=C",
