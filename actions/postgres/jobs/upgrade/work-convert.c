@@ -2,9 +2,11 @@
 #include <errno.h>
 #include <poll.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "actions/postgres/jobs/upgrade/conversion.h"
 #include "actions/postgres/jobs/upgrade/prepare.h"
+#include "actions/postgres/jobs/wal/wal.h"
 #include "system/clock.h"
 #include "system/files.h"
 
@@ -136,6 +138,37 @@ static int hand_out(struct work *w, const struct layout *l, const struct convers
         return courier_load(w, l, c, &b);
 }
 
+/*
+ * The shutdown has not waited for a slow archive, and the new version will not have the old one's last WAL. So a child
+ * archives it beside pg_upgrade. Nobody waits for that one either; it ends with the job.
+ */
+static void begin_archiving(const struct work *w)
+{
+        struct findings found = *w->found; /* ours are in shared memory */
+        struct work child = *w;
+
+        child.found = &found;
+        if (archive_count_rest(w) == 0 || fork() != 0)
+                return;
+        if (archive_send_rest(&child) < 0)
+                work_log("warning", "%s", child.error);
+        _exit(0);
+}
+
+static void warn_of_unarchived(const struct work *w, const struct controldata *old)
+{
+        struct work before = *w;
+        unsigned n;
+
+        before.found = &(struct findings){ .control = *old };
+        n = archive_count_rest(&before);
+        if (n > 0)
+                work_log(
+                        "warning",
+                        "the archive lacks the last %u WAL file%s of the old version, which %s in its pg_wal",
+                        n, n == 1 ? "" : "s", n == 1 ? "stays" : "stay");
+}
+
 static int repeat(struct work *w, const struct layout *l)
 {
         pid_t courier = 0;
@@ -163,8 +196,11 @@ int work_upgrade_convert(struct work *w)
         TRY(look_at_old(w));
         c.old = w->found->control;
         TRY(work_touch(w, work_text("%s/" BEGUN, l->scratch)));
+        begin_archiving(w);
         TRY(pg_upgrade_run(w, l, superuser));
         TRY(upgrade_look_at_new(w, l));
         c.new = w->found->control;
-        return hand_out(w, l, &c);
+        TRY(hand_out(w, l, &c));
+        warn_of_unarchived(w, &c.old);
+        return 0;
 }

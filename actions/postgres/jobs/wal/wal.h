@@ -50,6 +50,14 @@ void archive_save_some(struct work *w, const struct source *s);
 /* A rewind also copies the archive status of its source: what waits there is not for this server to archive. */
 void archive_leave_to_source(struct work *w);
 
+/*
+ * For a primary that has shut down for the last time: archives the files up to its last checkpoint that the server has
+ * left. w->found->control must be that of the data directory. Returns 0, or fails the job.
+ */
+int archive_send_rest(struct work *w);
+/* How many of those there are. */
+unsigned archive_count_rest(const struct work *w);
+
 /* --- work-logical.c */
 
 /* The job that keeps failover slots ready: on a standby of order.primary, or without that on the primary. */

@@ -571,3 +571,41 @@ int work_archive(struct work *w)
         return work_fail(w, "%u WAL %s waiting for the archive in %.100s: %s", n,
                          n == 1 ? "file is" : "files are", work_state_file(w, KEPT), why);
 }
+
+/* --- The last WAL of a major version */
+
+/* A history file or a label has no position. */
+static bool is_rest(const struct work *w, const struct places *p, const char *name)
+{
+        const struct controldata *c = &w->found->control;
+
+        return has_status(p->wal, name, ".ready") &&
+               lsn_of_segment(name, c->segment_size) + c->segment_size <= c->checkpoint;
+}
+
+unsigned archive_count_rest(const struct work *w)
+{
+        _cleanup_(names_done) struct names l = { 0 };
+        struct places p;
+        unsigned n = 0;
+
+        find_places(w, &p);
+        names_read(p.wal, &l);
+        for (int i = 0; i < l.n; i++)
+                n += is_rest(w, &p, l.entries[i]->d_name);
+        return n;
+}
+
+int archive_send_rest(struct work *w)
+{
+        _cleanup_(archiver_done) struct archiver x = { .scratch = "archiver-of-upgrade" };
+        _cleanup_(names_done) struct names l = { 0 };
+        struct places p;
+
+        find_places(w, &p);
+        names_read(p.wal, &l);
+        for (int i = 0; i < l.n; i++)
+                if (is_rest(w, &p, l.entries[i]->d_name))
+                        TRY(send_at_once(w, &x, &p, l.entries[i]->d_name));
+        return 0;
+}
