@@ -40,12 +40,13 @@ static const char security_sql[] =
 
 /*
  * The real server's rules for the replication of the user $1, rewritten for our database. Whoever passes them could
- * copy the whole database anyway.
+ * copy the whole database anyway. The view spells a few options differently from the file.
  */
 static const char rules_sql[] =
         "SELECT concat_ws(' ', type, '" NAME
         "', '\"' || replace($1, '\"', '\"\"') || '\"', address, netmask, auth_method,"
-        "  (SELECT string_agg('\"' || replace(o, '\"', '\"\"') || '\"', ' ') FROM unnest(options) o))"
+        "  (SELECT string_agg('\"' || replace(regexp_replace(o, '=true$', '=1'), '\"', '\"\"') || '\"', ' ')"
+        "   FROM unnest(options) o WHERE o !~ '^ldapscope='))"
         " FROM pg_hba_file_rules WHERE type <> 'local' AND error IS NULL AND 'replication' = ANY (database)"
         " AND EXISTS (SELECT FROM unnest(user_name) u WHERE u IN ('all', $1)"
         "  OR CASE WHEN u LIKE '/%' THEN $1 ~ substr(u, 2) END"
