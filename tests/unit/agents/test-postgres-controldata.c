@@ -121,6 +121,27 @@ static void missing_line_is_refused(void **state)
         assert_int_equal(controldata_parse("", &c), -EINVAL);
 }
 
+static void only_a_standby_that_stopped_at_the_checkpoint_is_a_copy(void **state)
+{
+        const struct controldata primary = { .system_id = "71", .checkpoint = 0x5000028, .timeline = 3 };
+        struct controldata good = primary, others[6];
+
+        (void)state;
+        good.state = CONTROL_SHUT_DOWN_IN_RECOVERY;
+        good.recovery_end = 0x50000a0;
+        assert_true(controldata_is_copy_at(&good, &primary));
+        for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
+                others[i] = good;
+        others[0].state = CONTROL_IN_RECOVERY;
+        others[1].state = CONTROL_SHUT_DOWN;
+        others[2].system_id[1] = '2';
+        others[3].timeline = 2;
+        others[4].checkpoint -= 8;
+        others[5].recovery_end += 128;
+        for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
+                assert_false(controldata_is_copy_at(&others[i], &primary));
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -128,6 +149,7 @@ int main(void)
                 cmocka_unit_test(state_tells_role_and_cleanliness),
                 cmocka_unit_test(interrupted_recovery_of_a_crash_is_not_clean),
                 cmocka_unit_test(missing_line_is_refused),
+                cmocka_unit_test(only_a_standby_that_stopped_at_the_checkpoint_is_a_copy),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
