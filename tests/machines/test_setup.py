@@ -84,8 +84,10 @@ def test_database_in_use_keeps_its_clients_and_its_certificate(machines):
     assert [line for line in client.lines if line.startswith("error") and int(line.split()[1]) / 1e6 >= since] == []
 
     # Each server is verified by the other one, and the end of either certificate is announced.
-    psql(lab.db1, "ALTER SYSTEM RESET default_transaction_isolation")
+    for machine in lab.databases():  # the clone has it too
+        psql(machine, "ALTER SYSTEM RESET default_transaction_isolation")
     lab.witness.run("failoverctl", "switchover")
+    psql(lab.db2, "SELECT pg_reload_conf()")
     wait_for("db1 to stream", lambda: lab.ask(lab.db1, "SELECT status FROM pg_stat_wal_receiver") == "streaming",
              poll=0.2)
     assert "keeps its certificate" in lab.db1.run("failoverctl", "tls", "database")
