@@ -171,8 +171,12 @@ static bool is_ordered(const struct run *r)
 static enum step_state look_prepared(struct run *r)
 {
         struct upgrade *u = r->userdata;
-        enum step_state state = look_at_survey(r, &u->preparation);
+        enum step_state state;
 
+        /* The nodes begin to work when they are asked, so the record and its lock come first. */
+        if (!r->is_begun)
+                return run_wait(r, "the nodes have not been asked yet");
+        state = look_at_survey(r, &u->preparation);
         return state == STEP_READY ? STEP_DONE : state;
 }
 
