@@ -22,6 +22,7 @@ SUITES = {
     "actions/fence/": "unit/agents/ e2e/fence/",
     "actions/mysql/": "unit/agents/ e2e/mysql/ e2e/monitoring/test_incidents_mysql",
     "actions/postgres/": "unit/agents/ e2e/postgres/",
+    "actions/postgres/jobs/upgrade/": "e2e/postgres/test_agent_upgrade e2e/major/",
     "conf/": "unit/conf/ e2e/cli/test_config_dump e2e/postgres/test_reload",
     "daemon/": "unit/daemon/ e2e/store/ e2e/upgrade/",
     "daemon/access/": "unit/daemon/ e2e/security/test_access",
@@ -36,6 +37,7 @@ SUITES = {
     "daemon/failoverctl/": "unit/failoverctl/ e2e/cli/ e2e/page/test_top e2e/failover/test_operators "
                            "e2e/failover/test_drill e2e/monitoring/test_healthy",
     "daemon/failoverctl/procedure/": "e2e/procedures/",
+    "daemon/failoverctl/upgrade/": "e2e/major/",
     "daemon/gossip/": "unit/daemon/ e2e/gossip/",
     "daemon/peers/": "unit/daemon/ e2e/network/ e2e/security/test_tls",
     "daemon/hazards/": "unit/daemon/ e2e/failover/test_checked_commands e2e/failover/test_guards",

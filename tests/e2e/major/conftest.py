@@ -4,6 +4,8 @@ import pytest
 
 from major.majorlab import MajorLab, all_programs
 
+pytest.register_assert_rewrite("major.shop")
+
 
 @pytest.fixture(scope="session")
 def postgreses():

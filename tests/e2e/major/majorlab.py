@@ -6,6 +6,7 @@
 
 The configuration files go on naming the first version."""
 
+import contextlib
 import os
 import shutil
 import signal
@@ -17,7 +18,7 @@ from expect import kill_pids, run, wait_for
 from lab import SERVICE, Node
 from matrixlab import MEGABYTES, Machines, PowerDisk
 from postgreses import programs
-from procedures.commands import Command, service_of
+from procedures.commands import Command, service_in, status_of
 from synclab import wait_protected
 from threelab import Three
 
@@ -25,11 +26,10 @@ VERSIONS = (15, 17, 18)
 AS_POSTGRES = ("setpriv", "--reuid", "postgres", "--regid", "postgres", "--clear-groups")
 PROGRAMS = ("initdb", "postgres", "psql", "vacuumdb", "pg_*")
 LEASE = "  ttl = 20s\n"  # no master may change by itself on a busy machine
-ENDS = ("done", "undone")
 
 
-def all_programs():
-    return {version: programs(version) for version in VERSIONS}
+def all_programs(versions=VERSIONS):
+    return {version: programs(version) for version in versions}
 
 
 def lab_with(**options):
@@ -73,6 +73,14 @@ class MajorNode(Node):
         kill_pids(pids, signal.SIGSTOP)
         wal.symlink_to(wal.rename(folder))
         kill_pids(pids, signal.SIGCONT)
+
+    def pids_of(self, program):
+        def is_named(pid):
+            with contextlib.suppress(OSError):
+                return Path("/proc/%d/comm" % pid).read_text() == program + "\n"
+            return False
+
+        return list(filter(is_named, self.pids()))
 
     def major(self):
         """The version of the server that answers here, or None."""
@@ -121,6 +129,7 @@ class MajorLab(Machines):
     def start(self):
         for node in self.nodes.values() if self.has_disks else []:
             for path, owner in (node.dir + "/pg", node.user), (node.dir + "/lib", "root"):
+                shutil.rmtree(path)  # a power failure needs an empty mount point
                 image = os.path.join(self.memory, "%s-%s.disk" % (node.name, owner))
                 self.disks[node].append(PowerDisk(image, path, MEGABYTES, owner))
             node.make_folders()
@@ -138,6 +147,20 @@ class MajorLab(Machines):
         self.sync()
         self.wait_safe()
 
+    def add_to_service(self, text):
+        """Options or blocks, on all members while they run."""
+        self.extra += text
+        for node in self.nodes.values():
+            Path(node.conf).write_text(self.configuration(node))
+            node.ctl("reload")
+
+    def restart_with(self, **settings):
+        """Those of PostgreSQL, on all nodes."""
+        for node in self.databases():
+            for setting in settings.items():
+                node.sql("ALTER SYSTEM SET %s = '%s'" % setting)
+        self.wait_safe()[0].ctl("restart", SERVICE, "--all", timeout=300)
+
     def sync(self):
         """A power failure must not undo what the test has written."""
         for disk in (disk for disks in self.disks.values() for disk in disks):
@@ -151,8 +174,12 @@ class MajorLab(Machines):
         return nodes
 
     def record(self, node=None):
-        """The upgrade in the status."""
-        return service_of(node or self.db1).get("upgrade") or {}
+        """The upgrade in the status. A member that has just started may know only an older one."""
+        def current():
+            status = status_of(node or self.db1)
+            return status["raft"]["current"] and status
+
+        return service_in(wait_for("a current status", current, poll=0.1)).get("upgrade") or {}
 
     def begin_upgrade(self, version, *options, node=None):
         return Command(node or self.db1, " ".join(["upgrade", SERVICE, "--to", str(version), *options]))
@@ -163,6 +190,10 @@ class MajorLab(Machines):
         print(said)
         self.follow(version)
         return said
+
+    def remove_old(self, *options):
+        """Returns what the command said."""
+        return Command(self.db1, " ".join(["upgrade", SERVICE, "--remove-old", *options])).expect(0).said
 
     def follow(self, version):
         """From now on, the lab looks for that version's files, and uses its programs."""

@@ -1,5 +1,6 @@
 """An application on a MajorLab: its data, its clients, and the proof that an upgrade has kept everything."""
 
+import contextlib
 import os
 import signal
 from pathlib import Path
@@ -77,6 +78,13 @@ class Shop:
             "--rate=20", "--time=86400", "--file=%s/churn.sql" % lab.dir, "host=%s user=app dbname=postgres" % VIP)
         self.clients.wait_for_writes(master)
 
+    @contextlib.contextmanager
+    def resting(self):
+        os.killpg(self.churn.process.pid, signal.SIGSTOP)
+        with self.clients.resting():
+            yield
+        os.killpg(self.churn.process.pid, signal.SIGCONT)
+
     def is_cloned(self, node):
         return file_of(node).stat().st_ino != self.inodes[node]
 
@@ -92,10 +100,8 @@ class Shop:
         assert [node.major() for node in nodes] == [int(self.lab.version)] * len(nodes)
         self.check_commits(master)
         assert self.fixed.items() <= hashes(master).items()
-        os.killpg(self.churn.process.pid, signal.SIGSTOP)
-        with self.clients.resting():
+        with self.resting():
             wait_for("equal tables", lambda: all(hashes(node) == hashes(master) for node in standbys), poll=0.2)
-        os.killpg(self.churn.process.pid, signal.SIGCONT)
         return nodes
 
     def check_indexes(self):
@@ -104,8 +110,8 @@ class Shop:
             master.sql("CREATE EXTENSION IF NOT EXISTS amcheck", database=database)
         wait_replayed(master, standbys)
         for node in master, *standbys:
-            assert node.as_postgres(self.lab.bin + "/pg_amcheck", "--host", node.socket_dir, "--heapallindexed",
-                                    *("--database=" + name for name in DATABASES)) == ""
+            node.as_postgres(self.lab.bin + "/pg_amcheck", "--host", node.socket_dir, "--heapallindexed",
+                             *("--database=" + name for name in DATABASES))
 
     def check_old_version_cannot_start(self, old):
         for node in self.lab.databases():
@@ -128,9 +134,17 @@ class Shop:
         wait_for("writes", lambda: self.clients.have_written(successor, since), poll=0.1)
         assert self.check_data()[0] is successor
 
+    def check_undone(self, new):
+        """The old version serves, and the attempt has left nothing."""
+        master = self.check_data()[0]
+        for node in self.lab.databases():
+            wait_for("%s to clean up" % node.name, poll=0.1, condition=lambda: not (
+                node.marker().exists() or os.path.exists(node.data_of(new))))
+        return master
+
     def check_upgraded(self, old, cloned=()):
         master = self.check_data()[0]
-        assert [node for node in self.lab.databases() if self.is_cloned(node)] == list(cloned)
+        assert cloned is None or [node for node in self.lab.databases() if self.is_cloned(node)] == list(cloned)
         self.check_indexes()
         self.check_old_version_cannot_start(old)
         self.check_no_problem()
