@@ -19,7 +19,7 @@ def all_commands(build, place="member"):
     """Those that need a "member", or the "local" ones. Tests are also collected where nothing is built; the
     placeholder fails if it runs."""
     tool = os.path.join(build, "e2e/procedures")
-    lines = run(tool).replace("{service}", SERVICE).splitlines() if os.path.exists(tool) else ["member unbuilt"]
+    lines = run(tool).format(service=SERVICE, to=18).splitlines() if os.path.exists(tool) else ["member unbuilt"]
     return [line.partition(" ")[2] for line in lines if line.startswith(place)]
 
 

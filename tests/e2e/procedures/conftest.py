@@ -3,9 +3,9 @@
 import pytest
 
 from databases import LABS
-from harness.labs import build_folder, shared_lab
+from harness.labs import BENCH, build_folder, shared_lab
 from procedures.commands import all_commands
-from procedures.situations import cases
+from procedures.situations import Upgrade, cases
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -13,6 +13,13 @@ def pytest_generate_tests(metafunc):
     if "command" in metafunc.fixturenames:
         metafunc.parametrize("database, situation_class, command",
                              list(cases(all_commands(build_folder(metafunc.config)))))
+
+
+def pytest_runtest_setup(item):
+    """Nothing can be downloaded from within the sandbox of a lab."""
+    if hasattr(item, "callspec") and item.callspec.params.get("situation_class") is Upgrade:
+        BENCH.clear()
+        Upgrade.fetch()
 
 
 @shared_lab

@@ -9,6 +9,7 @@ import pytest
 
 from expect import run, wait_for
 from lab import PORT, SERVICE, VIP
+from major.majorlab import MajorLab, all_programs
 from observer import unused_numbers
 from pairlab import exit_of, fit_pair, reported
 from postgres.test_disasters import UPSTREAM, Site, wait_for_row
@@ -23,6 +24,7 @@ class Situation:
     databases = ("postgres",)
     lease = LONG_LEASE
     may_act_again = False  # when the repetition finds the work done
+    changes = range(1, 100)  # at which the command is killed, until it ends before one
 
     def __init__(self, lab):
         self.lab = lab
@@ -217,6 +219,40 @@ class CopyOfUpstream(Upstream):
                              node.data_dir)
 
 
+class Upgrade(Pair):
+    """Each run needs a new lab, because an upgrade cannot be repeated."""
+    databases = ("postgres",)
+    # The survey, the order, and one that never comes. major/test_faults.py kills the command at each later moment.
+    changes = (2, 4, 100)
+
+    def __init__(self, build, labs):
+        super().__init__(None)
+        self.build, self.labs = build, labs
+
+    @staticmethod
+    def fetch():
+        return all_programs((15, 18))
+
+    @classmethod
+    @contextlib.contextmanager
+    def made(cls, build, _):
+        with contextlib.ExitStack() as labs:
+            yield cls(build, labs)
+
+    def begin(self, command):
+        self.labs.close()
+        self.lab = self.labs.enter_context(MajorLab(self.build, self.fetch()))
+        self.master = self.lab.start_pair().db1
+        self.writer = self.lab.write_by_address(unused_numbers(), patience_msec=30000)
+        wait_for_writes(self.writer)
+        return self.master
+
+    def end(self):
+        super().end()
+        record = self.lab.record()
+        assert (record["id"], record["version"], record["linked"], self.master.major()) == (1, 18, ["db2"], 18)
+
+
 # The procedures that do not begin with a healthy pair.
 SITUATIONS = {
     "bootstrap orders --initdb": Empty,
@@ -227,6 +263,7 @@ SITUATIONS = {
     "restore orders": Backup,
     "restore orders --open": Recovered,
     "remove orders": Removal,
+    "upgrade orders --to 18": Upgrade,
 }
 # A local procedure needs booted machines. This names the test that interrupts it there, as "FILE::TEST";
 # commands.with_shim() works on them too.

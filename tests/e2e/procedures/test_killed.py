@@ -1,6 +1,5 @@
 """Each procedure is killed before and after each of its steps, and is repeated. A new one gets this test unasked."""
 
-import itertools
 import signal
 
 import pytest
@@ -36,7 +35,7 @@ def after_the_kill(node, command, former):
 @pytest.mark.parametrize("side", ["before", "after"])
 def test_it_comes_to_the_same_end(situation, command, side):
     acts = {}
-    for number in itertools.count(1):
+    for number in situation.changes:
         node = situation.begin(command)
         before, former = acts_of(situation.lab), record_of(node)
         first = Command(node, command, side, number)
@@ -54,7 +53,7 @@ def test_it_comes_to_the_same_end(situation, command, side):
         situation.end()
         if not is_killed:
             break
-    assert number > 2, "the shim has missed the changes"
+    assert len(acts) > 2, "the shim has missed the changes"
     assert situation.may_act_again or all(some == acts[number] for some in acts.values()), acts
 
 

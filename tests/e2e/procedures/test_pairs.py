@@ -41,7 +41,7 @@ def is_harmless(first, second):
 
 @pytest.mark.long
 def test_the_second_is_refused_or_joins_and_the_first_is_undisturbed(situation, command):
-    lab, here = situation.lab, situation.begin(command)
+    here, lab = situation.begin(command), situation.lab
     first = hold(here, command)
     record = record_of(here)
     for node in lab.nodes.values():

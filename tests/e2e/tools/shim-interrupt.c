@@ -50,7 +50,7 @@ static void pass(const char *side, const char *change)
 
 /* --- Requests */
 
-/* The URL of a POST, or NULL. */
+/* The URL of a POST, or NULL. Renewals do not count: the slower the machine, the more there are. */
 static const char *post_of(CURL *curl)
 {
         CURLcode (*get)(CURL *, CURLINFO, ...);
@@ -60,7 +60,7 @@ static const char *post_of(CURL *curl)
         if (get(curl, CURLINFO_EFFECTIVE_METHOD, &method) != CURLE_OK ||
             strcmp(method, "POST") != 0 || get(curl, CURLINFO_EFFECTIVE_URL, &url) != CURLE_OK)
                 return NULL;
-        return url;
+        return strstr(url, "/survey/renew") ? NULL : url;
 }
 
 CURLMcode curl_multi_add_handle(CURLM *multi, CURL *curl)
