@@ -148,6 +148,30 @@ def test_check_finds_nothing_and_leaves_nothing(lab):
     assert wait_for("the same answer", lambda: answers(lab.one, requests[0])[n_answers:]) == [master]
 
 
+@pytest.mark.long
+def test_standby_writes_its_dirty_pages_while_it_prepares(lab):
+    def redo():
+        return lab.two.sql("SELECT redo_lsn FROM pg_control_checkpoint()")
+
+    for node in lab.nodes:
+        node.sql("CHECKPOINT")
+        lab.caught_up(lab.one, lab.two)
+    before = redo()
+    for _ in range(18):
+        lab.one.sql("SELECT pg_logical_emit_message(true, 'x', 'x'); SELECT pg_switch_wal()")
+    lab.caught_up(lab.one, lab.two)
+    expect(ask(lab.two))
+    assert redo() == before, "a dry run has made a restartpoint"
+    request = begin(lab.two, "prepare")
+    wait_for("its wait", lambda: any("dirty pages" in a.get("progress", "") for a in answers(lab.two, request)),
+             STEP_SECONDS)
+    expect(ask(lab.one, "prepare"))
+    expect(end(lab.two, request))
+    assert redo() != before
+    lab.one.agent.send({"type": "upgrade"})
+    wait_for("the prepared cluster to go", lambda: not os.path.exists(lab.one.scratch), STEP_SECONDS)
+
+
 @pytest.mark.parametrize("request_, words", [
     ({"to": VERSION}, "is not newer"),
     ({"to": "18"}, "is not newer"),

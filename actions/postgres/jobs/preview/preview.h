@@ -115,6 +115,10 @@ preview_check check_shared_files, check_preloaded, check_files, check_role_setti
 
 preview_check check_databases, check_contents;
 
+/* --- flush.c: These do nothing in a dry run. */
+
+preview_check flush_master, flush_standby;
+
 /* --- schema.c: The parts of pg_upgrade that can run beforehand. */
 
 preview_check check_restore, check_with_pg_upgrade;

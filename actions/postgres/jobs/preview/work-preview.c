@@ -31,6 +31,7 @@ static const struct {
         { check_shared_files,    HAS_SERVER,                 "the paths in settings" },
         { check_databases,       HAS_SERVER,                 "the databases" },
         { check_room,            HAS_SERVER,                 "the free space" },
+        { flush_master,          HAS_MASTER,                 "the dirty pages" },
         { scratch_create,        WITH_SCRATCH,               "the new initdb" },
         { check_preloaded,       HAS_CLUSTER,                "the preloaded libraries" },
         { check_files,           HAS_CLUSTER,                "the settings and pg_hba.conf" },
@@ -39,6 +40,7 @@ static const struct {
         { check_contents,        HAS_SCRATCH,                "the extensions and collations" },
         { check_restore,         HAS_MASTER | HAS_SCRATCH,   "the restore of the schema" },
         { check_with_pg_upgrade, HAS_MASTER | HAS_CLUSTER,   "the new cluster with pg_upgrade" },
+        { flush_standby,         HAS_SERVER,                 "the dirty pages" },
 };
 /* clang-format on */
 
