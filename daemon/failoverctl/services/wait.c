@@ -20,11 +20,20 @@ static bool hinders_master(const json_t *problem)
                problem_is(problem, PROBLEM_NOT_WRITABLE);
 }
 
+/* An upgrade leaves them on purpose, often for weeks. The text of an agent's finding ends with its code. */
+static bool tells_of_old_files(const json_t *problem)
+{
+        const char *code = strrchr(text_at(problem, "text"), '(');
+
+        return problem_is(problem, PROBLEM_DATABASE_NOTE) && code &&
+               strcmp(code, "(old_files)") == 0;
+}
+
 /* Some proofs never come, for example without clients. Past crashes are nothing to wait for. */
 static bool hinders_well(const json_t *problem)
 {
         return !problem_is(problem, PROBLEM_EVIDENCE_UNPROVED) &&
-               !problem_is(problem, PROBLEM_REPEATED_CRASHES);
+               !problem_is(problem, PROBLEM_REPEATED_CRASHES) && !tells_of_old_files(problem);
 }
 
 static const struct goal {
