@@ -12,6 +12,7 @@
 
 #define STAGE_READY "ready"
 #define STAGE_LEADS "leads"
+#define RESTART_PAUSE (3 * USEC_PER_SEC)
 /* Patroni sets these itself. */
 #define OWN_PARAMETERS                                                                             \
         "@(listen_addresses|port|cluster_name|hba_file|ident_file|synchronous_standby_names|primary_*|recovery_*|restore_command)"
@@ -272,6 +273,29 @@ static enum ctl_exit start_patroni(struct run *r)
         return host_restore_unit(h, value_at(h->facts, "process"));
 }
 
+/*
+ * While its store still has the record of its last run, Patroni takes the stand-in for another node of its name, and
+ * exits. Not every unit starts it again.
+ */
+static enum step_state look_at_start(struct run *r)
+{
+        struct handover *h = r->userdata;
+        const char *unit = handover_fact(h, "process.unit");
+        json_auto_t *answer = rest_ask_here(h, "/liveness");
+
+        if (!r->has_acted)
+                return STEP_READY;
+        if (integer_at(answer, "status") != 0)
+                return STEP_DONE;
+        ctl_pause(ASKING_INTERVAL);
+        if (!manager_is_active(unit)) {
+                ctl_pause(RESTART_PAUSE);
+                manager_forget_failure(unit); /* or systemd would limit the starts */
+                (void)HOST_SYSTEMCTL(h, "start", unit); /* the next look tells */
+        }
+        return run_wait(r, "Patroni does not answer here yet; see \"journalctl -u %s\"", unit);
+}
+
 static enum step_state look_at_standbys(struct run *r)
 {
         struct handover *h = r->userdata;
@@ -419,7 +443,7 @@ static const struct step steps[] = {
         { "port",     "give Patroni's port up", .applies = has_database, .look = look_at_port, .act = close_port, LIMITED },
         { "store",    "give Patroni the settings and slots that are new", .applies = is_primary, .act = prepare_store },
         { "turn",     "wait until Patroni leads on the primary", .applies = is_standby, .look = look_at_turn, PATIENT },
-        { "start",    "enable and start Patroni, paused", .applies = has_database, .act = start_patroni },
+        { "start",    "enable and start Patroni, paused", .applies = has_database, .look = look_at_start, .act = start_patroni, LIMITED },
         { "follow",   "wait until replication runs under Patroni", .applies = is_primary, .look = look_at_standbys, PATIENT },
         { "sync",     "turn Patroni's synchronous mode on", .applies = is_sync_primary, .act = turn_sync_on },
         { "unpin",    "leave the choice of synchronous standbys to Patroni", .applies = is_sync_primary, .look = look_at_sync, .act = unpin, LIMITED },
