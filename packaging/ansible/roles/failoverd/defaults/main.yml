@@ -4,6 +4,7 @@ failoverd_group: failoverd
 failoverd_role: member
 failoverd_package_signed: false
 failoverd_secure: false
+failoverd_postgresql_upgrade: false
 failoverd_vips: []
 failoverd_tokens: []
 failoverd_cluster_options: {}

@@ -43,6 +43,10 @@ argument_specs:
       failoverd_postgresql_version:
         description: The major version. Required with PostgreSQL.
         type: int
+      failoverd_postgresql_upgrade:
+        description: Allows a major upgrade, if the database is older than that version. Only a backup can undo it.
+        type: bool
+        default: false
       failoverd_database_packages:
         description: >-
           The packages of the database, which are installed but never upgraded. The default is the distribution's,

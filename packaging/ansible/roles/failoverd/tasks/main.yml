@@ -9,6 +9,10 @@
     - name: Install the packages
       ansible.builtin.import_tasks: install.yml
 
+    - name: Compare PostgreSQL's version with the inventory's
+      ansible.builtin.include_tasks: major.yml
+      when: failoverd_database == 'postgresql' and failoverd_has_database and failoverd_was_running
+
     - name: Configure and start failoverd
       ansible.builtin.import_tasks: configure.yml
 
