@@ -23,6 +23,12 @@ bench-large: newest-patroni
 	$(Q)tests/lib/deps.sh check sysbench
 	$(Q)$(SCRIPT) tests/bench/bench-large.py --build $(BUILD) $(BENCH)
 
+# The pause of a major upgrade, beside pg_upgrade's own time.
+.PHONY: bench-upgrade
+bench-upgrade: all $$(E2E_TOOLS)
+	$(Q)tests/lib/deps.sh check sysbench
+	$(Q)$(SCRIPT) tests/bench/bench-upgrade.py --build $(BUILD) $(BENCH)
+
 .PHONY: bench-relay-log
 bench-relay-log: all $$(E2E_TOOLS)
 	$(Q)$(SCRIPT) tests/bench/bench-relay-log.py --build $(BUILD)

@@ -22,13 +22,13 @@ class Workload:
         self.lab, self.rate = lab, self.usual_rate if rate is None else rate
         self.tables, self.large_rows = range(1, int(TABLES * scale) + 1), int(LARGE_ROWS * scale)
         self.cache_mib, self.log_mib = int(CACHE_MIB * scale), int(LOG_MIB * scale)
-        self.dirty_goal = DIRTY_MIB * scale
+        self.dirty_goal, self.rows = DIRTY_MIB * scale, ROWS
 
     def each(self, node, statement, tables):
         small = [tables[n:n + 50] for n in range(LARGE_TABLES, len(tables), 50)]
         for group in [[n] for n in tables[:LARGE_TABLES]] + small:
-            node.sql("".join(statement.format(table="sbtest%d" % n, rows=self.large_rows if n <= LARGE_TABLES else ROWS)
-                             for n in group))
+            rows = self.large_rows if group[0] <= LARGE_TABLES else self.rows
+            node.sql("".join(statement.format(table="sbtest%d" % n, rows=rows) for n in group))
 
     def sysbench(self, node, n_tables, n_rows, n_clients, rate):
         return self.lab.follow_program(
@@ -39,7 +39,7 @@ class Workload:
     def start_load(self, node):
         """Half of it is spread over all pages, and half over all tables."""
         return [self.sysbench(node, *reach, BUSY_CLIENTS // 2, self.rate // 2)
-                for reach in ((LARGE_TABLES, self.large_rows), (len(self.tables), ROWS))]
+                for reach in ((LARGE_TABLES, self.large_rows), (len(self.tables), self.rows))]
 
     def start_idlers(self, node):
         """Together they send one transaction a second."""
