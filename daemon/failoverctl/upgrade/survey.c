@@ -5,7 +5,7 @@
 
 #define RENEW_INTERVAL (2 * USEC_PER_SEC)
 #define FIRST_WORD_WITHIN (60 * USEC_PER_SEC) /* an agent says at once that it has begun */
-#define SURVEY_LIMIT (4 * 3600 * USEC_PER_SEC) /* an agent gives up earlier if it stands still */
+#define SURVEY_LIMIT (USEC_PER_SEC * 3600 * 4) /* an agent gives up earlier if it stands still */
 
 enum { HTTP_GONE = 404, HTTP_BUSY = 409 };
 

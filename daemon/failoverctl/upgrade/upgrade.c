@@ -100,11 +100,17 @@ static enum step_state look_at_survey(struct run *r, struct survey *s)
 
 /* --- Whether to begin */
 
+/* Another command is looked for first: the member would only name the state that it has caused. */
 static enum step_state try_order(struct run *r)
 {
+        const struct problem_claim claim = { .node = r->here,
+                                             .covers_service = true,
+                                             .procedure = r->procedure->name };
         _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
-        char url[CTL_URL_SIZE];
+        char url[CTL_URL_SIZE], conflict[PROBLEM_TEXT_SIZE];
 
+        if (problems_find_conflict(r->status, r->service, &claim, conflict))
+                return run_end(r, CTL_REFUSED, "refused: %s", conflict);
         make_order_url(r, url);
         ctl_url_add(url, "dry_run", "true");
         order_ask(r->c, CTL_GET, url, &a);
@@ -346,7 +352,11 @@ static void tell_what_is_left(const struct ctl *c, const struct upgrade *u)
                "- If you keep backups of the store, take a new one with \"failoverctl backup\".\n"
                "- When you no longer need the old files, run: failoverctl upgrade %s --remove-old\n",
                u->version, c->options.arguments[0]);
-        (void)survey_print(&u->preparation, c, "note");
+        if (u->preparation.nodes)
+                (void)survey_print(&u->preparation, c, "note");
+        else /* the command that has begun the upgrade had the nodes' notes */
+                puts("- Update the extensions in each database with ALTER EXTENSION ... UPDATE.\n"
+                     "- If you use pgBackRest, make sure that pg1-path names the data directory on every node.");
 }
 
 enum ctl_exit ctl_upgrade(struct ctl *c)

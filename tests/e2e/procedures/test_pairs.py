@@ -17,8 +17,6 @@ REFUSED = 4
 SWITCHOVER = "switchover " + SERVICE
 # Whatever else runs, these would be refused, and say so first.
 OWN_REASONS = ("already done", "has no master", "its database is open")
-# An upgrade tries its order before anything else, and names the state that forbids it, whoever has caused that.
-UPGRADE_REASONS = ("only PostgreSQL", "no working master", "is paused", "a change of master has been ordered")
 
 
 def seconds(lab):
@@ -27,8 +25,7 @@ def seconds(lab):
 
 def expect_refusal(node, command, *names):
     said = Command(node, command).expect(REFUSED).said
-    reasons = OWN_REASONS + (UPGRADE_REASONS if command.startswith("upgrade ") else ())
-    assert all(name in said for name in names) or any(reason in said for reason in reasons), (command, said)
+    assert all(name in said for name in names) or any(reason in said for reason in OWN_REASONS), (command, said)
 
 
 def state_of(lab):
