@@ -165,6 +165,7 @@ def kill_at_each_step(machine, words, meanwhile=lambda: None):
 def test_three_databases_become_strict_although_each_step_is_killed(machines):
     lab = machines
     install(lab, *lab.machines.values())
+    psql(lab.db2, "SELECT pg_switch_wal()")  # as archiving does: unused, but ahead of db1
     said = type_in(lab.db1, "failoverctl setup --dry-run", "db2=10.0.0.2 10.0.0.3", "db2=10.0.0.2 witness=10.0.0.3",
                    ADDRESS, "", "")
     assert "write a machine as" in said and "from sync to strict" in said and 'service "main"' in said

@@ -339,13 +339,17 @@ static void give_back(struct run *r)
                                       unit); /* it complains */
 }
 
+/*
+ * Each other machine has found its database unused, or has moved it away. An unused one may still have written more
+ * WAL than this one, for example with archiving, and "bootstrap" would ask about that.
+ */
 static enum ctl_exit bootstrap(struct run *r)
 {
         struct setup *s = setup_of(r);
         enum ctl_exit exit_status = release(r);
 
         if (exit_status == CTL_YES)
-                exit_status = setup_order(s, SETUP_ARGV("bootstrap", "--if-needed",
+                exit_status = setup_order(s, SETUP_ARGV("bootstrap", "--if-needed", "--yes",
                                                         creates(r) ? "--initdb" : "--adopt",
                                                         restarts(r) ? "--restart" : NULL));
         if (exit_status != CTL_YES)
