@@ -40,7 +40,7 @@ def test_table_names_only_what_exists():
 
 
 def test_each_suite_belongs_to_some_source():
-    reached = chosen(*(path + "x.c" for path in tiers.SUITES), "tests/harness/tiers.py",
+    reached = chosen(*(path + "x.c" for path in tiers.SUITES), "tests/harness/tiers.py", "tests/mutate/trial.py",
                      "tests/mutants/test_mutants.py", "tests/mutants/test_programs.py", "tests/mutants/test_rules.py")
     assert [test for test in TESTS if test not in reached] == []
 
