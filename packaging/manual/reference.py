@@ -60,7 +60,8 @@ def detail(line: str) -> str:
 
 def command_section(command: Row, options: list[Row], shared: list[Row]) -> list[str]:
     own = [option for option in options if option["bit"] & command["options"]]
-    common = ["[--%s]" % " ".join(filter(None, [o["name"], o["value"]])) for o in own if o in shared]
+    common = ["[--%s]" % " ".join(filter(None, [o["name"], o["value"]])) for o in own
+              if o in shared and "--%s " % o["name"] not in command["arguments"]]
     usage = " ".join([command["name"], *common, *command["arguments"].split()])
     details = "\n\n".join(map(detail, (command["details"] or "").splitlines()))
     return ["### " + command["name"], wrap("`%s`: %s." % (usage, marked(command["meaning"]))),
