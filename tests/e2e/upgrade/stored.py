@@ -179,11 +179,12 @@ def without_backups(answer):
 
 
 def without_explanations(answer):
-    """The keys that version 1.1 derives from the entries of a history."""
+    """The keys that version 1.1 derives from the entries of a history, and the one that 1.2 adds to an account."""
     answer.pop("changes", None)
     for entry in answer.get("history", []) + answer.get("events", []) + answer.get("lost", []):
         for key in "loss", "summary", "unprotected_ms", "folded", "change":
             entry.pop(key, None)
+        equal(entry.get("account", {}).pop("crashed", False), False, "a crash that nobody has recorded")
     return answer
 
 
