@@ -17,12 +17,12 @@ struct phase {
 
 /* clang-format off */
 static const struct phase phases[UPGRADE_PHASES] = {
-        [UPGRADE_READY]    = { phase_ready },
-        [UPGRADE_STOP]     = { phase_stop, .begins_marker = true, .advances_marker = true },
-        [UPGRADE_SETTLE]   = { phase_settle, .begins_marker = true, .advances_marker = true },
-        [UPGRADE_CONVERT]  = { phase_convert, .advances_marker = true },
-        [UPGRADE_LINK]     = { phase_link, .advances_marker = true },
-        [UPGRADE_CONCLUDE] = { phase_conclude },
+        [UPGRADE_READY]    = { .run = phase_ready },
+        [UPGRADE_STOP]     = { .run = phase_stop, .begins_marker = true, .advances_marker = true },
+        [UPGRADE_SETTLE]   = { .run = phase_settle, .begins_marker = true, .advances_marker = true },
+        [UPGRADE_CONVERT]  = { .run = phase_convert, .advances_marker = true },
+        [UPGRADE_LINK]     = { .run = phase_link, .advances_marker = true },
+        [UPGRADE_CONCLUDE] = { .run = phase_conclude },
 };
 /* clang-format on */
 
