@@ -25,7 +25,7 @@ MODES = ["--seconds 15 --varied", "--seconds 15 --varied --sync", "--seconds 15 
          "--seconds 60 --etcd --sync", "--seconds 30 --orders", "--seconds 30 --orders --sync",
          "--seconds 30 --orders --etcd", "--seconds 30 --orders --fence", "--seconds 30 --ports",
          "--seconds 10 --network", "--seconds 10 --network --etcd", "--seconds 5 --twin --etcd",
-         "--seconds 5 --disaster"]
+         "--seconds 5 --disaster", "--seconds 30 --upgrade", "--seconds 30 --upgrade --sync --orders"]
 
 
 def version_of(*patterns: str) -> str:
