@@ -1,6 +1,7 @@
 /* When a master is suspended, when it continues, and when it gives up. */
 #include <string.h>
 
+#include "election/failover/failover-internal.h"
 #include "tests/lib/failover-rig.h"
 
 #define TIMEOUT (30 * USEC_PER_SEC)
@@ -240,6 +241,139 @@ static void timeout_ends_it(void **state)
         assert_gives_up(w);
 }
 
+static void promotion_of_a_standby_cluster_ends_it(void **state)
+{
+        struct world *w = suspend(*state);
+
+        w->view.deposed = true;
+        assert_gives_up(w);
+}
+
+static void next_epoch_that_comes_too_late_ends_it(void **state)
+{
+        struct world *w = suspend(*state);
+
+        hold(w, EPOCH + 5, EPOCH);
+        w->view.demote_at = w->view.now;
+        assert_gives_up(w);
+}
+
+/* Rule S3. */
+static void lease_that_names_a_later_epoch_means_a_shutdown(void **state)
+{
+        struct world *w = *state;
+
+        w->view.lease = FAILOVER_LEASE_FREE;
+        w->view.holder = 2;
+        w->view.epoch = EPOCH + 5;
+        pass(w, 2 * USEC_PER_SEC);
+        assert_int_equal(failover_state(w->f), FAILOVER_DEMOTING);
+        assert_null(find(w, FAILOVER_CAMPAIGN));
+}
+
+static void failover_ends_it_only_for_another_node_and_a_free_lease(void **state)
+{
+        struct world *w = suspend(*state);
+
+        w->view.order = (struct failover_order){ FAILOVER_ORDER_FAILOVER, EPOCH, 2, 1, false };
+        look(w);
+        assert_true(failover_may_suspend(w->f));
+        w->view.lease = FAILOVER_LEASE_FREE;
+        w->view.order.target = 1;
+        look(w);
+        assert_non_null(find(w, FAILOVER_CAMPAIGN));
+}
+
+static void request_for_the_lease_is_repeated_after_a_pause(void **state)
+{
+        struct world *w = suspend(*state);
+
+        w->view.lease = FAILOVER_LEASE_FREE;
+        look(w);
+        look(w);
+        assert_null(find(w, FAILOVER_CAMPAIGN));
+        w->view.now = failover_deadline(w->f);
+        look(w);
+        assert_int_equal(failover_state(w->f), FAILOVER_SUSPENDED);
+        assert_non_null(find(w, FAILOVER_CAMPAIGN));
+}
+
+/* Nobody else would answer it. */
+static void new_epoch_refuses_only_an_order_for_the_old_one(void **state)
+{
+        static const struct failover_order orders[] = {
+                { FAILOVER_ORDER_NONE, 0, 0, 0, false },
+                { FAILOVER_ORDER_SWITCHOVER, EPOCH + 2, 2, 1, false },
+                { FAILOVER_ORDER_SWITCHOVER, EPOCH + 2, 2, 1, false },
+        };
+        struct world *w = *state;
+
+        for (unsigned i = 0; i < 3; i++) {
+                (void)suspend(w);
+                w->view.order = orders[i];
+                hold(w, EPOCH + i + 1, EPOCH + i);
+                assert_continues(w);
+                assert_int_equal(find(w, FAILOVER_END_ORDER) != NULL, i == 2);
+        }
+        assert_false(find(w, FAILOVER_END_ORDER)->ok);
+}
+
+/* A restore of etcd can bring such a record back. */
+static void only_the_record_of_the_suspended_master_is_carried_over(void **state)
+{
+        struct world *w = *state;
+
+        for (node_id master = 1; master <= 2; master++) {
+                (void)suspend(w);
+                w->view.sync = (struct sync_record){ .epoch = EPOCH - 1,
+                                                     .master = master,
+                                                     .members = node_set_of(1) | node_set_of(2),
+                                                     .copies = 1,
+                                                     .order = { .id = master, .number = 1 } };
+                hold(w, master == 1 ? EPOCH : EPOCH + 5, EPOCH);
+                assert_continues(w);
+                assert_int_equal(find(w, FAILOVER_RECORD)->record.copies, 0);
+        }
+}
+
+static void running_step_is_cancelled(void **state)
+{
+        struct world *w = *state;
+
+        w->f->addresses.retry_at = w->view.now;
+        look(w);
+        assert_non_null(find_step(w, FAILOVER_STEP_ADDRESS_ADD));
+        assert_non_null(find(suspend(w), FAILOVER_CANCEL));
+}
+
+/* The same failure of the network has caused both. */
+static void time_without_addresses_counts_anew_afterwards(void **state)
+{
+        struct world *w = *state;
+
+        pass(w, USEC_PER_SEC);
+        w->view.unaddressed = true;
+        w->view.reports[2] = standby(1, 5000);
+        w->view.reports[2].heard = w->view.now;
+        look(w);
+        w->view.reports[2].heard = instant_after(w->view.now, 2 * USEC_PER_SEC);
+        (void)suspend(w);
+        hold(w, EPOCH, 0);
+        assert_continues(w);
+}
+
+static void switchover_that_has_made_this_master_is_not_refused_afterwards(void **state)
+{
+        struct world *w = suspend(*state);
+
+        w->view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, EPOCH - 1, 1, 1,
+                                                 false };
+        w->f->orders.has_arrived = true;
+        hold(w, EPOCH + 5, EPOCH);
+        assert_continues(w);
+        assert_true(find(w, FAILOVER_END_ORDER)->ok);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, make_master, free_world)
 
 int main(void)
@@ -258,6 +392,16 @@ int main(void)
                 TEST(operators_choice_ends_it),
                 TEST(stop_of_failoverd_ends_it),
                 TEST(timeout_ends_it),
+                TEST(promotion_of_a_standby_cluster_ends_it),
+                TEST(next_epoch_that_comes_too_late_ends_it),
+                TEST(lease_that_names_a_later_epoch_means_a_shutdown),
+                TEST(failover_ends_it_only_for_another_node_and_a_free_lease),
+                TEST(request_for_the_lease_is_repeated_after_a_pause),
+                TEST(new_epoch_refuses_only_an_order_for_the_old_one),
+                TEST(only_the_record_of_the_suspended_master_is_carried_over),
+                TEST(running_step_is_cancelled),
+                TEST(time_without_addresses_counts_anew_afterwards),
+                TEST(switchover_that_has_made_this_master_is_not_refused_afterwards),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
