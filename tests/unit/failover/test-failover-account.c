@@ -322,6 +322,212 @@ static void what_one_master_has_examined_says_nothing_about_the_next(void **stat
         failover_free(w.f);
 }
 
+/* The account of a promotion that a new process finds under way, with @own as its first sight of the database. */
+static struct failover_account resume_with(struct failover_report own, bool is_unflushed)
+{
+        struct world w;
+
+        setup(&w);
+        if (is_unflushed)
+                memcpy(own.facts.unflushed, setting, sizeof(setting));
+        w.view.reports[1] = own;
+        have_lease(&w);
+        look(&w);
+        w.view.reports[1] = (struct failover_report){ .known = true }; /* the agent restarts too */
+        end_step(&w, FAILOVER_STEP_PROMOTE, true, 0);
+        w.view.reports[1] = primary(20, 5000);
+        end_step(&w, FAILOVER_STEP_ADDRESS_ADD, true, 0);
+        return account_of(&w);
+}
+
+static void a_new_process_claims_no_certainty_but_passes_a_doubt_on(void **state)
+{
+        const struct failover_report crashed = { .known = true,
+                                                 .database = FAILOVER_DATABASE_CRASHED };
+
+        (void)state;
+        assert_int_equal(resume_with(standby(2, 5000), false).certainty, CERTAINTY_NONE);
+        assert_doubt(resume_with(crashed, true), setting);
+        assert_doubt(resume_with(standby(2, 5000), true), setting);
+}
+
+/* That its own data are in doubt must not turn a takeover from another node into a restart. */
+static void an_old_crash_here_does_not_hide_from_whom_this_node_takes_over(void **state)
+{
+        struct world w;
+
+        (void)state;
+        follow(&w);
+        memcpy(w.view.reports[1].facts.unflushed, setting, sizeof(setting));
+        assert_string_equal(take_over(&w).from, "db2");
+}
+
+/* The master's database is in @state, and is restarted in place. */
+static struct failover_account recover_from(struct world *w, enum failover_database_state state)
+{
+        struct failover_report *own = &w->view.reports[1];
+
+        memcpy(own->facts.unflushed, setting, sizeof(setting));
+        own->database = state;
+        own->role = state == FAILOVER_DATABASE_RUNNING ? FAILOVER_ROLE_STANDBY
+                                                       : FAILOVER_ROLE_PRIMARY;
+        look(w);
+        *own = primary(20, 5000);
+        end_step(w, FAILOVER_STEP_RESTART, true, 0);
+        end_step(w, FAILOVER_STEP_ADDRESS_ADD, true, 0);
+        return find(w, FAILOVER_HISTORY)->account;
+}
+
+static void each_restart_has_its_own_reason_and_its_own_doubt(void **state)
+{
+        struct failover_config c = config();
+        struct failover_account a;
+        struct world w;
+
+        (void)state;
+        c.options.crash_restart = true;
+        make_master_with(&w, c);
+        a = recover_from(&w, FAILOVER_DATABASE_CRASHED);
+        assert_doubt(a, setting);
+        assert_true(a.departure.trigger == TRIGGER_DATABASE && a.departure.crashed);
+        look(&w);
+        assert_int_equal(failover_departure(w.f, &w.view).trigger, TRIGGER_UNKNOWN);
+
+        /* A server that only hangs has lost nothing yet. */
+        a = recover_from(&w, FAILOVER_DATABASE_HUNG);
+        assert_int_equal(a.certainty, CERTAINTY_SAME_NODE);
+        assert_false(a.departure.crashed);
+        assert_doubt(recover_from(&w, FAILOVER_DATABASE_RUNNING), setting);
+        failover_free(w.f);
+}
+
+static void a_master_says_what_has_made_it_leave(void **state)
+{
+        static const struct {
+                enum failover_drain drain;
+                unsigned conditions;
+                enum failover_order_type order;
+                enum failover_trigger trigger;
+        } cases[] = {
+                { FAILOVER_DRAIN_MOVE, .trigger = TRIGGER_DRAIN },
+                { FAILOVER_DRAIN_MOVE, CONDITION_MAINTENANCE, .trigger = TRIGGER_MAINTENANCE },
+                { FAILOVER_DRAIN_STOP, CONDITION_MAINTENANCE, .trigger = TRIGGER_STOP },
+                { .order = FAILOVER_ORDER_SWITCHOVER, .trigger = TRIGGER_SWITCHOVER },
+                { .order = FAILOVER_ORDER_FAILOVER, .trigger = TRIGGER_FAILOVER },
+        };
+
+        (void)state;
+        for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+                struct world w;
+
+                make_master(&w);
+                w.view.reports[1].conditions = cases[i].conditions;
+                w.view.order = (struct failover_order){ cases[i].order, w.view.epoch, 2, 1, false };
+                drain(&w, cases[i].drain);
+                if (failover_is_preparing(w.f))
+                        end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 5000);
+                assert_int_equal(failover_departure(w.f, &w.view).trigger, cases[i].trigger);
+                w.view.holder = 2;
+                assert_int_equal(failover_departure(w.f, &w.view).trigger, TRIGGER_UNKNOWN);
+                failover_free(w.f);
+        }
+}
+
+static void trouble_with_closing_is_not_the_reason_for_it(void **state)
+{
+        struct world w;
+
+        (void)state;
+        make_master(&w);
+        w.view.reports[1].database = FAILOVER_DATABASE_DOWN;
+        look(&w);
+        end_step(&w, FAILOVER_STEP_ADDRESS_REMOVE, false, 0);
+        assert_int_equal(failover_state(w.f), FAILOVER_FENCED);
+        assert_int_equal(failover_departure(w.f, &w.view).trigger, TRIGGER_DATABASE);
+        failover_free(w.f);
+}
+
+static void no_bound_is_made_up(void **state)
+{
+        struct failover_view v = after_the_master();
+        struct world w;
+
+        (void)state;
+        v.reports[2].position.lsn = 9000;
+        assert_int_equal(account_in(&v).behind, 0); /* these were never acknowledged */
+        v.sync = (struct sync_record){ 0 };
+        v.reports[2].facts.upgrade = 1; /* a position in another database */
+        assert_int_equal(account_in(&v).behind, 0);
+
+        setup(&w); /* a process that has never seen the master serve */
+        account_campaign(w.f, &v);
+        assert_int_equal(w.f->change.account.unseen, 0);
+        w.f->config.has_database = false;
+        account_campaign(w.f, &v);
+        assert_int_equal(w.f->change.account.certainty, CERTAINTY_NO_COMMITS);
+        failover_free(w.f);
+}
+
+static void a_doubt_outlasts_the_agent_of_a_master_that_waits(void **state)
+{
+        struct world w;
+
+        (void)state;
+        make_master(&w);
+        w.view.paused = true;
+        w.view.reports[1].database = FAILOVER_DATABASE_CRASHED;
+        memcpy(w.view.reports[1].facts.unflushed, setting, sizeof(setting));
+        look(&w);
+        w.view.reports[1] = (struct failover_report){ .known = true };
+        look(&w);
+        w.f->change.cause_code = FAILOVER_CAUSE_RESTART;
+        assert_doubt(account_close(w.f, &w.view), setting);
+
+        /* There is nothing to lose without commits, or without a master before. */
+        w.view.follows = true;
+        assert_int_equal(account_close(w.f, &w.view).certainty, CERTAINTY_NO_COMMITS);
+        w.f->change.cause_code = FAILOVER_CAUSE_FIRST;
+        assert_string_equal(account_close(w.f, &w.view).from, "");
+        failover_free(w.f);
+}
+
+static void a_server_that_we_have_killed_has_not_crashed(void **state)
+{
+        struct world w;
+
+        (void)state;
+        make_master(&w);
+        w.view.reports[2].healthy = false;
+        w.view.reports[1].database = FAILOVER_DATABASE_HUNG;
+        look(&w);
+        w.view.reports[1].database = FAILOVER_DATABASE_CRASHED;
+        end_step(&w, FAILOVER_STEP_RESTART, false, 0);
+        assert_int_equal(failover_departure(w.f, &w.view).trigger, TRIGGER_STEP);
+        assert_false(failover_departure(w.f, &w.view).crashed);
+        failover_free(w.f);
+}
+
+static void a_lease_from_before_a_restart_is_the_reason_until_the_next_promotion(void **state)
+{
+        struct world w;
+
+        (void)state;
+        setup(&w);
+        w.view.lease = FAILOVER_LEASE_EARLIER;
+        w.view.holder = 1;
+        look(&w);
+        assert_int_equal(failover_departure(w.f, &w.view).trigger, TRIGGER_LEASE);
+        end_step(&w, FAILOVER_STEP_ADDRESS_REMOVE, true, 0);
+        end_step(&w, FAILOVER_STEP_DEMOTE, true, 0);
+        w.view.lease = FAILOVER_LEASE_FREE;
+        look(&w);
+        have_lease(&w);
+        look(&w);
+        assert_int_equal(failover_state(w.f), FAILOVER_PROMOTING);
+        assert_int_equal(failover_departure(w.f, &w.view).trigger, TRIGGER_UNKNOWN);
+        failover_free(w.f);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -337,6 +543,16 @@ int main(void)
                 cmocka_unit_test(the_old_masters_reason_counts_only_if_it_explains_the_change),
                 cmocka_unit_test(a_failed_promotion_does_not_erase_the_doubt),
                 cmocka_unit_test(what_one_master_has_examined_says_nothing_about_the_next),
+                cmocka_unit_test(a_new_process_claims_no_certainty_but_passes_a_doubt_on),
+                cmocka_unit_test(an_old_crash_here_does_not_hide_from_whom_this_node_takes_over),
+                cmocka_unit_test(each_restart_has_its_own_reason_and_its_own_doubt),
+                cmocka_unit_test(a_master_says_what_has_made_it_leave),
+                cmocka_unit_test(trouble_with_closing_is_not_the_reason_for_it),
+                cmocka_unit_test(no_bound_is_made_up),
+                cmocka_unit_test(a_doubt_outlasts_the_agent_of_a_master_that_waits),
+                cmocka_unit_test(a_server_that_we_have_killed_has_not_crashed),
+                cmocka_unit_test(
+                        a_lease_from_before_a_restart_is_the_reason_until_the_next_promotion),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -20,6 +20,7 @@ enum circumstance {
         ALONE = 1 << 11,
         GTIDS = 1 << 12,
         UNREAD = 1 << 13, /* the agent has not found the end of the log yet */
+        NOWHERE = 1 << 14, /* nor any position */
 };
 
 struct situation {
@@ -65,6 +66,11 @@ static const struct situation situations[] = {
         { "a dead server, and a long replay", IS_GONE,  BACKLOG,                          0,   LIMIT, true },
         { "its processes are ending",         ENDS,     0,                                0,   0,     false },
         { "the same, with a slot",            ENDS,     LOCAL_SLOT,                       0,   LIMIT, false },
+        { "a stopped one is started again",   FAILOVER_DATABASE_DOWN, LOCAL_SLOT,         0,   NEVER, true },
+        { "GTIDs alone promise nothing",      IS_GONE,  LACKS | LAGS | GTIDS,             0,   LIMIT, true },
+        { "a position that is not known",     HANGS,    NOWHERE,                          0,   LIMIT, false },
+        { "a dead server is not busy",        IS_GONE,  WORKS,                            0,   0,     false },
+        { "another server in its place",      FAILOVER_DATABASE_FOREIGN, LOCAL_SLOT,      0,   0,     false },
         { "nothing is left to recover",       FAILOVER_DATABASE_ABSENT, LOCAL_SLOT,       0,   0,     false },
 };
 /* clang-format on */
@@ -103,6 +109,7 @@ static void break_down(struct world *w, const struct situation *s)
         own->facts.has_more = s->circumstances & UNREAD;
         own->facts.replay_left = s->estimate * USEC_PER_SEC;
         own->facts.commits_end = s->circumstances & NO_COMMITS ? own->position.lsn - 1 : 0;
+        own->position.lsn = s->circumstances & NOWHERE ? 0 : own->position.lsn;
         look(w);
 }
 
@@ -198,6 +205,72 @@ static void a_busy_server_without_a_standby_is_not_restarted_at_once(void **stat
         failover_free(w.f);
 }
 
+static void a_busy_server_is_restarted_in_place_at_the_limit(void **state)
+{
+        static const unsigned circumstances[] = { ALONE, ON_CRASH_RESTART };
+
+        (void)state;
+        for (size_t i = 0; i < 2; i++) {
+                struct world w;
+
+                serve(&w, circumstances[i]);
+                w.view.demote_at = INSTANT_FOREVER;
+                break_down(&w, &(struct situation){ .database = HANGS, .circumstances = WORKS });
+                assert_true(instant_until(failover_deadline(w.f), w.view.now) <=
+                            LIMIT * USEC_PER_SEC);
+                pass(&w, LIMIT * USEC_PER_SEC);
+                assert_int_equal(failover_state(w.f), FAILOVER_RESTARTING);
+                failover_free(w.f);
+        }
+}
+
+static void the_time_without_an_agent_does_not_count(void **state)
+{
+        struct world w;
+
+        (void)state;
+        serve(&w, LOCAL_SLOT);
+        break_down(&w, &(struct situation){ .database = FAILOVER_DATABASE_UNKNOWN });
+        pass(&w, 20 * USEC_PER_SEC);
+        break_down(&w, &(struct situation){ .database = HANGS });
+        assert_int_equal(seconds_until_it_gives_way(&w), LIMIT);
+        failover_free(w.f);
+}
+
+static void a_wait_is_explained_while_it_lasts_unless_it_is_for_an_ordinary_start(void **state)
+{
+        static const struct situation phases[] = {
+                { .database = RECOVERS, .circumstances = CRASHED },
+                { .database = FAILOVER_DATABASE_RUNNING },
+                { .database = HANGS, .circumstances = WORKS },
+                { .database = RECOVERS },
+        };
+        struct world w;
+
+        (void)state;
+        serve(&w, LOCAL_SLOT);
+        for (size_t i = 0; i < sizeof(phases) / sizeof(phases[0]); i++) {
+                break_down(&w, &phases[i]);
+                assert_int_equal(failover_patience(w.f) != NULL, phases[i].circumstances != 0);
+        }
+        failover_free(w.f);
+}
+
+static void a_new_process_that_finds_a_recovery_has_a_limit_too(void **state)
+{
+        struct world w;
+        struct failover_config c = config();
+
+        (void)state;
+        serve(&w, LOCAL_SLOT);
+        break_down(&w, &(struct situation){ .database = RECOVERS, .circumstances = CRASHED });
+        failover_free(w.f);
+        w.f = failover_new(&c, w.view.now);
+        look(&w);
+        assert_int_equal(seconds_until_it_gives_way(&w), LIMIT);
+        failover_free(w.f);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -206,6 +279,11 @@ int main(void)
                 cmocka_unit_test(a_second_crash_and_the_end_of_a_pause_get_the_whole_limit),
                 cmocka_unit_test(the_wait_ends_when_a_failover_becomes_free),
                 cmocka_unit_test(a_busy_server_without_a_standby_is_not_restarted_at_once),
+                cmocka_unit_test(a_busy_server_is_restarted_in_place_at_the_limit),
+                cmocka_unit_test(the_time_without_an_agent_does_not_count),
+                cmocka_unit_test(
+                        a_wait_is_explained_while_it_lasts_unless_it_is_for_an_ordinary_start),
+                cmocka_unit_test(a_new_process_that_finds_a_recovery_has_a_limit_too),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -283,6 +283,49 @@ static void position_with_its_set_is_recorded_in_the_room_that_there_is(void **s
         assert_int_equal(back.lsn, 150);
 }
 
+static void loss_is_the_larger_count_if_the_masters_set_is_partial(void **state)
+{
+        struct failover_position master = with(2, "0-1-100"), standby = with(2, "0-1-90");
+
+        (void)state;
+        master.lsn += 50; /* in a domain that was left out */
+        assert_int_equal(position_missing(&standby, &master), 10);
+        master.gtids.partial = true;
+        assert_int_equal(position_missing(&standby, &master), 60);
+        standby.lsn += 100;
+        assert_int_equal(position_missing(&standby, &master), 10);
+
+        /* The standby may have those that it does not name. */
+        standby.gtids.partial = true;
+        assert_int_equal(position_missing(&standby, &master), 0);
+}
+
+static void partial_set_does_not_bridge_two_timelines(void **state)
+{
+        struct failover_position a = with(2, "0-1-100");
+        const struct failover_position later = with(3, "0-1-100,0-2-101");
+
+        (void)state;
+        a.gtids.partial = true;
+        assert_int_equal(position_compare(&a, &later, NULL), POSITION_DIVERGED);
+}
+
+static void no_set_outlives_its_position(void **state)
+{
+        const struct failover_position reported = with(2, "0-1-105");
+        struct failover_position p = with(2, "0-1-100");
+        uint8_t bytes[POSITION_BYTES];
+        struct reader r = reader_of(bytes, sizeof(bytes));
+
+        (void)state;
+        assert_true(position_update(&p, &reported));
+        assert_int_equal(position_missing(&p, &reported), 0);
+        position_encode(&here, bytes);
+        position_get(&r, &p);
+        assert_false(position_counts_transactions(&p));
+        assert_false(position_recall(bytes, POSITION_BYTES - 8, &p));
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -301,6 +344,9 @@ int main(void)
                 cmocka_unit_test(numbers_decide_when_one_side_names_nothing),
                 cmocka_unit_test(distance_has_its_unit),
                 cmocka_unit_test(position_with_its_set_is_recorded_in_the_room_that_there_is),
+                cmocka_unit_test(loss_is_the_larger_count_if_the_masters_set_is_partial),
+                cmocka_unit_test(partial_set_does_not_bridge_two_timelines),
+                cmocka_unit_test(no_set_outlives_its_position),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

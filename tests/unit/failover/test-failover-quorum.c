@@ -211,6 +211,49 @@ static void a_proof_outlasts_a_restart_only_if_nothing_could_be_acknowledged(voi
         ASSERT_SPOILS(outlasts_a_restart, sound, v.reports[1].position.lsn = 0);
 }
 
+/* It may have acknowledged commits as the master, and have been restored to where it was frozen. */
+static void a_promotion_ends_the_proof_of_a_frozen_standby(void **state)
+{
+        struct world w = { .view = with_master() };
+        struct failover_view vacant = w.view;
+
+        (void)state;
+        w.f = failover_new(&config, w.view.now);
+        assert_true(is_confirmed(&w));
+        lose_master(&vacant);
+        w.view = vacant;
+        assert_true(is_confirmed(&w));
+        w.view.lease = FAILOVER_LEASE_OURS;
+        w.view.demote_at = INSTANT_FOREVER;
+        w.view.sync.epoch = w.view.epoch;
+        look(&w);
+        assert_int_equal(failover_state(w.f), FAILOVER_PROMOTING);
+        w.view.reports[1].database = FAILOVER_DATABASE_DOWN;
+        look(&w);
+        w.view = vacant;
+        assert_false(is_confirmed(&w));
+        failover_free(w.f);
+}
+
+static void an_upgrade_that_has_kept_the_data_vouches_for_one_start(void **state)
+{
+        struct world w = { .view = with_master() };
+
+        (void)state;
+        w.f = failover_new(&config, w.view.now);
+        w.f->upgrade.is_intact = true;
+        w.f->upgrade.settles_by = INSTANT_FOREVER;
+        lose_master(&w.view);
+        w.view.reports[1].frozen = false;
+        for (unsigned i = 0; i < 2; i++) {
+                w.view.reports[1].database = FAILOVER_DATABASE_DOWN;
+                look(&w);
+                w.view.reports[1].database = FAILOVER_DATABASE_RUNNING;
+                assert_int_equal(is_confirmed(&w), i == 0);
+        }
+        failover_free(w.f);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -225,6 +268,8 @@ int main(void)
                         only_a_serving_master_that_was_heard_since_the_start_confirms_a_database),
                 cmocka_unit_test(the_second_restart_needs_a_new_proof_and_a_hang_needs_none),
                 cmocka_unit_test(a_proof_outlasts_a_restart_only_if_nothing_could_be_acknowledged),
+                cmocka_unit_test(a_promotion_ends_the_proof_of_a_frozen_standby),
+                cmocka_unit_test(an_upgrade_that_has_kept_the_data_vouches_for_one_start),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
