@@ -217,6 +217,89 @@ static void a_living_upstream_or_a_better_node_bars_the_promotion(void **state)
         failover_free(w.f);
 }
 
+static bool may_be_promoted(const struct failover_view *v)
+{
+        struct failover_config witness = config;
+        char why[FAILOVER_REASON_SIZE] = "left over";
+
+        witness.self = NODE_NOBODY;
+        return !failover_objects_to_promotion(&witness, v, why);
+}
+
+static void a_promotion_needs_a_working_leader_and_ignores_nodes_that_cannot_lead(void **state)
+{
+        struct world w;
+
+        (void)state;
+        lead(&w);
+        failover_free(w.f);
+        w.view.lease = FAILOVER_LEASE_THEIRS;
+        w.view.reports[2].position.lsn++;
+        w.view.reports[2].healthy = false;
+        ASSERT_SPOILS(may_be_promoted, w.view, v.reports[2].healthy = true);
+        ASSERT_SPOILS(may_be_promoted, w.view, v.follows = false);
+        ASSERT_SPOILS(may_be_promoted, w.view, v.now.usec += 10 * USEC_PER_SEC);
+        ASSERT_SPOILS(may_be_promoted, w.view, v.reports[1].database = FAILOVER_DATABASE_HUNG);
+}
+
+static void a_stale_node_is_clean_only_under_a_lease_that_it_got_afterwards(void **state)
+{
+        struct world w;
+
+        (void)state;
+        lead(&w);
+        w.view.stale = node_set_of(1);
+        w.view.stale_epoch = EPOCH;
+        assert_true(failover_is_stale(w.f, &w.view));
+        w.view.stale_epoch--;
+        assert_false(failover_is_stale(w.f, &w.view));
+        failover_free(w.f);
+}
+
+static void only_the_leader_removes_the_record_from_before_the_attachment(void **state)
+{
+        struct world w;
+
+        (void)state;
+        lead(&w);
+        w.view.sync =
+                (struct sync_record){ .order.id = 1, .epoch = 1, .master = 2, .members = 1 << 2 };
+        look(&w);
+        assert_int_equal(find_effect(&w, FAILOVER_RECORD)->record.members, 0);
+        w.view.lease = FAILOVER_LEASE_THEIRS;
+        w.view.sync.order.id++;
+        look(&w);
+        assert_null(find_effect(&w, FAILOVER_RECORD));
+
+        /* Nor does a former leader claim anything when its cluster is promoted. */
+        w.view.follows = false;
+        w.view.is_in_turn = true;
+        look(&w);
+        assert_null(find_effect(&w, FAILOVER_RECORD));
+        failover_free(w.f);
+}
+
+/* It acknowledges no commits, so it has none to lose, and nothing to freeze. */
+static void a_leader_is_neither_suspended_nor_waited_for(void **state)
+{
+        struct failover_config c = config;
+        struct failover_verdict verdicts[MEMBERS_MAX];
+        struct world w;
+
+        (void)state;
+        c.options.suspend_timeout = c.options.recovery_timeout = 30 * USEC_PER_SEC;
+        lead(&w);
+        failover_configure(w.f, &c);
+        assert_false(failover_may_suspend(w.f));
+        assert_int_equal(failover_rank(&c, &w.view, verdicts), 2);
+        assert_false(verdicts[1].eligible); /* nor its own successor */
+        w.view.reports[1].position.lsn++;
+        w.view.reports[1].database = FAILOVER_DATABASE_HUNG;
+        look(&w);
+        assert_int_equal(failover_state(w.f), FAILOVER_DEMOTING);
+        failover_free(w.f);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -230,6 +313,11 @@ int main(void)
                 cmocka_unit_test(the_promotion_waits_for_the_record_of_synchronous_replication),
                 cmocka_unit_test(the_record_from_before_the_attachment_bars_no_leader),
                 cmocka_unit_test(a_living_upstream_or_a_better_node_bars_the_promotion),
+                cmocka_unit_test(
+                        a_promotion_needs_a_working_leader_and_ignores_nodes_that_cannot_lead),
+                cmocka_unit_test(a_stale_node_is_clean_only_under_a_lease_that_it_got_afterwards),
+                cmocka_unit_test(only_the_leader_removes_the_record_from_before_the_attachment),
+                cmocka_unit_test(a_leader_is_neither_suspended_nor_waited_for),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
