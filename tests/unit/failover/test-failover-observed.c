@@ -88,6 +88,34 @@ static void donor_is_the_last_resort(void **state)
         failover_free(w.f);
 }
 
+static void address_leaves_a_primary_that_hangs_but_not_in_manual_mode(void **state)
+{
+        struct world w = master_beside_a_reader();
+        struct failover_config manual = config;
+
+        (void)state;
+        manual.options.automatic = false;
+        failover_configure(w.f, &manual);
+        w.view.reports[1].database = FAILOVER_DATABASE_HUNG;
+        assert_int_equal(next_state(&w), FAILOVER_MASTER);
+        failover_configure(w.f, &config);
+        assert_int_equal(next_state(&w), FAILOVER_DEMOTING);
+        failover_free(w.f);
+}
+
+static void suspended_holder_gives_up_when_its_database_is_no_primary(void **state)
+{
+        struct world w = master_beside_a_reader();
+
+        (void)state;
+        w.view.now = w.view.demote_at;
+        w.view.tenure = (struct failover_tenure){ .epoch = 20, .suspend_until = INSTANT_FOREVER };
+        assert_int_equal(next_state(&w), FAILOVER_SUSPENDED);
+        w.view.reports[1].role = FAILOVER_ROLE_STANDBY;
+        assert_int_equal(next_state(&w), FAILOVER_DEMOTING);
+        failover_free(w.f);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -95,6 +123,8 @@ int main(void)
                 cmocka_unit_test(blind_observer_yields_only_to_a_primary),
                 cmocka_unit_test(new_observer_is_waited_for),
                 cmocka_unit_test(donor_is_the_last_resort),
+                cmocka_unit_test(address_leaves_a_primary_that_hangs_but_not_in_manual_mode),
+                cmocka_unit_test(suspended_holder_gives_up_when_its_database_is_no_primary),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -142,6 +142,59 @@ static void a_reader_of_a_cluster_that_elects_by_itself_counts(void **state)
         assert_prospect(&w, 2, "b would take over");
 }
 
+static node_id successor_in(const struct world *w)
+{
+        struct failover_prospect p;
+
+        failover_foresee(&w->config, &w->view, &w->voters, &p);
+        return p.successor;
+}
+
+static void no_failover_is_promised_to_a_reader_that_could_not_serve(void **state)
+{
+        enum { SOUND, SICK, DRAINED, SILENT, CLOSED, OUT_OF_SERVICE, NO_MASTER, CASES };
+
+        (void)state;
+        for (unsigned i = SOUND; i < CASES; i++) {
+                struct world w = whole;
+
+                w.config.observes = true;
+                w.view.reports[2] = (struct failover_report){
+                        .known = true,
+                        .database = FAILOVER_DATABASE_RUNNING,
+                        .role = i == OUT_OF_SERVICE ? FAILOVER_ROLE_NONE : FAILOVER_ROLE_STANDBY,
+                        .healthy = i != SICK,
+                        .drained = i == DRAINED,
+                };
+                w.view.now.usec = i == SILENT ? 10 * USEC_PER_SEC : 0;
+                w.view.reach.standbys[2] = i == CLOSED ? REACH_FAILED : REACH_PASSED;
+                w.view.lease = i == NO_MASTER ? FAILOVER_LEASE_UNUSED : FAILOVER_LEASE_THEIRS;
+                assert_int_equal(successor_in(&w), i == SOUND ? 2 : NODE_NOBODY);
+        }
+}
+
+static void the_last_master_is_a_standby_while_the_lease_is_free(void **state)
+{
+        struct failover_prospect p;
+        struct world w = whole;
+
+        (void)state;
+        w.view.lease = FAILOVER_LEASE_FREE;
+        failover_foresee(&w.config, &w.view, &w.voters, &p);
+        assert_int_equal(p.n_ready, 2);
+}
+
+static void an_old_reservation_makes_no_last_resort(void **state)
+{
+        struct world w = whole;
+
+        (void)state;
+        w.view.reserved_for = 2;
+        w.view.reports[2].checks = (struct failover_checks){ .color = FAILOVER_RED,
+                                                             .problem = "red" };
+        assert_prospect(&w, NODE_NOBODY, "no standby is ready; b: red");
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -151,6 +204,9 @@ int main(void)
                 cmocka_unit_test(a_red_standby_is_named_if_it_is_the_last_resort),
                 cmocka_unit_test(who_reaches_the_cloud_is_chosen_as_foreseen),
                 cmocka_unit_test(a_reader_of_a_cluster_that_elects_by_itself_counts),
+                cmocka_unit_test(no_failover_is_promised_to_a_reader_that_could_not_serve),
+                cmocka_unit_test(the_last_master_is_a_standby_while_the_lease_is_free),
+                cmocka_unit_test(an_old_reservation_makes_no_last_resort),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -102,6 +102,92 @@ static void only_a_primary_with_the_lease_is_the_fallback(void **state)
         assert_int_equal(run(&e, 1, 0), READERS_FALLBACK);
 }
 
+static enum readers_fitness fitness_in(struct readers *r, const struct failover_view *v,
+                                       uint64_t applied)
+{
+        char why[FAILOVER_REASON_SIZE];
+
+        return readers_look(r, &(struct readers_question){ &config, v, applied, 10 * USEC_PER_SEC },
+                            why);
+}
+
+static bool is_fit(const struct failover_view *v)
+{
+        return fitness_in(&(struct readers){ 0 }, v, 5000) != READERS_UNFIT;
+}
+
+static struct failover_view in_step(void)
+{
+        struct example e;
+
+        setup(&e);
+        e.view.reports[2] = primary(EPOCH, 5000);
+        e.view.reports[2].heard = e.view.now;
+        return e.view;
+}
+
+static void only_the_position_of_the_serving_master_shows_that_a_standby_is_current(void **state)
+{
+        struct failover_view sound = in_step();
+
+        (void)state;
+        ASSERT_SPOILS(is_fit, sound, v.lease = FAILOVER_LEASE_FREE);
+        ASSERT_SPOILS(is_fit, sound, v.reports[2].state = FAILOVER_PROMOTING);
+        ASSERT_SPOILS(is_fit, sound, v.reports[2].position.lsn = 0);
+        ASSERT_SPOILS(is_fit, sound, v.reports[1].upstream = 3);
+        ASSERT_SPOILS(is_fit, sound, v.reports[1].database = FAILOVER_DATABASE_HUNG);
+
+        sound.lease = FAILOVER_LEASE_OURS;
+        sound.reports[1] = sound.reports[2];
+        ASSERT_SPOILS(is_fit, sound, v.reports[1].state = FAILOVER_SUSPENDED);
+        ASSERT_SPOILS(is_fit, sound, v.reports[1].database = FAILOVER_DATABASE_CRASHED);
+}
+
+static bool misleads(const struct failover_view *v)
+{
+        return readers_would_be_misled(v, 1);
+}
+
+static void another_database_misleads_readers_if_that_is_known(void **state)
+{
+        struct failover_view sound = in_step();
+
+        (void)state;
+        sound.reports[1].position.system_id++;
+        ASSERT_SPOILS(misleads, sound, v.reports[1].position.system_id = 0);
+        ASSERT_SPOILS(misleads, sound, v.reports[2].position.system_id = 0);
+        ASSERT_SPOILS(misleads, sound, v.reports[2].state = FAILOVER_STANDBY);
+        ASSERT_SPOILS(misleads, sound, v.reports[1].role = FAILOVER_ROLE_PRIMARY);
+}
+
+static void what_the_old_master_has_taken_along_is_not_awaited(void **state)
+{
+        struct failover_view v = in_step();
+        struct readers r = { 0 };
+
+        (void)state;
+        assert_int_equal(fitness_in(&r, &v, 4000), READERS_UNFIT);
+        v.epoch++;
+        v.holder = v.reports[1].upstream = 3;
+        v.reports[3] = primary(v.epoch, 4000);
+        v.reports[3].heard = v.now;
+        assert_int_equal(fitness_in(&r, &v, 4000), READERS_PREFERRED);
+}
+
+static void frequent_reports_do_not_crowd_out_what_a_standby_is_about_to_reach(void **state)
+{
+        enum readers_fitness fitness = READERS_UNFIT;
+        struct failover_view v = in_step();
+        struct readers r = { 0 };
+
+        (void)state;
+        for (unsigned i = 0; i < 300; i++) {
+                v.reports[2].heard = v.now = instant_after(v.now, USEC_PER_SEC / 10);
+                fitness = fitness_in(&r, &v, ++v.reports[2].position.lsn - 50);
+        }
+        assert_int_equal(fitness, READERS_PREFERRED);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -109,6 +195,12 @@ int main(void)
                 cmocka_unit_test(a_standby_that_does_not_follow_grows_old_whatever_its_position),
                 cmocka_unit_test(a_diverged_standby_is_unfit_at_once),
                 cmocka_unit_test(only_a_primary_with_the_lease_is_the_fallback),
+                cmocka_unit_test(
+                        only_the_position_of_the_serving_master_shows_that_a_standby_is_current),
+                cmocka_unit_test(another_database_misleads_readers_if_that_is_known),
+                cmocka_unit_test(what_the_old_master_has_taken_along_is_not_awaited),
+                cmocka_unit_test(
+                        frequent_reports_do_not_crowd_out_what_a_standby_is_about_to_reach),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
