@@ -160,7 +160,7 @@ static bool last_master_may_return(struct failover *f, const struct failover_vie
 {
         struct instant limit = instant_after(f->candidacy.since, FAILOVER_RETURN_WAIT);
 
-        if (v->holder == NODE_NOBODY || v->holder == f->config.self || v->reserved_for == f->config.self ||
+        if (v->holder == NODE_NOBODY || v->holder == f->config.self ||
             v->reports[v->holder].database == FAILOVER_DATABASE_ABSENT ||
             !rank_is_behind_record(v, f->config.self) || !was_no_failure(f, v) || has_returned_with_less(f, v) ||
             instant_reached(limit, v->now))
