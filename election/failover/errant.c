@@ -81,7 +81,7 @@ static void compare(struct failover *f, const struct failover_view *v)
 
         n += n_strays;
         e->is_suspected = n > 0;
-        if (n > 0 && !was_suspected)
+        if (!was_suspected)
                 return;
         e->n = n;
         e->needs_rejoin = n > 0 && (e->needs_rejoin || !was_certain);
