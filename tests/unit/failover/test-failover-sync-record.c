@@ -285,6 +285,24 @@ static void before_an_upgrade_commits_the_record_rests_on_the_standbys_that_have
         }
 }
 
+/* Rule F3 is for a node without the lease. This one only waits for the store. */
+static void fencing_does_not_shut_down_a_holder_whose_claim_is_on_its_way(void **state)
+{
+        struct cluster c;
+
+        (void)state;
+        prepare(&c, (struct sync_policy)SYNC(1, CHOSEN));
+        c.config.options.fencing = (struct fencing_policy){ FENCING_UNVERIFIED, .devices = ALL };
+        c.w.view.fencing = (struct fencing_record){ .version = 1, .epoch = OLD_EPOCH, .node = 1 };
+        c.w.view.is_in_turn = true;
+        c.w.f = failover_new(&c.config, c.w.view.now);
+        grant(&c);
+        assert_true(store(&c));
+        look(&c.w);
+        assert_int_equal(failover_state(c.w.f), FAILOVER_PROMOTING);
+        failover_free(c.w.f);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -306,6 +324,7 @@ int main(void)
                         a_stranger_counts_from_the_first_answer_to_the_next_masters_record),
                 cmocka_unit_test(
                         before_an_upgrade_commits_the_record_rests_on_the_standbys_that_have_linked),
+                cmocka_unit_test(fencing_does_not_shut_down_a_holder_whose_claim_is_on_its_way),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
