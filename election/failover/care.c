@@ -126,7 +126,6 @@ static bool close_intruder(struct failover *f, const struct failover_view *v)
         care_drop(f);
         failover_note(f, "the database runs as a primary without the lease: shutting it down");
         /* It ends its clients first, and then writes down what a rejoin has to know; without that, all is copied. */
-        f->plan.demote_mode = FAILOVER_MODE_FAST;
         care_run(f, v, FAILOVER_STEP_DEMOTE, FAILOVER_STEP_LIMIT, NODE_NOBODY);
         f->effects[f->n_effects - 1].mode = FAILOVER_MODE_FAST;
         return true;
