@@ -142,6 +142,7 @@ static void a_rejoin_needs_a_master_that_serves_and_a_database_that_can_be_worke
         assert_true(rejoins(WITH(apart, t->view.follows = true, t->db2->writable = false)));
         assert_false(rejoins(WITH(apart, t->view.follows = true,
                                   stop_database(t->db2, FAILOVER_DATABASE_DOWN))));
+        assert_false(rejoins(WITH(apart, t->own->facts.upgrade = 1))); /* its outcome comes first */
         /* What a crashed database last said about its stream is void. */
         assert_true(rejoins(WITH(a_standby, t->own->database = FAILOVER_DATABASE_CRASHED)));
 }
@@ -170,6 +171,17 @@ static void a_failed_freeze_is_repeated_after_a_pause_that_does_not_delay_the_re
         assert_int_equal(current_step(botch(t, FAILOVER_STEP_FREEZE)), FAILOVER_STEP_NONE);
         grant(t, 3);
         *t->db3 = primary(t->view.epoch, 5000);
+        assert_true(rejoins(t));
+}
+
+static void a_hint_that_was_wrong_does_not_leave_a_standby_half_frozen(void **state)
+{
+        struct trio *t = *state;
+
+        botch(WITH(rejoining, AS_IT_IS), FAILOVER_STEP_REJOIN);
+        doubt_master(t);
+        assert_int_equal(step_after_look(t), FAILOVER_STEP_FREEZE);
+        t->view.doubted = false;
         assert_true(rejoins(t));
 }
 
@@ -338,6 +350,9 @@ static void a_database_that_had_to_be_closed_twice_is_started_after_a_pause(void
         assert_true(rejoins(close_intruder(WITH(a_standby, AS_IT_IS))));
         assert_int_equal(idle_time(close_intruder(t)), 500 * MSEC);
         assert_true(runs(t, FAILOVER_STEP_REJOIN));
+
+        *close_intruder(t)->own = standby(NODE_NOBODY, 5000); /* somebody else has started it */
+        assert_true(rejoins(t));
 }
 
 /* --- A master that has lost data */
@@ -395,6 +410,7 @@ static void that_finding_outlasts_the_master_but_not_the_timeline(void **state)
 
 static bool is_ahead_right_after(struct trio *t, bool *interruption)
 {
+        t->view.recorded_at = t->view.now;
         see(t);
         *interruption = !*interruption;
         let_pass(t, 10 * SEC);
@@ -433,6 +449,10 @@ static void a_candidate_waits_for_a_master_that_may_have_served_unheard(void **s
         assert_false(
                 waits_for_last_master(WITH(a_standby, lose(t, 2), see(t), t->silent = 0, see(t))));
         assert_true(waits_for_last_master(WITH(new_process, AS_IT_IS)));
+        /* A report that arrives after the end of the lease is no sign that this process has listened. */
+        assert_true(
+                waits_for_last_master(WITH(new_process, t->view.lease = FAILOVER_LEASE_FREE,
+                                           t->view.paused = true, see(t), t->view.paused = false)));
 }
 
 /* --- What people are told */
@@ -453,6 +473,7 @@ static void a_standby_counts_as_rejoining_only_briefly_and_while_that_can_succee
         assert_true(is_rejoining(WITH(a_standby, t->own->upstream = 3)));
 
         assert_false(is_rejoining(WITH(rejoining, t->view.paused = true)));
+        assert_false(is_rejoining(WITH(rejoining, t->config.has_database = false)));
         assert_false(is_rejoining(WITH(rejoining, t->own->database = FAILOVER_DATABASE_ABSENT)));
         assert_false(is_rejoining(WITH(rejoining, open_behind_our_back(t))));
 
@@ -554,6 +575,7 @@ int main(void)
                 TRIO_TEST(a_rejoin_needs_a_master_that_serves_and_a_database_that_can_be_worked_on),
                 TRIO_TEST(a_rejoin_turns_to_a_master_that_has_changed_meanwhile),
                 TRIO_TEST(a_failed_freeze_is_repeated_after_a_pause_that_does_not_delay_the_rejoin),
+                TRIO_TEST(a_hint_that_was_wrong_does_not_leave_a_standby_half_frozen),
                 TRIO_TEST(a_custom_agent_gets_twice_the_time_of_its_longest_failed_rejoin),
                 TRIO_TEST(what_a_change_of_master_waits_for_has_a_limit_even_while_it_advances),
                 TRIO_TEST(stale_data_stay_so_until_a_rejoin_or_a_clone_has_succeeded),

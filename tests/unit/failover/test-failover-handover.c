@@ -78,6 +78,15 @@ static void the_lease_is_reserved_only_for_a_target_that_has_everything(void **s
         assert_answer(t, OUTCOME_FAILED);
 }
 
+/* A shutdown with a target sends the last changes only to that one. */
+static void a_switchover_that_has_failed_shuts_down_for_all_standbys(void **state)
+{
+        struct trio *t = *state;
+
+        run_until(botch(WITH(shutting_down, AS_IT_IS), FAILOVER_STEP_DEMOTE), FAILOVER_STEP_DEMOTE);
+        assert_int_equal(step_of(t, FAILOVER_STEP_DEMOTE)->peer, NODE_NOBODY);
+}
+
 static void after_demote_does_not_make_the_master_forget_its_last_position(void **state)
 {
         struct trio *t = *state;
@@ -131,6 +140,7 @@ static void an_ordinary_switchover_lets_clients_finish_and_the_target_replay(voi
         preparing(t);
         assert_int_equal(step_of(t, FAILOVER_STEP_CHECKPOINT)->peer, 2);
         assert_false(step_of(t, FAILOVER_STEP_CHECKPOINT)->is_forced);
+        assert_false(failover_is_flushing(t->f)); /* nobody watches a custom agent's progress */
 }
 
 static bool serves_on_for_a_lagging_target(struct trio *t, bool is_watched, const char *error)
@@ -148,8 +158,8 @@ static void the_target_must_catch_up_first_unless_the_agent_has_seen_to_that(voi
 
         assert_false(serves_on_for_a_lagging_target(t, true, NULL));
         assert_true(serves_on_for_a_lagging_target(t, true, "no checkpoint"));
-        assert_true(serves_on_for_a_lagging_target(t, false, NULL));
         assert_false(failover_is_flushing(t->f));
+        assert_true(serves_on_for_a_lagging_target(t, false, NULL));
 }
 
 static void a_result_that_arrives_with_its_deadline_counts_only_if_it_is_a_success(void **state)
@@ -298,6 +308,8 @@ static void the_switchover_after_one_that_was_undone_shuts_down_cleanly_again(vo
         assert_int_equal(step_of(t, FAILOVER_STEP_DEMOTE)->mode, FAILOVER_MODE_IMMEDIATE);
         assert_int_equal(step_of(t, FAILOVER_STEP_DEMOTE)->peer, NODE_NOBODY);
         assert_int_equal(time_left(t, FAILOVER_STEP_DEMOTE), 10 * SEC);
+        assert_int_equal(time_left(finish(t, FAILOVER_STEP_DEMOTE), FAILOVER_STEP_RESTART),
+                         STEP_UNLIMITED);
         complete_promotion(t);
 
         switch_to(t, 3);
@@ -337,6 +349,7 @@ int main(void)
         const struct CMUnitTest tests[] = {
                 TRIO_TEST(a_report_from_before_the_shutdown_does_not_show_that_the_target_lives),
                 TRIO_TEST(the_lease_is_reserved_only_for_a_target_that_has_everything),
+                TRIO_TEST(a_switchover_that_has_failed_shuts_down_for_all_standbys),
                 TRIO_TEST(after_demote_does_not_make_the_master_forget_its_last_position),
                 TRIO_TEST(the_record_of_fencing_learns_that_the_master_has_handed_over),
                 TRIO_TEST(a_forced_failover_waits_for_nothing_of_its_target),

@@ -65,6 +65,16 @@ static void the_promotion_of_a_standby_cluster_is_a_first_master(void **state)
         assert_int_equal(t->last[FAILOVER_HISTORY].took, 2 * SEC);
 }
 
+static void a_service_that_was_removed_begins_with_a_first_master_again(void **state)
+{
+        struct trio *t = *state;
+
+        WITH(a_standby, t->config.has_database = false, free_lease(t, NODE_NOBODY),
+             t->view.holder = NODE_NOBODY);
+        win_lease(t);
+        assert_int_equal(entry(t)->cause, FAILOVER_CAUSE_FIRST);
+}
+
 /* Its data have nothing to do with the last master's, so an account of loss would be made up. */
 static void a_database_that_the_operator_has_put_in_place_is_a_first_master(void **state)
 {
@@ -181,6 +191,18 @@ static void the_first_commit_answers_only_the_order_that_has_made_this_master(vo
         assert_int_equal(idle_time(WITH(awaiting_first_commit, AS_IT_IS)), 10 * SEC);
 }
 
+static void a_mastership_that_never_commits_leaves_no_answer_to_the_next(void **state)
+{
+        struct trio *t = *state;
+
+        give_way_to(tell(WITH(awaiting_first_commit, AS_IT_IS), FAILOVER_EVENT_CLOSED), 2);
+        switch_to(t, 3);
+        free_lease(t, 1);
+        win_lease(t);
+        complete_promotion(t);
+        assert_answer(t, OUTCOME_OVERTAKEN);
+}
+
 static void an_order_for_this_mastership_is_not_done_because_a_restart_is(void **state)
 {
         struct trio *t = *state;
@@ -190,6 +212,7 @@ static void an_order_for_this_mastership_is_not_done_because_a_restart_is(void *
         t->own->elastic = (struct failover_elastic){ .state = FAILOVER_ELASTIC_HELD,
                                                      .epoch = t->view.epoch };
         switch_to(t, NODE_NOBODY);
+
         assert_int_equal(heir(t), 2);
         assert_answer(t, OUTCOMES);
 }
@@ -273,6 +296,7 @@ static void the_master_reports_an_outage_at_once_and_for_as_long_as_clients_wait
         t->own->facts.since_commit = 0;
         assert_int_equal(outage(t), 0);
 
+        assert_int_equal(outage(let_pass(WITH(a_master, t->own->writable = false), SEC)), SEC);
         assert_int_equal(outage(let_pass(WITH(a_standby, lose(t, 2)), SEC)), 0);
 }
 
@@ -317,6 +341,7 @@ int main(void)
                 TRIO_TEST(a_takeover_counts_from_when_the_lease_became_free),
                 TRIO_TEST(other_changes_count_from_their_first_step),
                 TRIO_TEST(the_promotion_of_a_standby_cluster_is_a_first_master),
+                TRIO_TEST(a_service_that_was_removed_begins_with_a_first_master_again),
                 TRIO_TEST(a_database_that_the_operator_has_put_in_place_is_a_first_master),
                 TRIO_TEST(
                         a_new_process_records_a_change_only_if_the_last_one_cannot_have_completed_it),
@@ -324,6 +349,7 @@ int main(void)
                 TRIO_TEST(
                         a_switchover_that_has_become_a_failover_does_not_promise_that_nothing_was_lost),
                 TRIO_TEST(the_first_commit_answers_only_the_order_that_has_made_this_master),
+                TRIO_TEST(a_mastership_that_never_commits_leaves_no_answer_to_the_next),
                 TRIO_TEST(an_order_for_this_mastership_is_not_done_because_a_restart_is),
                 TRIO_TEST(an_outage_counts_from_the_last_sign_that_the_master_was_serving),
                 TRIO_TEST(a_renewal_is_such_a_sign_only_right_after_a_report_that_all_is_well),

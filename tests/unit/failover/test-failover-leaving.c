@@ -212,6 +212,36 @@ static void the_successor_of_a_stop_is_told_that_there_is_no_way_back(void **sta
         assert_true(failover_reach_report(t->f, &t->view).is_final);
 }
 
+static void a_patient_stop_lets_one_shutdown_run_beyond_its_time(void **state)
+{
+        struct trio *t = *state;
+
+        run_until(WITH(stopping, t->view.drain_is_patient = t->config.watches_progress = true),
+                  FAILOVER_STEP_DEMOTE);
+        assert_int_equal(idle_time(t), NEVER);
+        assert_int_equal(heir(t), 2);
+}
+
+static void a_drain_that_becomes_a_stop_during_a_hook_has_the_time_of_the_stop(void **state)
+{
+        struct trio *t = *state;
+
+        run_until(WITH(drained, set_hook(t, FAILOVER_STEP_BEFORE_DEMOTE, 3 * SEC)),
+                  FAILOVER_STEP_BEFORE_DEMOTE);
+        t->view.drain = FAILOVER_DRAIN_STOP;
+        assert_int_equal(idle_time(finish(t, FAILOVER_STEP_BEFORE_DEMOTE)), 100 * SEC);
+}
+
+static void a_fault_during_a_stop_without_a_target_finds_a_standby_that_has_come_back(void **state)
+{
+        struct trio *t = *state;
+
+        see(WITH(stopping, lose_both(t), t->config.options.health_failover = true));
+        t->silent = 0;
+        t->own->checks.color = FAILOVER_RED;
+        assert_int_equal(heir(t), 2);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -228,6 +258,10 @@ int main(void)
                 TRIO_TEST(a_shutdown_that_outlasts_a_stop_is_never_undone),
                 TRIO_TEST(only_a_clean_shutdown_gets_the_time_of_a_stop),
                 TRIO_TEST(the_successor_of_a_stop_is_told_that_there_is_no_way_back),
+                TRIO_TEST(a_patient_stop_lets_one_shutdown_run_beyond_its_time),
+                TRIO_TEST(a_drain_that_becomes_a_stop_during_a_hook_has_the_time_of_the_stop),
+                TRIO_TEST(
+                        a_fault_during_a_stop_without_a_target_finds_a_standby_that_has_come_back),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -103,7 +103,9 @@ static void before_demote_and_the_rest_have_ten_seconds_each(void **state)
         assert_int_equal(planned(let_pass(t, SEC)), 0);
 
         t->own->writable = false;
-        assert_int_equal(planned(let_pass(run_all(t), 9 * SEC)), CONDITION_SWITCHOVER);
+        let_pass(finish(t, FAILOVER_STEP_BEFORE_DEMOTE), 5 * SEC);
+        assert_int_equal(planned(t), CONDITION_SWITCHOVER);
+        assert_int_equal(planned(let_pass(run_all(t), 4 * SEC)), CONDITION_SWITCHOVER);
         assert_int_equal(planned(let_pass(t, SEC)), 0);
 
         assert_int_equal(
@@ -113,14 +115,15 @@ static void before_demote_and_the_rest_have_ten_seconds_each(void **state)
 static void restarted_master(struct trio *t)
 {
         a_master(t);
-        run_all(tell(t, FAILOVER_EVENT_RESTART));
+        run_until(tell(t, FAILOVER_EVENT_RESTART), FAILOVER_STEP_DEMOTE);
+        run_all(let_pass(t, 5 * SEC));
 }
 
 static void the_restart_of_a_master_stays_planned_while_its_standbys_reconnect(void **state)
 {
         struct trio *t = *state;
 
-        assert_int_equal(planned(let_pass(WITH(restarted_master, AS_IT_IS), 9 * SEC)),
+        assert_int_equal(planned(let_pass(WITH(restarted_master, AS_IT_IS), 4 * SEC)),
                          CONDITION_RESTART);
         assert_int_equal(planned(let_pass(t, SEC)), 0);
         assert_int_equal(planned(WITH(restarted_master, tell(t, FAILOVER_EVENT_CLOSED))), 0);

@@ -1,4 +1,6 @@
 /* The operator's restart of a database, on the master and on a standby. */
+#include <string.h>
+
 #include "tests/unit/failover/failover-trio.h"
 
 static struct trio *restart(struct trio *t)
@@ -187,12 +189,15 @@ static void a_standby_stays_up_if_its_preparation_fails_or_it_may_be_needed(void
 {
         struct trio *t = *state;
 
-        assert_true(has_failed(botch(WITH(preparing_standby, AS_IT_IS), FAILOVER_STEP_CHECKPOINT)));
+        assert_true(has_failed(end_with(WITH(preparing_standby, AS_IT_IS), FAILOVER_STEP_CHECKPOINT,
+                                        "bad setting")));
+        assert_non_null(strstr(t->last[FAILOVER_RESTARTED].text, "bad setting"));
         assert_int_equal(current_step(t), FAILOVER_STEP_NONE);
         assert_true(has_failed(tell(WITH(preparing_standby, AS_IT_IS), FAILOVER_EVENT_CANCEL)));
         assert_int_equal(current_step(t), FAILOVER_STEP_NONE);
         assert_true(
-                has_failed(finish(WITH(preparing_standby, lose(t, 2)), FAILOVER_STEP_CHECKPOINT)));
+                has_failed(finish(WITH(preparing_standby, lose(t, 2), t->own->streaming = false),
+                                  FAILOVER_STEP_CHECKPOINT)));
         assert_int_equal(current_step(t), FAILOVER_STEP_NONE);
         assert_int_equal(failover_planned(t->f, &t->view), 0);
 
@@ -239,8 +244,26 @@ static void a_synchronous_standby_waits_three_seconds_to_be_relieved_and_can_sti
         assert_int_equal(failover_planned(t->f, &t->view), 0);
         assert_int_equal(idle_time(t), NEVER);
 
-        assert_true(has_failed(see(WITH(awaited_by_commits, t->view.doubted = true))));
+        assert_true(has_failed(
+                see(WITH(awaited_by_commits, t->view.doubted = true, t->own->streaming = false))));
+        assert_int_equal(failover_planned(t->f, &t->view), 0);
         assert_int_equal(current_step(t), FAILOVER_STEP_FREEZE);
+}
+
+static void a_major_upgrade_prepares_like_a_restart_but_is_none(void **state)
+{
+        struct trio *t = *state;
+
+        a_master(t);
+        for (node_id node = 1; node <= 3; node++)
+                t->view.reports[node].facts = (struct database_facts){ .upgrades = true,
+                                                                       .database_version = 15 };
+        t->view.upgrade = failover_order_upgrade(&t->view, 16, false);
+        assert_false(is_restarting(run_until(t, FAILOVER_STEP_CHECKPOINT)));
+
+        t->view.paused = true; /* which calls it off */
+        assert_false(runs(see(t), FAILOVER_STEP_CHECKPOINT));
+        assert_int_equal(t->count[FAILOVER_RESTARTED], 0);
 }
 
 int main(void)
@@ -260,6 +283,7 @@ int main(void)
                 TRIO_TEST(a_pause_protects_the_restart_of_a_standby_but_no_rejoin),
                 TRIO_TEST(
                         a_synchronous_standby_waits_three_seconds_to_be_relieved_and_can_still_stay),
+                TRIO_TEST(a_major_upgrade_prepares_like_a_restart_but_is_none),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -98,9 +98,11 @@ static void an_address_is_asked_for_again_only_while_it_is_missing_and_nothing_e
         assert_int_equal(idle_time(t), NEVER);
         assert_int_equal(idle_time(WITH(without_its_address, t->view.has_addresses = true)), NEVER);
 
-        assert_int_equal(idle_time(WITH(without_its_address, tell(t, FAILOVER_EVENT_RESTART))),
+        assert_int_equal(idle_time(WITH(without_its_address,
+                                        set_hook(t, FAILOVER_STEP_BEFORE_RESTART, 60 * SEC),
+                                        tell(t, FAILOVER_EVENT_RESTART))),
                          NEVER);
-        tell(let_pass(t, 2 * SEC), FAILOVER_EVENT_CANCEL);
+        tell(let_pass(finish(t, FAILOVER_STEP_CHECKPOINT), 2 * SEC), FAILOVER_EVENT_CANCEL);
         assert_true(runs(t, FAILOVER_STEP_ADDRESS_ADD));
 }
 
@@ -262,7 +264,62 @@ static void a_pause_repeats_only_the_failed_resumption_of_a_hung_server_under_th
                      FAILOVER_DEMOTING);
 }
 
+/* The record would name a master that never opens, in place of the one that has the commits. */
+static void a_lease_that_becomes_valid_during_a_demotion_is_not_claimed(void **state)
+{
+        struct trio *t = *state;
+
+        see(WITH(a_standby,
+                 t->config.options.sync = (struct sync_policy){ .mode = SYNC_SYNC, .number = 1 },
+                 grant(t, 1), t->view.lease = FAILOVER_LEASE_EARLIER));
+        t->view.lease = FAILOVER_LEASE_OURS;
+        assert_int_equal(released_for(run_all(t)), NODE_NOBODY);
+        assert_int_equal(t->count[FAILOVER_RECORD], 0);
+}
+
+static void the_end_of_a_step_without_an_id_changes_nothing(void **state)
+{
+        struct trio *t = *state;
+
+        unsigned n_actions = WITH(a_master, AS_IT_IS)->n_actions;
+
+        assert_int_equal(tell(t, FAILOVER_EVENT_STEP_FAILED)->n_actions, n_actions);
+        assert_int_equal(tell(t, FAILOVER_EVENT_STEP_DONE)->n_actions, n_actions);
+        assert_int_equal(t->count[FAILOVER_NOTE], 0);
+}
+
+static void a_new_core_wants_to_look_at_once(void **state)
+{
+        struct trio *t = *state;
+
+        new_process(t);
+        assert_int_equal(failover_since(t->f).usec, t->view.now.usec);
+        assert_true(instant_reached(failover_deadline(t->f), t->view.now));
+}
+
+static void the_wait_for_a_busy_database_is_told_once_each_time(void **state)
+{
+        struct trio *t = *state;
+
+        WITH(a_master, t->own->facts.working = true);
+        for (unsigned n = 1; n <= 2; n++) {
+                t->own->database = FAILOVER_DATABASE_HUNG;
+                lose_both(see(see(t))); /* without a standby there is no choice to explain */
+                see(t)->silent = 0;
+                assert_int_equal(see(t)->count[FAILOVER_NOTE], n);
+                t->own->database = FAILOVER_DATABASE_RUNNING;
+                see(t);
+        }
+}
+
 /* --- Hooks */
+
+static void only_what_is_configured_extends_the_limit_of_a_switchover(void **state)
+{
+        struct trio *t = *state;
+
+        assert_int_equal(failover_hooks_limit(&WITH(a_standby, AS_IT_IS)->config), 0);
+}
 
 static void in_before_promote(struct trio *t)
 {
@@ -377,6 +434,11 @@ int main(void)
                 TRIO_TEST(a_promotion_is_left_to_its_step_unless_it_resumes_a_server_that_hangs),
                 TRIO_TEST(
                         a_pause_repeats_only_the_failed_resumption_of_a_hung_server_under_the_lease),
+                TRIO_TEST(a_lease_that_becomes_valid_during_a_demotion_is_not_claimed),
+                TRIO_TEST(the_end_of_a_step_without_an_id_changes_nothing),
+                TRIO_TEST(a_new_core_wants_to_look_at_once),
+                TRIO_TEST(the_wait_for_a_busy_database_is_told_once_each_time),
+                TRIO_TEST(only_what_is_configured_extends_the_limit_of_a_switchover),
                 TRIO_TEST(each_failure_of_before_promote_bars_the_node_for_longer),
                 TRIO_TEST(no_other_failure_bars_it),
                 TRIO_TEST(a_new_process_does_not_run_before_promote_for_a_service_that_is_up),

@@ -1,4 +1,6 @@
 /* To which standby a master hands over, and to which it must not. */
+#include <string.h>
+
 #include "tests/unit/failover/failover-trio.h"
 
 /* Node 2 is the better one, so the service goes to node 3 if something speaks against node 2. */
@@ -186,6 +188,16 @@ static void only_a_node_that_still_reports_can_be_restoring(void **state)
         assert_int_equal(failover_find_restore(&t->config, &t->view), NODE_NOBODY);
 }
 
+static void a_refusal_says_what_is_wrong_with_the_best_standby(void **state)
+{
+        struct trio *t = *state;
+
+        see(WITH(ordered, t->db2->streaming = t->db3->streaming = false));
+        assert_non_null(strstr(t->last[FAILOVER_END_ORDER].text, "db2"));
+        see(WITH(ordered, t->config.n_members = 1));
+        assert_non_null(strchr(t->last[FAILOVER_END_ORDER].text, ':'));
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -200,6 +212,7 @@ int main(void)
                 TRIO_TEST(a_master_that_the_cloud_refuses_prefers_the_node_that_has_the_address),
                 TRIO_TEST(any_member_foresees_the_answer_of_the_master),
                 TRIO_TEST(only_a_node_that_still_reports_can_be_restoring),
+                TRIO_TEST(a_refusal_says_what_is_wrong_with_the_best_standby),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,6 @@
 /* The end of a switchover: tests from outside, the way back, and the operator's answer. See docs/design/reach.md. */
+#include <string.h>
+
 #include "tests/unit/failover/failover-trio.h"
 
 static struct reach_report report(const struct trio *t)
@@ -204,6 +206,8 @@ static void a_forced_change_stays_whatever_the_test_says(void **state)
         assert_answer(judge(take_over(WITH(chosen, t->db2->reach.is_final = true)), REACH_FAILED),
                       OUTCOME_DONE);
         assert_true(is_settled(t));
+        assert_answer(judge(take_over(WITH(chosen, t->db2->reach.is_final = true)), REACH_PASSED),
+                      OUTCOME_DONE);
 }
 
 static void another_change_of_master_ends_the_trial(void **state)
@@ -307,6 +311,16 @@ static void a_switchover_whose_master_is_back_is_undone_even_if_it_had_no_target
                          OUTCOME_UNDONE);
 }
 
+static void a_forced_failover_whose_old_master_is_back_is_not_undone(void **state)
+{
+        struct trio *t = *state;
+
+        assert_int_equal(
+                answer_on_return(WITH(handed_over, t->view.order.type = FAILOVER_ORDER_FAILOVER,
+                                      t->view.order.target = 2)),
+                OUTCOME_OVERTAKEN);
+}
+
 static bool rejoins_in_a_pause(struct trio *t)
 {
         t->view.paused = true;
@@ -323,6 +337,74 @@ static void in_a_pause_the_old_master_rejoins_only_for_the_way_back(void **state
         assert_true(rejoins_in_a_pause(WITH(handed_over, t->db2->elastic.is_stuck = true)));
         assert_false(rejoins_in_a_pause(
                 WITH(handed_over, t->db2->elastic.is_stuck = true, withdraw_order(t))));
+        WITH(handed_over, t->db2->elastic.is_stuck = t->view.paused = true,
+             free_lease(t, NODE_NOBODY));
+        assert_int_equal(idle_time(t), NEVER);
+}
+
+static void refused_on(struct trio *t, node_id node)
+{
+        t->view.reports[node].elastic.is_stuck = true;
+        t->view.reports[node].yielded = FAILOVER_CAUSE_ADDRESS;
+}
+
+/* The reports of the others stay as they are. */
+static struct trio *take_over_alone(struct trio *t)
+{
+        take_lease(t, 1);
+        *t->own = primary(t->view.epoch, 5000);
+        return run_all(t);
+}
+
+static bool is_blamed_on_db2(struct trio *t)
+{
+        assert_answer(take_over_alone(t), OUTCOME_UNDONE);
+        return strstr(t->last[FAILOVER_END_ORDER].text, "db2") != NULL;
+}
+
+static void back_without_the_address(struct trio *t)
+{
+        handed_over(t);
+        refused_on(t, 2);
+}
+
+static void the_operator_learns_which_node_the_cloud_has_refused(void **state)
+{
+        struct trio *t = *state;
+
+        assert_true(is_blamed_on_db2(WITH(back_without_the_address, AS_IT_IS)));
+        assert_true(is_blamed_on_db2(WITH(back_without_the_address, t->view.order.target = 2)));
+        assert_false(is_blamed_on_db2(WITH(back_without_the_address, t->view.order.target = 3)));
+        assert_false(
+                is_blamed_on_db2(WITH(back_without_the_address, t->db2->elastic.is_stuck = false)));
+        assert_false(is_blamed_on_db2(
+                WITH(back_without_the_address, t->db2->yielded = FAILOVER_CAUSE_NONE)));
+}
+
+static void ordered_to_db3(struct trio *t)
+{
+        a_standby(t);
+        switch_to(t, 3);
+}
+
+/* "Undone" would say that the old master serves again. */
+static void a_switchover_that_ends_on_a_third_node_is_overtaken(void **state)
+{
+        struct trio *t = *state;
+
+        assert_answer(take_over_alone(WITH(ordered_to_db3, refused_on(t, 3))), OUTCOME_OVERTAKEN);
+        assert_answer(take_over_alone(WITH(ordered_to_db3, t->db2->yielded = FAILOVER_CAUSE_ADDRESS,
+                                           t->db2->reach.returns_to = 1)),
+                      OUTCOME_OVERTAKEN);
+        assert_answer(take_over_alone(WITH(ordered_to_db3, withdraw_order(t))), OUTCOMES);
+}
+
+static void an_old_way_back_does_not_explain_a_later_change(void **state)
+{
+        struct trio *t = *state;
+
+        take_over_alone(WITH(a_standby, t->db3->reach.returns_to = 1));
+        assert_string_equal(failover_stays(t->f), "");
 }
 
 int main(void)
@@ -343,7 +425,11 @@ int main(void)
                 TRIO_TEST(there_is_no_test_of_an_address_that_does_not_arrive),
                 TRIO_TEST(a_switchover_to_any_node_waits_for_the_address_too),
                 TRIO_TEST(a_switchover_whose_master_is_back_is_undone_even_if_it_had_no_target),
+                TRIO_TEST(a_forced_failover_whose_old_master_is_back_is_not_undone),
                 TRIO_TEST(in_a_pause_the_old_master_rejoins_only_for_the_way_back),
+                TRIO_TEST(the_operator_learns_which_node_the_cloud_has_refused),
+                TRIO_TEST(a_switchover_that_ends_on_a_third_node_is_overtaken),
+                TRIO_TEST(an_old_way_back_does_not_explain_a_later_change),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

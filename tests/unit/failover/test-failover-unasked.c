@@ -1,4 +1,7 @@
 /* The hand-overs that nobody has asked for. Each one costs clients their connections, so much forbids them. */
+#include <string.h>
+
+#include "election/base/words.h"
 #include "tests/unit/failover/failover-trio.h"
 
 static void outranked(struct trio *t)
@@ -124,7 +127,7 @@ static void a_pause_does_not_call_off_a_failback_when_failoverd_stops(void **sta
         assert_int_equal(heir(t), 2);
 }
 
-static void end_major_upgrade_elsewhere(struct trio *t)
+static void order_major_upgrade(struct trio *t)
 {
         t->view.upgrade = (struct upgrade_record){
                 .version = 1, .id = 1, .stage = UPGRADE_ORDERED, .master = 2, .epoch = t->view.epoch
@@ -142,8 +145,8 @@ static void what_can_wait_does_so_while_other_work_is_under_way(void **state)
 
         assert_true(ever_hands_over(WITH(outranked, AS_IT_IS)));
         assert_false(ever_hands_over(WITH(outranked, tell(t, FAILOVER_EVENT_RESTART))));
-        assert_false(ever_hands_over(WITH(outranked, end_major_upgrade_elsewhere(t))));
-        assert_false(ever_hands_over(WITH(outdated, end_major_upgrade_elsewhere(t))));
+        assert_false(ever_hands_over(WITH(outranked, order_major_upgrade(t))));
+        assert_false(ever_hands_over(WITH(outdated, order_major_upgrade(t))));
         assert_false(ever_hands_over(
                 WITH(outdated, t->db2->facts.outdated = t->db3->facts.outdated = true)));
 
@@ -263,16 +266,20 @@ static void the_wait_for_the_addresses_begins_when_another_node_is_heard(void **
         assert_int_equal(idle_time(t), 2 * SEC);
 }
 
-static void a_refusal_of_the_cloud_is_acted_on_at_once_but_only_once(void **state)
+static void refused_by_the_cloud(struct trio *t)
 {
-        struct trio *t = *state;
-
         a_master(t);
         t->own->elastic = (struct failover_elastic){ .state = FAILOVER_ELASTIC_NOT_HELD,
                                                      .is_stuck = true,
                                                      .epoch = t->view.epoch };
         t->db2->elastic.state = t->db3->elastic.state = FAILOVER_ELASTIC_NOT_HELD;
-        hand_over_in_vain(t);
+}
+
+static void a_refusal_of_the_cloud_is_acted_on_at_once_but_only_once(void **state)
+{
+        struct trio *t = *state;
+
+        hand_over_in_vain(WITH(refused_by_the_cloud, AS_IT_IS));
         assert_int_equal(idle_time(t), 4 * SEC);
 }
 
@@ -320,6 +327,33 @@ static void a_green_node_that_has_not_taken_over_counts_as_tried(void **state)
         assert_int_equal(idle_time(t), 10 * SEC);
 }
 
+static void a_master_that_the_cloud_refuses_does_not_look_for_a_reason_to_stay(void **state)
+{
+        struct trio *t = *state;
+
+        WITH(refused_by_the_cloud, t->config.watches_progress = true,
+             set_hook(t, FAILOVER_STEP_BEFORE_DEMOTE, SEC));
+        assert_int_equal(current_step(finish(see(t), FAILOVER_STEP_BEFORE_DEMOTE)),
+                         FAILOVER_STEP_ADDRESS_REMOVE);
+}
+
+static const char *reason_for_leaving(struct trio *t)
+{
+        words_print(t->own->reason, FAILOVER_REASON_SIZE, "no carrier");
+        words_print(t->own->elastic.reason, FAILOVER_REASON_SIZE, "no permission");
+        (void)idle_time(t);
+        return t->last[FAILOVER_MOVED].text;
+}
+
+static void the_reason_of_the_address_that_has_failed_is_passed_on(void **state)
+{
+        struct trio *t = *state;
+
+        assert_non_null(strstr(reason_for_leaving(WITH(unaddressed, AS_IT_IS)), "no carrier"));
+        assert_non_null(
+                strstr(reason_for_leaving(WITH(refused_by_the_cloud, AS_IT_IS)), "no permission"));
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -337,6 +371,8 @@ int main(void)
                 TRIO_TEST(a_refusal_of_the_cloud_is_acted_on_at_once_but_only_once),
                 TRIO_TEST(a_red_check_moves_the_service_at_once_unless_it_is_red_everywhere),
                 TRIO_TEST(a_green_node_that_has_not_taken_over_counts_as_tried),
+                TRIO_TEST(a_master_that_the_cloud_refuses_does_not_look_for_a_reason_to_stay),
+                TRIO_TEST(the_reason_of_the_address_that_has_failed_is_passed_on),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
