@@ -164,6 +164,70 @@ static void what_is_no_such_value_is_refused(void **state)
         assert_int_equal(order.epoch, 5);
 }
 
+static void loss_keeps_its_unit_and_a_damaged_account_claims_nothing(void **state)
+{
+        static const char *const damaged[] = {
+                "1 db2 1 2 x [from=db1 trigger=drain certainty=handover behind=0 bytes unseen=0",
+                "1 db2 1 2 x [from=db1 trigger=drain certainty=handover]",
+        };
+        struct service_change change;
+
+        (void)state;
+        assert_true(service_change_parse(
+                "1 db2 1 2 x [from=db1 trigger=lease certainty=none behind=9 bytes unseen=0] ",
+                &change));
+        assert_false(change.account.counts_transactions);
+        for (size_t i = 0; i < sizeof(damaged) / sizeof(damaged[0]); i++) {
+                assert_true(service_change_parse(damaged[i], &change));
+                assert_int_equal(change.account.certainty, CERTAINTY_NONE);
+        }
+}
+
+/* Half a record of synchronous replication, for one, would admit the wrong successor. */
+static void record_that_is_short_or_names_no_member_is_refused(void **state)
+{
+        struct service_schedule schedule;
+        struct service_restart restart;
+        struct fencing_record fencing;
+        struct sync_record sync;
+
+        (void)state;
+        assert_true(service_sync_parse("1 2 6 1 0 2 1 0", &sync));
+        assert_false(service_sync_parse("1 2 6 1 0 2 1", &sync));
+        assert_false(service_sync_parse("1 2 2 1 0 2 1 0", &sync));
+        assert_false(service_sync_parse("1 10 1026 1 0 2 1 0", &sync));
+        assert_true(service_fencing_parse("1 2 1 0 0 0", &fencing));
+        assert_int_equal(fencing.end, FENCING_END_RELEASED);
+        assert_false(service_fencing_parse("1 2 1 0 0", &fencing));
+        assert_false(service_fencing_parse("1 10 1 0 0 0", &fencing));
+        assert_false(service_fencing_parse("1 2 3 0 0 0", &fencing));
+        assert_false(service_schedule_parse("1 2", &schedule));
+        assert_false(service_schedule_parse("1 10 5", &schedule));
+        assert_false(service_restart_parse("10 asked", &restart));
+        assert_false(service_restart_parse("1 postponed", &restart));
+        assert_int_equal(service_order_parse_from("switchover 1 2 from=10"), NODE_NOBODY);
+}
+
+static void damaged_upgrade_has_no_outcome(void **state)
+{
+        static const char *const values[] = {
+                NULL,
+                "1 done 9 1 15 18 0 0 0 0 0 1 5 6 0 0 0 0 0 0 15",
+                "1 done 9 1 15 18; ",
+                "0 done 9 1 15 18 0 0 0 0 0 1 5 6 0 0 0 0 0 0 15; ",
+                "1 done 9 10 15 18 0 0 0 0 0 1 5 6 0 0 0 0 0 0 15; ",
+                "1 done 9 1 15 18 0 0 0 0 0 1 5 6 0 0 0 0 0 0 65551; ",
+        };
+        struct upgrade_record r;
+
+        (void)state;
+        for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++)
+                assert_false(service_upgrade_parse(values[i], &r));
+        assert_true(
+                service_upgrade_parse("1 stopped 9 1 15 18 0 0 0 0 0 1 5 6 0 0 0 0 0 0 15; ", &r));
+        assert_false(r.has_ended);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -175,6 +239,9 @@ int main(void)
                 cmocka_unit_test(a_cause_survives_any_wording),
                 cmocka_unit_test(an_account_follows_the_text_and_cannot_change_the_cause),
                 cmocka_unit_test(what_is_no_such_value_is_refused),
+                cmocka_unit_test(loss_keeps_its_unit_and_a_damaged_account_claims_nothing),
+                cmocka_unit_test(record_that_is_short_or_names_no_member_is_refused),
+                cmocka_unit_test(damaged_upgrade_has_no_outcome),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
