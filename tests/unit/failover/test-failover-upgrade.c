@@ -368,6 +368,143 @@ static void order_that_the_master_does_not_take_up_is_undone(void **state)
         failover_free(w.f);
 }
 
+static bool may_order(const struct failover_view *v)
+{
+        struct failover_config c = three();
+        char why[FAILOVER_REASON_SIZE];
+
+        c.self = 2;
+        return !failover_objects_to_upgrade(&c, v, 18, why);
+}
+
+static void order_needs_a_working_master_that_is_to_stay(void **state)
+{
+        struct failover_config c = three();
+        char why[FAILOVER_REASON_SIZE];
+        struct world w;
+
+        (void)state;
+        serve(&w);
+        w.view.lease = FAILOVER_LEASE_THEIRS;
+        w.view.order.epoch = w.view.epoch;
+        ASSERT_SPOILS(may_order, w.view, v.order.type = FAILOVER_ORDER_SWITCHOVER);
+        ASSERT_SPOILS(may_order, w.view, v.order.type = FAILOVER_ORDER_FAILOVER);
+        ASSERT_SPOILS(may_order, w.view, v.lease = FAILOVER_LEASE_FREE);
+        ASSERT_SPOILS(may_order, w.view, v.now.usec += 10 * USEC_PER_SEC);
+        ASSERT_SPOILS(may_order, w.view, v.reports[1].state = FAILOVER_SWITCHING);
+        ASSERT_SPOILS(may_order, w.view, v.reports[1].epoch--);
+        ASSERT_SPOILS(may_order, w.view, v.reports[1].writable = false);
+        ASSERT_SPOILS(may_order, w.view, v.reports[1].facts.database_version = 0);
+        c.is_replaceable = false;
+        assert_true(failover_objects_to_upgrade(&c, &w.view, 18, why));
+        failover_free(w.f);
+}
+
+static bool may_take_over(const struct failover_view *v)
+{
+        struct failover_verdict verdicts[MEMBERS_MAX];
+        struct failover_config c = three();
+
+        c.n_members = 1;
+        return failover_rank(&c, v, verdicts) == 1 && verdicts[0].eligible;
+}
+
+/* U6 */
+static void only_a_marker_or_a_version_from_before_a_commit_bars_a_candidate(void **state)
+{
+        struct world w;
+
+        (void)state;
+        come_back(&w, FAILOVER_LEASE_FREE);
+        w.view.reports[1].facts.database_version = 0; /* not known */
+        ASSERT_SPOILS(may_take_over, w.view, v.reports[1].facts.database_version = 15);
+        w.view.reports[1].facts.database_version = 15;
+        w.view.upgrade.lineage.id = 0;
+        ASSERT_SPOILS(may_take_over, w.view, v.reports[1].facts.upgrade = 1);
+        failover_free(w.f);
+}
+
+/* U7 */
+static void commit_stands_in_for_a_position_that_was_never_recorded(void **state)
+{
+        struct failover_view v = { .upgrade.lineage.origin = { 8, 1, 9000 },
+                                   .recorded.system_id = 8 };
+
+        (void)state;
+        assert_true(failover_correct_recorded(&v));
+        assert_true(v.has_recorded);
+        assert_int_equal(v.recorded.lsn, 9000);
+}
+
+/* Adopts the database here, whose version becomes @version, in a pause. */
+static void adopt(struct world *w, unsigned version)
+{
+        w->view.paused = true;
+        look(w);
+        happen(w, (struct failover_event){ .type = FAILOVER_EVENT_BOOTSTRAP,
+                                           .bootstrap = FAILOVER_BOOTSTRAP_ADOPT });
+        w->view.reports[1].facts.database_version = version;
+}
+
+/* The old origin would stand in for the position of a database that has another system id. */
+static void adopted_database_gets_the_lease_only_when_the_record_fits_it(void **state)
+{
+        static const struct {
+                unsigned version, in_force;
+                uint64_t origin, lineage;
+        } cases[] = { { 18, 18, 8, 1 }, { 0, 18, 8, 1 }, { 19, 19, 0, 0 } };
+        struct world w;
+
+        (void)state;
+        for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+                come_back(&w, FAILOVER_LEASE_FREE);
+                w.view.upgrade.lineage.origin.system_id = cases[i].origin;
+                adopt(&w, cases[i].version);
+                end_step(&w, FAILOVER_STEP_BOOTSTRAP, true, 0);
+                assert_null(find(&w, FAILOVER_CAMPAIGN));
+                store(&w, UPGRADE_DONE);
+                assert_int_equal(upgrade_in_force(&w.view.upgrade), cases[i].in_force);
+                assert_int_equal(w.view.upgrade.lineage.id, cases[i].lineage);
+                assert_non_null(find(&w, FAILOVER_CAMPAIGN));
+                failover_free(w.f);
+        }
+}
+
+/* U3 */
+static void adopted_database_waits_for_its_status_and_for_the_outcome(void **state)
+{
+        struct world w;
+
+        (void)state;
+        for (unsigned is_open = 0; is_open <= 1; is_open++) {
+                come_back(&w, FAILOVER_LEASE_FREE);
+                w.view.upgrade.lineage.origin.system_id = 0;
+                adopt(&w, 18);
+                if (is_open)
+                        w.view.upgrade.stage = UPGRADE_STOPPED;
+                else
+                        w.view.reports[1].database = FAILOVER_DATABASE_UNKNOWN;
+                end_step(&w, FAILOVER_STEP_BOOTSTRAP, true, 0);
+                assert_null(find(&w, FAILOVER_CAMPAIGN));
+                assert_int_equal(asked_stage(&w), is_open ? UPGRADE_UNDONE : UPGRADE_UNHEARD_OF);
+                failover_free(w.f);
+        }
+}
+
+static void old_data_are_not_put_aside_during_their_adoption(void **state)
+{
+        struct world w;
+
+        (void)state;
+        come_back(&w, FAILOVER_LEASE_FREE);
+        adopt(&w, 15);
+        assert_non_null(find_step(&w, FAILOVER_STEP_BOOTSTRAP));
+        w.view.paused = false;
+        look(&w);
+        assert_null(find_step(&w, FAILOVER_STEP_UPGRADE));
+        failover_free(w.f);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -390,6 +527,12 @@ int main(void)
                 cmocka_unit_test(free_lease_waits_for_the_outcome),
                 cmocka_unit_test(operator_can_adopt_the_old_version_in_a_pause),
                 cmocka_unit_test(order_that_the_master_does_not_take_up_is_undone),
+                cmocka_unit_test(order_needs_a_working_master_that_is_to_stay),
+                cmocka_unit_test(only_a_marker_or_a_version_from_before_a_commit_bars_a_candidate),
+                cmocka_unit_test(commit_stands_in_for_a_position_that_was_never_recorded),
+                cmocka_unit_test(adopted_database_gets_the_lease_only_when_the_record_fits_it),
+                cmocka_unit_test(adopted_database_waits_for_its_status_and_for_the_outcome),
+                cmocka_unit_test(old_data_are_not_put_aside_during_their_adoption),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -184,3 +184,38 @@ static inline void come_back(struct world *w, enum failover_lease_state lease)
                              .origin = { 8, 1, 9000 } },
         };
 }
+
+/* The stage that the last step has asked the store for first, if any. */
+static inline enum upgrade_stage asked_stage(const struct world *w)
+{
+        const struct failover_effect *e = find(w, FAILOVER_UPGRADE_RECORD);
+
+        return e ? e->upgrade.stage : UPGRADE_UNHEARD_OF;
+}
+
+static inline bool cancels(const struct world *w, uint64_t id)
+{
+        for (size_t i = 0; i < w->effects.n; i++)
+                if (w->effects.list[i].type == FAILOVER_CANCEL && w->effects.list[i].id == id)
+                        return true;
+        return false;
+}
+
+static inline void happen(struct world *w, struct failover_event event)
+{
+        failover_step(w->f, &event, &w->view, &w->effects);
+}
+
+/* failoverd starts again, and has yet to look. */
+static inline void restart_process(struct world *w)
+{
+        struct failover_config c = three();
+
+        failover_free(w->f);
+        w->f = failover_new(&c, w->view.now);
+}
+
+static inline usec_t next_look_in(const struct world *w)
+{
+        return instant_until(failover_deadline(w->f), w->view.now);
+}
