@@ -381,7 +381,7 @@ static inline void move_clock(struct node *n, usec_t length)
 
 static inline void hear_others(struct node *n)
 {
-        for (node_id id = 2; id <= MEMBERS_MAX; id++) {
+        for (node_id id = 2; id <= (node_id)MEMBERS_MAX; id++) {
                 if (!n->others[id].known || node_set_has(n->silent, id))
                         continue;
                 service_hint_heard(n->services, id);

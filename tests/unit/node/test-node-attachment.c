@@ -65,6 +65,7 @@ static void list_is_stored_first_and_a_deposed_service_is_cleared_last(void **st
         n->status = (struct node_database_status){ .state = FAILOVER_DATABASE_DOWN };
         tell_status(n);
         finish(n, FAILOVER_STEP_LEAD, true);
+        assert_int_equal(view(n)->reports[1].database, FAILOVER_DATABASE_RUNNING);
         finish(n, FAILOVER_STEP_ADDRESS_ADD, true);
         assert_int_equal(n->report.state, FAILOVER_MASTER);
         assert_int_equal(n->report.role, FAILOVER_ROLE_STANDBY);

@@ -119,6 +119,29 @@ static void order_that_overtakes_a_renewal_is_another_one(void **state)
         }
 }
 
+static void order_that_nobody_works_on_expires(void **state)
+{
+        for (unsigned is_planned = 0; is_planned <= 1; is_planned++) {
+                struct node *n = as_standby(begin(state));
+
+                assert_true(ACCEPTS(n, is_planned ? NODE_ORDER_SWITCHOVER : NODE_ORDER_FAILOVER));
+                move_clock(n, (is_planned ? 80 : 60) * USEC_PER_SEC - 2 * TICK);
+                pass(n, TICK);
+                assert_true(has(n, SERVICE_KEY_ORDER));
+                pass(n, TICK);
+                assert_false(has(n, SERVICE_KEY_ORDER));
+        }
+}
+
+static void cancel_that_arrives_with_the_end_of_the_preparation_is_in_time(void **state)
+{
+        struct node *n = prepare_switchover(state);
+
+        put_quietly(n, SERVICE_KEY_ORDER, "db", NULL);
+        finish(n, FAILOVER_STEP_CHECKPOINT, true);
+        assert_false(runs(n, FAILOVER_STEP_ADDRESS_REMOVE));
+}
+
 /* --- A restart that is ordered on another node */
 
 static enum service_restart_stage restart_stage(const struct node *n)
@@ -195,6 +218,8 @@ int main(void)
                         schedule_that_a_pause_has_refused_stays_refused_if_its_deletion_is_lost),
                 cmocka_unit_test(order_does_not_expire_while_the_master_works_on_it),
                 cmocka_unit_test(order_that_overtakes_a_renewal_is_another_one),
+                cmocka_unit_test(order_that_nobody_works_on_expires),
+                cmocka_unit_test(cancel_that_arrives_with_the_end_of_the_preparation_is_in_time),
                 cmocka_unit_test(restart_of_another_node_is_only_written_down_and_soon_forgotten),
                 cmocka_unit_test(node_restarts_once_when_asked_and_writes_the_outcome),
                 cmocka_unit_test(restart_from_elsewhere_meets_the_objections_of_one_from_here),

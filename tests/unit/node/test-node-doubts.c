@@ -43,11 +43,14 @@ static void hint_ends_with_a_sign_of_life_that_cannot_be_older_than_it(void **st
         assert_false(doubts(n));
 }
 
-static void hint_counts_for_nothing_while_nobody_could_take_over(void **state)
+static void hint_counts_for_nothing_unless_the_lease_could_expire(void **state)
 {
         struct node *n = with_hint(state);
 
         put(n, SERVICE_KEY_KEPT, "1 2");
+        assert_false(doubts(n));
+        n = with_hint(state);
+        release(n, DB, NODE_NOBODY);
         assert_false(doubts(n));
         n = with_hint(state);
         n->store = SERVICE_STORE_UNREACHABLE;
@@ -116,7 +119,7 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(hint_ends_with_a_sign_of_life_that_cannot_be_older_than_it),
-                cmocka_unit_test(hint_counts_for_nothing_while_nobody_could_take_over),
+                cmocka_unit_test(hint_counts_for_nothing_unless_the_lease_could_expire),
                 cmocka_unit_test(
                         master_whose_renewals_stay_away_is_doubted_only_if_it_is_silent_too),
                 cmocka_unit_test(master_with_a_gate_may_serve_for_longer),

@@ -140,6 +140,8 @@ static void master_is_suspended_only_by_hands_that_can_and_the_history_hears_of_
         n = as_late_master(state, true);
         assert_int_equal(n->report.state, FAILOVER_SUSPENDED);
         assert_false(n->report.writable);
+        /* By this the core tells whether clients may have written beyond the lease. */
+        assert_int_equal(view(n)->valid_until.usec, n->last[NODE_HOLD].hold.valid_until.usec);
         assert_int_equal(unwritten_suspensions(n), 1); /* in case failoverd ends now */
         n->loses_renewals = false;
         pass(n, USEC_PER_SEC);
@@ -235,7 +237,59 @@ static void old_master_is_accused_only_by_what_was_seen_after_its_hold(void **st
         assert_true(is_accused_after(n, 1, TICK));
 }
 
+static void service_without_a_database_accuses_nobody(void **state)
+{
+        struct node *n = begin(state);
+
+        n->configs[DB].failover.has_database = false;
+        as_standby(n)->others[3] = current(primary(1, 5000));
+        assert_false(is_accused_after(n, 3, TTL));
+}
+
 /* --- Members and reloads */
+
+#define ASSERT_WAKES(input)                                                                        \
+        do {                                                                                       \
+                assert_false(instant_reached(service_deadline(n->services), n->now));              \
+                (input);                                                                           \
+                assert_true(instant_reached(service_deadline(n->services), n->now));               \
+                settle(n);                                                                         \
+        } while (0)
+#define TAKE(...) service_take(n->services, &(struct node_event){ __VA_ARGS__ })
+
+static void core_looks_at_each_kind_of_news_without_delay(void **state)
+{
+        const struct failover_findings findings = { 0 };
+        const struct failover_elastic elastic = { 0 };
+        struct node *n = as_standby(begin(state));
+
+        ASSERT_WAKES(TAKE(.type = NODE_CHECKED, .findings = &findings));
+        ASSERT_WAKES(TAKE(.type = NODE_HANDS_ADDRESSES, .elastic = &elastic));
+        ASSERT_WAKES(service_set_watchdog(n->services, true, ""));
+        ASSERT_WAKES(service_configure(n->services, n->configs));
+        ASSERT_WAKES(service_members_changed(n->services, &n->members));
+}
+
+static void witness_follows_the_lease_without_any_report(void **state)
+{
+        struct node *n = begin(state);
+
+        n->configs[DB].failover.members[0] = 3;
+        grant(as_standby(n), DB, 3, 0);
+        settle(n);
+        assert_int_equal(shown(n).holder, 3);
+}
+
+/* Only replication from a member shows that the rest of the cluster is still there. */
+static void upstream_outside_of_the_cluster_is_no_sign_of_another_member(void **state)
+{
+        struct node *n = as_standby(begin(state));
+
+        assert_true(service_any_replicates(n->services));
+        n->status.upstream = NODE_NOBODY;
+        tell_status(n);
+        assert_false(service_any_replicates(n->services));
+}
 
 static void node_takes_part_once_the_service_names_it(void **state)
 {
@@ -266,14 +320,24 @@ static void master_can_hand_over_to_a_member_that_has_joined_since_its_start(voi
         assert_true(runs(n, FAILOVER_STEP_CHECKPOINT));
 }
 
-static void reload_brings_new_fence_devices(void **state)
+static void fence_device_that_a_reload_brings_is_used_and_its_result_recorded(void **state)
 {
         struct node *n = as_standby(begin(state));
 
+        n->configs[DB].failover.options.fencing = (struct fencing_policy){ .when = FENCING_ALWAYS,
+                                                                           .timeout = TTL };
         words_print(n->configs[DB].fenceable[n->configs[DB].n_fenceable++], NAME_SIZE, "n2");
         service_configure(n->services, n->configs);
-        assert_int_equal(service_config(n->services, DB)->failover.options.fencing.devices,
-                         node_set_of(2));
+        put(n, SERVICE_KEY_FENCING, "1 2 0 0 0 0");
+        n->silent = node_set_of(2);
+        pass(n, TTL);
+        n->leases[DB].expired = true;
+        release(n, DB, NODE_NOBODY);
+        n->status.streaming = false;
+        finish(n, FAILOVER_STEP_FREEZE, true);
+        pass(n, USEC_PER_SEC);
+        finish(n, FAILOVER_STEP_POWER_OFF, true);
+        assert_int_equal(count_events(n, "power_off"), 1);
 }
 
 static void removed_service_has_neither_a_holder_nor_a_position_to_match(void **state)
@@ -316,9 +380,13 @@ int main(void)
                 cmocka_unit_test(other_node_is_accused_only_by_one_that_knows_the_holder),
                 cmocka_unit_test(own_database_is_accused_only_by_a_recent_status),
                 cmocka_unit_test(old_master_is_accused_only_by_what_was_seen_after_its_hold),
+                cmocka_unit_test(service_without_a_database_accuses_nobody),
+                cmocka_unit_test(core_looks_at_each_kind_of_news_without_delay),
+                cmocka_unit_test(witness_follows_the_lease_without_any_report),
+                cmocka_unit_test(upstream_outside_of_the_cluster_is_no_sign_of_another_member),
                 cmocka_unit_test(node_takes_part_once_the_service_names_it),
                 cmocka_unit_test(master_can_hand_over_to_a_member_that_has_joined_since_its_start),
-                cmocka_unit_test(reload_brings_new_fence_devices),
+                cmocka_unit_test(fence_device_that_a_reload_brings_is_used_and_its_result_recorded),
                 cmocka_unit_test(removed_service_has_neither_a_holder_nor_a_position_to_match),
                 cmocka_unit_test(commits_wait_for_no_standby_while_the_master_is_kept_alone),
         };

@@ -9,6 +9,7 @@
 #define FAILS_IN (10 * USEC_PER_SEC) /* until the next round, and until its failure is sure */
 
 enum { STANDBY_ID = 5 };
+enum { NAME_AT = 4, WAY_AT = 23 }; /* in a message; each way has three bytes */
 
 static struct node *with_tests(void **state)
 {
@@ -60,12 +61,18 @@ static struct buffer message(const struct node *n, const char *letters)
         return b;
 }
 
-static void receive(struct node *n, node_id from, struct buffer b)
+/* Frees @b. */
+static void take(struct node *n, node_id from, struct buffer b)
 {
         struct reader r = reader_of(b.bytes, b.n);
 
         service_reach_told(n->services, from, &r);
         buffer_done(&b);
+}
+
+static void receive(struct node *n, node_id from, struct buffer b)
+{
+        take(n, from, b);
         settle(n);
 }
 
@@ -150,6 +157,44 @@ static void result_counts_only_while_its_member_is_heard_and_the_master_serves(v
         assert_int_equal(verdict_after(n, TICK), REACH_UNTESTED);
 }
 
+/* The standbys rank each other by what each reports of itself. */
+static void standby_that_has_failed_says_so_at_once(void **state)
+{
+        struct node *n = as_standby(with_tests(state));
+        struct buffer b = message(n, "RX.");
+
+        b.bytes[WAY_AT + 3] = 1;
+        receive(n, 3, b);
+        assert_true(n->report.reach.is_closed);
+}
+
+static void master_is_judged_as_a_standby_only_when_it_has_lost_the_lease(void **state)
+{
+        struct node *n = as_standby(with_tests(state));
+
+        grant(n, DB, STANDBY_ID, 0);
+        pass(n, TICK);
+        tell(n, 3, "RX.");
+        assert_int_equal(view(n)->reach.standbys[STANDBY_ID], REACH_UNTESTED);
+        release(n, DB, NODE_NOBODY);
+        pass(n, TICK);
+        assert_int_equal(view(n)->reach.standbys[STANDBY_ID], REACH_FAILED);
+}
+
+/* A switchover waits for it. */
+static void core_looks_at_a_new_verdict_without_delay(void **state)
+{
+        static const char *const results[] = { "R..", "Rr." };
+        struct node *n = as_standby(with_tests(state));
+
+        for (size_t i = 0; i < LENGTH(results); i++) {
+                take(n, 3, message(n, results[i]));
+                service_look(n->services);
+                assert_true(instant_reached(service_deadline(n->services), n->now));
+                settle(n);
+        }
+}
+
 static void result_at_an_address_does_not_pass_to_the_one_that_replaces_it(void **state)
 {
         struct node *n = as_standby(with_tests(state));
@@ -168,16 +213,21 @@ static void result_at_an_address_does_not_pass_to_the_one_that_replaces_it(void 
 
 static void message_that_is_damaged_or_from_a_later_version_condemns_nobody(void **state)
 {
-        enum { NAME_AT = 4, WAY_AT = 23 };
         struct node *n = as_standby(with_tests(state));
         struct buffer b = message(n, "X..");
 
         b.n--;
         receive(n, 3, b);
         assert_int_equal(view(n)->reach.master, REACH_UNTESTED);
+        b = message(n, "X..");
+        b.bytes[WAY_AT + 1] = REACH_RESULTS;
+        receive(n, 3, b);
+        assert_false(n->services->services[DB].reach.members[3].ways[REACH_WAY_MASTER].counts);
         for (size_t at = 0; at < 2; at++) {
-                b = message(n, "X..");
-                b.bytes[at ? WAY_AT : NAME_AT] = REACH_WAY_ADDRESS + 1;
+                b = message(n, ".X.");
+                b.bytes[at ? WAY_AT + 3 : NAME_AT] = REACH_WAY_ADDRESS;
+                b.n -= 11; /* without the last way, which would overwrite the address */
+                b.bytes[WAY_AT - 1]--;
                 receive(n, 3, b);
                 assert_int_equal(view(n)->reach.master, REACH_UNTESTED);
         }
@@ -285,9 +335,10 @@ static void failure_of_the_master_at_a_standby_counts_once_somebody_reaches_the_
         pass(as_master(n), FAILS_IN);
         assert_int_equal(view(n)->reach.standbys[STANDBY_ID], REACH_UNTESTED);
         n->n_tellings = 0;
-        tell(n, 3, "R..");
+        tell(n, 3, "R.R");
         assert_int_equal(view(n)->reach.standbys[STANDBY_ID], REACH_FAILED);
         assert_int_equal(n->n_tellings, 1);
+        assert_false(own(n, REACH_WAY_ADDRESS).counts); /* it has never tried that from outside */
         tell(n, 3, "...");
         assert_int_equal(view(n)->reach.standbys[STANDBY_ID], REACH_FAILED);
 }
@@ -317,6 +368,8 @@ static void answer_to_a_round_from_before_the_question_is_no_answer_to_it(void *
         struct node *n = as_tester(state);
         struct node_knock old = n->last[NODE_KNOCK].knock;
 
+        /* The hands may also answer to the process before this one. */
+        assert_true(old.id > service_config(n->services, DB)->failover.steps_before);
         n->hands_stall = true;
         n->others[2].reach.question++;
         pass(n, TICK);
@@ -384,6 +437,9 @@ int main(void)
                 cmocka_unit_test(verdicts_follow_from_the_results_of_all),
                 cmocka_unit_test(
                         result_counts_only_while_its_member_is_heard_and_the_master_serves),
+                cmocka_unit_test(standby_that_has_failed_says_so_at_once),
+                cmocka_unit_test(master_is_judged_as_a_standby_only_when_it_has_lost_the_lease),
+                cmocka_unit_test(core_looks_at_a_new_verdict_without_delay),
                 cmocka_unit_test(result_at_an_address_does_not_pass_to_the_one_that_replaces_it),
                 cmocka_unit_test(message_that_is_damaged_or_from_a_later_version_condemns_nobody),
                 cmocka_unit_test(node_whose_fault_has_a_name_already_is_not_tested),

@@ -259,6 +259,29 @@ static void pledge_to_a_master_that_is_off_ends_without_a_write(void **state)
         assert_false(service_bystanders_include_us(n->services, "db"));
 }
 
+static void cancel_reaches_an_order_that_this_member_has_not_read_yet(void **state)
+{
+        struct node *n = as_standby(begin(state));
+
+        put_quietly(n, SERVICE_KEY_ORDER, "db", "switchover 1 0");
+        assert_true(ACCEPTS(n, NODE_ORDER_CANCEL));
+        assert_false(has(n, SERVICE_KEY_ORDER));
+}
+
+static void removed_service_comes_back_only_where_a_bootstrap_could_work(void **state)
+{
+        struct node *n = begin(state);
+
+        n->status = status_of(primary(1, 5000));
+        n->configs[DB].needs_watchdog = true;
+        grant(boot(n), DB, 1, 0);
+        put(n, SERVICE_KEY_REMOVED, "1 0");
+        pass(catch_up(n), TICK);
+        assert_false(ACCEPTS(n, NODE_ORDER_BOOTSTRAP, .bootstrap = FAILOVER_BOOTSTRAP_ADOPT));
+        service_set_watchdog(n->services, true, "");
+        assert_true(ACCEPTS(n, NODE_ORDER_BOOTSTRAP, .bootstrap = FAILOVER_BOOTSTRAP_ADOPT));
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -274,6 +297,8 @@ int main(void)
                 cmocka_unit_test(
                         word_that_the_master_is_off_frees_a_bystander_only_from_a_silent_one),
                 cmocka_unit_test(pledge_to_a_master_that_is_off_ends_without_a_write),
+                cmocka_unit_test(cancel_reaches_an_order_that_this_member_has_not_read_yet),
+                cmocka_unit_test(removed_service_comes_back_only_where_a_bootstrap_could_work),
         };
 
         return cmocka_run_group_tests(tests, lone_node_setup, lone_node_teardown);

@@ -168,7 +168,7 @@ static void loss_keeps_its_unit_and_a_damaged_account_claims_nothing(void **stat
 {
         static const char *const damaged[] = {
                 "1 db2 1 2 x [from=db1 trigger=drain certainty=handover behind=0 bytes unseen=0",
-                "1 db2 1 2 x [from=db1 trigger=drain certainty=handover]",
+                "1 db2 1 2 x [from=db1 trigger=drain certainty=handover behind=?]",
         };
         struct service_change change;
 
@@ -201,6 +201,8 @@ static void record_that_is_short_or_names_no_member_is_refused(void **state)
         assert_false(service_fencing_parse("1 2 1 0 0", &fencing));
         assert_false(service_fencing_parse("1 10 1 0 0 0", &fencing));
         assert_false(service_fencing_parse("1 2 3 0 0 0", &fencing));
+        assert_true(service_schedule_parse("1 2 5 force", &schedule) && schedule.is_forced);
+        assert_true(service_schedule_parse("1 2 5", &schedule) && !schedule.is_forced);
         assert_false(service_schedule_parse("1 2", &schedule));
         assert_false(service_schedule_parse("1 10 5", &schedule));
         assert_false(service_restart_parse("10 asked", &restart));

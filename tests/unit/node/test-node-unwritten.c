@@ -67,12 +67,25 @@ static void damaged_event_is_refused(void **state)
                 assert_false(history_event_parse(values[i], &event));
 }
 
+static void details_that_do_not_fit_are_left_out_whole(void **state)
+{
+        char details[HISTORY_DETAILS_SIZE + 1] = "", *value;
+
+        (void)state;
+        memset(details, 'x', HISTORY_DETAILS_SIZE);
+        value = history_event_print(
+                &(struct history_event){ .node = "n1", .text = "", .details = details });
+        assert_null(strchr(value, '\n'));
+        free(value);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(process_that_ends_can_save_what_waits),
                 cmocka_unit_test(idle_witness_wakes_to_write_an_event_again),
                 cmocka_unit_test(damaged_event_is_refused),
+                cmocka_unit_test(details_that_do_not_fit_are_left_out_whole),
         };
 
         return cmocka_run_group_tests(tests, lone_node_setup, lone_node_teardown);

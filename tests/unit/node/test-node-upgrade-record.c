@@ -115,7 +115,7 @@ static void position_of_a_phase_goes_into_the_record_but_not_into_the_report(voi
         finish(n, FAILOVER_STEP_UPGRADE, true);
         assert_int_equal(shown(n).upgrade.stage, UPGRADE_CONVERTED);
         assert_int_equal(shown(n).upgrade.last.lsn, 5000);
-        assert_int_equal(shown(n).reports[1].position.system_id, 7);
+        assert_int_equal(shown(n).reports[1].position.lsn, 5000);
 }
 
 int main(void)
