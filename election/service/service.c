@@ -451,7 +451,7 @@ static void got_status(struct service_node *n, size_t service, const struct node
         s->status_at = n->now;
         s->deposed.is_told |= status->facts.deposed && !s->deposed.is_stored && !s->view.follows;
         s->looked_at = false;
-        if (changed && s->failover)
+        if (changed)
                 send_report(n, service);
 }
 
