@@ -54,7 +54,7 @@ void service_hint_heard(struct service_node *n, node_id from)
 
         n->heard[from] = n->now;
         /* What was under way when the hint came proves nothing. */
-        if (d->stands && instant_reached(instant_after(d->since, n->config.heartbeat), n->now))
+        if (instant_reached(instant_after(d->since, n->config.heartbeat), n->now))
                 end_doubt(n, d);
 }
 
