@@ -1,161 +1,5 @@
 /* A major upgrade, one decision at a time. The test plays the store, the agent and the other nodes. */
-#include <string.h>
-
-#include "election/base/words.h"
-#include "tests/lib/failover-pair.h"
-
-#define OLD_END ((struct failover_position){ .timeline = 3, .lsn = 6000 })
-#define NEW_START ((struct failover_position){ .system_id = 8, .timeline = 1, .lsn = 9000 })
-
-static struct failover_config three(void)
-{
-        struct failover_config c = config();
-
-        c.members[c.n_members++] = 3;
-        c.names[3] = "db3";
-        c.is_replaceable = c.watches_progress = true;
-        c.options.health_failover = true;
-        c.options.sync = (struct sync_policy){ .mode = SYNC_SYNC, .number = 1 };
-        c.options.hook_limits[FAILOVER_STEP_BEFORE_RESTART] = USEC_PER_SEC;
-        c.options.hook_limits[FAILOVER_STEP_AFTER_PROMOTE] = USEC_PER_SEC;
-        return c;
-}
-
-static struct failover_report of_version(struct failover_report r, unsigned version)
-{
-        r.epoch = 20;
-        r.facts.upgrades = true;
-        r.facts.database_version = version;
-        if (version > 15)
-                r.position = NEW_START;
-        return r;
-}
-
-static void go_by(struct world *w, usec_t length)
-{
-        w->view.reports[3].heard = instant_after(w->view.now, length);
-        pass(w, length);
-}
-
-static void mark(struct world *w, node_id node, const char *phase)
-{
-        struct failover_report *r = &w->view.reports[node];
-
-        r->database = FAILOVER_DATABASE_DOWN;
-        r->role = FAILOVER_ROLE_NONE;
-        r->healthy = r->writable = r->streaming = false;
-        r->facts.upgrade = phase ? 1 : 0;
-        words_print(r->facts.upgrade_phase, FACT_TEXT_SIZE, "%s", phase ? phase : "");
-}
-
-static struct failover_effect expect_phase(const struct world *w, enum failover_phase phase)
-{
-        const struct failover_effect *run = find_step(w, FAILOVER_STEP_UPGRADE);
-
-        assert_non_null(run);
-        assert_string_equal(failover_phase_name(run->arguments.phase), failover_phase_name(phase));
-        return *run;
-}
-
-static void finish(struct world *w, uint64_t id, struct failover_position reported)
-{
-        failover_step(w->f,
-                      &(struct failover_event){
-                              .type = FAILOVER_EVENT_STEP_DONE, .id = id, .reported = reported },
-                      &w->view, &w->effects);
-}
-
-static void put(struct world *w, struct upgrade_record record)
-{
-        record.version = w->view.upgrade.version + 1;
-        w->view.upgrade = record;
-        (void)failover_correct_recorded(&w->view);
-        look(w);
-}
-
-/* The store takes the write that the last step has asked for. */
-static void store(struct world *w, enum upgrade_stage stage)
-{
-        const struct failover_effect *e = find(w, FAILOVER_UPGRADE_RECORD);
-
-        assert_non_null(e);
-        assert_string_equal(upgrade_stage_name(e->upgrade.stage), upgrade_stage_name(stage));
-        assert_int_equal(e->upgrade.version, w->view.upgrade.version);
-        put(w, e->upgrade);
-}
-
-/* db1 is the master, and its commits wait for db2. */
-static void serve(struct world *w)
-{
-        struct failover_config c = three(), async = c;
-
-        async.options.sync.mode = SYNC_ASYNC;
-        make_master_with(w, async);
-        failover_configure(w->f, &c);
-        promise(w);
-        w->view.reports[1] = of_version(primary(20, 5000), 15);
-        w->view.reports[2] = w->view.reports[3] = of_version(standby(1, 5000), 15);
-        look(w);
-}
-
-static void run_until_hook(struct world *w)
-{
-        serve(w);
-        put(w, failover_order_upgrade(&w->view, 18, false));
-        (void)expect_phase(w, FAILOVER_PHASE_READY);
-        end_step(w, FAILOVER_STEP_UPGRADE, true, 0);
-        end_step(w, FAILOVER_STEP_CHECKPOINT, true, 0);
-}
-
-/* Returns the id of the phase "stop". */
-static uint64_t run_until_stop(struct world *w)
-{
-        run_until_hook(w);
-        end_step(w, FAILOVER_STEP_BEFORE_RESTART, true, 0);
-        assert_null(find_step(w, FAILOVER_STEP_AFTER_PROMOTE));
-        end_step(w, FAILOVER_STEP_CHECKPOINT, true, 0);
-        assert_int_equal(failover_state(w->f), FAILOVER_RESTARTING);
-        assert_null(find_step(w, FAILOVER_STEP_ADDRESS_REMOVE));
-        return expect_phase(w, FAILOVER_PHASE_STOP).id;
-}
-
-static void run_until_converted(struct world *w)
-{
-        uint64_t id = run_until_stop(w);
-
-        mark(w, 1, "stop");
-        finish(w, id, OLD_END);
-        id = expect_phase(w, FAILOVER_PHASE_CONVERT).id;
-        store(w, UPGRADE_STOPPED);
-        mark(w, 2, "settle");
-        mark(w, 3, "settle");
-        finish(w, id, NEW_START);
-        store(w, UPGRADE_CONVERTED);
-        assert_null(find(w, FAILOVER_UPGRADE_RECORD));
-}
-
-static void open_as(struct world *w, unsigned version)
-{
-        assert_null(find_step(w, FAILOVER_STEP_RESTART));
-        end_step(w, FAILOVER_STEP_UPGRADE, true, 0);
-        w->view.reports[1] = of_version(primary(20, 6000), version);
-        end_step(w, FAILOVER_STEP_RESTART, true, 0);
-        end_step(w, FAILOVER_STEP_ADDRESS_ADD, true, 0);
-        assert_int_equal(failover_state(w->f), FAILOVER_MASTER);
-        assert_non_null(find_step(w, FAILOVER_STEP_AFTER_PROMOTE));
-}
-
-static void run_to_end(struct world *w)
-{
-        run_until_converted(w);
-        mark(w, 2, "link");
-        mark(w, 3, "link");
-        go_by(w, USEC_PER_SEC);
-        store(w, UPGRADE_COMMITTED);
-        assert_true(expect_phase(w, FAILOVER_PHASE_CONCLUDE).arguments.is_linked);
-        open_as(w, 18);
-        store(w, UPGRADE_DONE);
-}
+#include "tests/unit/failover/upgrade-stages.h"
 
 static void record_keeps_the_version_the_origin_and_the_pause(void **state)
 {
@@ -380,31 +224,6 @@ static void report_from_before_the_commit_starts_no_upgrade(void **state)
 
 /* --- db1 was away while db2 upgraded the database */
 
-static void come_back(struct world *w, enum failover_lease_state lease)
-{
-        struct failover_config c = three();
-
-        c.options.sync.mode = SYNC_ASYNC;
-        setup_with(w, c);
-        w->view.lease = lease;
-        w->view.holder = 2;
-        w->view.epoch = 20;
-        w->view.reports[1] = of_version(standby(NODE_NOBODY, 5000), 15);
-        w->view.upgrade = (struct upgrade_record){
-                .version = 5,
-                .id = 1,
-                .stage = UPGRADE_DONE,
-                .has_ended = true,
-                .epoch = 20,
-                .master = 2,
-                .lineage = { .versions = { { 15, 18 }, 2 },
-                             .id = 1,
-                             .linked = node_set_of(2),
-                             .stragglers = node_set_of(1),
-                             .origin = { 8, 1, 9000 } },
-        };
-}
-
 static void old_version_is_put_aside_and_cloned(void **state)
 {
         struct upgrade_arguments a;
@@ -549,6 +368,143 @@ static void order_that_the_master_does_not_take_up_is_undone(void **state)
         failover_free(w.f);
 }
 
+static bool may_order(const struct failover_view *v)
+{
+        struct failover_config c = three();
+        char why[FAILOVER_REASON_SIZE];
+
+        c.self = 2;
+        return !failover_objects_to_upgrade(&c, v, 18, why);
+}
+
+static void order_needs_a_working_master_that_is_to_stay(void **state)
+{
+        struct failover_config c = three();
+        char why[FAILOVER_REASON_SIZE];
+        struct world w;
+
+        (void)state;
+        serve(&w);
+        w.view.lease = FAILOVER_LEASE_THEIRS;
+        w.view.order.epoch = w.view.epoch;
+        ASSERT_SPOILS(may_order, w.view, v.order.type = FAILOVER_ORDER_SWITCHOVER);
+        ASSERT_SPOILS(may_order, w.view, v.order.type = FAILOVER_ORDER_FAILOVER);
+        ASSERT_SPOILS(may_order, w.view, v.lease = FAILOVER_LEASE_FREE);
+        ASSERT_SPOILS(may_order, w.view, v.now.usec += 10 * USEC_PER_SEC);
+        ASSERT_SPOILS(may_order, w.view, v.reports[1].state = FAILOVER_SWITCHING);
+        ASSERT_SPOILS(may_order, w.view, v.reports[1].epoch--);
+        ASSERT_SPOILS(may_order, w.view, v.reports[1].writable = false);
+        ASSERT_SPOILS(may_order, w.view, v.reports[1].facts.database_version = 0);
+        c.is_replaceable = false;
+        assert_true(failover_objects_to_upgrade(&c, &w.view, 18, why));
+        failover_free(w.f);
+}
+
+static bool may_take_over(const struct failover_view *v)
+{
+        struct failover_verdict verdicts[MEMBERS_MAX];
+        struct failover_config c = three();
+
+        c.n_members = 1;
+        return failover_rank(&c, v, verdicts) == 1 && verdicts[0].eligible;
+}
+
+/* U6 */
+static void only_a_marker_or_a_version_from_before_a_commit_bars_a_candidate(void **state)
+{
+        struct world w;
+
+        (void)state;
+        come_back(&w, FAILOVER_LEASE_FREE);
+        w.view.reports[1].facts.database_version = 0; /* not known */
+        ASSERT_SPOILS(may_take_over, w.view, v.reports[1].facts.database_version = 15);
+        w.view.reports[1].facts.database_version = 15;
+        w.view.upgrade.lineage.id = 0;
+        ASSERT_SPOILS(may_take_over, w.view, v.reports[1].facts.upgrade = 1);
+        failover_free(w.f);
+}
+
+/* U7 */
+static void commit_stands_in_for_a_position_that_was_never_recorded(void **state)
+{
+        struct failover_view v = { .upgrade.lineage.origin = { 8, 1, 9000 },
+                                   .recorded.system_id = 8 };
+
+        (void)state;
+        assert_true(failover_correct_recorded(&v));
+        assert_true(v.has_recorded);
+        assert_int_equal(v.recorded.lsn, 9000);
+}
+
+/* Adopts the database here, whose version becomes @version, in a pause. */
+static void adopt(struct world *w, unsigned version)
+{
+        w->view.paused = true;
+        look(w);
+        happen(w, (struct failover_event){ .type = FAILOVER_EVENT_BOOTSTRAP,
+                                           .bootstrap = FAILOVER_BOOTSTRAP_ADOPT });
+        w->view.reports[1].facts.database_version = version;
+}
+
+/* The old origin would stand in for the position of a database that has another system id. */
+static void adopted_database_gets_the_lease_only_when_the_record_fits_it(void **state)
+{
+        static const struct {
+                unsigned version, in_force;
+                uint64_t origin, lineage;
+        } cases[] = { { 18, 18, 8, 1 }, { 0, 18, 8, 1 }, { 19, 19, 0, 0 } };
+        struct world w;
+
+        (void)state;
+        for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+                come_back(&w, FAILOVER_LEASE_FREE);
+                w.view.upgrade.lineage.origin.system_id = cases[i].origin;
+                adopt(&w, cases[i].version);
+                end_step(&w, FAILOVER_STEP_BOOTSTRAP, true, 0);
+                assert_null(find(&w, FAILOVER_CAMPAIGN));
+                store(&w, UPGRADE_DONE);
+                assert_int_equal(upgrade_in_force(&w.view.upgrade), cases[i].in_force);
+                assert_int_equal(w.view.upgrade.lineage.id, cases[i].lineage);
+                assert_non_null(find(&w, FAILOVER_CAMPAIGN));
+                failover_free(w.f);
+        }
+}
+
+/* U3 */
+static void adopted_database_waits_for_its_status_and_for_the_outcome(void **state)
+{
+        struct world w;
+
+        (void)state;
+        for (unsigned is_open = 0; is_open <= 1; is_open++) {
+                come_back(&w, FAILOVER_LEASE_FREE);
+                w.view.upgrade.lineage.origin.system_id = 0;
+                adopt(&w, 18);
+                if (is_open)
+                        w.view.upgrade.stage = UPGRADE_STOPPED;
+                else
+                        w.view.reports[1].database = FAILOVER_DATABASE_UNKNOWN;
+                end_step(&w, FAILOVER_STEP_BOOTSTRAP, true, 0);
+                assert_null(find(&w, FAILOVER_CAMPAIGN));
+                assert_int_equal(asked_stage(&w), is_open ? UPGRADE_UNDONE : UPGRADE_UNHEARD_OF);
+                failover_free(w.f);
+        }
+}
+
+static void old_data_are_not_put_aside_during_their_adoption(void **state)
+{
+        struct world w;
+
+        (void)state;
+        come_back(&w, FAILOVER_LEASE_FREE);
+        adopt(&w, 15);
+        assert_non_null(find_step(&w, FAILOVER_STEP_BOOTSTRAP));
+        w.view.paused = false;
+        look(&w);
+        assert_null(find_step(&w, FAILOVER_STEP_UPGRADE));
+        failover_free(w.f);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -571,6 +527,12 @@ int main(void)
                 cmocka_unit_test(free_lease_waits_for_the_outcome),
                 cmocka_unit_test(operator_can_adopt_the_old_version_in_a_pause),
                 cmocka_unit_test(order_that_the_master_does_not_take_up_is_undone),
+                cmocka_unit_test(order_needs_a_working_master_that_is_to_stay),
+                cmocka_unit_test(only_a_marker_or_a_version_from_before_a_commit_bars_a_candidate),
+                cmocka_unit_test(commit_stands_in_for_a_position_that_was_never_recorded),
+                cmocka_unit_test(adopted_database_gets_the_lease_only_when_the_record_fits_it),
+                cmocka_unit_test(adopted_database_waits_for_its_status_and_for_the_outcome),
+                cmocka_unit_test(old_data_are_not_put_aside_during_their_adoption),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
