@@ -27,6 +27,7 @@ static enum failover_trigger trigger_of(const struct failover *f, const struct f
 {
         /* clang-format off */
         static const enum failover_trigger triggers[MASTER_EVENTS] = {
+                [MASTER_ORDERED]              = TRIGGER_SWITCHOVER,
                 [MASTER_RESTART_ORDERED]      = TRIGGER_RESTART,
                 [MASTER_UPGRADE_READY]        = TRIGGER_RESTART,
                 [MASTER_STOPPED]              = TRIGGER_STOP,
@@ -50,8 +51,10 @@ static enum failover_trigger trigger_of(const struct failover *f, const struct f
         };
         /* clang-format on */
 
-        if (event == MASTER_ORDERED)
-                return order_forces(v, f->handover.target) ? TRIGGER_FAILOVER : TRIGGER_SWITCHOVER;
+        /* A forced failover can also end the wait of a hand-over that has begun for another reason. */
+        if ((event == MASTER_ORDERED || event == MASTER_TARGET_READY) &&
+            order_forces(v, f->handover.target))
+                return TRIGGER_FAILOVER;
         return event == MASTER_DRAINED ? trigger_of_drain(f, v) : triggers[event];
 }
 
@@ -190,13 +193,19 @@ static bool is_promised(const struct failover *f, const struct failover_view *v)
                quorum_admits(&f->config, v, f->config.self, why_not);
 }
 
+static uint64_t missing_of_record(const struct failover *f, const struct failover_view *v)
+{
+        return v->has_recorded ? position_missing(&own_report(f, v)->position, &v->recorded) : 0;
+}
+
 /* Also sets the doubt of @a. */
 static enum failover_certainty certainty_of(const struct failover *f, const struct failover_view *v,
                                             struct failover_account *a)
 {
         if (!takes_commits(f, v))
                 return CERTAINTY_NO_COMMITS;
-        if (v->reserved_for == f->config.self && a->departure.trigger != TRIGGER_FAILOVER)
+        if (v->reserved_for == f->config.self && a->departure.trigger != TRIGGER_FAILOVER &&
+            missing_of_record(f, v) == 0)
                 return CERTAINTY_HANDOVER;
         if (v->holder == f->config.self && !rank_is_behind_record(v, f->config.self))
                 return unless(f->change.unflushed, CERTAINTY_SAME_NODE, a);
@@ -212,7 +221,7 @@ static void set_bound(const struct failover *f, const struct failover_view *v,
         const struct failover_report *last = &v->reports[v->holder];
         /* In an upgrade that is undone, the master may last have reported its new copy. */
         uint64_t reported = last->facts.upgrade != 0 ? 0 : position_missing(own, &last->position);
-        uint64_t recorded = v->has_recorded ? position_missing(own, &v->recorded) : 0;
+        uint64_t recorded = missing_of_record(f, v);
 
         a->behind = reported > recorded ? reported : recorded;
         a->counts_transactions = position_counts_transactions(own);

@@ -210,6 +210,7 @@ static void each_certainty_needs_all_of_its_grounds(void **state)
         assert_int_equal(account_in(&sound).certainty, CERTAINTY_HANDOVER);
         ASSERT_SPOILS(rules_out_a_loss, sound, v.reserved_for = 2);
         ASSERT_SPOILS(rules_out_a_loss, sound, v.order = forced);
+        ASSERT_SPOILS(rules_out_a_loss, sound, v.recorded.lsn++);
 
         sound.reserved_for = NODE_NOBODY;
         sound.holder = 1;

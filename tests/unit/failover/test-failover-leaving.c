@@ -70,6 +70,20 @@ static void a_drain_that_has_begun_ends_only_with_its_time(void **state)
         assert_int_equal(heir_after_a_look(WITH(stopping, lose_both(t)), end_drain), 1);
 }
 
+/* The order may be gone when the target asks for the lease, and a drain would count as free of loss. */
+static void a_drain_that_a_forced_failover_cuts_short_is_reported_as_that(void **state)
+{
+        struct trio *t = *state;
+
+        run_until(WITH(drained, AS_IT_IS), FAILOVER_STEP_DEMOTE);
+        t->own->position.lsn += 100;
+        run_all(t);
+        assert_int_equal(failover_departure(t->f, &t->view).trigger, TRIGGER_DRAIN);
+        order(t, FAILOVER_ORDER_FAILOVER, 2);
+        assert_int_equal(released_for(see(t)), 2);
+        assert_int_equal(failover_departure(t->f, &t->view).trigger, TRIGGER_FAILOVER);
+}
+
 static void stopping_without_etcd(struct trio *t)
 {
         stopping(t);
@@ -248,6 +262,7 @@ int main(void)
                 TRIO_TEST(manual_mode_lets_a_drain_choose_a_successor_but_not_a_stop),
                 TRIO_TEST(only_a_stop_closes_a_service_that_nobody_can_take),
                 TRIO_TEST(a_drain_that_has_begun_ends_only_with_its_time),
+                TRIO_TEST(a_drain_that_a_forced_failover_cuts_short_is_reported_as_that),
                 TRIO_TEST(a_stop_waits_for_etcd_only_if_that_can_bring_it_a_target),
                 TRIO_TEST(
                         the_preparation_of_a_stop_has_half_of_the_time_unless_the_stop_is_put_off),
