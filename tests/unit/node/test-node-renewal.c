@@ -1,17 +1,8 @@
 /* Direct renewals, by the rules D1 to D8. Node 1 is the master, and node 3 leads. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdlib.h>
-#include <string.h>
-
-#include <cmocka.h>
 
 #include "election/base/memory.h"
-#include "tests/lib/node-rig.h"
-
-enum { EXTENSION_AT = 17 }; /* behind the type and an empty milestone */
+#include "tests/unit/node/lease-bench.h"
 
 static int start(void **state)
 {
@@ -33,50 +24,6 @@ static int stop(void **state)
         return 0;
 }
 
-static struct node *node_of(const struct bench *b, node_id id)
-{
-        return b->machines[id].node;
-}
-
-static bool is_extension(const uint8_t *bytes, size_t n)
-{
-        return bytes[0] == NODE_MESSAGE_MILESTONE && n > EXTENSION_AT;
-}
-
-static size_t count_sent(const struct bench *b, node_id from, enum node_extension extension)
-{
-        size_t n = 0;
-
-        assert_true(b->n_seen < BENCH_SEEN_MAX);
-        for (const struct bench_seen *s = b->seen; s < b->seen + b->n_seen; s++)
-                n += s->node == from && s->effect.type == NODE_SEND &&
-                     is_extension(s->bytes, s->effect.n) && s->bytes[EXTENSION_AT] == extension;
-        return n;
-}
-
-static void put_extension(struct buffer *m, enum node_extension extension)
-{
-        buffer_put_u8(m, NODE_MESSAGE_MILESTONE);
-        buffer_put_u64(m, 0);
-        buffer_put_u64(m, 0);
-        buffer_put_u8(m, (uint8_t)extension);
-}
-
-/* Returns whether @to confirms a renewal that node 1 stamps now. */
-static bool confirms(struct bench *b, node_id to, uint64_t epoch)
-{
-        struct store_renewal renewal = { .epoch = epoch, .sequence = b->now.usec };
-        struct buffer m = { 0 };
-
-        memcpy(renewal.service, b->services[0].name, sizeof(renewal.service));
-        put_extension(&m, NODE_EXTENSION_RENEW);
-        node_promise_put(&m, &renewal);
-        bench_forget(b);
-        bench_message(b, 1, to, m.bytes, m.n);
-        buffer_done(&m);
-        return count_sent(b, to, NODE_EXTENSION_CONFIRM) > 0;
-}
-
 static void stays_master_for(struct bench *b, usec_t length)
 {
         uint64_t epoch = bench_view(b, 1).epoch;
@@ -88,17 +35,11 @@ static void stays_master_for(struct bench *b, usec_t length)
         }
 }
 
-static void stall_disks(struct bench *b)
-{
-        for (node_id id = 1; id <= 3; id++)
-                bench_stall(b, id, true);
-}
-
 static void master_needs_neither_a_disk_nor_a_leader(void **state)
 {
         struct bench *b = *state;
 
-        stall_disks(b);
+        stall_disks(b, true);
         bench_stop(b, 3);
         stays_master_for(b, 5 * BENCH_TTL);
         assert_int_equal(raft_leader(node_raft(node_of(b, 1))), NODE_NOBODY);
@@ -162,7 +103,7 @@ static void new_position_is_known_without_the_log_and_logged_once(void **state)
         uint64_t last = raft_index_last(node_raft(node_of(b, 3)));
         struct failover_position known;
 
-        stall_disks(b);
+        stall_disks(b, true);
         bench_feed(b, 1, (struct node_event){ .type = NODE_HANDS_STATUS, .status = &status });
         bench_wait(b, 3 * BENCH_RENEW);
         assert_int_equal(bench_lease(b, 2)->n_position, 0);
@@ -195,7 +136,7 @@ static void renewals_are_logged_while_a_member_has_an_earlier_version(void **sta
         assert_int_equal(bench_count(b, 2, NODE_PERSIST), 10);
         b->catches = NULL;
         stays_master_for(b, USEC_PER_SEC);
-        stall_disks(b);
+        stall_disks(b, true);
         stays_master_for(b, 2 * BENCH_TTL);
 }
 
@@ -233,7 +174,7 @@ static void member_that_hears_only_the_leader_learns_of_renewals(void **state)
 {
         struct bench *b = *state;
 
-        stall_disks(b);
+        stall_disks(b, true);
         b->cut[1][2] = b->cut[2][1] = b->cut[2][3] = true;
         stays_master_for(b, 2 * BENCH_TTL);
         assert_int_equal(raft_leader(node_raft(node_of(b, 2))), 3);
@@ -253,17 +194,6 @@ static void renewal_that_ends_a_silence_is_passed_on_at_once(void **state)
         assert_int_equal(bench_lease(b, 3)->noted.usec, bench_lease(b, 2)->noted.usec);
 }
 
-static bool drops_entries(struct bench *b, node_id from, node_id to, const uint8_t *bytes, size_t n)
-{
-        struct raft_entry entries[RAFT_APPEND_ENTRIES_MAX];
-        struct reader r = reader_of(bytes + 1, n - 1);
-        struct raft_message m;
-
-        (void)b, (void)from, (void)to;
-        return bytes[0] == NODE_MESSAGE_RAFT && raft_message_decode(&r, entries, &m) &&
-               m.n_entries > 0;
-}
-
 /* Rule D2. */
 static void member_with_an_expiry_in_its_log_confirms_nothing(void **state)
 {
@@ -272,7 +202,7 @@ static void member_with_an_expiry_in_its_log_confirms_nothing(void **state)
 
         bench_isolate(b, 1, true);
         assert_true(confirms(b, 2, epoch));
-        stall_disks(b);
+        stall_disks(b, true);
         bench_wait(b, 2 * BENCH_TTL);
         assert_int_equal(bench_lease(b, 2)->state, STORE_LEASE_HELD);
         assert_false(confirms(b, 2, epoch));
