@@ -1,14 +1,8 @@
 /* A master that announces a restart of failoverd gets more time, and still never shares its lease. */
 #include <inttypes.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
 
 #include "election/base/words.h"
-#include "tests/lib/node-rig.h"
+#include "tests/unit/node/lease-bench.h"
 
 static void start(struct bench *b)
 {
@@ -243,6 +237,143 @@ static void member_that_was_never_heard_prevents_a_respite(void **state)
         bench_done(&b);
 }
 
+/* The master has just announced its restart, and has not acted on that yet. */
+static void scene_with_request(struct scene *x, struct bench *b)
+{
+        node_of(b, MASTER)->services->respite_asked = node_of(b, MASTER)->now;
+        scene_init(x, b, MASTER);
+}
+
+static void only_a_serving_master_with_a_fresh_request_asks_for_a_respite(void **state)
+{
+        struct bench *b = start_cluster(state, (struct bench_setup){ 0 });
+        struct scene x;
+
+        bench_wait(b, BENCH_TTL);
+        scene_with_request(&x, b);
+        ASSERT_IF(0, scene_writes(&x, service_pause_look) && !scene_writes(&x, service_pause_look));
+        ASSERT_IF(x.n->respite_asked.usec -= 5 * USEC_PER_SEC,
+                  !scene_writes(&x, service_pause_look));
+        ASSERT_IF(x.s->holder.over = true, !scene_writes(&x, service_pause_look));
+        ASSERT_IF(x.s->holder.old_incarnation = 7, !scene_writes(&x, service_pause_look));
+        ASSERT_IF(x.s->holder.close_by.usec += LEASE_LASTING,
+                  !scene_writes(&x, service_pause_look));
+}
+
+/* It needs its engine to serve, so its successor should not wait. */
+static void holder_that_is_still_promoting_gets_no_respite(void **state)
+{
+        struct bench *b = bench_of(state);
+
+        bench_start(b, &(struct bench_setup){ 0 });
+        b->machines[MASTER].endless = FAILOVER_STEP_ADDRESS_ADD;
+        bench_wait(b, BENCH_TTL / 2);
+        announce(b);
+        assert_int_equal(bench_view(b, MASTER).state, FAILOVER_PROMOTING);
+        assert_null(key_at(b, MASTER, SERVICE_KEY_KEPT));
+}
+
+/* Rule K6: the TTL of the first key would end before the second hold. */
+static void each_request_gets_a_key_and_a_hold_of_its_own(void **state)
+{
+        struct bench *b = start_cluster(state, (struct bench_setup){ 0 });
+        struct writes writes;
+
+        announce(b);
+        bench_wait(b, 2 * BENCH_TTL);
+        assert_false(bench_view(b, MASTER).is_restart_secured); /* the request is old by now */
+        node_of(b, MASTER)->services->respite_asked = b->now;
+        assert_false(bench_view(b, MASTER).is_restart_secured);
+        b->machines[MASTER].no_acks = true;
+        announce(b);
+        assert_false(bench_view(b, MASTER).is_restart_secured);
+        acknowledge(b, b->machines[MASTER].holds[0].close_by, false);
+        assert_true(bench_view(b, MASTER).is_restart_secured);
+        writes = writes_of(b, LEADER, SERVICE_KEY_KEPT);
+        assert_true(writes.n == 2 && writes.n_blind == 0);
+}
+
+static bool takes_respite(struct scene *x)
+{
+        x->s->respite = (struct node_respite){ 0 };
+        service_respite_look(x->n, 0);
+        return x->s->respite.close_by.usec != INSTANT_NEVER.usec;
+}
+
+/* Rule K7. */
+static void respite_needs_the_conditions_of_a_lasting_hold(void **state)
+{
+        struct bench *b = start_cluster_with_etcd(state, (struct bench_setup){ .n_nodes = 2 });
+        struct scene x;
+
+        announce(b);
+        etcd_bench_wait(*state, 2 * BENCH_RENEW);
+        scene_init(&x, b, MASTER);
+        ASSERT_IF(0, takes_respite(&x));
+        ASSERT_IF(x.s->pause.epoch_own = 0, !takes_respite(&x));
+        ASSERT_IF(x.s->pause.is_withdrawn = true, !takes_respite(&x));
+        ASSERT_IF(x.s->pause.is_ordered = true, !takes_respite(&x));
+        ASSERT_IF(x.n->current = false, !takes_respite(&x));
+        ASSERT_IF(x.node->presences[STANDBY].version_shared = 0, !takes_respite(&x));
+}
+
+static bool is_replaced_by(struct scene *x, usec_t age)
+{
+        return service_respite_ends(x->n, 0, instant_before(x->n->now, age));
+}
+
+/* Rule K7. */
+static void adopted_respite_ends_only_for_a_master_whose_renewal_is_confirmed_promptly(void **state)
+{
+        struct bench *b = start_cluster(state, (struct bench_setup){ 0 });
+        struct node_service *s;
+        struct scene x;
+
+        announce(b);
+        s = service_of(b, MASTER);
+        s->respite = (struct node_respite){ .close_by = s->holder.close_by, .is_adopted = true };
+        scene_init(&x, b, MASTER);
+        ASSERT_IF(0, is_replaced_by(&x, 0) && !is_replaced_by(&x, BENCH_TTL / 2));
+        ASSERT_IF(s->holder.old_incarnation = 7, !is_replaced_by(&x, 0));
+        ASSERT_IF(s->holder.close_by.usec--, !is_replaced_by(&x, 0));
+        ASSERT_IF(s->pause.stamp = INSTANT_NEVER, !is_replaced_by(&x, 0));
+}
+
+static bool needs_key_after(struct scene *x, struct instant confirmed)
+{
+        x->s->holder.hands_close_by = confirmed;
+        service_respite_acknowledged(x->s);
+        x->n->now = instant_before(x->s->holder.close_by, 1);
+        return service_respite_needs_key(x->n, x->s);
+}
+
+/* Rule K8. An executor of an earlier version does not say which hold it confirms. */
+static void key_is_needed_until_a_hold_that_came_after_the_respite_is_confirmed(void **state)
+{
+        struct bench *b = start_cluster(state, (struct bench_setup){ 0 });
+        struct instant shorter = b->machines[MASTER].holds[0].close_by;
+        struct scene x;
+
+        announce(b);
+        scene_init(&x, b, MASTER);
+        ASSERT_IF(0, needs_key_after(&x, shorter)); /* that one came before */
+        ASSERT_IF(x.s->respite.is_adopted = true, !needs_key_after(&x, shorter));
+        ASSERT_IF(x.s->respite.is_adopted = true, needs_key_after(&x, INSTANT_NEVER));
+        ASSERT_IF(x.s->respite.is_adopted = true,
+                  needs_key_after(&x, x.s->respite.close_by) && x.s->respite.is_adopted);
+}
+
+/* The executor would otherwise accept a hold that is too long by mistake. */
+static void only_the_hold_of_a_respite_says_that_it_is_one(void **state)
+{
+        struct bench *b = start_cluster(state, (struct bench_setup){ 0 });
+
+        bench_wait(b, BENCH_RENEW);
+        assert_false(bench_last(b, MASTER, NODE_HOLD)->effect.hold.is_respite);
+        announce(b);
+        assert_true(bench_last(b, MASTER, NODE_HOLD)->effect.hold.is_respite);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -256,6 +387,14 @@ int main(void)
                 cmocka_unit_test(request_of_an_earlier_boot_does_not_come_due),
                 cmocka_unit_test(member_that_is_down_is_remembered_to_spare_the_lease),
                 cmocka_unit_test(member_that_was_never_heard_prevents_a_respite),
+                BENCH_TEST(only_a_serving_master_with_a_fresh_request_asks_for_a_respite),
+                BENCH_TEST(holder_that_is_still_promoting_gets_no_respite),
+                BENCH_TEST(each_request_gets_a_key_and_a_hold_of_its_own),
+                BENCH_TEST(respite_needs_the_conditions_of_a_lasting_hold),
+                BENCH_TEST(
+                        adopted_respite_ends_only_for_a_master_whose_renewal_is_confirmed_promptly),
+                BENCH_TEST(key_is_needed_until_a_hold_that_came_after_the_respite_is_confirmed),
+                BENCH_TEST(only_the_hold_of_a_respite_says_that_it_is_one),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
