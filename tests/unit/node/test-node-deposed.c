@@ -1,13 +1,5 @@
 /* Members that the cluster has gone on without, and members that only seem so. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <string.h>
-
-#include <cmocka.h>
-
-#include "tests/lib/node-rig.h"
+#include "tests/unit/node/lease-bench.h"
 
 static void start(struct bench *b)
 {
@@ -100,12 +92,63 @@ static void version_that_would_promote_a_standby_cluster_is_not_heard(void **sta
         bench_done(&b);
 }
 
+static void deposed_node_holds_no_lease_and_takes_no_order(void **state)
+{
+        struct bench *b = start_cluster(state, (struct bench_setup){ 0 });
+        const struct node_order failover = { .type = NODE_ORDER_FAILOVER, .target = MASTER };
+
+        assert_true(would_accept(b, MASTER, failover));
+        node_depose(node_of(b, MASTER), STANDBY);
+        assert_false(bench_view(b, MASTER).holds);
+        assert_false(would_accept(b, MASTER, failover));
+}
+
+static void report_promotion_elsewhere(struct bench *b, bool is_promoted)
+{
+        b->machines[MASTER].status.facts.deposed = is_promoted;
+        say_status(b, MASTER);
+}
+
+static void count_deposed(const struct history_event *event, void *userdata)
+{
+        *(unsigned *)userdata += strcmp(event->kind, "deposed") == 0;
+}
+
+static void master_stops_for_a_promoted_standby_cluster_before_the_store_knows(void **state)
+{
+        struct bench *b = start_cluster(state, (struct bench_setup){ .has_database = true });
+
+        b->machines[MASTER].endless = b->machines[STANDBY].endless = FAILOVER_STEP_START;
+        for (unsigned i = 0; i < 2; i++) {
+                unsigned n_events = 0;
+
+                assert_false(bench_view(b, MASTER).deposed);
+                b->drop_proposals = true;
+                report_promotion_elsewhere(b, true);
+                assert_true(bench_view(b, MASTER).deposed && !b->machines[MASTER].status.writable);
+                bench_wait(b, USEC_PER_SEC);
+                node_history_visit_unwritten(node_of(b, MASTER), count_deposed, &n_events);
+                assert_int_equal(n_events, 1);
+                b->drop_proposals = false;
+                bench_wait(b, 2 * BENCH_TTL);
+                assert_true(bench_view(b, STANDBY).deposed && !bench_view(b, STANDBY).holds);
+
+                /* As the operator's bootstrap does. */
+                report_promotion_elsewhere(b, false);
+                set_key(b, LEADER, SERVICE_KEY_DEPOSED, NULL);
+                bench_wait(b, BENCH_TTL);
+                assert_in_range(writes_of(b, LEADER, SERVICE_KEY_DEPOSED).n, 2, 2 * (i + 1));
+        }
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(master_stops_when_it_hears_of_a_secession),
                 cmocka_unit_test(member_that_is_behind_deposes_nobody),
                 cmocka_unit_test(version_that_would_promote_a_standby_cluster_is_not_heard),
+                BENCH_TEST(deposed_node_holds_no_lease_and_takes_no_order),
+                BENCH_TEST(master_stops_for_a_promoted_standby_cluster_before_the_store_knows),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
