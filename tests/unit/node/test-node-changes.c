@@ -165,6 +165,55 @@ static void lost_write_is_repeated_with_its_cause(void **state)
         bench_done(&b);
 }
 
+static void append_change(struct bench *b, const char *value)
+{
+        char path[SERVICE_KEY_PATH_SIZE];
+
+        service_key_path(SERVICE_KEY_HISTORY, b->services[0].name, path);
+        (void)bench_write(
+                b, LEADER,
+                &(struct store_key_command){
+                        .action = STORE_CREATE, .path = path, .value = value, .system = true });
+}
+
+/* A former master's write has arrived late, or this master is about to learn that it was replaced. */
+static void change_of_another_epoch_does_not_make_the_master_record_itself_again(void **state)
+{
+        const uint64_t epochs[] = { 1, UINT32_MAX };
+        char value[SERVICE_KEY_VALUE_SIZE];
+        struct bench b;
+
+        (void)state;
+        start(&b);
+        for (size_t i = 0; i < sizeof(epochs) / sizeof(epochs[0]); i++) {
+                service_change_print(&(struct service_change){ .epoch = epochs[i],
+                                                               .node = "n2",
+                                                               .text = "text" },
+                                     value);
+                append_change(&b, value);
+                wait_long(&b);
+                assert_int_equal(count_changes(&b, 1, FAILOVER_CAUSE_UNKNOWN), 0);
+        }
+        bench_done(&b);
+}
+
+/* Its copy of the store lacks a change that the others have stored. */
+static void master_does_not_repeat_a_change_before_it_has_caught_up(void **state)
+{
+        struct service_node *n;
+        struct bench b;
+
+        (void)state;
+        start(&b);
+        n = b.machines[1].node->services;
+        bench_isolate(&b, 1, true);
+        bench_wait(&b, BENCH_TTL / 3);
+        n->services[0].changes = (struct node_changes){ .pending = "a change" };
+        bench_wait(&b, BENCH_RENEW);
+        assert_int_equal(b.machines[1].node->n_requests, 0);
+        bench_done(&b);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -172,6 +221,9 @@ int main(void)
                 cmocka_unit_test(it_is_recorded_after_all_earlier_changes_have_expired),
                 cmocka_unit_test(expired_change_is_not_recorded_again),
                 cmocka_unit_test(lost_write_is_repeated_with_its_cause),
+                cmocka_unit_test(
+                        change_of_another_epoch_does_not_make_the_master_record_itself_again),
+                cmocka_unit_test(master_does_not_repeat_a_change_before_it_has_caught_up),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
