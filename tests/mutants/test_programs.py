@@ -97,9 +97,9 @@ def test_each_patch_still_applies_and_compiles(tree):
 
 @pytest.mark.quick
 @pytest.mark.busy
-def test_each_patch_names_one_test_that_can_run_beside_others(build, tree):
+def test_each_patch_names_one_test_that_runs_beside_others_in_every_run_of_ci(build, tree):
     files = sorted({mutant.test_file for mutant in MUTANTS})
-    done = run_pytest(build, tree, "--collect-only", "-m", "not timing", *files)
+    done = run_pytest(build, tree, "--collect-only", "-m", "not timing and not long", *files)
     assert done.returncode == pytest.ExitCode.OK, done.stdout
     assert not {mutant.test for mutant in MUTANTS} - set(done.stdout.splitlines())
 

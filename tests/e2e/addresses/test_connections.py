@@ -337,7 +337,6 @@ def test_clients_that_connect_during_an_undone_switchover_need_no_second_request
         lab.wait_whole()
 
 
-@pytest.mark.long
 def test_kept_request_does_not_bypass_the_firewall_when_the_address_returns(lab, waiters):
     with Transit(lab) as transit, listen(transit.old.namespace, PORT + 2):
         firewall(transit.old, "input iif lo accept", "input tcp dport %d drop" % (PORT + 2))

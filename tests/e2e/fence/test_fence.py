@@ -16,8 +16,7 @@ from synclab import wait_until_told
 
 pytestmark = pytest.mark.alerts("unverified", "second_master")
 
-NEEDS_IPMI = pytest.mark.needs("fence-agents", "ipmitool", "openipmi")
-IPMI = pytest.param(Ipmi, marks=[pytest.mark.long, NEEDS_IPMI])
+IPMI = pytest.param(Ipmi, marks=pytest.mark.needs("fence-agents", "ipmitool", "openipmi"))
 REDFISH = pytest.param(Redfish, marks=[
     pytest.mark.long, pytest.mark.needs("fence-agents"),
     pytest.mark.skipif(not os.path.isdir(SUSHY), reason='needs sushy-tools, which "make emulators" installs')])
@@ -45,7 +44,7 @@ def check_no_secret_shows(lab, *secrets):
         check(not any(secret in text for text in shown), "a password shows")
 
 
-@pytest.mark.parametrize("kind", [Script, pytest.param(Ipmi, marks=NEEDS_IPMI), REDFISH])
+@pytest.mark.parametrize("kind", [Script, IPMI, REDFISH])
 def test_only_an_unverified_master_is_powered_off(lab):
     check("the fence device of db1 reports that the power is on" in lab.db2.ctl("preflight", SERVICE), "preflight")
     wait_for("a drill to be refused", lambda: "would power off db1" in lab.db1.ctl(
@@ -87,6 +86,7 @@ def test_with_a_wrong_password_the_successor_waits_for_the_operator(lab):
     check(lab.db2.has_address(), "db2 is not the master")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", [IPMI, REDFISH])
 def test_a_silent_device_delays_the_failover_by_its_timeout(lab):
     lab.timeout = "5s"
@@ -157,6 +157,7 @@ def test_a_device_that_has_lied_is_not_believed_until_it_is_right_again(lab):
     wait_for("the device to be believed again", lambda: results(lab.witness) == ["on"], poll=0.2)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", [IPMI])
 def test_options_that_the_agent_does_not_know_switch_nothing(lab):
     lab.device.options.append("acton=off")

@@ -30,7 +30,7 @@ def test_each_protection_is_in_force_before_a_commit_relies_on_it(w):
         check_order(promotion, "SET GLOBAL rpl_semi_sync_*%s*" % setting, enable)
 
 
-@on_both
+@databases("mariadb", "mysql")
 def test_a_demotion_stops_writes_and_then_ends_whole_sessions(w):
     """A client would come back to a writable server. If only its waiting commit is killed, it is told of success."""
     node, agent, _ = w.primary()
@@ -50,7 +50,7 @@ def test_a_demotion_stops_writes_and_then_ends_whole_sessions(w):
         check_order(statements(".*"), "STOP *", "SELECT count(*list WHERE command = 'Killed'", sent)
 
 
-@databases(long=["mariadb"])
+@databases("mariadb")
 def test_a_standby_acknowledges_nothing_until_its_clone_is_on_disk(w):
     one, _, two, _ = w.pair()
     syncs = Syncs(two)
@@ -66,7 +66,7 @@ def test_a_standby_acknowledges_nothing_until_its_clone_is_on_disk(w):
     assert [call for pid, call in records if pid == jobs[-1]][-1] == "sync " + two.data
 
 
-@databases(long=["mariadb"])
+@databases("mariadb")
 def test_lost_transactions_are_on_disk_before_a_clone_replaces_them(w):
     one, a1, two, a2 = w.pair()
     fail_over(one, a1, two, a2, 1)
@@ -77,7 +77,7 @@ def test_lost_transactions_are_on_disk_before_a_clone_replaces_them(w):
         check_order(syncs.calls(), "sync %s/.new" % folder, "rename %s/0*" % folder)
 
 
-@databases(long=["mariadb"])
+@databases("mariadb")
 def test_half_of_the_evidence_is_not_taken_for_all(w):
     one, a1, two, a2 = w.pair()
     fail_over(one, a1, two, a2, 4711)

@@ -157,7 +157,7 @@ def test_server_that_starts_writable_is_not_adopted(w):
     assert w.read_only + " is missing" in done["error"], done
 
 
-@on_mysql
+@databases("mysql")
 def test_server_that_was_to_stay_open_starts_closed(w):
     """MySQL keeps settings that count for more than its arguments."""
     node, agent, _ = w.primary()

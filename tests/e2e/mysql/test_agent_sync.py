@@ -181,7 +181,7 @@ def test_new_agent_lets_commits_wait_until_it_hears_that_there_is_no_order(w):
     wait_for("the answer", lambda: "sync" not in agent.status())
 
 
-@databases(long=["mariadb", "mysql"])
+@on_both
 def test_new_agent_kills_a_master_whose_hold_ends(w):
     """A commit may have begun to wait since the last health check, and a clean shutdown could acknowledge it."""
     node, agent, _ = w.primary()

@@ -83,7 +83,6 @@ def test_former_master_does_not_keep_a_torn_change(w, event, n_bytes):
 
 
 @on_mariadb
-@pytest.mark.long
 def test_standby_is_cloned_if_the_commit_may_have_outlived_its_log(w):
     """After a power failure, InnoDB can have a commit of which the unsynced log has only a part."""
     w.nodes[0].configure("sync_binlog = 1000")
@@ -101,7 +100,6 @@ def test_former_master_rejoins_after_the_tear_is_removed(w):
 
 
 @on_mariadb
-@pytest.mark.long
 @pytest.mark.per_version
 def test_demotion_does_not_interrupt_a_commit_that_waits_for_space(w):
     """The server would roll it back, and later write it into the log once more, behind its first half."""

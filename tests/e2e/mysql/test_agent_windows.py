@@ -54,7 +54,7 @@ def test_a_switchover_waits_until_its_target_has_the_last_transaction(w):
     assert two.sql("SELECT count(*) FROM test.blobs") == "5"
 
 
-@databases(long=["mariadb", "mysql"])
+@on_both
 def test_a_demotion_without_a_target_waits_until_all_is_sent(w):
     one, a1, two, _ = w.pair()
     server = two.server()
@@ -80,7 +80,7 @@ def test_a_demotion_releases_no_commit_that_waits(w):
     assert client.wait(LIMIT) != 0 and done["lsn"] == 0
 
 
-@on_both
+@databases("mariadb", "mysql")
 def test_a_master_promises_no_more_than_its_members_give(w):
     """The member reads the log and does not acknowledge, so the stranger could pass for it."""
     node, agent, _, _ = w.pair()
@@ -93,7 +93,7 @@ def test_a_master_promises_no_more_than_its_members_give(w):
         assert agent.status()["sync"]["number"] == 0
 
 
-@databases(quick=["mariadb"], long=["mysql"])
+@databases("mysql", quick=["mariadb"])
 def test_a_master_that_restarts_with_less_stays_closed_whatever_its_options_say(w):
     node, agent, _ = w.primary()
     for step in "clone", "rejoin":
@@ -107,7 +107,7 @@ def test_a_master_that_restarts_with_less_stays_closed_whatever_its_options_say(
         "read_only", "ON", "relay_log_recovery", "OFF"]
 
 
-@databases(long=["mariadb"])
+@on_mariadb
 def test_a_standby_applies_and_compares_its_relay_log_before_it_follows_another(w):
     one, two, three = w.trio()
     three.agent.hold(2)

@@ -48,7 +48,6 @@ def test_a_clone_is_on_disk_before_it_replaces_the_data(w):
     syncs.check_name_is_synced(two.data)
 
 
-@pytest.mark.long
 def test_a_restored_backup_is_on_disk_before_it_replaces_the_data(w):
     one, _, _ = w.primary()
     two = w.nodes[1]
@@ -70,7 +69,6 @@ def test_no_server_can_start_until_a_rewind_is_on_disk(w):
     syncs.check_is_reachable(one.state + "/evidence/*/0*", before="sync */rewind-unfinished")
 
 
-@pytest.mark.long
 def test_unarchived_wal_is_on_disk_before_the_server_may_remove_it(w):
     one, agent, two, a2 = w.pair()
     one.sql("ALTER SYSTEM SET archive_mode = on")

@@ -327,7 +327,6 @@ def test_disks_options_and_sizes_that_cannot_work(lab):
     expect(ask(two), ("refusal", "is a mount point"), ("warning", "start_command names version 15"))
 
 
-@pytest.mark.long
 @pytest.mark.spoils_lab
 def test_standby_without_checksums_or_room(lab):
     two = lab.two

@@ -63,7 +63,6 @@ def test_force_does_not_wait_for_a_transaction(lab, words):
     check(client.process.wait(LIMIT) != 0, client.lines)
 
 
-@pytest.mark.long
 def test_a_short_backlog_is_waited_for_unless_a_promotion_would_end_the_standstill(lab):
     """A stopped process stands in for one record that takes long to replay."""
     primary, standby = fit_pair(lab)
