@@ -32,6 +32,11 @@ def databases(*names, quick=(), long=(), timing=()):
     return pytest.mark.parametrize("database", [parameter(name) for name in (*quick, *names, *long)])
 
 
+def long_except(values, *always):
+    """Parameters for a test of which CI runs only the variants in @always every time."""
+    return [pytest.param(value, marks=[] if value in always else [pytest.mark.long]) for value in values]
+
+
 def pytest_addoption(parser):
     parser.addoption("--repeat", type=int, default=1, metavar="N", help="run each Python test N times")
 

@@ -139,7 +139,6 @@ def test_stop_hands_over(pair):
     equal(after.name, standby.name, "the master")
 
 
-@pytest.mark.long
 @pytest.mark.own_lab
 @pytest.mark.alerts("unverified", "second_master")
 def test_removal_does_not_reopen_a_former_master(pair):

@@ -83,11 +83,16 @@ def test_any_order_at_any_time(build, options):
                                      "9000206 --sync --etcd", "9000307 --sync", "9100202 --sync --etcd",
                                      "9100018 --etcd", "9104036 --etcd", "9100856 --sync --etcd",
                                      "9101415 --sync --etcd", "9104183 --sync --etcd", "9104385 --sync --etcd",
-                                     "9107402 --sync --etcd", "9108111 --sync --etcd", "9110734 --etcd",
-                                     "9300337 --sync", "9500476 --sync --fence", "9400564 --sync --fence",
-                                     "9700076 --sync", "9900315"])
+                                     "9110734 --etcd", "9300337 --sync", "9500476 --sync --fence",
+                                     "9400564 --sync --fence", "9700076 --sync", "9900315"])
 def test_seed_that_once_made_no_progress(build, options):
     simulate(build + "/sim", "--network", "--seed", *options.split(), "--seconds", "10")
+
+
+@pytest.mark.parametrize("seed", ["9107402", "9108111"])
+def test_seed_that_once_failed_after_an_outage_of_etcd(build, seed):
+    """In one of them, a standby took over beyond max_loss."""
+    simulate(build + "/sim", "--network", "--seed", seed, "--sync", "--etcd", "--seconds", "10")
 
 
 @pytest.mark.parametrize("options", ["9800063 --fence", "9900342"])
@@ -108,9 +113,10 @@ def test_closed_ports(build, options):
 
 
 @pytest.mark.parametrize("options", [pytest.param("--seeds 1-30 --sync", marks=pytest.mark.quick), "--seeds 1-60",
-                                     "--seeds 31-90 --sync --orders",
-                                     pytest.param("--seeds 1-300 --sync --etcd", marks=pytest.mark.long),
-                                     pytest.param("--seeds 1-300 --fence", marks=pytest.mark.long)])
+                                     "--seeds 31-90 --sync --orders", "--seeds 1-30 --sync --etcd",
+                                     "--seeds 1-30 --fence",
+                                     pytest.param("--seeds 31-300 --sync --etcd", marks=pytest.mark.long),
+                                     pytest.param("--seeds 31-300 --fence", marks=pytest.mark.long)])
 def test_major_upgrades(build, options):
     simulate(build + "/sim", "--upgrade", *options.split(), "--seconds", "30")
 

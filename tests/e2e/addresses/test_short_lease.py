@@ -116,7 +116,6 @@ def lab(build):
         yield lab
 
 
-@pytest.mark.long
 @pytest.mark.needs("nftables")
 @pytest.mark.parametrize("fault", [cut_from_the_members, stopped])
 def test_old_holder_has_stopped_answering_before_the_new_one_begins(lab, fault):

@@ -176,7 +176,7 @@ def test_old_master_without_etcd_follows_its_successor(lab):
     assert whole_again(lab, observer, since)[0] is standby
 
 
-@databases(long=["postgres"])
+@databases("postgres")
 def test_old_master_without_etcd_hears_of_a_takeover_after_a_reboot(lab):
     primary, standby = fit_pair(lab)
     cut(primary, standby, lab.etcd)
@@ -213,7 +213,7 @@ def test_master_without_etcd_stops_until_the_standby_is_back(lab, outage):
     assert primary.postmaster() == server
 
 
-@databases(long=["postgres"])
+@databases("postgres")
 def test_standby_that_has_lost_its_memo_cannot_vouch_for_a_suspended_master(lab):
     """Without its tally, it cannot tell whether it has proposed the expiry of the lease (rule D9)."""
     primary, standby = fit_pair(lab)
@@ -271,7 +271,7 @@ def test_crashed_server_is_restarted_in_place_if_the_standbys_test_write_hangs(b
         test_crashed_server_is_restarted_in_place_without_etcd(lab.start_pair())
 
 
-@databases(long=["postgres"])
+@databases("postgres")
 def test_standby_that_alone_reaches_a_restored_etcd_takes_over_with_the_masters_last_entries(lab):
     """It has got them from the master, or it would have to leave etcd alone (rule E6)."""
     primary, standby = fit_pair(lab)
@@ -355,7 +355,7 @@ def test_drill_cuts_the_master_off_from_etcd_too(lab):
 
 
 @pytest.mark.own_lab
-@databases(long=["postgres"])
+@databases("postgres")
 @pytest.mark.per_version
 def test_survivor_fills_a_new_etcd(lab):
     primary, standby = fit_pair(lab)
@@ -418,7 +418,7 @@ def test_sync_check_without_etcd_expires_with_a_short_lease(build, database, san
 
 
 @pytest.mark.own_lab
-@databases(long=["postgres"])
+@databases("postgres")
 def test_master_is_not_kept_while_the_standby_is_down(lab):
     primary, standby = fit_pair(lab)
     standby.die()

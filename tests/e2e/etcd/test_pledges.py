@@ -72,7 +72,7 @@ def end_stream(node):
     kill_pids([int(pid) for pid in node.sql("SELECT pid FROM pg_stat_wal_receiver").split()], signal.SIGTERM)
 
 
-@pytest.mark.parametrize("fault", [end_stream, pytest.param(kill_database, marks=pytest.mark.long)])
+@pytest.mark.parametrize("fault", [end_stream, kill_database])
 def test_standby_that_lacks_synchronous_commits_does_not_take_over(lab, fault):
     """The record in etcd still says that it has all of them. Only the standby itself knows better."""
     primary, standby = pair_with(lab, "sync")

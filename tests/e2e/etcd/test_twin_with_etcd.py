@@ -11,7 +11,7 @@ from twinlab import copy_of, duplicates
 
 
 @databases("postgres")
-@pytest.mark.parametrize("reaches", ["only etcd", pytest.param("the standby too", marks=pytest.mark.long)])
+@pytest.mark.parametrize("reaches", ["only etcd", "the standby too"])
 @pytest.mark.alerts("twin")
 def test_copy_of_the_master_leaves_the_lease_alone(sandbox, build, database, reaches):
     with LABS[database](build=build, extra="  ttl = 4s\n", etcd_options=["timeout = 3s"]) as lab:

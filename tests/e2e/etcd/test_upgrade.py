@@ -2,16 +2,12 @@
 
 import signal
 
-import pytest
-
 from earlier import build_of
 from etcdlab import PostgresLab
 from expect import kill_pids, now, wait_for
 from observer import PATIENT, Observer, whole_again
 from pairlab import fit_pair
 from upgrade.test_mixed import replace
-
-pytestmark = pytest.mark.long
 
 
 def test_old_and_new_members_are_one_cluster(build, sandbox):

@@ -67,8 +67,7 @@ def test_members_that_boot_after_a_secession_never_serve(build, database, sandbo
         assert not old.is_primary() and not old.has_address() and new.is_primary()
 
 
-@pytest.mark.long
-@databases("postgres", "mariadb")
+@databases("postgres", long=["mariadb"])
 @pytest.mark.alerts("deposed")
 def test_a_second_master_stops_when_the_sides_meet_and_can_join_again(build, database, sandbox):
     with LABS[database](build=build) as lab:
@@ -150,7 +149,6 @@ def test_the_old_site_stops_after_the_promotion_of_its_standby_cluster(build, sa
         assert new.is_primary() and "deposed" not in service(old)
 
 
-@pytest.mark.long
 @pytest.mark.needs("postgresql-common")
 def test_the_site_that_was_promoted_last_wins_and_the_operator_can_overrule_it(build, sandbox):
     with Sites(build=build) as lab:

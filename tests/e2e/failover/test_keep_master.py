@@ -124,9 +124,8 @@ def test_kept_master_serves_without_failoverd_and_without_its_synchronous_standb
     assert not lab.missing(writer.acks())
 
 
-@pytest.mark.long
 @pytest.mark.spoils_lab
-@databases("postgres", "mariadb")
+@databases("postgres", long=["mariadb"])
 @pytest.mark.alerts("unverified", "second_master")
 def test_kept_master_has_no_deadline_until_the_resume(lab):
     primary, standby, writer = replicate(lab, "sync")
@@ -150,9 +149,8 @@ def test_kept_master_has_no_deadline_until_the_resume(lab):
     assert not primary.is_primary() and not lab.missing(writer.acks())
 
 
-@pytest.mark.long
 @pytest.mark.spoils_lab
-@databases("postgres", "mariadb")
+@databases("postgres", long=["mariadb"])
 def test_commits_without_a_standby_survive_a_power_failure_of_the_kept_master(lab):
     primary, standby, writer = replicate(lab, "strict")
     assert "add --force" in standby.ctl("pause", SERVICE, "--keep-master")
@@ -170,7 +168,6 @@ def test_commits_without_a_standby_survive_a_power_failure_of_the_kept_master(la
     assert not lab.missing(writer.acks())
 
 
-@pytest.mark.long
 @pytest.mark.spoils_lab
 @databases("postgres")
 def test_switchover_during_the_pause_keeps_the_new_master(lab):

@@ -72,7 +72,7 @@ def test_switchover_loses_nothing(lab):
     assert "no lost transactions" in fit_pair(lab)[1].ctl("lost")
 
 
-@databases("postgres", "mariadb", long=["mysql"])
+@databases("postgres", "mariadb", "mysql")
 def test_unique_values_are_counted_exactly(lab):
     """Several clients, so that transactions overlap at the fork."""
     master, standby = fit_pair(lab)
@@ -119,7 +119,7 @@ def test_loss_is_told_once(lab):
 
 
 @pytest.mark.spoils_lab
-@databases(long=["postgres"])
+@databases("postgres")
 def test_crash_of_the_server_loses_what_the_standby_lacks(lab):
     master, standby = fit_pair(lab)
     configure(lab, ["recovery_timeout = 0s"])  # or a standby that has lagged for a second gets no turn

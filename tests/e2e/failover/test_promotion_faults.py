@@ -39,7 +39,6 @@ def test_executor_dies_while_its_node_is_promoted(lab):
     interrupt_promotion(lab, lambda n: kill_pids(n.processes("executor")))
 
 
-@pytest.mark.long
 def test_agent_dies_while_its_node_is_promoted(lab):
     interrupt_promotion(lab, lambda n: kill_pids(n.processes("agent")))
 
@@ -61,7 +60,6 @@ def test_machine_dies_while_it_is_promoted(lab):
     interrupt_promotion(lab, lambda n: n.die(), recover=recover)
 
 
-@pytest.mark.long
 def test_machine_is_cut_off_while_it_is_promoted(lab):
 
     def recover(primary, standby):

@@ -17,7 +17,6 @@ pytestmark = databases("postgres")
 ADDRESS_GRACE = 2  # seconds after the new master's first write by which the kernel has removed the old address
 
 
-@pytest.mark.long
 def test_primary_dies_while_the_other_rejoins(lab):
     primary, standby = lab.wait_whole()
     watch = Watch(lab)
@@ -33,7 +32,6 @@ def test_primary_dies_while_the_other_rejoins(lab):
     watch.settle(4, since, 120)
 
 
-@pytest.mark.long
 def test_nobody_is_promoted_with_unbounded_loss(lab):
     """While one is down the other writes more than max_loss, and dies when the first comes back: only
     the one that has it all may be master again."""

@@ -107,8 +107,7 @@ def test_database_serves_through_the_removal_and_the_end_of_all_else(lab):
     assert not writer.errors(since) and not lab.missing(writer.acks())
 
 
-@pytest.mark.long
-@databases("postgres", "mariadb", "mysql")
+@databases("postgres", long=["mariadb", "mysql"])
 def test_removal_is_completed_after_a_power_failure_and_both_servers_start_by_themselves(lab):
     primary, standby, writer = begin(lab)
     primary.ctl("pause", SERVICE, "--keep-master", "--force")
@@ -133,8 +132,7 @@ def test_removal_is_completed_after_a_power_failure_and_both_servers_start_by_th
     assert not standby.is_primary()
 
 
-@pytest.mark.long
-@databases("postgres", "mariadb")
+@databases("postgres", long=["mariadb"])
 def test_removed_service_comes_back_and_fails_over(lab):
     primary, standby, writer = begin(lab)
     primary.ctl("remove", SERVICE, "--yes")
@@ -151,8 +149,7 @@ def test_removed_service_comes_back_and_fails_over(lab):
     assert not lab.missing(writer.acks())
 
 
-@pytest.mark.long
-@databases("postgres", "mariadb")
+@databases("postgres", long=["mariadb"])
 def test_standby_brings_a_removed_service_back_only_when_the_last_master_is_off(lab):
     primary, standby, _ = begin(lab)
     adopt = "bootstrap", SERVICE, "--adopt", "--yes"

@@ -31,7 +31,7 @@ def stop_for_a_restart(lab):
     return primary, standby, writer
 
 
-@databases(long=["postgres", "mariadb"])
+@databases("postgres", long=["mariadb"])
 def test_clients_do_not_notice_a_restart_that_takes_two_ttls(lab):
     primary, standby, writer = stop_for_a_restart(lab)
     since, epoch = now(), service(standby)["epoch"]
@@ -45,7 +45,7 @@ def test_clients_do_not_notice_a_restart_that_takes_two_ttls(lab):
     assert not writer.errors(since) and service(standby)["epoch"] == epoch
 
 
-@databases(long=["postgres"])
+@databases("postgres")
 def test_master_whose_failoverd_stays_away_is_closed_and_then_replaced(lab):
     primary, standby, writer = stop_for_a_restart(lab)
     wait_for("the failover", standby.is_primary, poll=0.1)

@@ -41,7 +41,7 @@ def test_stopped_executor(lab):
     stop_process(lab, lambda n: n.processes("executor"))
 
 
-@databases("postgres", long=["mariadb", "mysql"])
+@databases("postgres", "mariadb", long=["mysql"])
 def test_stopped_agent(lab):
     stop_process(lab, lambda n: n.processes("agent"))
 

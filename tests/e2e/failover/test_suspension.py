@@ -149,7 +149,7 @@ def test_blip_of_the_whole_network_moves_nothing(lab):
     assert event["details"] == {"continued": True} and event["took_ms"] > (length - 1) * 1000
 
 
-@databases("postgres", long=["mariadb", "mysql"])
+@databases("postgres", "mariadb", long=["mysql"])
 def test_master_that_is_replaced_acknowledges_nothing_on_any_path(lab):
     primary, standby = fit_pair(lab)
     paths = direct_paths(lab, primary, standby)
@@ -235,7 +235,7 @@ def test_suspension_that_cannot_go_on_ends_in_a_shutdown(lab, end):
 
 @pytest.mark.parametrize("option", ["suspend_timeout = 1s", pytest.param("gate = off", marks=pytest.mark.long)],
                          ids=["suspended", "no_gate"])
-@databases("postgres", long=["mariadb", "mysql"])
+@databases("postgres", "mariadb", long=["mysql"])
 def test_outage_that_shuts_the_master_down_loses_no_commit(lab, option):
     """The master commits unheard until its lease ends. The standby must let it start again."""
     primary, standby = fit_pair(lab)

@@ -40,7 +40,6 @@ def check_old_masters_writes(lab, watch):
     assert not lab.missing(acks), "acknowledged writes are missing"
 
 
-@pytest.mark.long
 def test_target_dies_in_a_switchover(lab):
     """The old master serves again, with all that it had acknowledged."""
 
@@ -66,20 +65,17 @@ def test_holders_engine_dies_in_a_switchover(lab):
 
 
 @pytest.mark.long_lease
-@pytest.mark.long
 def test_holders_executor_dies_in_a_switchover(lab):
     watch, *_ = disturbed_switchover(lab, lambda p, s: kill_pids(p.processes("executor")))
     watch.nothing_missing()
 
 
 @pytest.mark.long_lease
-@pytest.mark.long
 def test_holders_agent_dies_in_a_switchover(lab):
     watch, *_ = disturbed_switchover(lab, lambda p, s: kill_pids(p.processes("agent")))
     watch.nothing_missing()
 
 
-@pytest.mark.long
 def test_holder_dies_in_a_switchover(lab):
 
     def recover(primary, standby):

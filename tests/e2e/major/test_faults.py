@@ -7,13 +7,14 @@ import pytest
 
 import faults
 from expect import kill_pids, now, wait_for
+from harness.selection import long_except
 from major.gates import Gates
 from major.majorlab import lab_with
 from major.moments import ALL, moments_of
 from major.shop import Shop
 from procedures.commands import LIMIT
 
-pytestmark = [pytest.mark.needs("postgresql-common"), pytest.mark.long, pytest.mark.timeout(1500)]
+pytestmark = [pytest.mark.needs("postgresql-common"), pytest.mark.timeout(1500)]
 
 OLD, NEW = 15, 18
 
@@ -140,6 +141,6 @@ PLANS = {name: [name] * len(ALL) for name in FAULTS} if os.environ.get("MATRIX")
 
 
 @lab_with(has_disks=True)
-@pytest.mark.parametrize("name", PLANS)
+@pytest.mark.parametrize("name", long_except(PLANS, "power"))
 def test_the_upgrade_ends_by_itself_and_loses_nothing(lab, name):
     go_through(lab, {moment: fault for moment, fault in zip(ALL, PLANS[name]) if fault})

@@ -30,7 +30,6 @@ def test_the_configuration_can_catch_up_at_any_time(lab):
     assert [node.postmaster() for node in (master, standby)] == postmasters
 
 
-@pytest.mark.long
 def test_the_executor_kills_the_new_version_without_its_agent(lab):
     """The children of a stopped postmaster are found only by their directory."""
     lab.upgrade(18)

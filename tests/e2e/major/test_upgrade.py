@@ -68,7 +68,6 @@ def test_a_standby_that_has_missed_one_commit_is_cloned_and_the_other_is_not(lab
     assert lab.db3.sql("SELECT note FROM stock WHERE id = 1") == "missed"
 
 
-@pytest.mark.long
 @lab_with(replication="async")
 def test_a_node_that_was_away_throughout_does_not_replace_a_dead_master(lab):
     shop = Shop(lab)

@@ -296,7 +296,6 @@ def test_a_synchronous_switchover_blocks_no_commits(lab):
             equal([s.problem["text"] for s in watcher.sightings if s.problem["code"] == "commits_blocked"], [])
 
 
-@pytest.mark.long
 @pytest.mark.own_lab
 @pytest.mark.alerts("unverified", "second_master")
 def test_a_master_that_outlived_failoverd_counts_as_a_second_one(lab):

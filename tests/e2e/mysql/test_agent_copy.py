@@ -116,7 +116,7 @@ def test_old_master_that_lost_nothing_goes_on_as_it_is(w):
     assert os.stat(one.data).st_ino == inode and not evidence_of(one), "it was copied"
 
 
-@on_both
+@databases("mariadb", "mysql")
 @pytest.mark.per_version
 def test_lost_transactions_are_saved_before_the_old_master_is_copied(w):
     one, a1, two, a2 = w.pair()

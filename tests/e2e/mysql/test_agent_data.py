@@ -34,7 +34,7 @@ def give_keyrings(w):
         node.configure("basedir = %s\nplugin_dir = %s/plugin" % (base, home))
 
 
-@on_mysql
+@databases("mysql")
 def test_clone_that_would_leave_tables_empty_is_refused(w):
     one, a1, two, a2 = w.pair()
     a2.run("freeze", 1)  # so only the master can tell
@@ -50,7 +50,7 @@ def test_clone_that_would_leave_tables_empty_is_refused(w):
     assert "test.old (MyISAM)" in a2.run("clone", 1, ok=False, primary=one.member())["error"]
 
 
-@on_mariadb_long
+@on_mariadb
 def test_crash_with_a_table_without_transactions_takes_a_clone(w):
     """A clean end does not."""
     one, a1, two, a2 = w.pair()
@@ -137,7 +137,7 @@ def test_preflight_warns_of_a_log_that_is_seldom_synced(w):
     assert "sync_binlog = 1 is not in the option files" in str(ask(one, "preflight"))
 
 
-@on_mariadb_long
+@on_mariadb
 def test_encrypted_log_reports_a_loss_only_if_there_may_be_one(w):
     keys = Path(w.dir, "keys")
     keys.write_text("1;%s\n" % ("5a" * 32))
@@ -173,7 +173,7 @@ def test_keys_in_the_data_directory_are_refused(w):
         "clone", 1, ok=False, primary=one.member())["error"]
 
 
-@on_mysql
+@databases("mysql")
 def test_hundreds_of_uuids_hide_neither_errant_nor_missing_transactions(w):
     one, two, three = w.trio()
     add_history(one)

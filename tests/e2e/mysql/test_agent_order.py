@@ -5,7 +5,6 @@ from pathlib import Path
 
 from expect import wait_for
 from harness.selection import databases
-from mysql.servers import on_both
 from mysql.steps import evidence_of, fail_over, hold_log_reader, order, record_statements
 from sequences import Syncs, check_order
 
@@ -13,7 +12,7 @@ STRICT = {"id": 1, "number": 1, "standbys": ["db1", "db-2"]}
 OPEN = "SET GLOBAL read_only = OFF"
 
 
-@on_both
+@databases("mariadb", "mysql")
 def test_each_protection_is_in_force_before_a_commit_relies_on_it(w):
     _, _, two, agent = w.pair()
     statements = record_statements(two)

@@ -114,7 +114,7 @@ def test_lock_of_the_agents_account_does_not_hold_up_the_applier(w):
     assert promote(two) == 1
 
 
-@on_both
+@databases("mariadb", "mysql")
 @pytest.mark.per_version
 def test_standby_with_a_filter_cannot_take_over(w):
     _, _, two, agent = w.pair()
@@ -129,7 +129,7 @@ def test_standby_with_a_filter_cannot_take_over(w):
     wait_reason(agent, HAS_FILTERED, healthy=False)
 
 
-@databases(long=["mariadb", "mysql"])
+@on_both
 def test_standby_that_has_filtered_is_unhealthy_until_it_is_cloned(w):
     one, _, two, agent = w.pair()
     change = ("CHANGE REPLICATION FILTER replicate_ignore_db = (%s)" if w.is_mysql else
@@ -167,7 +167,7 @@ def test_frozen_standby_does_not_complain_of_the_old_master(w):
     assert "Can't connect to" not in agent.status().get("reason", "")
 
 
-@databases(long=["mariadb"])
+@databases("mariadb")
 def test_standby_that_ignores_its_masters_id_cannot_take_over(w):
     one, _, two, agent = w.pair()
     change = "STOP SLAVE; CHANGE MASTER TO ignore_server_ids = (%s); START SLAVE"
@@ -178,7 +178,7 @@ def test_standby_that_ignores_its_masters_id_cannot_take_over(w):
     wait_reason(agent, HAS_FILTERED, healthy=False)
 
 
-@on_both
+@databases("mariadb", "mysql")
 @pytest.mark.per_version
 def test_killed_standby_has_it_all(w):
     w.nodes[1].configure("relay_log_recovery = ON")  # as many guides advise
@@ -219,7 +219,7 @@ def test_killed_standby_goes_on_behind_what_it_has_applied(w):
     crash_both_and_promote(w, 300, ROWS)  # more events than are listed at a time
 
 
-@databases(long=["mariadb"])
+@databases("mariadb")
 def test_killed_standby_with_a_parallel_applier_has_it_all(w):
     two = w.nodes[1]
     two.configure("slave_parallel_threads = 4\nslave_parallel_mode = conservative")

@@ -12,7 +12,7 @@ from mysql.servers import has_told, on_both
 from mysql.steps import fail_over, keep_writing
 
 
-@on_both
+@databases("mariadb", "mysql")
 @pytest.mark.per_version
 def test_position_behind_a_demotion_is_final(w):
     """With a writer whom read_only does not stop, and a lock under the agent's own account. Then it is undone."""

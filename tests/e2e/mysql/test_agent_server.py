@@ -10,7 +10,7 @@ import pytest
 from agents import closed_at
 from expect import LIMIT, kill_pids, wait_for
 from harness.selection import databases
-from mysql.servers import has_told, on_both, on_mariadb, on_mysql
+from mysql.servers import has_told, on_both, on_mariadb
 from mysql.steps import WRITE
 
 
@@ -143,7 +143,7 @@ def test_what_keeps_clients_from_writing_is_told(w):
     assert agent.status()["healthy"]
 
 
-@on_both
+@databases("mariadb", "mysql")
 def test_server_that_starts_writable_is_not_adopted(w):
     """Its option files have to keep it closed, whoever starts it."""
     node, agent, _ = w.primary()

@@ -45,7 +45,7 @@ def replace_agent(node):
     return node.start_agent()
 
 
-@on_both
+@databases("mariadb", "mysql")
 @pytest.mark.per_version
 def test_commits_wait_as_the_order_says(w):
     """At first the standby receives and does not acknowledge, as when an acknowledgement is lost."""
@@ -104,7 +104,7 @@ def test_older_plugins_keep_the_order_through_a_failover(w):
     assert numbers_in(one) == [1, 2]
 
 
-@on_mysql
+@databases("mysql")
 def test_repeated_acknowledgements_count_once_for_each_standby(w):
     def repeats():
         return int(one.sql("SELECT count(*) FROM mysql.general_log WHERE command_type = 'Binlog Dump'"))
@@ -194,7 +194,7 @@ def test_new_agent_kills_a_master_whose_hold_ends(w):
     assert agent.status()["state"] == "crashed"
 
 
-@databases(long=["mariadb"])
+@on_mariadb
 def test_new_agent_notices_a_discarded_relay_log(w):
     one, a1, two, a2 = w.pair()
     order(a1, STRICT)
@@ -208,7 +208,7 @@ def test_new_agent_notices_a_discarded_relay_log(w):
     wait_reason(a2, "discarded", healthy=False)
 
 
-@on_both
+@databases("mariadb", "mysql")
 @pytest.mark.per_version
 def test_acknowledged_commits_outlive_both_servers(w):
     """The new master waits from its first moment on, and its end acknowledges nothing."""
@@ -340,7 +340,7 @@ def test_clone_that_waits_for_its_own_request_is_not_killed_again_and_again(w):
     assert int(one.sql("SHOW GLOBAL STATUS LIKE 'Com_kill'").split()[1]) < 20
 
 
-@databases(long=["mariadb"])
+@on_mariadb
 def test_escapes_of_a_standby_and_of_the_past_are_reported(w):
     one, a1, two, a2 = w.pair()
     order(a2, STRICT)
@@ -360,7 +360,7 @@ def answer_after_a_look(agent, sync):
     return agent.status()["sync"]
 
 
-@on_both
+@databases("mariadb", "mysql")
 @pytest.mark.per_version
 def test_only_a_stranger_that_acknowledges_ends_the_promise(w):
     """db3 does not acknowledge, so there are as many semi-synchronous replicas as members."""

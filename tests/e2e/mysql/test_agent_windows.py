@@ -66,7 +66,7 @@ def test_a_demotion_without_a_target_waits_until_all_is_sent(w):
     assert a1.done(step)["ok"]
 
 
-@databases(quick=["mariadb"], long=["mysql"])
+@databases("mysql", quick=["mariadb"])
 def test_a_demotion_releases_no_commit_that_waits(w):
     """The first session waits for its whole group. If it is killed, the others are told of success."""
     node, agent, _ = w.primary()

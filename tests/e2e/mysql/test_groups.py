@@ -270,7 +270,7 @@ def test_all_servers_name_the_same_group(lab):
     equal(len(wait_for("their ids", ids, LIMIT, POLL)), 1)
 
 
-@databases(long=["mariadb"])
+@databases("mariadb")
 @pytest.mark.spoils_lab
 def test_server_that_is_bootstrapped_a_second_time_is_named(lab):
     stray = lab.others(lab.wait_whole())[-1]
@@ -332,7 +332,7 @@ def test_hung_server_loses_the_address(lab):
 
 
 @pytest.mark.own_lab
-@databases(long=["mariadb", "mysql"])
+@databases("mariadb", "mysql")
 def test_server_in_a_minority_loses_the_address(lab):
     """Only the database is cut off: its failoverd could renew the lease for ever. It is not waited for afterwards."""
     old = lab.wait_whole()

@@ -14,7 +14,7 @@ import pytest
 
 from expect import check, equal, kill_pids, now, run, wait_for
 from harness.labs import shared_lab
-from harness.selection import databases
+from harness.selection import databases, long_except
 from lab import SERVICE
 from marialab import PORT
 from matrixlab import Clients, MariaDbMachines, MySqlMachines
@@ -227,10 +227,10 @@ def series(build, mysql_bin, replication):
 
 
 @pytest.mark.needs("e2fsprogs", "nftables")
-@pytest.mark.parametrize("fault", FAULTS)
+@pytest.mark.parametrize("fault", long_except(FAULTS, power_failure, started_by_distribution))
 @pytest.mark.parametrize("number", range(1, ROUNDS + 1))
-@pytest.mark.parametrize("replication", REPLICATION)
-@databases(long=["mariadb", "mysql"])
+@pytest.mark.parametrize("replication", long_except(REPLICATION, "strict"))
+@databases("mariadb", "mysql")
 def test_cluster_recovers(series, replication, number, fault):
     began = now()
     r = Round(series.lab, series.clients, random.Random("%d %s-%s-%d" % (SEED, replication, fault.__name__, number)))

@@ -9,6 +9,7 @@ import pytest
 
 from etcdlab import Etcd, etcd_of
 from expect import run, wait_for
+from harness.selection import long_except
 from lab import SERVICE, Lab as NumericLab
 from namelab import STRANGER, EtcdLab, Lab, Node
 from tlslab import replace
@@ -206,9 +207,8 @@ def test_a_move_counts_once_it_is_confirmed(build):
                 p["code"] for p in node.ctl_json("status")["problems"]}, poll=0.2)
 
 
-@pytest.mark.long
 @pytest.mark.needs("etcd-server", "etcd-client")
-@pytest.mark.parametrize("scheme", ["http", "https"])
+@pytest.mark.parametrize("scheme", ["http", pytest.param("https", marks=pytest.mark.long)])
 def test_etcd_is_followed_to_a_new_address_but_not_to_a_stranger(build, scheme):
     with EtcdLab(build=build, extra=LEASE) as lab:
         def wait_located():
@@ -245,9 +245,9 @@ def test_etcd_is_followed_to_a_new_address_but_not_to_a_stranger(build, scheme):
             wait_located()
 
 
-@pytest.mark.long
 @pytest.mark.needs("etcd-server", "etcd-client")
-@pytest.mark.parametrize("case", ["wrong at first", "restored", "rebuilt", "rebuilt in place"])
+@pytest.mark.parametrize("case", long_except(["wrong at first", "restored", "rebuilt", "rebuilt in place"],
+                                             "wrong at first"))
 def test_another_cluster_id(build, case):
     with EtcdLab(build=build, extra=LEASE) as lab:
         def wait_using(etcd):

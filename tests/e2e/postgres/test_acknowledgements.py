@@ -136,7 +136,6 @@ def test_a_members_standby_is_no_stranger(w):
     assert answer(a1)["number"] == 1
 
 
-@pytest.mark.long
 def test_a_second_standby_with_the_same_name_is_a_stranger(w):
     """As one that was restored from a backup for a test, on the member's own machine."""
     one, a1, two, _ = ordered(w)

@@ -266,7 +266,6 @@ def test_warning_has_the_error_and_ends_with_the_files(w):
     wait_for("no warning", lambda: a1.status()["reason"] == "")
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("n_switches", [0, 1])
 def test_commits_in_a_partial_file_are_reported_as_lost(w, n_switches):
     """A primary that archives is promoted again after a crash, and so renames the last file of its timeline."""

@@ -11,7 +11,6 @@ from expect import wait_for
 from postgres.situations import copies, diverged, follows, programs_with
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("is_twin", [False, True])
 def test_loss_is_reported_without_the_timeline_history(w, is_twin):
     """The primary's history says where the old timeline ends, unless both servers have begun the same timeline."""

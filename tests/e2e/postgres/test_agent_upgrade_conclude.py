@@ -246,10 +246,10 @@ def test_going_back_leaves_nothing_and_lets_a_running_server_run(w):
     assert a1.status()["version"] // 10000 == 15
 
 
-@pytest.mark.long
 @pytest.mark.needs("strace")
-@pytest.mark.parametrize("versions, linked", [((15, 18), True), ((15, 18), False), ((15,), False)],
-                         ids=["forward", "unlinked", "back"])
+@pytest.mark.parametrize("versions, linked", [pytest.param((15, 18), True, id="forward"),
+                                              pytest.param((15, 18), False, id="unlinked", marks=pytest.mark.long),
+                                              pytest.param((15,), False, id="back", marks=pytest.mark.long)])
 def test_a_kill_after_any_change_of_a_file_is_made_good(w, versions, linked):
     """Each change is followed by an fsync(). No server runs, so hard links are a snapshot."""
     one, _, two, _ = w.pair()

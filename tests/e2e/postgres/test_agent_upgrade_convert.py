@@ -172,7 +172,6 @@ def test_a_standby_whose_replay_stands_still(w, obstacle):
     assert ("before the master's last checkpoint" in error) == (obstacle != "reader")
 
 
-@pytest.mark.long
 def test_a_table_above_a_gigabyte_keeps_all_segments(w):
     """The first segment is padded with empty pages, which take no space."""
     one, a1, two, a2 = w.pair()
@@ -195,7 +194,6 @@ def test_a_table_above_a_gigabyte_keeps_all_segments(w):
     assert two.sql("SELECT id FROM huge WHERE ctid >= '(131072,0)' AND id = 1000") == "1000"
 
 
-@pytest.mark.long
 @from_17
 def test_the_old_server_does_nothing_for_anybody_but_pg_upgrade(w):
     one, a1, two, a2 = w.pair()
@@ -237,7 +235,6 @@ def test_the_old_server_does_nothing_for_anybody_but_pg_upgrade(w):
     assert int(two.sql(counts, database="noted")) + 1 == int(one.sql(counts, database="noted"))
 
 
-@pytest.mark.long
 def test_a_write_after_the_last_checkpoint_fails_the_conversion(w):
     one, a1, two, a2 = w.pair()
     follows(w, one, two, 1)
@@ -376,7 +373,6 @@ def archive_with(member):
     return data.getvalue()
 
 
-@pytest.mark.long
 def test_a_bundle_is_whole_and_on_disk_or_it_is_rejected(w):
     for node in w.nodes:
         os.rmdir(node.state)

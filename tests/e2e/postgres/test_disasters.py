@@ -73,7 +73,6 @@ def site(build):
         yield lab
 
 
-@pytest.mark.long
 def test_it_streams_fails_over_and_is_promoted_while_a_member_is_away(site):
     db1, db2 = site.db1, site.db2
     hooks = own_folder(site.dir + "/hooks")

@@ -120,7 +120,6 @@ def test_a_database_that_was_not_restored_is_not_opened(lab):
     assert master.is_primary()
 
 
-@pytest.mark.long
 @pytest.mark.own_lab
 def test_no_other_start_opens_a_backup_that_has_a_target(lab):
     master, _ = lab.wait_whole()
@@ -295,7 +294,6 @@ def test_an_upgraded_database_is_adopted_and_so_is_the_old_one_again(lab):
     assert [node.sql("SHOW data_directory") for node in lab.wait_whole()] == [master.data_dir, standby.data_dir]
 
 
-@pytest.mark.long
 @pytest.mark.own_lab
 @pytest.mark.parametrize("old_one_runs", [False, True])
 def test_a_restart_with_another_data_dir_opens_nothing(lab, old_one_runs):

@@ -1,7 +1,5 @@
 """A service that is only an address is removed and resumed, and the address is never on two nodes."""
 
-import pytest
-
 from expect import wait_for
 from lab import SERVICE
 from pairlab import exit_of
@@ -9,7 +7,6 @@ from scripts.scriptlab import AddressLab, AddressRecord
 from synclab import wait_until_told
 
 
-@pytest.mark.long
 def test_kept_master_without_failoverd_is_not_replaced(build):
     with AddressLab(build) as lab:
         lab.start()

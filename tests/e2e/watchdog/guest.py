@@ -20,7 +20,6 @@ TOP = pathlib.Path(__file__).resolve().parents[3]
 NEEDS = [pytest.mark.needs("busybox-static", "cpio", "qemu-system-x86", "systemd"), pytest.mark.timeout(3 * PATIENCE),
          pytest.mark.skipif(platform.machine() != "x86_64", reason="the guest runs this machine's programs"),
          pytest.mark.alerts("unverified", "second_master", "early_expiry")]  # the guest hangs past its lease
-MARKS = [pytest.mark.long, *NEEDS]
 
 INIT = """#!/bin/busybox sh
 /bin/busybox --install -s /bin

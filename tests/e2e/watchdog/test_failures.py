@@ -14,9 +14,9 @@ from pairlab import cut, firewall, fit_pair
 from safety import predicts
 from scripts.scriptlab import service_at
 from synclab import wait_protected
-from watchdog.guest import MARKS, Emulation, GuestLab
+from watchdog.guest import NEEDS, Emulation, GuestLab
 
-pytestmark = MARKS
+pytestmark = NEEDS
 
 
 def crash_server(node):
@@ -44,9 +44,12 @@ STILL_ON = ["processes_hung", *EMULATED]
 SILENT = ["machine_dead", "cut_off", *STILL_ON]
 
 
-def failures(names):
-    return pytest.mark.parametrize("failure", [pytest.param(name, marks=[pytest.mark.timing] * (name in EMULATED))
-                                               for name in names])
+def failures(names, always=None):
+    """The test is long, except with the failure @always."""
+    def marks(name):
+        return [pytest.mark.timing] * (name in EMULATED) + [pytest.mark.long] * (name != always)
+
+    return pytest.mark.parametrize("failure", [pytest.param(name, marks=marks(name)) for name in names])
 
 
 @pytest.fixture
@@ -174,7 +177,7 @@ def predicts_fencing(lab, failure, stop, wait):
     predicts(lab.db2, failure, wait, *[stop] * (failure in STILL_ON))
 
 
-@failures(SILENT)
+@failures(SILENT, always="processes_hung")
 def test_a_successor_that_waits_is_promoted_only_after_the_power_off(fenced, failure):
     lab = fenced("on_fence_failure = wait")
     predicts_fencing(lab, failure, "power_off", "fence_confirms")

@@ -4,9 +4,9 @@ import pytest
 
 from expect import equal, wait_for
 from safety import predicts
-from watchdog.guest import MARKS, PATIENCE, AddressGuestLab
+from watchdog.guest import NEEDS, PATIENCE, AddressGuestLab
 
-pytestmark = [*MARKS, pytest.mark.timing]
+pytestmark = [*NEEDS, pytest.mark.long, pytest.mark.timing]
 
 
 @pytest.mark.parametrize("driver, hardware, claim", [("i6300esb", ["-device", "i6300esb"], "watchdog"),
