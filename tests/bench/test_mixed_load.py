@@ -7,6 +7,7 @@ import sys
 import pytest
 
 
+@pytest.mark.long
 @pytest.mark.timing
 def test_mixed_load_costs_no_service_its_master(build, sandbox, pytestconfig):
     script = os.path.join(os.path.dirname(__file__), "mixed-load.py")

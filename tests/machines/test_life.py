@@ -31,6 +31,7 @@ def test_pair_by_the_tutorial(pair):
     equal(primary.name, standby.name, "the master")
 
 
+@pytest.mark.long
 def test_restart_moves_nothing(pair):
     for machine in pair.machines.values():
         pair.moves_nothing(lambda m=machine: m.run("systemctl", "restart", "failoverd"))

@@ -67,6 +67,7 @@ def test_mariadb_and_mysql(name, build, request, sandbox):
         lab.db1.run("failoverctl", "wait", "well", timeout=200)
 
 
+@pytest.mark.long
 def test_address_moves_and_leaves_before_its_proxy_stops(machines):
     lab = machines
     for machine in lab.machines.values():

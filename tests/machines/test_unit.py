@@ -53,6 +53,7 @@ def test_reload_by_the_service_manager(pair):
     equal(machine.run("systemctl", "is-active", "failoverd"), "active\n")
 
 
+@pytest.mark.long
 def test_databases_use_sudo_and_jit(pair):
     """The standby's database is started by a command of its administrator, and archives by one when it is primary."""
     _, standby = pair.wait_whole()
@@ -121,6 +122,7 @@ def test_handlers_use_ip(pair):
     pair.witness.run("ip", "address", "del", "192.0.2.1/32", "dev", "lo")
 
 
+@pytest.mark.long
 def test_restart_with_a_typo_moves_nothing(pair):
     primary, _ = pair.wait_whole()
     line = change(primary, "version  = " + POSTGRESQL, "version = fifteen")

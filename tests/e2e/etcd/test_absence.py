@@ -14,6 +14,7 @@ pytestmark = [databases("postgres"), pytest.mark.own_lab]
 ABSENCE = 90 + 5  # and time to record it
 
 
+@pytest.mark.long
 def test_master_outlasts_etcd_although_its_standby_is_dead(lab):
     primary, standby = fit_pair(lab)
     ttl = service(primary)["ttl_ms"] / 1000

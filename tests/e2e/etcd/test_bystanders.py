@@ -28,6 +28,7 @@ def lab(build, sandbox):
         yield lab.start_pair()
 
 
+@pytest.mark.long
 def test_master_needs_only_the_members_of_its_service(lab):
     primary, standby = fit_pair(lab)
     observer = Observer(lab, PATIENT)

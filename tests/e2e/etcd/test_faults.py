@@ -14,7 +14,7 @@ def faults(*tests):
     return pytest.mark.parametrize("fault", [parameter(test) for test in tests])
 
 
-@databases("postgres", "mariadb")
+@databases("postgres", long=["mariadb"])
 @faults(suite.test_killed_postmaster_fails_over, suite.test_killed_node_fails_over_and_comes_back,
         suite.test_isolated_primary_lets_go_first, suite.test_all_three_stopped_at_once,
         suite.test_cold_start_of_all_machines, suite.test_databases_that_do_not_start_say_why)
@@ -22,19 +22,19 @@ def test_fault(lab, fault):
     fault(lab)
 
 
-@databases("postgres", "mariadb")
+@databases("postgres", long=["mariadb"])
 def test_all_three_killed_at_once(lab):
     suite.test_all_three_killed_at_once(lab)
 
 
-@databases("postgres", "mariadb")
+@databases("postgres", long=["mariadb"])
 def test_switchover_loses_nothing(lab):
     lab.outlast_lease(terms=2)  # a node that has just reconnected to etcd is no target
     suite.test_switchover_loses_nothing(lab)
 
 
 @pytest.mark.long_lease
-@databases("postgres", long=["mariadb"])
+@databases(long=["postgres", "mariadb"])
 @faults(suite.test_killed_engine_moves_nothing, suite.test_killed_executor_moves_nothing,
         suite.test_killed_agent_moves_nothing, suite.test_restart_within_the_ttl_moves_nothing,
         suite.test_server_that_hangs_across_a_restart_is_replaced,

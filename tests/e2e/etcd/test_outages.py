@@ -126,8 +126,8 @@ def replace(lab, observer):
 
 
 @databases("postgres", long=["mariadb"])
-@pytest.mark.parametrize("act", [kill_leader, lose_quorum, delete_keys, revoke_lease, compact, fill, restore,
-                                 *(pytest.param(a, marks=pytest.mark.long) for a in (hang, replace))])
+@pytest.mark.parametrize("act", [kill_leader, lose_quorum, delete_keys, revoke_lease, compact, restore,
+                                 *(pytest.param(a, marks=pytest.mark.long) for a in (fill, hang, replace))])
 def test_master_serves_without_a_break(lab, act):
     primary, _ = fit_pair(lab)
     epoch = service(primary)["epoch"]

@@ -96,6 +96,7 @@ def test_refused_client_certificate_is_replaced_without_a_restart(build, etcd):
         wait_for_master()
 
 
+@pytest.mark.long
 def test_unusable_spare_endpoint_is_reported_until_it_works(build, sandbox):
     etcd = Etcd(sandbox + "/etcd", size=2)
     try:
@@ -150,6 +151,7 @@ def test_passwords_rights_and_tokens(build, etcd):
         assert "second" not in daemon.log() + daemon.ctl("status")[1]
 
 
+@pytest.mark.long
 @pytest.mark.per_version
 def test_token_from_after_the_snapshot(build, etcd):
     """A restored etcd does not answer at all to such a token."""
@@ -174,6 +176,7 @@ def test_gateway_switched_off_or_nobody_there(build, etcd):
     assert "enable-grpc-gateway: true" in preflight(build, etcd)
 
 
+@pytest.mark.long
 def test_a_member_reconnects_without_dns(build, etcd):
     """Only the engine's own mount namespace knows the name, until the test takes it away."""
     etcd.start()

@@ -73,6 +73,7 @@ def test_master_does_not_give_way_to_a_standby_with_a_slow_etcd(lab):
     assert whole_again(lab, observer, since, moves_max=0)[0] is primary
 
 
+@pytest.mark.long
 def test_standby_with_a_slow_etcd_takes_over_and_keeps_the_lease(lab):
     """The answers to the acquisition and to one renewal fit into the time for which a lease may be used."""
     primary, standby = fit_pair(lab)

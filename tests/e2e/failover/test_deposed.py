@@ -39,7 +39,7 @@ def secede(lab):
     return old, new, told
 
 
-@databases("postgres", "mariadb")
+@databases("postgres", long=["mariadb"])
 def test_members_that_boot_after_a_secession_never_serve(build, database, sandbox):
     with LABS[database](build=build) as lab:
         old, new, told = secede(lab)

@@ -29,6 +29,7 @@ def deaths_of(lab, machine):
     return [line for store in lab.stores for line in store.log().split("\n") if "%s has failed" % machine.name in line]
 
 
+@pytest.mark.long
 @pytest.mark.timing
 def test_an_agent_may_stall_for_two_seconds(lab):
     agent = lab.agents[0]
@@ -41,6 +42,7 @@ def test_an_agent_may_stall_for_two_seconds(lab):
     equal(deaths_of(lab, agent), before)
 
 
+@pytest.mark.long
 @pytest.mark.timing
 def test_who_is_reached_by_connections_only_is_alive(lab):
     """One agent, and one of the cluster: serf asks over a connection before it suspects anybody. A member
@@ -95,6 +97,7 @@ def test_hostile_datagrams_harm_nobody(lab):
     agree(lab.everybody(), {m.name: "alive" for m in lab.everybody()})
 
 
+@pytest.mark.long
 @pytest.mark.own_lab
 def test_leaving_and_failing_are_told_apart(lab):
     n1, n2, n3, s1, s2 = lab.everybody()
@@ -116,6 +119,7 @@ def test_leaving_and_failing_are_told_apart(lab):
     lab.restore()
 
 
+@pytest.mark.long
 @pytest.mark.own_lab
 def test_of_a_forgotten_member_the_last_word_is_that(lab):
     n1, n2, n3, s1, s2 = lab.everybody()

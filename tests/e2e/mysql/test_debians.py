@@ -9,7 +9,8 @@ from harness import init
 
 UNAVAILABLE = 77
 
-pytestmark = [pytest.mark.needs("debootstrap"), pytest.mark.timeout(1800)]  # the first run installs that Debian
+pytestmark = [pytest.mark.long, pytest.mark.needs("debootstrap"),
+              pytest.mark.timeout(1800)]  # the first run installs that Debian
 
 
 @pytest.fixture
