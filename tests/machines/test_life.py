@@ -31,6 +31,7 @@ def test_pair_by_the_tutorial(pair):
     equal(primary.name, standby.name, "the master")
 
 
+@pytest.mark.long
 def test_restart_moves_nothing(pair):
     for machine in pair.machines.values():
         pair.moves_nothing(lambda m=machine: m.run("systemctl", "restart", "failoverd"))
@@ -139,7 +140,6 @@ def test_stop_hands_over(pair):
     equal(after.name, standby.name, "the master")
 
 
-@pytest.mark.long
 @pytest.mark.own_lab
 @pytest.mark.alerts("unverified", "second_master")
 def test_removal_does_not_reopen_a_former_master(pair):
