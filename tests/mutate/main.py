@@ -1,4 +1,4 @@
-"""Makes mutants of files in election/, runs the tests that reach them, and lists the survivors. See tests/README.md."""
+"""Makes mutants of the pure code, runs the tests that reach them, and lists the survivors. See tests/README.md."""
 
 import argparse
 import contextlib
@@ -15,7 +15,8 @@ from results import Results
 from schemata import Mutant, find_mutants, with_switches
 from trial import Bench, Test
 
-SOURCES = sorted(map(str, Path("election").rglob("*.c")))
+FOLDERS = ["election/", "daemon/problems/", "daemon/hazards/"]  # as in mutate.mk
+SOURCES = [str(path) for folder in FOLDERS for path in sorted(Path(folder).rglob("*.c"), key=str)]
 # Each file has its own range of switches, so a change to one file does not recompile the others.
 SWITCHES_PER_FILE = 2048
 # The options of tests/sim/test_sim.py.
@@ -46,13 +47,21 @@ def write_sources(build: Path, chosen: list[str]) -> list[Mutant]:
     return everything
 
 
+def has_cores(chosen: list[str]) -> bool:
+    """The simulator reaches nothing else."""
+    return any(path.startswith("election/") for path in chosen)
+
+
 def unit_sources(chosen: list[str]) -> list[Path]:
-    folders = {"failover", "node", *(Path(path).parent.name for path in chosen)}
-    return sorted(path for folder in folders for path in Path("tests/unit", folder).glob("test-*.c"))
+    patterns = {"failover/test-*.c", "node/test-*.c"} if has_cores(chosen) else set()
+    for room in {Path(path).parent.name for path in chosen}:
+        patterns |= {f"{room}/test-*.c", f"daemon/test-{room}-*.c"}
+    return sorted(path for pattern in patterns for path in Path("tests/unit").glob(pattern))
 
 
 def unit_tests(build: Path, source: Path, bench: Bench) -> Iterator[Test]:
-    program, version = str(build / "unit" / source.stem), version_of(str(source), "tests/lib/*-rig.[ch]")
+    program = str(build / "unit" / source.stem)
+    version = version_of(str(source), f"{source.parent}/*.h", "tests/lib/*-rig.[ch]")
     variables = {"UNIT_LIST": "1", "MUTANT_SWITCHES": bench.file.name, "MUTANT_CPU_MSEC": "0"}
     for name in subprocess.run([program], env=variables, stdout=subprocess.PIPE, text=True, check=True).stdout.split():
         yield Test(f"{source}::{name}", version, [program], {"UNIT_TEST": name})
@@ -79,7 +88,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("files", nargs="+")
     arguments = parser.parse_args()
     for path in set(arguments.files) - set(SOURCES):
-        parser.error(f"{path} is not a C file in election/")
+        parser.error(f"{path} is not a C file in {', '.join(FOLDERS)}")
     if arguments.sample < 1:
         parser.error("the sample must be 1 or more")
     if not shutil.which("clang"):
@@ -98,7 +107,7 @@ def main() -> int:
         return 1
     results, bench = Results(build / "results", mutants), Bench(len(SOURCES) * SWITCHES_PER_FILE)
     with contextlib.suppress(KeyboardInterrupt):
-        for name, tests in stages(build, units, arguments.seeds, bench):
+        for name, tests in stages(build, units, arguments.seeds if has_cores(arguments.files) else 0, bench):
             results.run(bench, tests)
             print(f"{name}: {len(results.living())} of {len(mutants)} survive, after {bench.n_runs} runs", flush=True)
     (build / "survivors").write_text("".join(line + "\n" for line in results.survivors()), encoding="utf-8")

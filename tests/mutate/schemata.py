@@ -14,7 +14,7 @@ Node = dict[str, Any]
 
 # Functions that only word, log or assert something. Neither they nor their calls get mutants.
 WORDING = re.compile(r"v?snprintf|words_v?print|(failover|backend|node|add)_note|note_(text|lease)|name_doubtful"
-                     r"|(\w+_)?(describe|explain|assert)(_\w+)?|\w+_name|failover_text")
+                     r"|(\w+_)?(describe|assert)(_\w+)?|(position_)?explain(_sets)?|\w+_name|failover_text")
 COMPARISONS = {"==", "!=", "<", "<=", ">", ">="}
 CONSTANTS = {"ConstantExpr", "StaticAssertDecl", "UnaryExprOrTypeTraitExpr"}
 EXPRESSIONS = {"CallExpr", "BinaryOperator", "CompoundAssignOperator", "UnaryOperator", "CStyleCastExpr"}
