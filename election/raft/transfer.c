@@ -7,6 +7,16 @@
 
 #include "election/raft/raft-internal.h"
 
+/* While the log is idle, a member that has died is as far along as the others. */
+static bool is_better_target(const struct raft *r, node_id a, node_id b)
+{
+        if (raft_answers(r, a) != raft_answers(r, b))
+                return raft_answers(r, a);
+        if (r->peers[a].match != r->peers[b].match)
+                return r->peers[a].match > r->peers[b].match;
+        return r->slack[a] + r->config.election_timeout < r->slack[b];
+}
+
 node_id raft_best_target(const struct raft *r)
 {
         const struct raft_members *members = raft_members(r);
@@ -18,9 +28,7 @@ node_id raft_best_target(const struct raft *r)
 
                 if (id == r->config.self || p->mode != RAFT_REPLICATE || p->round == 0)
                         continue;
-                if (best == NODE_NOBODY || p->match > r->peers[best].match ||
-                    (p->match == r->peers[best].match &&
-                     r->slack[id] + r->config.election_timeout < r->slack[best]))
+                if (best == NODE_NOBODY || is_better_target(r, id, best))
                         best = id;
         }
         return best;
