@@ -49,15 +49,16 @@ static bool has_resigned(struct node *n)
 
 void node_resign_look(struct node *n)
 {
-        if (!service_drain_look(n->services) || !has_resigned(n))
+        bool is_due = service_drain_look(n->services);
+
+        if (is_due && !has_resigned(n))
                 return;
-        n->resignation.n_tries = 0;
-        service_drain_settle(n->services);
+        n->resignation.n_tries = 0; /* also if a service is busy again, or the drain is over */
+        if (is_due)
+                service_drain_settle(n->services);
 }
 
 struct instant node_resign_deadline(const struct node *n)
 {
-        if (n->resignation.n_tries == 0 || node_drain_view(n).drain == FAILOVER_DRAIN_NONE)
-                return INSTANT_FOREVER;
-        return n->resignation.again;
+        return n->resignation.n_tries == 0 ? INSTANT_FOREVER : n->resignation.again;
 }
