@@ -156,7 +156,10 @@ void node_twin_get(struct node *n, node_id from, struct reader *r)
                         continue;
                 t = &n->twins.members[id];
                 t->by[from].boot = boot;
-                t->by[from].until = instant_after(n->now, usec_shorter(lives, SILENCE));
+                if (lives > 0)
+                        t->by[from].until = instant_after(n->now, usec_shorter(lives, SILENCE));
+                else /* a dead boot is still named, but must not seem to have lived until now */
+                        t->by[from].until = instant_earlier(t->by[from].until, n->now);
                 if (is_reported)
                         t->told_until = instant_after(n->now, SILENCE);
         }
