@@ -104,6 +104,51 @@ static void damaged_memo_does_not_prevent_a_start(void **state)
         }
 }
 
+/* Each of these lacks a field, or names a member that cannot exist. */
+static void line_that_makes_no_sense_is_dropped(void **state)
+{
+        static const char *const memos[] = {
+                "spares 0\n",  "spares 10\n",          "spares 4000000000\n",
+                "spares\n",    "deposed 0\n",          "deposed 10\n",
+                "deposed\n",   "pledge service0 12\n", "position service0 12\n",
+                "novelty 1\n",
+        };
+
+        for (size_t i = 0; i < sizeof(memos) / sizeof(*memos); i++) {
+                const struct node *n = restart_with(*state, memos[i]);
+
+                assert_string_equal(n->memo.written.bytes, "");
+                assert_int_equal(bench_count(*state, 2, NODE_MEMO), 1);
+                assert_int_equal(n->promises.n, 0);
+        }
+}
+
+static void position_is_read_up_to_its_first_flaw_or_its_limit(void **state)
+{
+        char memo[3 * STORE_POSITION_MAX] = "position service0 12 14 ";
+        size_t n = strlen(memo);
+
+        assert_int_equal(restart_with(*state, "position service0 12 14 00ff1\n")
+                                 ->promises.list->renewal.n_position,
+                         2);
+        assert_int_equal(restart_with(*state, "position service0 12 14 00zz10\n")
+                                 ->promises.list->renewal.n_position,
+                         1);
+        memset(memo + n, 'f', sizeof(memo) - n - 1);
+        assert_int_equal(restart_with(*state, memo)->promises.list->renewal.n_position,
+                         STORE_POSITION_MAX);
+}
+
+/* Each write costs a sync, and one that fails may lose what was there. */
+static void new_process_would_write_the_memo_that_it_has_read(void **state)
+{
+        static const char memo[] = "deposed 3\npledge service0 12 1\nspares 1\n"
+                                   "position service0 12 14 00ff10\n";
+
+        assert_string_equal(restart_with(*state, memo)->memo.written.bytes, memo);
+        assert_int_equal(bench_count(*state, 2, NODE_MEMO), 0);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, start, stop)
 
 int main(void)
@@ -113,6 +158,9 @@ int main(void)
                 TEST(pledge_is_found_among_lines_of_a_later_version),
                 TEST(memo_of_version_1_0_is_read_whole),
                 TEST(damaged_memo_does_not_prevent_a_start),
+                TEST(line_that_makes_no_sense_is_dropped),
+                TEST(position_is_read_up_to_its_first_flaw_or_its_limit),
+                TEST(new_process_would_write_the_memo_that_it_has_read),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
