@@ -3,7 +3,8 @@
 
 static bool is_voter(const json_t *member)
 {
-        return is_at(member, "role", "member") || is_at(member, "role", "witness");
+        return (is_at(member, "role", "member") || is_at(member, "role", "witness")) &&
+               !bool_at(member, "learning");
 }
 
 const char *hazards_drain_obstacle(const json_t *service)
@@ -113,8 +114,7 @@ static bool has_last_vote(const struct hazard_case *c)
         const json_t *member = hazard_member(c->status, c->node);
 
         return !has_value(c->status, "etcd") && has_value(c->status, "raft.quorum_margin") &&
-               integer_at(c->status, "raft.quorum_margin") == 0 && is_voter(member) &&
-               !bool_at(member, "learning");
+               integer_at(c->status, "raft.quorum_margin") == 0 && is_voter(member);
 }
 
 static void judge_stop_of_master(const struct hazard_case *c, const json_t *service)
@@ -191,11 +191,11 @@ static bool takes_last_spare_vote(const struct hazard_case *c)
         json_int_t n_left = 0, n_up = 0;
         size_t i;
 
-        if (has_value(c->status, "etcd") || !is_voter(own) || bool_at(own, "learning") ||
+        if (has_value(c->status, "etcd") || !is_voter(own) ||
             integer_at(c->status, "raft.quorum_margin") < 1)
                 return false;
         json_array_foreach(value_at(c->status, "members"), i, member) {
-                bool stays = member != own && is_voter(member) && !bool_at(member, "learning");
+                bool stays = member != own && is_voter(member);
 
                 n_left += stays;
                 n_up += stays && bool_at(member, "up");

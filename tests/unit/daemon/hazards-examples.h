@@ -33,11 +33,15 @@ static const char healthy[] =
 #define PROBLEM(code) "'problems': [{'code': '" code "', 'service': 's', 'node': 'b', 'text': 'x'}]"
 /* clang-format on */
 
-/* The keys to replace in each part, and those of a third node. A hazard is written KIND:CODE. */
+/*
+ * The keys to replace in each part, and those of a third node and a fourth member.
+ * A hazard is written KIND:CODE, with "?" if the order checks it again.
+ */
 struct example {
         const char *wanted;
         struct hazard_order order;
-        const char *status, *service, *standby, *third;
+        const char *status, *service, *master, *standby, *third, *witness, *fourth;
+        const struct conf *conf;
 };
 
 static inline json_t *parse(const char *format, const char *keys)
@@ -53,18 +57,26 @@ static inline json_t *parse(const char *format, const char *keys)
         return value;
 }
 
+static inline void replace(json_t *object, const char *keys)
+{
+        assert_int_equal(json_object_update_new(object, parse("{%s}", keys)), 0);
+}
+
 static inline json_t *status_of(const struct example *e)
 {
         json_t *status = parse("%s", healthy);
         json_t *service = json_array_get(value_at(status, "services"), 0);
-        json_t *nodes = value_at(service, "nodes");
+        json_t *nodes = value_at(service, "nodes"), *members = value_at(status, "members");
 
-        assert_int_equal(json_object_update_new(status, parse("{%s}", e->status)), 0);
-        assert_int_equal(json_object_update_new(service, parse("{%s}", e->service)), 0);
-        assert_int_equal(
-                json_object_update_new(json_array_get(nodes, 1), parse("{%s}", e->standby)), 0);
+        replace(json_array_get(nodes, 0), e->master);
+        replace(json_array_get(nodes, 1), e->standby);
+        replace(json_array_get(members, 2), e->witness);
         if (e->third)
                 assert_int_equal(json_array_append_new(nodes, parse("{%s}", e->third)), 0);
+        if (e->fourth)
+                assert_int_equal(json_array_append_new(members, parse("{%s}", e->fourth)), 0);
+        replace(service, e->service);
+        replace(status, e->status);
         return status;
 }
 
@@ -79,11 +91,12 @@ static inline void expect_hazards(const struct example *examples, size_t n)
                 size_t k;
 
                 order.service = hazards_need_service(order.verb) ? "s" : NULL;
-                list = hazards_find(status, NULL, &order);
+                list = hazards_find(status, examples[i].conf, &order);
                 json_array_foreach(list, k, hazard)
                         (void)snprintf(found + strlen(found), sizeof(found) - strlen(found),
-                                       "%s%s:%s", k > 0 ? " " : "", text_at(hazard, "kind"),
-                                       text_at(hazard, "code"));
+                                       "%s%s:%s%s", k > 0 ? " " : "", text_at(hazard, "kind"),
+                                       text_at(hazard, "code"),
+                                       bool_at(hazard, "rechecked") ? "?" : "");
                 if (strcmp(found, examples[i].wanted) != 0)
                         fail_msg("example %zu (%s): \"%s\" instead of \"%s\"", i, order.verb, found,
                                  examples[i].wanted);

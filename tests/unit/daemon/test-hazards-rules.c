@@ -14,7 +14,7 @@ static const struct example examples[] = {
 
         { "",                        .order = { .verb = "restart" } },
         { "weaker:commits_wait",     .order = { .verb = "restart" }, .service = STRICT(1) },
-        { "outage:settings_invalid", .order = { .verb = "restart" }, .status = PROBLEM("settings_invalid") },
+        { "outage:settings_invalid?", .order = { .verb = "restart" }, .status = PROBLEM("settings_invalid") },
         { "outage:node_silent",      .order = { .verb = "restart-all" }, .standby = "'known': false" },
         { "outage:credentials_fail", .order = { .verb = "restart-all" }, .status = PROBLEM("credentials_fail") },
         { "",                        .order = { .verb = "restart-all" }, .status = PROBLEM("credentials_fail"), .standby = "'delay_ms': 1" },
@@ -58,7 +58,7 @@ static const struct example examples[] = {
 
         { "weaker:last_vote",                  .order = { .verb = "member-remove", .node = "w" } },
         { "",                                  .order = { .verb = "member-remove", .node = "w" }, .status = NO_MARGIN },
-        { "outage:is_master weaker:last_vote", .order = { .verb = "member-remove", .node = "a" } },
+        { "outage:is_master? weaker:last_vote", .order = { .verb = "member-remove", .node = "a" } },
         { "refused:commits_wait weaker:healthy_standby weaker:last_vote", .order = { .verb = "member-remove" }, .service = STRICT(1) },
 };
 /* clang-format on */
@@ -85,11 +85,39 @@ static void a_status_that_lacks_every_key_refuses_nothing(void **state)
         }
 }
 
+static void an_order_of_a_later_version_has_no_hazards(void **state)
+{
+        json_auto_t *status = parse("%s", healthy);
+        json_auto_t *list = hazards_find(status, NULL,
+                                         &(struct hazard_order){ .verb = "later", .service = "s" });
+
+        (void)state;
+        assert_true(hazards_know("stop") && !hazards_know("later") && !hazards_know(NULL));
+        assert_true(hazards_need_service("clone"));
+        assert_false(hazards_need_service("stop") || hazards_need_service("later"));
+        assert_int_equal(json_array_size(list), 0);
+}
+
+/* The member refuses by this, and failoverctl asks by it. */
+static void a_graver_hazard_counts_as_each_milder_kind(void **state)
+{
+        json_auto_t *list = parse(
+                "[%s]", "{'kind': 'later', 'text': 'x'}, {'kind': 'outage', 'text': 'y'}");
+
+        (void)state;
+        assert_null(hazards_first(list, HAZARD_REFUSED));
+        for (enum hazard_kind kind = HAZARD_OUTAGE; kind < HAZARD_NOTE; kind++)
+                assert_string_equal(hazards_first(list, kind), "y");
+        assert_string_equal(hazards_first(list, HAZARD_NOTE), "x");
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(each_order_has_the_hazards_of_its_situation),
                 cmocka_unit_test(a_status_that_lacks_every_key_refuses_nothing),
+                cmocka_unit_test(an_order_of_a_later_version_has_no_hazards),
+                cmocka_unit_test(a_graver_hazard_counts_as_each_milder_kind),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
