@@ -57,6 +57,16 @@ static bool ends_before(const json_t *report, const json_t *change)
         return wall_msec_at(report, "details.last") <= wall_msec_at(change, "at") + CLOCKS_MSEC;
 }
 
+/* The change that it is about may have left the history, and then no epoch sets it apart from later ones. */
+static bool is_left_over(const struct inquiry *q, const json_t *report)
+{
+        const json_t *before = q->at > 0 ? json_array_get(q->changes, q->at - 1) : NULL;
+
+        if (before && integer_at(report, "details.mastership") >= integer_at(before, "epoch"))
+                return false;
+        return wall_msec_at(report, "at") + CLOCKS_MSEC < wall_msec_at(q->change, "at");
+}
+
 /* A report names the mastership in which its data were written. That of an older agent has only its time. */
 static bool is_about(const struct inquiry *q, const json_t *report)
 {
@@ -66,6 +76,8 @@ static bool is_about(const struct inquiry *q, const json_t *report)
         if (mastership == 0)
                 return !is_earlier(report, q->change) && (!next || is_earlier(report, next)) &&
                        ends_before(report, q->change);
+        if (is_left_over(q, report))
+                return false;
         for (size_t i = q->at; i-- > 0;)
                 if (!is_at(json_array_get(q->changes, i), "node", text_at(report, "node")))
                         return mastership > integer_at(json_array_get(q->changes, i), "epoch") &&
@@ -187,6 +199,8 @@ static void print_bound(const struct inquiry *q, char ret[static TEXT_SIZE])
         if (is_at(q->change, "account.unit", "transactions"))
                 words_print(amount, sizeof(amount), "%lld transaction%s", behind,
                             behind == 1 ? "" : "s");
+        else if (behind < 1024) /* a commit fits into what would be rounded to nothing */
+                words_print(amount, sizeof(amount), "%lld bytes", behind);
         else
                 size_print_rounded((uint64_t)behind, amount, sizeof(amount));
         if (integer_at(q->change, "account.unseen_ms") > 0)
