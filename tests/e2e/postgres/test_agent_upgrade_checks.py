@@ -471,7 +471,7 @@ def test_all_mistakes_are_found_in_one_run(lab):
     one.sql("ALTER SYSTEM SET vacuum_defer_cleanup_age = 5")
     own_folder(own_folder("%s/db1/%d" % (lab.dir, NEW)) + "/data/somebody")
     lab.caught_up(one, two)
-    own_settings(two, "promote_trigger_file = '/tmp/go'", "shared_preload_libraries = 'auto_explain, old_snapshot'",
+    own_settings(two, "promote_trigger_file = 'absent'", "shared_preload_libraries = 'auto_explain, old_snapshot'",
                  "recovery_min_apply_delay = '1h'",
                  "ssl = on", "ssl = off", "max_connections = 2", "max_connections = 100")  # wrong only on their own
     with open(two.data + "/failoverd.conf", "a", encoding="ascii") as file:
