@@ -142,6 +142,14 @@ static void on_standing(struct executor *x, struct service *s, json_t *message)
                 agent_tell_standing(service_database(s), message);
 }
 
+static void on_upgrade(struct executor *x, struct service *s, json_t *message)
+{
+        if (json_object_get(message, "request"))
+                on_standing(x, s, message);
+        else if (conf_service_postgres(s->conf))
+                agent_withdraw_standing(service_database(s), message);
+}
+
 static void on_release(struct executor *x, struct service *s, json_t *message)
 {
         uint64_t epoch;
@@ -230,7 +238,7 @@ static const struct {
         { "remove", true, on_remove },     { "check", true, on_check },
         { "settings", true, on_standing }, { "tickle", true, on_tickle },
         { "diverged", true, on_diverged }, { "knock", false, on_knock },
-        { "upgrade", true, on_standing },
+        { "upgrade", true, on_upgrade },
 };
 
 void engine_said(struct executor *x, const char *type, json_t *message)

@@ -514,6 +514,12 @@ void agent_tell_standing(struct agent *a, json_t *message)
         agent_pass_on(a, message);
 }
 
+void agent_withdraw_standing(struct agent *a, json_t *message)
+{
+        if (json_object_del(a->standing, message_get_string(message, "type")) == 0)
+                agent_pass_on(a, message);
+}
+
 static usec_t answer_limit(const struct agent *a)
 {
         const struct conf_service *c = a->holding.service->conf;

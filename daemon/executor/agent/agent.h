@@ -47,6 +47,8 @@ void agent_configure(struct agent *a);
 void agent_pass_on(struct agent *a, json_t *message);
 /* The same for a message that the engine sends only once: a new agent gets the last one of each type. */
 void agent_tell_standing(struct agent *a, json_t *message);
+/* Ends the standing message of that type, if there is one. Otherwise the agent, which may be older, hears nothing. */
+void agent_withdraw_standing(struct agent *a, json_t *message);
 /* Tells a new engine what it said last. */
 void agent_tell_status(const struct agent *a);
 void agent_check(struct agent *a, struct instant now);

@@ -44,6 +44,28 @@ def test_steps_are_passed_on_and_answered_once(host):
     check("agent ended" in engine.hear("done", id=2)["error"], "the agent ended")
 
 
+def test_only_an_agent_that_has_a_request_is_told_of_its_withdrawal(host):
+    """Each new engine withdraws what its predecessor may have asked. An agent of 1.1 warns of that message."""
+    def told(agent, number):
+        run(engine, "position", number=number)
+        agent.hear("run", id=number)
+        return [message.get("request") for message in agent.take("upgrade")]
+
+    engine = host.start().accept("engine")
+    agent = ready_agent(host)
+    engine.say(type="upgrade", service="orders")
+    assert told(agent, 1) == []
+    engine.say(type="upgrade", service="orders", request={"id": 7})
+    os.kill(agent.pid, signal.SIGKILL)
+    engine.hear("done", id=1)
+    agent = ready_agent(host)
+    engine.say(type="upgrade", service="orders")
+    assert told(agent, 2) == [{"id": 7}, None]
+    os.kill(agent.pid, signal.SIGKILL)
+    engine.hear("done", id=2)
+    assert told(ready_agent(host), 3) == []
+
+
 def test_a_step_without_an_agent_ends_at_its_deadline(host):
     host.agent.write_text("#!/bin/sh\nexec sleep 1000\n")
     engine = host.start().accept("engine")
