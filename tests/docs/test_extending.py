@@ -8,6 +8,7 @@ import subprocess
 import pytest
 
 from expect import run
+from harness.selection import long_except
 from harness.trees import copy_with_objects
 from package.deb import ROOT, plain_environment
 
@@ -107,7 +108,8 @@ CHAPTERS = chapters()
 
 
 @pytest.mark.busy
-@pytest.mark.parametrize("title", CHAPTERS, ids=lambda title: title.lower().replace(" ", "_"))
+@pytest.mark.parametrize("title", long_except(CHAPTERS, "A new agent", "A new command"),
+                         ids=lambda title: title.lower().replace(" ", "_"))
 def test_chapter(tree, title):
     assert CHAPTERS[title][-1][0] == "run", "the chapter does not end with commands that show its result"
     for step in CHAPTERS[title]:

@@ -51,6 +51,7 @@ def address(build, image):
         yield lab
 
 
+@pytest.mark.long
 def test_an_address_gets_tls_and_authentication_once(address):
     def get(scheme, *options):
         return run(*address.client("curl", "-s", "--noproxy", "*", "-o", "/dev/null", "-w", "%{http_code}", "--cacert",

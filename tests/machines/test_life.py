@@ -118,6 +118,7 @@ def program_of_the_server(machine):
     return machine.run("sh", "-c", script, check=False).strip()
 
 
+@pytest.mark.long
 def test_upgrade_of_postgresql(pair):
     """Its package replaces the programs. failoverd restarts the server some seconds later, after a switchover. If
     Debian's unit runs the server, the package stops it first, and it comes back with the old programs for a while."""

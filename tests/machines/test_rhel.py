@@ -62,6 +62,7 @@ def check_removal(lab, machine, unit):
     assert (state(machine, unit, "ActiveState"), state(machine, unit, "UnitFileState")) == ("active", "enabled")
 
 
+@pytest.mark.long
 def test_pgdg_passes_adoption_reboot_and_failover(build, image, ttl):
     with booted(build, image, ttl) as lab:
         adopt(lab, PGDG)

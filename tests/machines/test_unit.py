@@ -161,6 +161,7 @@ def test_restart_hands_over_only_the_services_that_are_removed(pair):
         restart_with(machine, "")
 
 
+@pytest.mark.long
 def test_priority_counts_beside_a_busy_database(pair):
     """The kernel weighs sessions before processes, and each of failoverd's two is one."""
     def each(file):

@@ -11,6 +11,7 @@ WALL = "add table ip wall; add chain ip wall in { type filter hook input priorit
     "add rule ip wall in %s dport 7946 reject" % protocol for protocol in ("tcp", "udp"))
 
 
+@pytest.mark.long
 def test_a_closed_gossip_port_costs_no_vote(build, sandbox):
     def statuses():
         return [ask(store.address, "GET", "/v1/status")[2] for store in lab.stores if store is not walled]

@@ -60,6 +60,7 @@ def test_failover_while_the_link_to_the_witness_flaps(lab):
         fail_over(lab, primary, standby)
 
 
+@pytest.mark.long
 def test_failover_while_the_link_to_the_witness_loses_packets(lab):
     primary, standby = fit_pair(lab)
     watch = Watch(lab)

@@ -47,7 +47,8 @@ def reload_restart_and_boot(lab):
     lab.wait_whole()
 
 
-@pytest.mark.parametrize("fault", ["wrong", pytest.param("silent", marks=pytest.mark.long)])
+@pytest.mark.long
+@pytest.mark.parametrize("fault", ["wrong", "silent"])
 def test_a_bad_name_server_changes_nothing(build, fault):
     with Lab(build=build, extra=LEASE) as lab:
         lab.start_pair()

@@ -117,6 +117,7 @@ def write_passfile(w, mode, text):
     os.chmod(w.passfile, mode)
 
 
+@pytest.mark.long
 def test_password_files_are_read_as_by_libpq(w):
     one, a1, _ = w.primary()
     two = w.nodes[1]

@@ -147,6 +147,7 @@ def test_an_edit_does_not_overwrite_one_that_came_in_between(lab):
     assert shown(lab, "temp_buffers") + shown(lab, "work_mem") == ["9MB", "9MB", "3MB", "3MB"]
 
 
+@pytest.mark.long
 def test_a_dry_run_only_checks(lab):
     before = lab.db1.ctl_json("settings", SERVICE)["current"]
     many = ["app.option%d=on" % n for n in range(20)]

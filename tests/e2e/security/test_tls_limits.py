@@ -74,6 +74,7 @@ def test_handshakes_have_limits(lab):
         equal(lab.ask(n2, "GET", "/version")[0], 200, "a client among them")
 
 
+@pytest.mark.long
 @pytest.mark.timing
 def test_many_handshakes_cost_no_lease(lab_with_short_lease):
     """At the master, as many as it answers, for longer than a lease lasts."""

@@ -492,6 +492,7 @@ def test_failed_write_or_sync_ends_the_engine_for_good(lab):
         lab.wait_ready()
 
 
+@pytest.mark.long
 def test_file_system_without_flags_for_renames_will_do(lab):
     """OpenZFS before 2.2 and FUSE refuse those that replace nothing, and those that exchange."""
     store = lab.follower()

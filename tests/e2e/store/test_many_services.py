@@ -81,6 +81,7 @@ def test_nobody_loses_a_lease(lab):
     equal(masters(lab), SERVICES * ADDRESSES)
 
 
+@pytest.mark.long
 @pytest.mark.own_lab
 def test_others_take_over_at_once(lab):
     wait_until_served(lab)

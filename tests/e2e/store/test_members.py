@@ -66,6 +66,7 @@ def test_leader_knows_how_soon_the_others_answer(lab):
     lab.wait_ready()
 
 
+@pytest.mark.long
 def test_disk_does_not_grow_for_ever(lab):
     leader = lab.leader()
     first = min(glob.glob(os.path.join(leader.dir, "lib", "raft", "wal-0*")))

@@ -75,6 +75,7 @@ def no_election(lab):
     equal(terms(lab), before, "the members' terms")
 
 
+@pytest.mark.long
 def test_many_list_at_once(lab):
     with no_election(lab):
         list_all(lab, LISTERS)
@@ -92,6 +93,7 @@ def test_directory_runs_out(lab):
                  poll=0.1)
 
 
+@pytest.mark.long
 def test_recursive_delete(lab):
     with no_election(lab):
         equal(key(lab.leader().address, "DELETE", "/bench", query="?recursive=true", timeout=LIMIT)[0], 200)
