@@ -70,14 +70,14 @@ def unit_tests(build: Path, source: Path, bench: Bench) -> Iterator[Test]:
 def stages(build: Path, units: list[Path], seeds: int, bench: Bench) -> list[tuple[str, list[Test]]]:
     stories = [Test(str(path), version_of(str(path)), [str(build / "scenarios"), str(path)])
                for path in sorted(Path("tests/scenarios").glob("*.txt"))]
-    tests = [test for path in units for test in unit_tests(build, path, bench)]
-    found = [("unit tests and scenarios", tests + stories)]
+    tests = [test for path in units for test in unit_tests(build, path, bench)] + stories
+    found = [("unit tests and scenarios", tests)]
     version = version_of("tests/sim/*.[ch]")
     for seed in range(1, seeds + 1):
         options = [f"--seed {seed} {mode}" for mode in MODES]
         found.append((f"seed {seed}", [Test("sim " + one, version, [str(build / "sim"), "--quiet", *one.split()],
                                             is_random=True) for one in options]))
-    return found
+    return [*found, ("one at a time", [test.alone() for test in tests])]
 
 
 def parse_arguments() -> argparse.Namespace:

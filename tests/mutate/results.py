@@ -10,6 +10,8 @@ from typing import Any, Iterator, Sequence
 from schemata import Mutant
 from trial import Bench, Test
 
+FEW_TESTS = 128  # a mutant that more tests reach would take too long alone
+
 
 class Results:
     def __init__(self, path: Path, mutants: Sequence[Mutant]) -> None:
@@ -42,7 +44,7 @@ class Results:
         return [m for m in self.mutants if m.key not in self.killed]
 
     def due(self, test: Test) -> list[Mutant]:
-        mutants = self.living()
+        mutants = [m for m in self.living() if not test.is_alone or self.survived[False][m.key] <= FEW_TESTS]
         for settled in self.settled[test.name, test.version]:
             mutants = [m for m in mutants if m.key not in settled]
         return mutants
@@ -56,7 +58,7 @@ class Results:
             reached = [m for m in survey.reached if m.key not in self.killed]
             killed = {m.key for m in bench.kills(test, reached, survey.seconds, self.survived[test.is_random])}
             self.record(test=test.name, version=test.version, is_random=test.is_random, killed=sorted(killed),
-                        survived=[m.key for m in reached if m.key not in killed])
+                        survived=[m.key for m in reached if m.key not in killed and not test.is_alone])
 
     def survivors(self) -> Iterator[str]:
         for m in self.living():

@@ -2,7 +2,8 @@
 
 A run without mutants shows which ones the test reaches. Most of those survive most tests, so they are switched on in
 groups, and a group that fails is halved. A mutant counts as killed only if it fails alone. Mutants of one group can
-hide each other, which may leave a false survivor but never a false kill."""
+hide each other, which may leave a false survivor but never a false kill. That is likely only if a single test would
+kill it, so in the end each survivor that few tests reach meets them alone."""
 
 import collections
 import dataclasses
@@ -28,6 +29,10 @@ class Test:
     command: Sequence[str]
     variables: Mapping[str, str] = dataclasses.field(default_factory=dict)
     is_random: bool = False  # one of many that are alike, so it matters little if a mutant is hidden in it
+    is_alone: bool = False  # it meets one mutant at a time
+
+    def alone(self) -> "Test":
+        return dataclasses.replace(self, name=self.name + " alone", is_alone=True)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -67,6 +72,8 @@ class Bench:
         """The test reaches all `mutants`, and takes `seconds` without them."""
         # A mutant gives the simulator another story, which may be much longer.
         seconds_max = 10 * seconds + (2 if test.is_random else 0.2)
+        if test.is_alone:
+            return [m for m in mutants if not self.run(test, [m], ON, seconds_max).passed]
         killed: list[Mutant] = []
         while mutants:
             groups, mutants = deal(mutants, survived, not test.is_random and seconds < CHEAP_SECONDS), []
