@@ -274,6 +274,31 @@ static void an_unknown_answer_passes_on_its_cause_and_a_bound_that_holds(void **
                         fail_msg("row %zu: %s", i, text);
         }
 }
+
+static void each_sentence_gives_the_reason_and_the_count_that_hold(void **state)
+{
+        static const struct {
+                const char *path, *said, *changes, *events;
+        } rows[] = {
+                { "history.1.loss.text", "synchronous standby", SYNC,  "" },
+                { "history.1.loss.text", "handed over",         PLANNED("drain"), "" },
+                { "history.1.loss.text", "compared",            ASYNC, COMPARED("a", 1) },
+                { "history.1.loss.text", "no comparison",       ASYNC, "" },
+                { "history.1.loss.text", "came back with less", FIRST CHANGE(20, "a", "a", "database", "none"), "" },
+                { "events.0.summary",    "3 unacknowledged",    SYNC,  LOST(16) },
+                { "events.0.summary",    "may have been",       SYNC,  UNCOUNTED },
+                /* A standby's report of the same commits must not call them lost. */
+                { "events.1.summary",    "3 unacknowledged",    SYNC,  LOST(16) "," UNMARKED("c", 31, 3, 16) },
+        };
+
+        (void)state;
+        for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+                json_auto_t *history = explained(rows[i].changes, rows[i].events);
+
+                if (!strstr(text_at(history, rows[i].path), rows[i].said))
+                        fail_msg("row %zu: %s", i, text_at(history, rows[i].path));
+        }
+}
 /* clang-format on */
 
 static void a_service_without_a_database_has_nothing_to_lose(void **state)
@@ -299,6 +324,7 @@ int main(void)
                 cmocka_unit_test(time_closes_only_what_no_comparison_could_settle),
                 cmocka_unit_test(only_a_report_of_harmless_commits_is_labelled_as_discarded),
                 cmocka_unit_test(an_unknown_answer_passes_on_its_cause_and_a_bound_that_holds),
+                cmocka_unit_test(each_sentence_gives_the_reason_and_the_count_that_hold),
                 cmocka_unit_test(a_service_without_a_database_has_nothing_to_lose),
         };
 

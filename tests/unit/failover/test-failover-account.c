@@ -273,6 +273,9 @@ static void the_old_masters_reason_counts_only_if_it_explains_the_change(void **
                 v.expired = examples[i].expired;
                 v.order = examples[i].is_forced ? forced : v.order;
                 assert_int_equal(account_in(&v).departure.trigger, examples[i].wanted);
+                assert_int_equal(strstr(account_in(&v).departure.detail, "stopped answering") !=
+                                         NULL,
+                                 examples[i].is_forced && examples[i].expired);
         }
 }
 
@@ -445,6 +448,7 @@ static void trouble_with_closing_is_not_the_reason_for_it(void **state)
         end_step(&w, FAILOVER_STEP_ADDRESS_REMOVE, false, 0);
         assert_int_equal(failover_state(w.f), FAILOVER_FENCED);
         assert_int_equal(failover_departure(w.f, &w.view).trigger, TRIGGER_DATABASE);
+        assert_string_equal(failover_departure(w.f, &w.view).detail, "it was stopped");
         failover_free(w.f);
 }
 
@@ -504,6 +508,7 @@ static void a_server_that_we_have_killed_has_not_crashed(void **state)
         w.view.reports[1].database = FAILOVER_DATABASE_CRASHED;
         end_step(&w, FAILOVER_STEP_RESTART, false, 0);
         assert_int_equal(failover_departure(w.f, &w.view).trigger, TRIGGER_STEP);
+        assert_non_null(strstr(failover_departure(w.f, &w.view).detail, "could not be restarted"));
         assert_false(failover_departure(w.f, &w.view).crashed);
         failover_free(w.f);
 }
@@ -518,6 +523,7 @@ static void a_lease_from_before_a_restart_is_the_reason_until_the_next_promotion
         w.view.holder = 1;
         look(&w);
         assert_int_equal(failover_departure(w.f, &w.view).trigger, TRIGGER_LEASE);
+        assert_non_null(strstr(failover_departure(w.f, &w.view).detail, "had restarted"));
         end_step(&w, FAILOVER_STEP_ADDRESS_REMOVE, true, 0);
         end_step(&w, FAILOVER_STEP_DEMOTE, true, 0);
         w.view.lease = FAILOVER_LEASE_FREE;

@@ -399,6 +399,23 @@ static void half_a_shutdown_is_ended_before_the_database_starts_again(void **sta
         }
 }
 
+/* The new version counts from its own start, and no standby below the floor may take over. */
+static void floor_of_the_promise_is_lowered_to_the_new_start_before_the_commit(void **state)
+{
+        struct world w;
+
+        (void)state;
+        run_until_converted(&w);
+        w.view.sync.floor = NEW_START.lsn + 1;
+        mark(&w, 2, "link");
+        mark(&w, 3, "link");
+        go_by(&w, USEC_PER_SEC);
+        assert_int_equal(asked_stage(&w), UPGRADE_UNHEARD_OF);
+        assert_non_null(find(&w, FAILOVER_RECORD));
+        assert_int_equal(find(&w, FAILOVER_RECORD)->record.floor, NEW_START.lsn);
+        failover_free(w.f);
+}
+
 static void oldest_version_makes_room_in_a_full_record(void **state)
 {
         struct world w;
@@ -572,6 +589,8 @@ int main(void)
                         master_that_cannot_conclude_three_times_gives_another_node_its_chance),
                 cmocka_unit_test(second_attempt_inherits_nothing_from_the_first),
                 cmocka_unit_test(half_a_shutdown_is_ended_before_the_database_starts_again),
+                cmocka_unit_test(
+                        floor_of_the_promise_is_lowered_to_the_new_start_before_the_commit),
                 cmocka_unit_test(oldest_version_makes_room_in_a_full_record),
                 cmocka_unit_test(new_process_concludes_first_if_the_database_may_have_been_stopped),
                 cmocka_unit_test(master_without_a_marker_is_told_the_outcome_of_the_last_upgrade),

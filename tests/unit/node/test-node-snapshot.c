@@ -781,6 +781,26 @@ static void member_without_a_list_takes_no_snapshot(void **state)
         bench_done(&b);
 }
 
+/* Renewals are direct, so the last one in the log can be as old as the mastership. */
+static void dead_master_is_replaced_when_the_log_has_forgotten_its_last_renewal(void **state)
+{
+        struct bench b;
+
+        (void)state;
+        bench_start(&b, &(struct bench_setup){ .snapshot_bytes = 1 << 20 });
+        bench_lead(&b, 3);
+        bench_master(&b, 1);
+        bench_stop(&b, 1);
+        while (log_reaches(&b, 2, bench_lease(&b, 2)->renewed) || log_reaches(&b, 3, bench_lease(&b, 3)->renewed)) {
+                fill(&b, 3, MANY);
+                bench_wait(&b, BENCH_HEARTBEAT);
+                assert_int_equal(bench_lease(&b, 3)->holder, 1);
+        }
+        bench_wait(&b, 2 * BENCH_TTL);
+        assert_int_equal(bench_lease(&b, 3)->holder, 2);
+        bench_done(&b);
+}
+
 static void lease_counts_as_received_when_the_snapshot_came(void **state)
 {
         const struct store_expiry *e;
@@ -1170,6 +1190,7 @@ int main(void)
                 cmocka_unit_test(member_that_joins_behind_the_log_gets_the_list_with_the_snapshot),
                 cmocka_unit_test(founding_list_travels_with_the_snapshot),
                 cmocka_unit_test(member_without_a_list_takes_no_snapshot),
+                cmocka_unit_test(dead_master_is_replaced_when_the_log_has_forgotten_its_last_renewal),
                 cmocka_unit_test(lease_counts_as_received_when_the_snapshot_came),
                 cmocka_unit_test(lease_that_was_granted_unseen_is_given_back),
                 cmocka_unit_test(write_that_was_applied_unseen_is_answered_once),
