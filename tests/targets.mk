@@ -37,7 +37,8 @@ suite.e2e-cloud             = tests/cloud --ignore tests/cloud/test_schedules.py
 suite.cloud-schedules       = tests/cloud/test_schedules.py -s
 env.cloud-schedules         = SCHEDULES=$(or $(SCHEDULES),200) JOBS=12
 suite.confinement           = tests/machines/confinement.py
-suite.debian-13             = tests/machines/test_ansible.py -k 'clients_write or mariadb or tls'
+suite.debian-13             = tests/machines/test_ansible.py tests/machines/test_tutorials.py \
+                              -k '(clients_write or mariadb or tls or tutorials) and not mysql]'
 env.debian-13               = DEBIAN=13
 suite.power-failures        = tests/machines/test_endurance.py::test_power_failures -s
 env.power-failures          = ROUNDS=$(or $(ROUNDS),20)

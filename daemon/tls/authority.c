@@ -216,6 +216,21 @@ static int authority_read(struct authority *a, const struct conf *conf,
         return problem_set(problem, -EINVAL, "%s is not the key of a CA in %s", key_path.s, path.s);
 }
 
+/*
+ * A database presents its CA too. Since MariaDB 11.4, clients verify the server by default, even at
+ * the Unix socket. One that was given no CA accepts a self-signed root there, but not a missing one.
+ */
+static char *chain_print(X509 *c, X509 *signer)
+{
+        STACK_OF(X509) *chain = sk_X509_new_null();
+        char *pem;
+
+        must_succeed(chain && sk_X509_push(chain, c) && sk_X509_push(chain, signer));
+        pem = certificates_print(chain);
+        sk_X509_free(chain);
+        return pem;
+}
+
 int tls_authority_issue(const struct conf *conf, const struct tls_subject *subject,
                         struct tls_bundle *ret, char problem[static TLS_PROBLEM_SIZE])
 {
@@ -239,7 +254,7 @@ int tls_authority_issue(const struct conf *conf, const struct tls_subject *subje
         *ret = (struct tls_bundle){
                 .ca = certificates_print(a.trusted),
                 .ca_key = subject->gets_ca_key ? private_key_print(a.key) : NULL,
-                .certificate = certificate_print(c),
+                .certificate = subject->database ? chain_print(c, a.signer) : certificate_print(c),
                 .key = subject->public_key ? NULL : private_key_print(key),
         };
         return 0;

@@ -37,6 +37,7 @@ def test_postgresql(machines):
     machines.db2.run(*psql, "CREATE ROLE app LOGIN PASSWORD 'app'")
     machines.db1.run("psql", "host=%s user=app password=app dbname=postgres sslmode=verify-full "
                      "sslrootcert=/etc/ssl/failoverd/orders-ca.crt" % ADDRESS, "-c", "SELECT 1")
+    assert machines.db1.run("grep", "-c", "BEGIN CERTIFICATE", "/etc/ssl/failoverd/orders.crt") == "2\n"  # with its CA
     # The database's user may look, but not order.
     machines.db1.run("runuser", "-u", "postgres", "--", "failoverctl", "status")
     assert "role operate" in machines.db1.run("runuser", "-u", "postgres", "--", "failoverctl", "pause", "orders",
@@ -51,7 +52,10 @@ def test_mariadb_and_mysql(name, build, request, sandbox):
         lab.on_each(lab.machines.values(), "sh", "-c", package)
         lab.on_each(lab.databases(), "sh", "-c", database)
         lab.db1.run(name, "-e", "CREATE SCHEMA shop; CREATE TABLE shop.own (n int PRIMARY KEY) SELECT 7 AS n")
+        lab.db1.run(name, "-e", "CREATE USER app IDENTIFIED BY 'app'; GRANT SELECT ON shop.* TO app")
         assert follow_tutorial(lab, name + ".md") <= COMMANDS_MAX
+        # Clients that know nothing of the cluster's CA still get in. Those of Debian 13 verify the server by default.
+        lab.db1.run(name, "-h", lab.db2.address, "-uapp", "-papp", "-e", "SELECT n FROM shop.own")
         assert lab.db2.run(name, "-Ne", "SELECT n FROM shop.own") == "7\n"
         assert "SSL_Verify_Server_Cert: Yes" in lab.db1.run(name, "-Ee", "SHOW REPLICA STATUS")
 
