@@ -61,6 +61,8 @@ enum knock_result knock_look(int fd)
         if (getsockopt(fd, SOL_SOCKET, SO_MEMINFO, memory, &memory_size) < 0 ||
             getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &error_size) < 0)
                 return KNOCK_UNTRIED;
+        if (memory_size <= SK_MEMINFO_DROPS * sizeof(memory[0])) /* as under qemu-user */
+                return KNOCK_UNTRIED;
         if (error != 0)
                 return result_of(error);
         return memory[SK_MEMINFO_DROPS] > 0 ? KNOCK_OPEN : KNOCK_SILENT;
