@@ -194,10 +194,10 @@ def test_mariadb_gets_its_unit_back_if_the_takeover_fails_and_its_replica_is_kep
             machine.write("/etc/mysql/mariadb.conf.d/60-own.cnf",
                           "[mariadb]\nserver_id = %d\nlog_bin = own\nbind_address = *\n" % number)
             machine.run("systemctl", "restart", "mariadb")
-        lab.db1.run("mariadb", "-e", "CREATE USER copy; GRANT REPLICATION SLAVE ON *.* TO copy; CREATE SCHEMA shop;"
-                    "CREATE TABLE shop.own (n int PRIMARY KEY)")
+        lab.db1.run("mariadb", "-e", "CREATE USER copy IDENTIFIED BY 'copy'; GRANT REPLICATION SLAVE ON *.* TO copy;"
+                    "CREATE SCHEMA shop; CREATE TABLE shop.own (n int PRIMARY KEY)")
         lab.db2.run("mariadb", "-e", "CHANGE MASTER TO master_host = '10.0.0.1', master_user = 'copy', "
-                    "master_use_gtid = slave_pos; START SLAVE")
+                    "master_password = 'copy', master_use_gtid = slave_pos; START SLAVE")
         wait_for("the replica's table", lambda: "own" in lab.db2.run("ls", "/var/lib/mysql/shop", check=False))
         install(lab)
         lines = begin(lab.db1, *OTHERS, "--restart")
