@@ -1,5 +1,6 @@
 """The phases of a major upgrade before its commit: the shutdown, pg_upgrade, and a standby that keeps its own files."""
 import contextlib
+import gzip
 import io
 import os
 import signal
@@ -373,6 +374,13 @@ def archive_with(member):
     return data.getvalue()
 
 
+def cut_between_members(archive):
+    """To tar, the zeros that follow a cut look like the regular end. Only gzip's checksum tells the difference."""
+    with tarfile.open(fileobj=io.BytesIO(archive)) as tar:
+        last = tar.getmembers()[-1].offset
+    return gzip.compress(gzip.decompress(archive)[:last] + bytes(1 << 20))[:-8]
+
+
 def test_a_bundle_is_whole_and_on_disk_or_it_is_rejected(w):
     for node in w.nodes:
         os.rmdir(node.state)
@@ -395,6 +403,7 @@ def test_a_bundle_is_whole_and_on_disk_or_it_is_rejected(w):
     for content, complaint in [(whole[:half], "are incomplete"),
                                (whole[:half] + bytes([whole[half] ^ 1]) + whole[half + 1:], "cannot unpack"),
                                (whole[:half].ljust(len(whole), b"\0"), "cannot unpack"),
+                               (cut_between_members(whole), "cannot unpack"),
                                (archive_with(tarfile.TarInfo("../../outside")), "cannot unpack"),
                                (archive_with(tarfile.TarInfo(str(outside))), "cannot unpack"),
                                (archive_with(link), "include a link")]:

@@ -286,6 +286,7 @@ int bundle_unpack(struct work *w, const struct piece *p, const char *archive)
                 work_text("--use-compress-program=%s", find_tool("gzip")),
                 "--force-local",
                 "--touch",
+                "--ignore-zeros", /* or tar stops at damage that looks like its end, before gzip's checksum */
                 work_text("--directory=%s/", p->new),
                 NULL,
         };
