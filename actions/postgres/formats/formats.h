@@ -314,6 +314,7 @@ struct pidfile {
         char data_dir[PATH_MAX];
         int64_t started; /* seconds since 1970 */
         uint16_t port; /* 0 until known */
+        int memory; /* the id of its System V segment; -1 until known */
         enum pidfile_state state;
 };
 

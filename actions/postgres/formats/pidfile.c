@@ -11,6 +11,7 @@ enum {
         LINE_DATA_DIR = 2,
         LINE_STARTED = 3,
         LINE_PORT = 4,
+        LINE_MEMORY = 7,
         LINE_STATE = 8,
 };
 
@@ -71,6 +72,11 @@ static int parse_line(unsigned number, const char *line, struct pidfile *p)
                 if (r == 0 && *line)
                         p->port = (uint16_t)value;
                 return r;
+        case LINE_MEMORY: /* the key, then the id */
+                line += strspn(line, " ");
+                if (parse_number(line + strcspn(line, " "), 0, INT_MAX, &value) == 0)
+                        p->memory = (int)value;
+                return 0;
         case LINE_STATE:
                 p->state = parse_state(line);
                 return 0;
@@ -81,7 +87,7 @@ static int parse_line(unsigned number, const char *line, struct pidfile *p)
 
 int pidfile_parse(const char *text, struct pidfile *ret)
 {
-        struct pidfile p = { 0 };
+        struct pidfile p = { .memory = -1 };
         char line[PATH_MAX];
         unsigned number = 0;
 

@@ -1,8 +1,10 @@
 """A server or an agent crashes or hangs."""
+import ctypes
 import glob
 import os
 import signal
 import subprocess
+from pathlib import Path
 
 import pytest
 
@@ -26,6 +28,26 @@ def test_crash_is_told_at_once_and_repaired_in_place(w):
     agent.run("restart", 1)
     agent.wait_status(state="running", role="primary", writable=True)
     node.sql("INSERT INTO t VALUES (1)")
+
+
+def test_restart_waits_for_the_kernel_to_free_the_old_memory(w):
+    """A killed process has lost its name, but not yet its memory, while the kernel takes its page tables apart. The
+    test stands in for it."""
+    node, agent, _ = w.primary()
+    libc = ctypes.CDLL(None)
+    libc.shmat.restype = ctypes.c_void_p
+    segment = int(Path(node.data, "postmaster.pid").read_text().splitlines()[6].split()[1])
+    address = ctypes.c_void_p(libc.shmat(segment, None, 0))
+    try:
+        os.kill(node.postmaster(), signal.SIGKILL)
+        agent.wait_status(state="crashed", writable=False)
+        n_done = len(agent.all("done"))
+        step = agent.begin("restart", 1)
+        wait_for("the attempt", lambda: agent.logged("old shared memory") or agent.all("done")[n_done:])
+    finally:
+        assert libc.shmdt(address) == 0
+    assert agent.done(step)["error"] == ""
+    agent.wait_status(state="running", role="primary", writable=True)
 
 
 def test_number_of_a_dead_server_is_that_of_another_process(w):

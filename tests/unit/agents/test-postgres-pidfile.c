@@ -22,6 +22,7 @@ static void complete_file_is_read(void **state)
         assert_string_equal(p.data_dir, "/srv/data");
         assert_int_equal(p.started, 1700000000);
         assert_int_equal(p.port, 5433);
+        assert_int_equal(p.memory, 5);
         assert_int_equal(p.state, PIDFILE_READY);
 }
 
@@ -32,6 +33,7 @@ static void file_of_a_starting_server_is_read(void **state)
         (void)state;
         assert_int_equal(pidfile_parse("1234\n/srv/data\n1700000000\n5432\n\n", &p), 0);
         assert_int_equal(p.port, 5432);
+        assert_int_equal(p.memory, -1);
         assert_int_equal(p.state, PIDFILE_UNKNOWN);
         assert_int_equal(pidfile_parse("1\n/d\n1\n5432\n/s\n\n1 2\nstarting\n", &p), 0);
         assert_int_equal(p.state, PIDFILE_STARTING);

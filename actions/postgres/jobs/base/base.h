@@ -3,6 +3,7 @@
 
 #include <libpq-fe.h>
 #include <stdint.h>
+#include <sys/shm.h>
 
 #include "actions/agent/jobs/place.h"
 #include "actions/postgres/formats/formats.h"
@@ -69,9 +70,13 @@ int work_look(struct work *w, const char *dir);
 
 /*
  * Invalidates lock files whose pid is a zombie or has been reused. A new server would take their owner for
- * alive, and refuse to start. It deals with the pid of a process that does not exist by itself.
+ * alive, and refuse to start. It deals with the pid of a process that does not exist by itself. Also waits, for a
+ * limited time, until nothing is attached to a dead server's shared memory.
  */
 void work_release_stale_locks(struct work *w);
+
+/* Returns the id of the System V segment that the server of @pid_file has created, dead or alive, or -ENOENT. */
+int postmaster_find_memory(const char *pid_file, struct shmid_ds *ret);
 
 /* Makes the next start a standby's: writes standby.signal as a plain file, in place of a primary's link. */
 int work_mark_standby(struct work *w, const char *dir);

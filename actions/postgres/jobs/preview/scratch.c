@@ -14,10 +14,7 @@
 
 #define SERVER_LIMIT (180 * USEC_PER_SEC) /* for a start, and for a shutdown */
 
-enum {
-        ARGUMENTS_MAX = 64,
-        PIDFILE_MEMORY_LINE = 7, /* of postmaster.pid: key and id of the System V segment */
-};
+enum { ARGUMENTS_MAX = 64 };
 
 /* These hold even with the node's own files. */
 static const char *const isolation[] = {
@@ -198,24 +195,13 @@ void scratch_stop(struct preview *p)
 
 /* --- Leftovers */
 
-/* A killed server leaves this segment until the next boot. The id may have been reused, but not by the same pid. */
+/* A killed server leaves this segment until the next boot. */
 static void remove_shared_memory(const char *dir)
 {
-        _cleanup_(freep) char *text = NULL;
         struct shmid_ds segment;
-        const char *line;
-        char *end;
-        int id;
+        int id = postmaster_find_memory(work_text("%s/postmaster.pid", dir), &segment);
 
-        if (file_read(work_text("%s/postmaster.pid", dir), &text) < 0)
-                return;
-        line = text;
-        for (unsigned i = 1; i < PIDFILE_MEMORY_LINE; i++)
-                line = text_next_line(line);
-        if (strtoul(line, &end, 10) == 0)
-                return;
-        id = (int)strtol(end, NULL, 10);
-        if (shmctl(id, IPC_STAT, &segment) == 0 && segment.shm_cpid == strtol(text, NULL, 10))
+        if (id >= 0)
                 (void)shmctl(id, IPC_RMID, NULL); /* it has only a few bytes */
 }
 
