@@ -170,6 +170,8 @@ def main():
     parser.add_argument("--journal", action="store_true", help="print failoverd's journal of each event")
     parser.add_argument("--earlier", metavar="BUILD", help="the build folder of another commit, to measure beside it")
     options = parser.parse_args()
+    if options.earlier and not Path(options.earlier, "e2e/writer").exists():
+        parser.error('--earlier: %s lacks the clients of the tests; run "make everything" there' % options.earlier)
     kinds = [managers[name] for name in options.managers] + [Earlier] * bool(options.earlier)
     if "mysql" in options.databases:
         mysqls.programs()  # the sandbox has no network
