@@ -5,14 +5,15 @@
 #include <dlfcn.h>
 #include <stdint.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <sys/timerfd.h>
 #include <time.h>
-#include <unistd.h>
 
 enum {
         CLOCKS_MAX = 16, /* numbers of the kernel's clocks */
         SLOWNESS = 16, /* true seconds in one of ours */
         NSEC_PER_SEC = 1000000000,
+        DELAY_NSEC = 50000000, /* a file's time is coarse, and no clock may go back */
 };
 
 /* When each clock became slow, in nanoseconds; 0: it runs well. */
@@ -32,6 +33,8 @@ int clock_gettime(clockid_t id, struct timespec *ret)
 {
         static int (*truth)(clockid_t id, struct timespec * ret);
         const char *file = getenv("SHIM_CLOCK_SLOW");
+        struct timespec wall;
+        struct stat st;
         int r;
 
         if (!truth)
@@ -39,13 +42,15 @@ int clock_gettime(clockid_t id, struct timespec *ret)
         r = truth(id, ret);
         if (r < 0 || id < 0 || id >= CLOCKS_MAX || !file)
                 return r;
-        if (access(file, F_OK) < 0) {
+        if (stat(file, &st) < 0) {
                 since[id] = 0;
                 return r;
         }
-        if (since[id] == 0)
-                since[id] = nsec_of(ret);
-        *ret = timespec_of(since[id] + (nsec_of(ret) - since[id]) / SLOWNESS);
+        /* All processes must agree on the moment, also those that have slept through it. */
+        if (since[id] == 0 && truth(CLOCK_REALTIME, &wall) == 0)
+                since[id] = nsec_of(ret) - (nsec_of(&wall) - nsec_of(&st.st_mtim)) + DELAY_NSEC;
+        if (nsec_of(ret) > since[id])
+                *ret = timespec_of(since[id] + (nsec_of(ret) - since[id]) / SLOWNESS);
         return r;
 }
 
