@@ -35,13 +35,16 @@ def process(node, title):
 
 @contextlib.contextmanager
 def slowed(pid, share):
-    """The process runs for @share of the time."""
+    """The process runs for @share of the time. On a busy machine each turn lasts longer than asked, so the pause
+    after it is longer too, but stays short of what would count as standing still."""
     is_over = threading.Event()
 
     def brake():
+        began = now()
         while not is_over.is_set():
             kill_pids([pid], signal.SIGSTOP)
-            is_over.wait(0.1 * (1 - share))
+            is_over.wait(min((now() - began) / share, 1))
+            began = now()
             kill_pids([pid], signal.SIGCONT)
             time.sleep(0.1 * share)
 
