@@ -379,6 +379,21 @@ esac
     one.sql("INSERT INTO t VALUES (1)")
     wait_for("the archived WAL", (archive / one.sql("SELECT pg_walfile_name(pg_switch_wal())")).exists)
     assert one.sql("SELECT failed_count FROM pg_stat_archiver") == "0"
+    assert one.request("measure")["findings"] == []
+
+
+@pytest.mark.long
+def test_the_old_files_are_said_to_have_wal_that_the_archive_lacks(w):
+    one, _, two, _ = w.pair()
+    w.archive_with("false")
+    last = one.sql("INSERT INTO t VALUES (1) RETURNING pg_walfile_name(pg_current_wal_insert_lsn())")
+    wal = Path(one.data, "pg_wal")
+    w.upgrade()
+    [finding] = one.request("measure")["findings"]
+    assert finding["level"] == "warning" and str(wal) in finding["text"] and (wal / last).exists()
+    assert two.request("measure")["findings"] == []
+    (wal / "archive_status" / (last + ".ready")).rename(wal / "archive_status" / (last + ".done"))
+    assert list(wal.glob("archive_status/*.ready")) and one.request("measure")["findings"] == []
 
 
 def make_debians(node):

@@ -168,6 +168,22 @@ static int preview(struct preview *p, json_t *answer)
         return tidy(w, false);
 }
 
+static int old_files(struct preview *p, json_t *answer)
+{
+        bool removes = p->request->action == REQUEST_REMOVE;
+        const char *wal = NULL;
+
+        TRY(upgrade_old_files(p->work, removes, answer, &wal));
+        if (wal && !removes)
+                preview_report(
+                        p, PREVIEW_WARNING,
+                        "if older backups must reach the upgrade, first archive the files that archive_status there marks as ready",
+                        "%s has WAL that failoverd could not archive before the upgrade", wal);
+        return json_object_set_new(
+                answer, "findings",
+                preview_list_findings(p, PREVIEW_ANSWER_SIZE - ANSWER_FRAME_SIZE));
+}
+
 int work_preview(struct work *w)
 {
         const struct upgrade_request *request = &w->order.details->request;
@@ -183,7 +199,7 @@ int work_preview(struct work *w)
                 p.findings[i] = json_array();
         r = request->action == REQUEST_CHECK || request->action == REQUEST_PREPARE
                     ? preview(&p, answer)
-                    : upgrade_old_files(w, request->action == REQUEST_REMOVE, answer);
+                    : old_files(&p, answer);
         for (size_t i = 0; i < PREVIEW_LEVELS; i++)
                 json_decref(p.findings[i]);
         if (r == 0 && json_dumpb(answer, w->found->answer, PREVIEW_ANSWER_SIZE - 1, JSON_COMPACT) >=

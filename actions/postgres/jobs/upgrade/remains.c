@@ -31,6 +31,7 @@ struct remains {
         size_t n, n_max;
         void *links; /* a tree of struct links */
         uint64_t bytes;
+        const char *unarchived; /* a pg_wal */
 };
 
 static const char *real_or_null(const char *path)
@@ -88,6 +89,14 @@ static void add_debians(struct remains *r, const struct installation *former)
                 add(r, parent_of(former->config_file));
 }
 
+static bool has_unarchived(const char *wal)
+{
+        _cleanup_(freep) char *last = NULL;
+
+        return wal && file_read(work_text("%s/" LAST_UNARCHIVED, wal), &last) == 0 &&
+               file_exists(work_text("%s/archive_status/%s.ready", wal, last));
+}
+
 static void add_version(struct remains *r, const struct installation *former)
 {
         const char *wal = real_or_null(work_text("%s/pg_wal", former->kept));
@@ -103,6 +112,8 @@ static void add_version(struct remains *r, const struct installation *former)
                 wal = real_or_null(work_text("%s/" WAL_LINK_AWAY, former->kept));
         if (!is_within(wal, former->kept))
                 add_remnant(r, (struct remnant){ wal, WAL_ENTRIES });
+        if (has_unarchived(wal))
+                r->unarchived = wal;
         add_debians(r, former);
         add(r, former->kept);
 }
@@ -307,7 +318,7 @@ static int load_formers(struct work *w, struct installations *ret)
         return 0;
 }
 
-int upgrade_old_files(struct work *w, bool removes, json_t *answer)
+int upgrade_old_files(struct work *w, bool removes, json_t *answer, const char **ret_unarchived)
 {
         _cleanup_(remains_done) struct remains r = { .work = w };
         json_t *paths = json_array();
@@ -325,6 +336,7 @@ int upgrade_old_files(struct work *w, bool removes, json_t *answer)
                 TRY(walk(&r, r.list[i], false));
         }
         (void)json_object_set_new(answer, "bytes", json_integer((json_int_t)r.bytes));
+        *ret_unarchived = r.unarchived;
         for (size_t i = 0; removes && i < all.n; i++)
                 TRY(remove_version(&r, &all.list[i]));
         return 0;

@@ -117,6 +117,11 @@ int marker_lift_bar(struct work *w, const char *dir);
 #define CONTROL_FILE_AWAY CONTROL_FILE ".old" /* pg_upgrade's name for that of a disabled cluster */
 #define WAL_LINK_AWAY                                                                              \
         "pg_wal.old" /* the old pg_wal, if the new WAL is in a directory below its target */
+/*
+ * In the old pg_wal: the name of the last file with users' WAL that the archive lacked at the upgrade. Later files wait
+ * for the archive too, but have only the checkpoints of pg_upgrade.
+ */
+#define LAST_UNARCHIVED "archive_status/failoverd-last"
 
 /* Whether this node's data, or without any its settings, are of an older version. The event loop may call it. */
 bool conclude_is_behind(const struct settings *s, unsigned in_force);
@@ -139,9 +144,9 @@ const char *pgbackrest_find_stale_file(const struct work *w, const struct instal
 
 /*
  * Sets "paths" in @answer, and the "bytes" that removing them frees; then @removes them. Fails the job instead if
- * today's database uses any of it.
+ * today's database uses any of it. @ret_unarchived is a pg_wal among them that has what the archive lacks, or NULL.
  */
-int upgrade_old_files(struct work *w, bool removes, json_t *answer);
+int upgrade_old_files(struct work *w, bool removes, json_t *answer, const char **ret_unarchived);
 
 /* Puts the last version that has left files into found->version, and what pgBackRest still needs into found->doubt. */
 work_job work_find_remains;

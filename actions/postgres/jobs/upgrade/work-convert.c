@@ -148,25 +148,27 @@ static void begin_archiving(const struct work *w)
         struct work child = *w;
 
         child.found = &found;
-        if (archive_count_rest(w) == 0 || fork() != 0)
+        if (!archive_last_of_rest(w) || fork() != 0)
                 return;
         if (archive_send_rest(&child) < 0)
                 work_log("warning", "%s", child.error);
         _exit(0);
 }
 
-static void warn_of_unarchived(const struct work *w, const struct controldata *old)
+static void note_unarchived(const struct work *w, const struct controldata *old)
 {
         struct work before = *w;
-        unsigned n;
+        const char *last;
 
         before.found = &(struct findings){ .control = *old };
-        n = archive_count_rest(&before);
-        if (n > 0)
-                work_log(
-                        "warning",
-                        "the archive lacks the last %u WAL file%s of the old version, which %s in its pg_wal",
-                        n, n == 1 ? "" : "s", n == 1 ? "stays" : "stay");
+        last = archive_last_of_rest(&before);
+        if (!last)
+                return;
+        work_log("warning",
+                 "the archive lacks the old version's WAL up to %s, which stays in its pg_wal",
+                 last);
+        if (work_write(&before, work_file(w, "pg_wal/" LAST_UNARCHIVED), last) < 0)
+                work_log("warning", "%s", before.error);
 }
 
 static int repeat(struct work *w, const struct layout *l)
@@ -201,6 +203,6 @@ int work_upgrade_convert(struct work *w)
         TRY(upgrade_look_at_new(w, l));
         c.new = w->found->control;
         TRY(hand_out(w, l, &c));
-        warn_of_unarchived(w, &c.old);
+        note_unarchived(w, &c.old);
         return 0;
 }

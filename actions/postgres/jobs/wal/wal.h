@@ -55,8 +55,8 @@ void archive_leave_to_source(struct work *w);
  * left. w->found->control must be that of the data directory. Returns 0, or fails the job.
  */
 int archive_send_rest(struct work *w);
-/* How many of those there are. */
-unsigned archive_count_rest(const struct work *w);
+/* The name of the last of those, or NULL if there is none. */
+const char *archive_last_of_rest(const struct work *w);
 
 /* --- work-logical.c */
 

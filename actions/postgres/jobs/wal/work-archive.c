@@ -583,17 +583,17 @@ static bool is_rest(const struct work *w, const struct places *p, const char *na
                lsn_of_segment(name, c->segment_size) + c->segment_size <= c->checkpoint;
 }
 
-unsigned archive_count_rest(const struct work *w)
+const char *archive_last_of_rest(const struct work *w)
 {
         _cleanup_(names_done) struct names l = { 0 };
         struct places p;
-        unsigned n = 0;
 
         find_places(w, &p);
         names_read(p.wal, &l);
-        for (int i = 0; i < l.n; i++)
-                n += is_rest(w, &p, l.entries[i]->d_name);
-        return n;
+        for (int i = l.n - 1; i >= 0; i--)
+                if (is_rest(w, &p, l.entries[i]->d_name))
+                        return work_text("%s", l.entries[i]->d_name);
+        return NULL;
 }
 
 int archive_send_rest(struct work *w)
