@@ -334,7 +334,8 @@ def test_standby_without_checksums_or_room(lab):
     run(*as_user(USER), BIN + "/pg_checksums", "--disable", two.data)
     top = os.path.dirname(two.data)
     os.rename(top, top + "-before")
-    run("mount", "-t", "tmpfs", "-o", "size=200m,uid=" + USER, "small", own_folder(top))
+    used = int(run("du", "-sm", "--apparent-size", top + "-before/data").split()[0])  # with the WAL of earlier tests
+    run("mount", "-t", "tmpfs", "-o", "size=%dm,uid=%s" % (used + 64, USER), "small", own_folder(top))
     lab.disks.callback(run, "umount", top)
     run("cp", "-a", top + "-before/data", top)
     two.agent.run("rejoin", 1, primary=lab.one.member())
