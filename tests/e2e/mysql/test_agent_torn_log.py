@@ -40,19 +40,35 @@ def remove_signs_of_shutdown(node):
         log.write(b"\1")
 
 
-def go_on(master, standby, rows=(1, 3), is_strict=True):
-    """A tear that stays in the master's log needs is_strict=False: MariaDB can deadlock before it reports one to its
-    only semi-synchronous standby."""
+def is_deadlocked(master):
+    """MariaDB can hang so before it reports a tear to its only semi-synchronous standby."""
+    return master.sql("SELECT count(*) FROM information_schema.processlist"
+                      " WHERE state = 'Waiting to finalize termination' AND time >= 3") != "0"
+
+
+def leave_strict(master, standby):
+    """The manual's remedy for that deadlock."""
+    order(master.agent, {"id": 2, "number": 0, "standbys": []})
+    wait_for("the report of the tear", lambda: "1236" in standby.sql("SHOW SLAVE STATUS").split("\t"), poll=POLL)
+    standby.agent.run("rejoin", 2, primary=master.member())
+
+
+def go_on(master, standby, rows=(1, 3), keeps_tear=False):
+    def has_same_rows():
+        return numbers_in(standby) == numbers_in(master) == list(rows)
+
     master.agent.run("start", 2)
     master.agent.hold(2)
     master.agent.run("promote", 2)
     insert(master, 3)
-    if is_strict:
-        strict = {"id": 1, "number": 1, "standbys": [standby.name]}
-        order(master.agent, strict)
-        standby.agent.send({"type": "sync", "sync": strict})
+    strict = {"id": 1, "number": 1, "standbys": [standby.name]}
+    order(master.agent, strict)
+    standby.agent.send({"type": "sync", "sync": strict})
     standby.agent.run("rejoin", 2, primary=master.member())
-    wait_for("the same rows", lambda: numbers_in(standby) == numbers_in(master) == list(rows), poll=POLL)
+    wait_for("the same rows", lambda: has_same_rows() or (keeps_tear and is_deadlocked(master)), poll=POLL)
+    if not has_same_rows():
+        leave_strict(master, standby)
+        wait_for("the same rows", has_same_rows, poll=POLL)
 
 
 @on_mariadb
@@ -71,7 +87,7 @@ def test_standby_gets_past_the_tear_without_a_clone(w, event, n_bytes):
 @pytest.mark.parametrize("event, n_bytes", [("Query", 25), ("Gtid", 7)])
 def test_standby_is_cloned_if_the_torn_change_has_taken_effect(w, event, n_bytes):
     one, _, two, _ = torn_pair(w, "CREATE TABLE test.new (id int PRIMARY KEY)", event, n_bytes)
-    go_on(one, two, is_strict=False)
+    go_on(one, two, keeps_tear=True)
     assert two.sql("SELECT count(*) FROM test.new") == "0"
 
 
@@ -90,7 +106,7 @@ def test_standby_is_cloned_if_the_commit_may_have_outlived_its_log(w):
     """After a power failure, InnoDB can have a commit of which the unsynced log has only a part."""
     w.nodes[0].configure("sync_binlog = 1000")
     one, _, two, _ = torn_pair(w, "INSERT INTO test.t VALUES (2)", "Xid", 7)
-    go_on(one, two, rows=(1, 2, 3), is_strict=False)
+    go_on(one, two, rows=(1, 2, 3), keeps_tear=True)
 
 
 @on_mariadb
