@@ -177,7 +177,7 @@ static int old_files(struct preview *p, json_t *answer)
         if (wal && !removes)
                 preview_report(
                         p, PREVIEW_WARNING,
-                        "if older backups must reach the upgrade, first archive the files that archive_status there marks as ready",
+                        "to recover an older backup up to the upgrade, first archive the files marked .ready in its archive_status",
                         "%s has WAL that failoverd could not archive before the upgrade", wal);
         return json_object_set_new(
                 answer, "findings",
