@@ -122,8 +122,8 @@ machines-shell: all
 	$(Q)$(SCRIPT) tests/machines/shell.py $(BUILD)
 
 # Writes tests/fixtures/$(COMMIT) with the programs of that commit.
-fixture:
-	$(Q)$(SCRIPT) tests/harness/init.py $(PYTHON) tests/fixtures/make.py $(COMMIT)
+fixture: $(BUILD)/e2e/shim-interrupt.so
+	$(Q)BUILD=$(BUILD) $(SCRIPT) tests/harness/init.py $(PYTHON) tests/fixtures/make.py $(COMMIT)
 
 # The same for the log in an external etcd: tests/fixtures/etcd/$(COMMIT).
 fixture-etcd:

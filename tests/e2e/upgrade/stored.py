@@ -43,6 +43,8 @@ class Fixture:
         self.is_basic = commit == "0448447"
         # Since 1.0, members save their gossip keys, and keep a memo while the store takes no writes.
         self.is_release = commit not in ("0448447", "be3d06c")
+        # Since 1.2, there are records of procedures, guided set-ups, major upgrades, and tags on users' slots.
+        self.has_procedures = self.is_release and commit not in ("ff28cfe4", "6ace4868")
 
     def __str__(self):
         return "%s-%s" % (self.commit, self.database)
@@ -218,6 +220,14 @@ def synchronous_members(node):
     return sorted(service.get("replication", {}).get("members", []))
 
 
+def operations(node):
+    """The records of procedures and of the last major upgrade, as the status has them."""
+    service, = (s for s in ask(node, "/v1/status")["services"] if s["name"] == SERVICE)
+    keys = "node", "name", "command", "step", "began_ms", "end"
+    return {"procedures": [{key: record.get(key) for key in keys} for record in service["procedures"]],
+            "upgrade": {key: service.get("upgrade", {}).get(key) for key in ("id", "stage", "from", "to")}}
+
+
 def gossip_keys(node):
     """Once all three members answer."""
     return wait_for("the gossip keys", lambda: re.findall(r"(\S+)\s+\[3/3\]", node.ctl("keys", "list", check=False)),
@@ -233,6 +243,8 @@ def answers_of(node):
         found.update({words: json.loads(node.ctl("-o", "json", *words.split())) for words in SECURITY_COMMANDS})
         found["certificates"] = certificates(node)
         found["synchronous members"] = synchronous_members(node)
+    if node.lab.fixture.has_procedures:
+        found.update(operations(node))
     return found
 
 

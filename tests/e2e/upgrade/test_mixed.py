@@ -90,6 +90,10 @@ COMMANDS = """
 4 promote orders --dry-run
 4 secede orders --dry-run
 4 restore orders --dry-run
+4 setup --dry-run
+1 from-patroni --dry-run
+1 to-patroni --dry-run
+0 upgrade orders --remove-old
 0 maintenance end
 0 switchover orders --to {standby}
 0 failover orders --to {standby} --yes
