@@ -178,8 +178,10 @@ static void take_cancel(struct agent *a, const json_t *message)
 {
         if (!a->step || a->step->id != json_integer_value(json_object_get(message, "id")))
                 return;
-        if (a->step->type == FAILOVER_STEP_CHECKPOINT)
+        if (a->step->type == FAILOVER_STEP_CHECKPOINT || a->step->type == FAILOVER_STEP_FETCH_TAIL)
                 step_cancel(a, "it is no longer wanted");
+        else if (a->step->type == FAILOVER_STEP_SEND_TAIL)
+                step_cancel(a, NULL); /* the usual end of an offer, and no failure */
         else if (a->step->type == FAILOVER_STEP_CLONE)
                 step_undo(a);
 }

@@ -19,6 +19,7 @@
 #include "actions/agent/work.h"
 
 struct environment;
+struct tail_ways;
 
 enum role {
         ROLE_UNKNOWN, /* the server has not said it */
@@ -160,6 +161,7 @@ struct database {
         int (*find_streaming)(struct work *w, bool *ret);
 
         const struct password_ways *passwords; /* for passwords_task */
+        const struct tail_ways *tail; /* see tail.h; or NULL */
 
         /* --- The disk (report/report.h) */
 

@@ -100,7 +100,7 @@ static void on_timer(void *userdata)
 {
         struct agent *a = userdata;
         struct step *s = a->step;
-        bool is_hurried = s->type == FAILOVER_STEP_PROMOTE &&
+        bool is_hurried = (s->type == FAILOVER_STEP_PROMOTE || s->type == FAILOVER_STEP_FETCH_TAIL) &&
                           !instant_reached(instant_after(s->begun, HURRY_MAX), clock_now());
 
         loop_timer_start(&s->timer, is_hurried ? POLL_HURRIED : POLL_INTERVAL);
@@ -143,6 +143,7 @@ static const char *take_args(const struct agent *a, struct step *s, const json_t
         if (target)
                 snprintf(s->target, sizeof(s->target), "%s", target);
         snprintf(s->method, sizeof(s->method), "%s", text_at(args, "method"));
+        snprintf(s->order.secret, sizeof(s->order.secret), "%s", text_at(args, "secret"));
         s->order.is_forced = json_is_true(json_object_get(args, "force"));
         s->order.is_for_stop = json_is_true(json_object_get(args, "stop"));
         if (json_is_object(primary)) {
@@ -178,7 +179,7 @@ static bool gives_way(const struct agent *a, const struct step *s)
         enum failover_step running = a->step->type;
 
         /* A phase of an upgrade can be repeated, and its marker keeps out whatever would do harm. */
-        if (has_time(a->step) || running == FAILOVER_STEP_UPGRADE)
+        if (has_time(a->step) || running == FAILOVER_STEP_UPGRADE || failover_step_is_tail(running))
                 return true;
         if (s->type == FAILOVER_STEP_UPGRADE)
                 return (running == FAILOVER_STEP_REJOIN || running == FAILOVER_STEP_START) && !is_at_risk(a);
@@ -264,7 +265,7 @@ static void begin_look(struct agent *a, struct step *s)
 static void begin(struct agent *a, struct step *s)
 {
         loop_timer_init(&s->timer, a->base, on_timer, a);
-        loop_timer_start(&s->timer, s->type == FAILOVER_STEP_PROMOTE ? POLL_HURRIED : POLL_INTERVAL);
+        loop_timer_start(&s->timer, s->type == FAILOVER_STEP_PROMOTE || s->type == FAILOVER_STEP_FETCH_TAIL ? POLL_HURRIED : POLL_INTERVAL);
         assert(!step_specs[s->type].needs_hold || (a->hold.armed && a->hold.epoch == s->epoch)); /* L11 */
         assert(!a->step);
         a->step = s;

@@ -120,7 +120,7 @@ struct step {
 void step_run(struct agent *a, const json_t *message);
 /* Something has happened: lets the running step look again. */
 void step_poll(struct agent *a);
-/* Ends the running step, if any, without success. */
+/* Ends the running step, if any; without success unless @why is NULL. */
 void step_cancel(struct agent *a, const char *why);
 /* For the operator: unless it is too late, the running step takes its work back, and then fails. */
 void step_undo(struct agent *a);

@@ -10,6 +10,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "actions/agent/jobs/transfer.h"
 #include "actions/agent/settings.h"
 #include "actions/agent/sync.h"
 #include "election/base/status/proofs.h"
@@ -38,6 +39,7 @@ struct work_order {
         bool is_for_stop; /* failoverd is stopping, and does not wait for the clients' work */
         bool has_primary;
         struct member primary;
+        char secret[SECRET_SIZE]; /* of an offer of the log's tail; or empty */
         pid_t server; /* for environment_task */
         const struct details *details; /* or NULL */
         struct loan loan;

@@ -154,7 +154,6 @@ static void describe_alive(const struct agent *a, struct status *s)
                 snprintf(s->system_id, sizeof(s->system_id), "%s", a->server->crash.system_id);
                 s->timeline = a->server->crash.timeline;
                 s->lsn = a->server->crash.end;
-                s->facts.commits_end = a->server->crash.commits_end;
                 s->facts.replay_left = 1 + replay_time_left(&a->server->speed, USUAL_SPEED);
         }
         /* That is what it is about to be, and what makes the master order the step "restart". */
@@ -183,7 +182,6 @@ static void describe_alive(const struct agent *a, struct status *s)
         s->lsn = v->lsn;
         if (crash_is_silent(a)) {
                 s->facts.has_more = a->server->crash.end == 0;
-                s->facts.commits_end = a->server->crash.commits_end;
                 s->lsn = a->server->crash.end > v->lsn ? a->server->crash.end : v->lsn;
         }
         s->replayed = v->replayed;

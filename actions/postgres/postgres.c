@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "actions/agent/passwords.h"
+#include "actions/agent/tail.h"
 #include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/jobs/probes/escapes.h"
 #include "actions/postgres/stages.h"
@@ -302,6 +303,7 @@ const struct database postgres = {
 
         .grants = work_grants,
         .passwords = &postgres_passwords,
+        .tail = &postgres_tail,
         .preflight = work_preflight,
         .name_unit = work_name_unit,
         .disown = work_disown,
@@ -331,6 +333,8 @@ const struct database postgres = {
                 [FAILOVER_STEP_CLONE] = &step_clone,
                 [FAILOVER_STEP_BOOTSTRAP] = &step_bootstrap,
                 [FAILOVER_STEP_FREEZE] = &step_freeze,
+                [FAILOVER_STEP_SEND_TAIL] = &step_send_tail,
+                [FAILOVER_STEP_FETCH_TAIL] = &step_fetch_tail,
                 [FAILOVER_STEP_UNFREEZE] = &step_unfreeze,
                 [FAILOVER_STEP_POSITION] = &step_position,
                 [FAILOVER_STEP_CHECKPOINT] = &step_checkpoint,

@@ -40,7 +40,8 @@ struct notes {
         unsigned attempts; /* of rejoining */
         uint64_t replayed; /* where the rejoining server was when it last moved */
         struct instant moved;
-        struct instant awaited_until; /* end of the wait for somebody else's pg_ctl */
+        struct instant
+                awaited_until; /* end of the wait for somebody else's pg_ctl, or for a replay */
         struct instant checked; /* when the ancestry was compared */
         bool leaves_upstream; /* the server that is promoted has led a standby cluster */
         bool is_checking_wal; /* whether the primary has what the recovery waits for */
@@ -91,6 +92,7 @@ extern const struct step_kind step_follow, step_freeze, step_unfreeze, step_posi
         step_slots; /* step-standby.c */
 extern const struct step_kind step_rejoin, step_clone, step_bootstrap,
         step_adopt_recovered; /* step-rejoin.c */
+extern const struct step_kind step_fetch_tail; /* step-tail.c */
 extern const struct step_kind step_recover; /* step-recover.c */
 extern const struct step_kind step_adopt_backup; /* step-lead.c */
 extern const struct step_kind step_upgrade; /* step-upgrade.c */

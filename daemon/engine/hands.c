@@ -116,6 +116,8 @@ static json_t *step_arguments(const struct conf *conf, const struct conf_service
         case FAILOVER_STEP_CLONE:
                 return json_pack("{s:o, s:o*}", "primary", peer_object(conf, s, run->peer), "stale",
                                  run->is_stale ? json_true() : NULL);
+        case FAILOVER_STEP_FETCH_TAIL:
+                return json_pack("{s:o, s:s}", "primary", peer_object(conf, s, run->peer), "secret", run->secret);
         case FAILOVER_STEP_UPGRADE:
                 return upgrade_arguments(conf, s, run);
         default:

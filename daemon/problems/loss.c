@@ -156,7 +156,7 @@ static void answer_none(json_t *loss, const char *basis, const char *node)
                 const char *basis, *before, *after; /* the old master's name */
         } reasons[] = {
                 { "sync",       "the commits of ", " had waited for a synchronous standby" },
-                { "handover",   "",                " had shut down and handed over all its data" },
+                { "handover",   "",                " had stopped and handed over all its data" },
                 { "same_node",  "",                " went on with its own data" },
                 { "comparison", "the data of ",    " were compared with its successor's" },
         };

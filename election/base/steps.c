@@ -26,6 +26,8 @@ const struct step_spec step_specs[FAILOVER_STEPS] = {
         [FAILOVER_STEP_AFTER_DEMOTE]   = { "after_demote",   .runner = RUN_BY_HOOKS, .needs_hold = true },
         [FAILOVER_STEP_POWER_OFF]      = { "power_off",      .runner = RUN_BY_FENCE, .needs_hold = true },
         [FAILOVER_STEP_UPGRADE]        = { "upgrade",        .runner = RUN_BY_AGENT },
+        [FAILOVER_STEP_SEND_TAIL]      = { "send_tail",      .runner = RUN_BY_AGENT },
+        [FAILOVER_STEP_FETCH_TAIL]     = { "fetch_tail",     .runner = RUN_BY_AGENT, .needs_primary = true },
         [FAILOVER_STEP_FOLLOW]         = { "follow",         .runner = RUN_BY_AGENT, .needs_primary = true, .is_protocol_only = true },
         [FAILOVER_STEP_UNFREEZE]       = { "unfreeze",       .runner = RUN_BY_AGENT, .is_protocol_only = true },
         [FAILOVER_STEP_SLOTS]          = { "slots",          .runner = RUN_BY_AGENT, .is_protocol_only = true },

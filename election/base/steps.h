@@ -33,6 +33,8 @@ enum failover_step {
         FAILOVER_STEP_AFTER_DEMOTE,
         FAILOVER_STEP_POWER_OFF, /* the machine of @peer, by its fence device */
         FAILOVER_STEP_UPGRADE, /* one phase of a major upgrade; see docs/design/upgrade.md */
+        FAILOVER_STEP_SEND_TAIL, /* offer the end of the stopped master's log to its standbys */
+        FAILOVER_STEP_FETCH_TAIL, /* get that from @peer */
         FAILOVER_STEP_FOLLOW,
         FAILOVER_STEP_UNFREEZE,
         FAILOVER_STEP_SLOTS,
@@ -42,6 +44,11 @@ enum failover_step {
 static inline bool failover_step_is_hook(enum failover_step s)
 {
         return s >= FAILOVER_STEP_BEFORE_PROMOTE && s <= FAILOVER_STEP_AFTER_DEMOTE;
+}
+
+static inline bool failover_step_is_tail(enum failover_step s)
+{
+        return s == FAILOVER_STEP_SEND_TAIL || s == FAILOVER_STEP_FETCH_TAIL;
 }
 
 enum step_runner {

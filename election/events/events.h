@@ -109,6 +109,7 @@ struct node_run {
         bool for_stop;
         bool is_forced;
         node_id peer;
+        char secret[FACT_TEXT_SIZE]; /* of the offer that FAILOVER_STEP_FETCH_TAIL takes up */
         struct upgrade_arguments upgrade;
 };
 

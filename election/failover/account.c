@@ -167,6 +167,14 @@ const char *account_bypass(const struct failover *f, const struct failover_view 
         return e->is_examined ? NULL : "its settings had not been reported yet";
 }
 
+/* In MariaDB and MySQL a setting can skip the master's disk, but not the standby. */
+bool account_needs_log(const struct failover *f, const struct failover_view *v, node_id node)
+{
+        return !v->follows &&
+               (v->sync.copies == 0 || (!position_counts_transactions(&v->reports[node].position) &&
+                                        account_bypass(f, v, node)));
+}
+
 /* @cause may be empty. Returns @certainty if it is. */
 static enum failover_certainty unless(const char *cause, enum failover_certainty certainty,
                                       struct failover_account *a)
@@ -207,6 +215,9 @@ static enum failover_certainty certainty_of(const struct failover *f, const stru
         if (v->reserved_for == f->config.self && a->departure.trigger != TRIGGER_FAILOVER &&
             missing_of_record(f, v) == 0)
                 return CERTAINTY_HANDOVER;
+        /* A holder that never came to serve has recorded no account of what it took over with. */
+        if (f->tail.is_taken && f->candidacy.served_epoch == v->epoch)
+                return unless(v->reports[v->holder].facts.unflushed, CERTAINTY_HANDOVER, a);
         if (v->holder == f->config.self && !rank_is_behind_record(v, f->config.self))
                 return unless(f->change.unflushed, CERTAINTY_SAME_NODE, a);
         if (v->reports[v->holder].facts.unflushed[0] || !is_promised(f, v))

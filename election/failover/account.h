@@ -44,7 +44,7 @@ enum failover_certainty {
         CERTAINTY_NONE, /* only a comparison with the old master's data can tell */
         CERTAINTY_NO_COMMITS, /* there is no database of ours that takes writes */
         CERTAINTY_SAME_NODE,
-        CERTAINTY_HANDOVER, /* the old master has shut down, and has seen that we have everything */
+        CERTAINTY_HANDOVER, /* the old master has stopped, and we have its log to the end */
         CERTAINTY_SYNC, /* by the record of synchronous replication */
         CERTAINTIES,
 };

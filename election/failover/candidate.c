@@ -170,13 +170,28 @@ static bool last_master_may_return(struct failover *f, const struct failover_vie
         return true;
 }
 
+/* T4. Its commits are on a disk that works, so its own recovery keeps them. */
+static bool last_master_recovers(struct failover *f, const struct failover_view *v)
+{
+        struct instant limit = instant_after(f->candidacy.since, f->config.options.recovery_timeout);
+        const struct failover_report *last = &v->reports[v->holder];
+
+        if (!tail_is_missed(f, v) || !account_needs_log(f, v, f->config.self) || !is_coming_up(last) ||
+            last->drained || instant_reached(limit, v->now))
+                return false;
+        set_waits(f, "for", v->holder, " to recover, because the end of its log could not be fetched");
+        f->wake = instant_earlier(f->wake, limit);
+        return true;
+}
+
 /* Whether it is better to leave the lease to somebody who is not there yet. Whoever asks is told for whom. */
 static bool must_wait(struct failover *f, const struct failover_view *v)
 {
         bool waited = f->waits[0] != '\0';
 
         f->waits[0] = '\0';
-        if (!f->config.has_database || (!last_master_may_return(f, v) && !others_may_still_start(f, v)))
+        if (!f->config.has_database || (!last_master_recovers(f, v) && !last_master_may_return(f, v) &&
+                                        !others_may_still_start(f, v)))
                 return false;
         if (!waited) {
                 failover_note(f, "%s", f->waits);
@@ -192,7 +207,7 @@ const char *failover_waits(const struct failover *f)
 
 bool candidate_is_chosen(struct failover *f, const struct failover_view *v)
 {
-        struct instant start, turn;
+        struct instant start, turn, tail_by = tail_awaited_until(f, v);
         bool eligible;
         unsigned rank;
 
@@ -204,6 +219,11 @@ bool candidate_is_chosen(struct failover *f, const struct failover_view *v)
         rank = own_rank(f, v, &eligible);
         if (!eligible || f->restart.stage != RESTART_NONE)
                 return false;
+        if (!instant_reached(tail_by, v->now)) { /* T3 */
+                f->candidacy.turn_since = v->now;
+                f->wake = instant_earlier(f->wake, tail_by);
+                return false;
+        }
         if (is_ordered(f, v))
                 return true;
         /* Turns count from when the order is known: a better one may have come, or has been waited for. */

@@ -20,7 +20,7 @@
 /* Nothing is in a hurry here, except a failover and the shutdown of a database that may accept writes. */
 static bool may_take_long(const struct failover *f, const struct failover_view *v, enum failover_step step)
 {
-        return step != FAILOVER_STEP_FREEZE && step != FAILOVER_STEP_POSITION &&
+        return step != FAILOVER_STEP_FREEZE && step != FAILOVER_STEP_POSITION && !failover_step_is_tail(step) &&
                (step != FAILOVER_STEP_DEMOTE || !intruder_is_own(v, own_report(f, v)));
 }
 
@@ -28,7 +28,7 @@ void care_run(struct failover *f, const struct failover_view *v, enum failover_s
 {
         assert(step != FAILOVER_STEP_PROMOTE && step != FAILOVER_STEP_RESTART && step != FAILOVER_STEP_ADDRESS_ADD); /* L11 */
         /* Whatever else is done to a database, it may receive again. */
-        if (step != FAILOVER_STEP_FREEZE && step != FAILOVER_STEP_POSITION)
+        if (step != FAILOVER_STEP_FREEZE && step != FAILOVER_STEP_POSITION && step != FAILOVER_STEP_FETCH_TAIL)
                 f->stream.frozen_epoch = 0;
         f->repair.kind = step;
         f->repair.epoch = v->epoch;
@@ -77,6 +77,10 @@ void care_step_ended(struct failover *f, const struct failover_view *v, bool ok,
         f->repair.step = 0;
         f->repair.kind = FAILOVER_STEP_NONE;
         f->repair.last_kind = kind;
+        if (failover_step_is_tail(kind)) {
+                tail_step_ended(f, kind, ok);
+                return;
+        }
         if (ok && (kind == FAILOVER_STEP_REJOIN || kind == FAILOVER_STEP_CLONE))
                 f->stream.joined_epoch = f->repair.epoch;
         upgrade_care_ended(f, v, kind, ok);
@@ -440,7 +444,7 @@ void care_look(struct failover *f, const struct failover_view *v)
                 f->stream.frozen_epoch = 0;
         ends = v->lease == FAILOVER_LEASE_FREE || may_freeze_early(f, v);
         drop_outdated(f, v, ends);
-        if (f->repair.step != 0 || must_pause(f, v, ends || master_awaits_position(v)))
+        if (tail_care(f, v) || f->repair.step != 0 || must_pause(f, v, ends || master_awaits_position(v)))
                 return;
         if (own->database == FAILOVER_DATABASE_UNKNOWN || own->database == FAILOVER_DATABASE_ABSENT)
                 return;

@@ -262,6 +262,19 @@ void care_cancel_clone(struct failover *f);
 void care_run(struct failover *f, const struct failover_view *v, enum failover_step step,
               usec_t limit, node_id peer);
 
+/* tail.c */
+/* Whether @from could send the end of its log to @to. */
+bool tail_is_possible(const struct failover_report *from, const struct failover_report *to);
+/* Call it before anything is decided. */
+void tail_look(struct failover *f, const struct failover_view *v);
+/* Sends or fetches it. Returns whether it has begun a step. */
+bool tail_care(struct failover *f, const struct failover_view *v);
+void tail_step_ended(struct failover *f, enum failover_step step, bool ok);
+/* Until when this node's position may still grow by it; INSTANT_NEVER if it will not. */
+struct instant tail_awaited_until(const struct failover *f, const struct failover_view *v);
+/* Whether the last master, which is still heard, has not got it here. */
+bool tail_is_missed(const struct failover *f, const struct failover_view *v);
+
 /* bootstrap.c */
 void bootstrap_begin(struct failover *f, const struct failover_view *v,
                      enum failover_bootstrap how);
@@ -521,6 +534,8 @@ void account_moved(struct failover *f, const struct failover_view *v,
 void account_look(struct failover *f, const struct failover_view *v);
 /* How the master may have acknowledged commits that @node lacks, despite synchronous replication; or NULL. */
 const char *account_bypass(const struct failover *f, const struct failover_view *v, node_id node);
+/* Whether a failover to @node could lose acknowledged commits that only the master's log has. */
+bool account_needs_log(const struct failover *f, const struct failover_view *v, node_id node);
 void account_campaign(struct failover *f, const struct failover_view *v);
 /* The account of the change that is now complete. */
 struct failover_account account_close(struct failover *f, const struct failover_view *v);

@@ -113,8 +113,9 @@ const char *failover_stays(const struct failover *f)
 uint64_t failover_frozen_round(const struct failover *f, const struct failover_view *view)
 {
         bool frozen = f->stream.frozen_epoch != 0 && f->stream.frozen_epoch == view->epoch;
+        bool is_final = frozen && instant_reached(tail_awaited_until(f, view), view->now);
 
-        return frozen && view->lease == FAILOVER_LEASE_FREE ? view->freed : 0;
+        return is_final && view->lease == FAILOVER_LEASE_FREE ? view->freed : 0;
 }
 
 bool failover_wants_lease(const struct failover *f)

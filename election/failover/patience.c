@@ -6,21 +6,20 @@
 
 #define BACKLOG_MAX (5 * USEC_PER_SEC) /* more would keep clients waiting for the standby too */
 
+/*
+ * The end of the log follows a failover (tail.c), but not what a server that hangs has only in its memory.
+ * Without that transfer, only the position of such a server shows that a standby has everything.
+ */
 static bool loses_commits(const struct failover *f, const struct failover_view *v, node_id other)
 {
         const struct failover_report *own = own_report(f, v), *there = &v->reports[other];
-        struct failover_position needed = own->position;
+        bool hangs = own->database == FAILOVER_DATABASE_HUNG;
 
-        /* In MariaDB and MySQL a setting can skip the master's disk, but not the standby. */
-        if (v->follows || (v->sync.copies > 0 && (position_counts_transactions(&there->position) ||
-                                                  !account_bypass(f, v, other))))
+        if (!account_needs_log(f, v, other) ||
+            (tail_is_possible(own, there) && !(hangs && own->facts.unflushed[0])))
                 return false;
-        /* Its last commit is not known. Asynchronous replication gives up those of the last moment. */
-        if (failover_database_has_exited(own->database))
-                return sync_exists(&v->sync) || position_missing(&there->position, &v->moments_ago);
-        needed.lsn = own->facts.commits_end ? own->facts.commits_end : needed.lsn;
-        return own->facts.has_more || !position_is_known(&needed) ||
-               position_missing(&there->position, &needed);
+        return !hangs || own->facts.has_more || !position_is_known(&own->position) ||
+               position_missing(&there->position, &own->position);
 }
 
 /* For people; NULL if a failover to @other loses nothing. */

@@ -271,6 +271,17 @@ struct failover_confirmation {
         struct failover_position frozen; /* where it was frozen while confirmed; or unknown */
 };
 
+/* Has the end of the last master's log got to the standbys? See tail.c. */
+struct failover_tail {
+        uint64_t round; /* the log index that freed the lease, */
+        uint64_t order; /* and the id of a forced failover, which begins anew; or 0 */
+        struct instant since;
+        bool has_stopped, has_offered; /* as the last master */
+        bool was_expected; /* as a standby: the last master was there to offer it */
+        char tried[FACT_TEXT_SIZE]; /* the secret of the last offer that was taken up */
+        bool is_taken;
+};
+
 /* When is it this node's turn to ask for a free lease? See candidate.c. */
 struct failover_candidacy {
         uint64_t round; /* the log index that freed the lease, */
@@ -416,6 +427,7 @@ struct failover {
         struct failover_stream stream;
         struct failover_errant errant;
         struct failover_confirmation confirmation;
+        struct failover_tail tail;
         struct failover_candidacy candidacy;
 
         /* For the operator */

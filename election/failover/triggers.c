@@ -487,6 +487,7 @@ void failover_step(struct failover *f, const struct failover_event *event,
 {
         f->n_effects = 0;
         account_look(f, view);
+        tail_look(f, view);
         switch (event->type) {
         case FAILOVER_EVENT_VIEW:
                 break;

@@ -182,6 +182,8 @@ static void run_step(struct service_node *n, size_t service, const struct failov
                                    .follows = s->view.follows,
                                    .is_stale = failover_is_stale(s->failover, &s->view) || is_attached(s, f),
                                    .peer = f->peer };
+        if (f->step == FAILOVER_STEP_FETCH_TAIL)
+                memcpy(e.run.secret, s->view.reports[f->peer].facts.tail_secret, sizeof(e.run.secret));
         backend_effect(n->node, &e);
         s->step_started = n->now;
         s->step_started_id = f->id;

@@ -28,7 +28,7 @@ PUBLIC = {
     "agent": ["jobs/advice.h", "jobs/catch-up.h", "agent.h", "attempts.h", "cluster.h", "jobs/evidence.h",
               "jobs/place.h", "own-log.h", "report/loss.h", "report/replay.h", "settings.h", "jobs/environment.h",
               "jobs/swap.h", "jobs/tree.h", "passwords.h", "report/mastership.h", "report/unflushed.h",
-              "work.h"],
+              "work.h", "jobs/transfer.h", "tail.h"],
     "ground": None,
     "tls": ["tls.h", "authority.h", "certificate.h", "invitation.h"],
     "etcd": ["etcd.h"],

@@ -48,6 +48,14 @@ static void name_transactions(const struct world *w, const struct database *d, s
         ret->lsn = gtid_count(&ret->gtids);
 }
 
+static bool is_offering(const struct machine *m)
+{
+        for (size_t i = 0; i < WORLD_STEPS_MAX; i++)
+                if (m->hands.steps[i].running && m->hands.steps[i].run.step == FAILOVER_STEP_SEND_TAIL)
+                        return true;
+        return false;
+}
+
 void database_status(const struct world *w, const struct machine *m,
                      struct node_database_status *ret)
 {
@@ -64,8 +72,11 @@ void database_status(const struct world *w, const struct machine *m,
                 .frozen = d->frozen,
                 .facts.clean = !d->running && d->clean,
                 .facts.outdated = d->running && d->outdated,
+                .facts.transfers_tail = !w->setup.vip_only,
                 .upstream = d->streaming ? d->upstream : NODE_NOBODY,
         };
+        if (is_offering(m))
+                (void)snprintf(ret->facts.tail_secret, FACT_TEXT_SIZE, "secret");
         if (d->exists)
                 ret->position = (struct failover_position){ .system_id = SYSTEM_ID, .timeline = d->timeline, .lsn = d->lsn };
         if (d->exists && w->setup.gtids)
@@ -306,6 +317,21 @@ static const char *bootstrap(struct database *d)
         return NULL;
 }
 
+static const char *fetch_tail(struct world *w, struct machine *m, node_id peer)
+{
+        const struct machine *sender = machine_at(w, peer);
+        const struct database *from = &sender->hands.database;
+        struct database *d = &m->hands.database;
+
+        if (!world_is_awake(w, sender) || !is_offering(sender) || w->cut[peer][m->id] || w->cut[m->id][peer] ||
+            d->replication == REPLICATION_BREAKS)
+                return "the last master cannot be reached";
+        if (d->timeline != from->timeline || d->lsn > from->lsn)
+                return "the logs do not fit together";
+        d->lsn = from->lsn;
+        return NULL;
+}
+
 static const char *freeze(struct database *d)
 {
         if (!d->running || d->hung)
@@ -352,6 +378,10 @@ const char *database_step(struct world *w, struct machine *m, const struct node_
                 return rejoin(w, m, run->peer);
         case FAILOVER_STEP_BOOTSTRAP:
                 return bootstrap(d);
+        case FAILOVER_STEP_SEND_TAIL:
+                return NULL;
+        case FAILOVER_STEP_FETCH_TAIL:
+                return fetch_tail(w, m, run->peer);
         case FAILOVER_STEP_CHECKPOINT:
         case FAILOVER_STEP_POSITION:
                 return d->running && !d->hung ? NULL : "the database does not run";

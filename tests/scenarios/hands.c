@@ -277,6 +277,8 @@ static usec_t length_of(struct world *w, const struct machine *m, const struct n
                 [FAILOVER_STEP_RESTART] = 300 * USEC_PER_MSEC,
                 [FAILOVER_STEP_START] = 300 * USEC_PER_MSEC,
                 [FAILOVER_STEP_FREEZE] = 10 * USEC_PER_MSEC,
+                [FAILOVER_STEP_SEND_TAIL] = 2 * USEC_PER_SEC,
+                [FAILOVER_STEP_FETCH_TAIL] = 20 * USEC_PER_MSEC,
                 [FAILOVER_STEP_REJOIN] = 500 * USEC_PER_MSEC,
                 [FAILOVER_STEP_CLONE] = 1 * USEC_PER_SEC,
                 [FAILOVER_STEP_BOOTSTRAP] = 1 * USEC_PER_SEC,
@@ -313,13 +315,16 @@ static void take_run(struct world *w, struct machine *m, const struct node_effec
                 .running = true, .serial = ++h->serial, .epoch = e->epoch, .run = e->run
         };
         world_plan(w, length_of(w, m, &e->run), m, step_ends)->serial = h->serial;
+        if (e->run.step == FAILOVER_STEP_SEND_TAIL)
+                hands_report(w, m);
 }
 
 static void take_cancel(struct world *w, struct machine *m, const struct node_effect *e)
 {
         for (size_t i = 0; i < WORLD_STEPS_MAX; i++)
                 if (m->hands.steps[i].running && m->hands.steps[i].run.id == e->id)
-                        end_step(w, m, &m->hands.steps[i], "it was cancelled");
+                        end_step(w, m, &m->hands.steps[i],
+                                 m->hands.steps[i].run.step == FAILOVER_STEP_SEND_TAIL ? NULL : "it was cancelled");
 }
 
 void hands_take(struct world *w, struct machine *m, const struct node_effect *e)

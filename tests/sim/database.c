@@ -82,6 +82,7 @@ void database_status(const struct sim *s, const struct machine *m, size_t servic
         name_transactions(s, service, d, &ret->position.gtids);
         answers_report(s, m, service, ret);
         conversion_report(s, d, ret);
+        tail_report(s, m, service, ret);
         if (s->plan.has_own_agents && d->running && d->recovering && d->recovered_at > s->now) {
                 ret->facts.working = true;
                 ret->facts.crashed_at = d->crashed_at;
@@ -539,6 +540,10 @@ const char *database_step(struct sim *s, struct machine *m, size_t service,
                 return bootstrap(s, m, service, step->run.bootstrap);
         case FAILOVER_STEP_UPGRADE:
                 return conversion_step(s, m, service, &step->run);
+        case FAILOVER_STEP_SEND_TAIL:
+                return d->running ? "the database runs" : NULL;
+        case FAILOVER_STEP_FETCH_TAIL:
+                return tail_fetch(s, m, service, &step->run);
         case FAILOVER_STEP_CHECKPOINT:
         case FAILOVER_STEP_POSITION:
                 return d->running && !d->hung ? NULL : "the database does not run";

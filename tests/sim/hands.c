@@ -745,9 +745,13 @@ static void begin_step(struct sim *s, struct machine *m, size_t service, struct 
         if (is_for_agent)
                 begin = later(begin, h->database.busy_until);
         end = begin + step_length(s, step);
-        if (is_for_agent)
+        if (step->run.step == FAILOVER_STEP_SEND_TAIL) /* any other step ends it */
+                end += TAIL_OFFER_LASTS;
+        else if (is_for_agent)
                 h->database.busy_until = end;
         step->life = random_next(&s->random);
+        if (failover_step_is_tail(step->run.step))
+                tail_begin(s, m, service, step, end);
         o = sim_plan_at(s, end, step_ends, m);
         o->service = service;
         o->number = (uint64_t)(step - h->steps);

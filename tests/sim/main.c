@@ -236,6 +236,8 @@ static const struct {
         { "failovers: the master moved",          offsetof(struct tally, moves),               true },
         { "promotions",                           offsetof(struct tally, promotions),          true },
         { "recoveries of primaries",              offsetof(struct tally, recoveries),          true },
+        { "ends of logs that were fetched",       offsetof(struct tally, tails_fetched),       true },
+        { "transfers of those that broke off",    offsetof(struct tally, tails_broken),        true },
         { "standbys that received nothing",       offsetof(struct tally, lags),                true },
         { "losses that were rightly ruled out",   offsetof(struct tally, losses_ruled_out),    true },
         { "losses that were left in doubt",       offsetof(struct tally, losses_admitted),     true },

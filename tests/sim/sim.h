@@ -604,6 +604,7 @@ struct tally {
         uint64_t adopted; /* leases that outlived a restart */
         uint64_t promotions;
         uint64_t recoveries; /* of a primary, after the crash of a process */
+        uint64_t tails_fetched, tails_broken;
         uint64_t lags;
         uint64_t losses_ruled_out; /* by the history, and rightly so */
         uint64_t losses_admitted;
@@ -878,6 +879,16 @@ void story_effect(struct sim *s, const struct machine *m, const struct node_effe
 /* Prints the last lines. */
 void story_print(const struct sim *s);
 const char *sim_node_name(const struct sim *s, node_id id);
+
+/* tail.c: the transfer of a stopped master's log. */
+#define TAIL_OFFER_LASTS (2 * USEC_PER_SEC) /* as in actions/agent/tail.c */
+void tail_report(const struct sim *s, const struct machine *m, size_t service,
+                 struct node_database_status *ret);
+/* One of its steps begins, and is to end at @end. */
+void tail_begin(struct sim *s, struct machine *m, size_t service, const struct hands_step *step,
+                usec_t end);
+const char *tail_fetch(struct sim *s, struct machine *m, size_t service,
+                       const struct node_run *run);
 
 /* machine.c: power, sleep, processes. */
 struct machine *sim_machine(struct sim *s, node_id id);

@@ -171,13 +171,26 @@ int work_probe_server(struct work *w)
         return 0;
 }
 
+static int test_copy_port(struct work *w, const struct member *to)
+{
+        unsigned port = w->settings->own->copy_port;
+        int r = transfer_test_way(to->address, port);
+
+        if (r < 0)
+                return work_fail_errno(
+                        w, r,
+                        "a firewall seems to block port %u (copy_port) of %s, which clones need",
+                        port, to->name);
+        return 0;
+}
+
 int work_try_login(struct work *w)
 {
         _cleanup_(sql_closep) MYSQL *m = NULL;
 
         TRY(sql_probe_member(w, &w->order.primary, &m));
         if (w->settings->may_clone && sql_dialect(m)->copy_programs[0])
-                TRY(transfer_test_way(w, &w->order.primary));
+                TRY(test_copy_port(w, &w->order.primary));
         return check_rights(w, m, sql_dialect(m)->rights->members, w->settings->replication_user);
 }
 

@@ -64,6 +64,8 @@ char *text_with_block(const char *text, const char *begin, const char *end, cons
 
 enum {
         LSN_SIZE = 18, /* bytes for a printed position, with the final NUL */
+        SEGMENT_NAME = 24, /* characters of a WAL file's name, the first eight are the timeline */
+        WAL_PAGE = 8192,
 };
 
 /* Parses the whole of @s. Returns 0, or -EINVAL. */
@@ -74,6 +76,15 @@ void lsn_print(uint64_t lsn, char ret[static LSN_SIZE]);
 
 /* Where the WAL file @name begins; 0 if that is not the name of one. */
 uint64_t lsn_of_segment(const char *name, uint32_t segment_size);
+
+/* The name of the file that holds @lsn. */
+void lsn_name_segment(uint32_t timeline, uint64_t lsn, uint32_t segment_size,
+                      char ret[static SEGMENT_NAME + 1]);
+
+enum { PAGE_HEAD = 16 }; /* bytes */
+
+/* The position that a page of WAL was written for. */
+uint64_t lsn_of_page(const char head[static PAGE_HEAD]);
 
 /* --- path.c */
 
@@ -93,7 +104,6 @@ enum wal_record_type {
         /* @xid changes @n_rows in @relation; 0 rows if it locks it for ALTER, TRUNCATE or DROP */
         WAL_CHANGE,
         WAL_TEST_COMMIT, /* @xid is the agent's own, and changes nothing */
-        WAL_PREPARE, /* of a two-phase commit */
         WAL_NEXT_XID, /* no transaction from @next on has written yet */
         WAL_NEXT_OID, /* the WAL_OIDS_AT_ONCE numbers below @next are given out from here on */
 };

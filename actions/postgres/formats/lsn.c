@@ -53,3 +53,19 @@ uint64_t lsn_of_segment(const char *name, uint32_t segment_size)
                 return 0;
         return ((uint64_t)high << 32) + (uint64_t)low * segment_size;
 }
+
+/* 4 GiB of WAL share the middle part. */
+void lsn_name_segment(uint32_t timeline, uint64_t lsn, uint32_t segment_size,
+                      char ret[static SEGMENT_NAME + 1])
+{
+        (void)snprintf(ret, SEGMENT_NAME + 1, "%08" PRIX32 "%08" PRIX32 "%08" PRIX32, timeline,
+                       (uint32_t)(lsn >> 32), (uint32_t)lsn / segment_size);
+}
+
+uint64_t lsn_of_page(const char head[static PAGE_HEAD])
+{
+        uint64_t lsn; /* xlp_pageaddr in XLogPageHeaderData */
+
+        memcpy(&lsn, head + PAGE_HEAD - sizeof(lsn), sizeof(lsn));
+        return lsn;
+}

@@ -131,7 +131,6 @@ static const struct {
         { "Heap2 ",       "MULTI_INSERT",    WAL_CHANGE,   read_rows },
         { "Transaction ", "COMMIT",          WAL_COMMIT,   read_commit },
         { "Transaction ", "COMMIT_PREPARED", WAL_COMMIT,   read_commit_prepared },
-        { "Transaction ", "PREPARE",         WAL_PREPARE,  NULL },
         { "Standby ",     "LOCK",            WAL_CHANGE,   read_lock },
         { "Standby ",     "RUNNING_XACTS",   WAL_NEXT_XID, read_next_xid },
         { "XLOG ",        "NEXTOID",         WAL_NEXT_OID, read_next_oid },

@@ -80,6 +80,8 @@ enum { PREVIEW_ANSWER_SIZE = 16000 };
 struct details {
         uint32_t timeline; /* where this server is, if it runs */
         uint64_t lsn;
+        uint64_t received; /* where the WAL of a frozen standby ends, */
+        char system_id[24]; /* and of which database it is */
         bool stuck; /* it has not replayed anything for a while */
         bool rewind; /* with @clone: the repairs that a rejoin may use */
         bool clone;
@@ -146,7 +148,6 @@ struct findings {
         bool is_reloaded; /* the server has read the service's settings */
         struct logical_findings logical;
         struct idle_mark idle;
-        uint64_t commits_end; /* see struct crash */
         char unit[2 * NAME_SIZE]; /* the distribution's for it, without ".service"; or empty */
         char dbname[DBNAME_SIZE]; /* that our connections are to use here, or empty */
         bool has_target; /* a restored backup is to be recovered to a point, not to the end */
@@ -179,7 +180,6 @@ work_job work_start; /* starts the server as a standby */
 work_job work_check_conf; /* whether a server would start with the files as they are now */
 work_job work_check_restart; /* the same, and what only a running server can find in them */
 work_job work_explain; /* fails with the reason why the server ended */
-work_job work_find_last_commit; /* of the same WAL, into commits_end */
 work_job work_find_end; /* where the WAL ends behind order.lsn, into control.recovery_end */
 work_job work_restart; /* starts the server as the primary that it was */
 work_job work_start_adopted; /* the same for its first master, if it is as bootstrap has left it */
@@ -202,6 +202,7 @@ int work_await_target(struct work *w, PGconn *conn, usec_t *ret_took);
 work_job work_set_spare_wal_aside; /* before a promotion; never fails */
 work_job work_delete_spare_wal; /* what that has set aside */
 work_job work_freeze; /* points it to nobody */
+work_job work_fetch_tail; /* writes the WAL that order.primary has behind details->received */
 work_job work_synchronize; /* sets whom commits wait for */
 /* For that job: acknowledges the commits after w->sync_found.lsn for a few seconds. */
 int stand_in_run(struct work *w, pid_t checkpointer);
@@ -245,3 +246,4 @@ work_job work_preflight; /* tells what the server lacks, and changes nothing */
 work_job work_bootstrap;
 
 extern const struct password_ways postgres_passwords;
+extern const struct tail_ways postgres_tail;

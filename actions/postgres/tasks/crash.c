@@ -1,7 +1,6 @@
 /*
  * Finds the end of a primary's WAL while it recovers or hangs. Its last reported position can be a second
- * older than its last commit, so only the WAL tells whether a standby has everything and can take over
- * without loss.
+ * older than its last commit, so only the WAL tells how far a standby is behind, and how long the recovery takes.
  */
 #include <stdio.h>
 #include <string.h>
@@ -22,7 +21,6 @@ void crash_note_primary(struct agent *a)
 void crash_forget(struct agent *a)
 {
         task_reset(a, &crash_task);
-        task_reset(a, &last_commit_task);
         a->server->crash = (struct crash){ 0 };
 }
 
@@ -56,7 +54,6 @@ static void on_read(struct agent *a, struct task *t, const struct work_result *r
         c->segment_size = control->segment_size;
         crash_measure(a);
         status_send(a, false);
-        task_start(a, &last_commit_task);
 }
 
 static void prepare(struct agent *a, struct work_order *order, struct details *details)
@@ -77,22 +74,6 @@ const struct task_kind crash_task = {
         .on_done = on_read,
 };
 
-static void on_commit_found(struct agent *a, struct task *t, const struct work_result *result)
-{
-        (void)t;
-        a->server->crash.commits_end = result->ok ? result->found->commits_end : 0;
-        status_send(a, false);
-}
-
-/* It takes longer than crash_task, whose answer is often enough. */
-const struct task_kind last_commit_task = {
-        .job = work_find_last_commit,
-        .limit = 60 * USEC_PER_SEC,
-        .is_on_demand = true,
-        .prepare = prepare,
-        .on_done = on_commit_found,
-};
-
 /* Its backends may go on answering while only the postmaster stands still. */
 bool crash_is_silent(const struct agent *a)
 {
@@ -110,8 +91,7 @@ void crash_look(struct agent *a)
         /* It may have written more between the hang and its end. */
         if (c->is_of_hang && !a->server->view.known) {
                 task_reset(a, &crash_task);
-                task_reset(a, &last_commit_task);
-                c->end = c->commits_end = 0;
+                c->end = 0;
                 c->is_read = c->is_of_hang = false;
         }
         if (c->timeline != 0 && !c->is_read && (!a->server->view.known || crash_is_silent(a)))

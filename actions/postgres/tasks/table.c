@@ -27,7 +27,6 @@ const struct task_rule postgres_tasks[] = {
 
         { &archive_task,        ON_ANYTHING, FINISH,   START,    FINISH,   START,     START,     false },
         { &crash_task,          ON_RUNNING,  FINISH,   START,    FINISH,   START,     START,     false },
-        { &last_commit_task,    ON_RUNNING,  CANCEL,   START,    CANCEL,   START,     START,     false },
         { &unit_task,           ON_ANYTHING, FINISH,   START,    START,    START,     START,     false },
         { &log_task,            ON_RUNNING,  FINISH,   START,    START,    START,     START,     false },
         { &spare_wal_task,      ON_ANY_ROLE, FINISH,   FINISH,   FINISH,   START,     FINISH,    false },

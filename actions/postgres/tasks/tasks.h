@@ -70,14 +70,13 @@ struct crash {
         uint32_t timeline; /* 0: the last server was no primary */
         uint64_t lsn; /* its last reported position */
         uint64_t end; /* 0: not known */
-        uint64_t commits_end; /* no client's commit follows; 0: not known, or that is @end */
         uint64_t redo; /* where the recovery begins */
         uint32_t segment_size;
         bool is_read;
         bool is_of_hang; /* the server was still there then */
 };
 
-extern const struct task_kind crash_task, last_commit_task;
+extern const struct task_kind crash_task;
 
 /* The server has said that it is the primary. */
 void crash_note_primary(struct agent *a);

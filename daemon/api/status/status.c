@@ -65,7 +65,7 @@ static void put_facts(json_t *node, const struct database_facts *facts)
         for (const struct fact *f = fact_table; f->key; f++) {
                 json_t *value;
 
-                if (f->tag == 0 || !fact_is_set(f, facts))
+                if (f->tag == 0 || f->is_private || !fact_is_set(f, facts))
                         continue;
                 if (f->type == FACT_TEXT)
                         value = api_json_string(fact_text(f, facts));

@@ -41,8 +41,8 @@ struct database_facts {
         /* since 1970: the master's database has crashed, and is neither primary nor streaming yet */
         usec_t crashed_at;
         uint64_t crashed_epoch; /* of that mastership */
-        /* no client's commit lies behind this position of a primary that recovers; 0: not known */
-        uint64_t commits_end;
+        bool transfers_tail; /* its agent can send and fetch the end of a log; see failover/tail.c */
+        char tail_secret[FACT_TEXT_SIZE]; /* while it offers that */
         /* the setting by which a primary acknowledges commits before they are on its disk; or did, until it crashed */
         char unflushed[FACT_TEXT_SIZE];
         char progress[FACT_TEXT_SIZE]; /* of a long step, for people */
@@ -72,6 +72,7 @@ struct fact {
         enum fact_type type;
         /* In reports, so it is a format. With a tag, the other members and the API get the fact. */
         uint8_t tag;
+        bool is_private; /* only the members get it, and not the API */
         bool is_news; /* a change is reported at once, because somebody decides by it */
         bool is_always_sent; /* by the agents; otherwise they leave it out while it is not set */
 };

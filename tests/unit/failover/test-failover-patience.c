@@ -9,8 +9,8 @@ enum circumstance {
         CRASHED = 1 << 0, /* the agent has seen it */
         WORKS = 1 << 1,
         LACKS = 1 << 2, /* the standby has less than was written, */
-        NO_COMMITS = 1 << 3, /* but that has no commit, */
-        LAGS = 1 << 4, /* or it has been like that for seconds */
+        NO_TAIL = 1 << 3, /* and its agent cannot fetch that */
+        UNFLUSHED = 1 << 4, /* commits do not wait for the disk */
         SYNC = 1 << 5,
         BYPASS = 1 << 6, /* reported before the failure, and not after it */
         LOCAL_SLOT = 1 << 7,
@@ -38,40 +38,43 @@ struct situation {
 #define ENDS FAILOVER_DATABASE_STOPPING
 #define IS_GONE FAILOVER_DATABASE_CRASHED
 static const struct situation situations[] = {
-        { "a standby with everything",        RECOVERS, CRASHED,                          0,   0,     false },
-        { "however short the estimate",       RECOVERS, CRASHED | WORKS | SYNC | LACKS,   1,   0,     false },
-        { "a start without a crash",          RECOVERS, SYNC | WORKS,                     1,   LIMIT, false },
-        { "commits are worth a wait",         RECOVERS, CRASHED | LACKS,                  900, LIMIT, false },
-        { "no estimate extends it",           RECOVERS, CRASHED | WORKS | LACKS,          1,   LIMIT, false },
-        { "other WAL is not",                 RECOVERS, CRASHED | LACKS | NO_COMMITS,     1,   0,     false },
-        { "commits that did not wait",        RECOVERS, CRASHED | SYNC | BYPASS | LACKS,  9,   LIMIT, false },
-        { "unless they have all arrived",     RECOVERS, CRASHED | SYNC | BYPASS,          9,   0,     false },
-        { "a logical slot",                   RECOVERS, CRASHED | SYNC | LOCAL_SLOT,      9,   LIMIT, false },
-        { "a failover slot that is not ready", RECOVERS, CRASHED | SYNC | FAILOVER_SLOT,  9,   LIMIT, false },
-        { "a long replay",                    RECOVERS, CRASHED | BACKLOG,                8,   LIMIT, false },
-        { "no standby",                       RECOVERS, CRASHED | ALONE,                  0,   NEVER, false },
-        { "on_crash = restart",               RECOVERS, CRASHED | ON_CRASH_RESTART,       20,  LIMIT, false },
-        { "which never gives up commits",     RECOVERS, CRASHED | ON_CRASH_RESTART | LACKS, 20, NEVER, false },
-        { "a stopped server",                 HANGS,    0,                                0,   0,     false },
-        { "a busy server",                    HANGS,    WORKS,                            0,   LIMIT, false },
-        { "a hang that would cost commits",   HANGS,    LACKS,                            0,   LIMIT, false },
-        { "or might",                         HANGS,    UNREAD,                           0,   LIMIT, false },
-        { "or a slot",                        HANGS,    SYNC | LOCAL_SLOT,                0,   LIMIT, false },
-        { "a dead server",                    IS_GONE,  SYNC | LACKS,                     0,   0,     false },
-        { "its last moment, under async",     IS_GONE,  LACKS,                            0,   0,     false },
-        { "but no more than that",            IS_GONE,  LACKS | LAGS,                     0,   LIMIT, true },
-        { "nor anything under sync",          IS_GONE,  SYNC | BYPASS,                    0,   LIMIT, true },
-        { "unless it only skipped its disk",  IS_GONE,  SYNC | BYPASS | GTIDS,            0,   0,     false },
-        { "a dead server with a slot",        IS_GONE,  SYNC | LOCAL_SLOT,                0,   LIMIT, true },
-        { "a dead server, and a long replay", IS_GONE,  BACKLOG,                          0,   LIMIT, true },
-        { "its processes are ending",         ENDS,     0,                                0,   0,     false },
-        { "the same, with a slot",            ENDS,     LOCAL_SLOT,                       0,   LIMIT, false },
-        { "a stopped one is started again",   FAILOVER_DATABASE_DOWN, LOCAL_SLOT,         0,   NEVER, true },
-        { "GTIDs alone promise nothing",      IS_GONE,  LACKS | LAGS | GTIDS,             0,   LIMIT, true },
-        { "a position that is not known",     HANGS,    NOWHERE,                          0,   LIMIT, false },
-        { "a dead server is not busy",        IS_GONE,  WORKS,                            0,   0,     false },
-        { "another server in its place",      FAILOVER_DATABASE_FOREIGN, LOCAL_SLOT,      0,   0,     false },
-        { "nothing is left to recover",       FAILOVER_DATABASE_ABSENT, LOCAL_SLOT,       0,   0,     false },
+        { "a standby with everything",            RECOVERS, CRASHED,                              0,   0,     false },
+        { "the end of the log follows",           RECOVERS, CRASHED | LACKS,                      900, 0,     false },
+        { "however short the estimate",           RECOVERS, CRASHED | WORKS | SYNC | LACKS,       1,   0,     false },
+        { "a start without a crash",              RECOVERS, SYNC | WORKS,                         1,   LIMIT, false },
+        { "a log that cannot follow",             RECOVERS, CRASHED | NO_TAIL,                    900, LIMIT, false },
+        { "no estimate extends the wait",         RECOVERS, CRASHED | WORKS | NO_TAIL,            1,   LIMIT, false },
+        { "commits that waited need no log",      RECOVERS, CRASHED | SYNC | NO_TAIL,             9,   0,     false },
+        { "commits that did not wait",            RECOVERS, CRASHED | SYNC | BYPASS | NO_TAIL,    9,   LIMIT, false },
+        { "unless the log follows",               RECOVERS, CRASHED | SYNC | BYPASS | LACKS,      9,   0,     false },
+        { "a logical slot",                       RECOVERS, CRASHED | SYNC | LOCAL_SLOT,          9,   LIMIT, false },
+        { "a failover slot that is not ready",    RECOVERS, CRASHED | SYNC | FAILOVER_SLOT,       9,   LIMIT, false },
+        { "a long replay",                        RECOVERS, CRASHED | BACKLOG,                    8,   LIMIT, false },
+        { "no standby",                           RECOVERS, CRASHED | ALONE,                      0,   NEVER, false },
+        { "on_crash = restart",                   RECOVERS, CRASHED | ON_CRASH_RESTART,           20,  LIMIT, false },
+        { "which never gives up commits",         RECOVERS, CRASHED | ON_CRASH_RESTART | NO_TAIL, 20,  NEVER, false },
+        { "a stopped server",                     HANGS,    LACKS,                                0,   0,     false },
+        { "a busy server",                        HANGS,    WORKS,                                0,   LIMIT, false },
+        { "a hang with commits in memory",        HANGS,    LACKS | UNFLUSHED,                    0,   LIMIT, false },
+        { "a hang whose log cannot follow",       HANGS,    LACKS | NO_TAIL,                      0,   LIMIT, false },
+        { "or might have to",                     HANGS,    UNREAD | NO_TAIL,                     0,   LIMIT, false },
+        { "or need not",                          HANGS,    NO_TAIL,                              0,   0,     false },
+        { "a position that is not known",         HANGS,    NOWHERE | NO_TAIL,                    0,   LIMIT, false },
+        { "a hang with a slot",                   HANGS,    SYNC | LOCAL_SLOT,                    0,   LIMIT, false },
+        { "a dead server",                        IS_GONE,  SYNC | LACKS,                         0,   0,     false },
+        { "under async too",                      IS_GONE,  LACKS | UNFLUSHED,                    0,   0,     false },
+        { "not even its last moment is given up", IS_GONE,  NO_TAIL,                              0,   LIMIT, true },
+        { "nor anything under sync",              IS_GONE,  SYNC | BYPASS | NO_TAIL,              0,   LIMIT, true },
+        { "unless it only skipped its disk",      IS_GONE,  SYNC | BYPASS | GTIDS | NO_TAIL,      0,   0,     false },
+        { "a dead server with a slot",            IS_GONE,  SYNC | LOCAL_SLOT,                    0,   LIMIT, true },
+        { "a dead server, and a long replay",     IS_GONE,  BACKLOG,                              0,   LIMIT, true },
+        { "its processes are ending",             ENDS,     0,                                    0,   0,     false },
+        { "the same, with a slot",                ENDS,     LOCAL_SLOT,                           0,   LIMIT, false },
+        { "a stopped one is started again",       FAILOVER_DATABASE_DOWN, LOCAL_SLOT,             0,   NEVER, true },
+        { "GTIDs alone promise nothing",          IS_GONE,  GTIDS | NO_TAIL,                      0,   LIMIT, true },
+        { "a dead server is not busy",            IS_GONE,  WORKS,                                0,   0,     false },
+        { "another server in its place",          FAILOVER_DATABASE_FOREIGN, LOCAL_SLOT,          0,   0,     false },
+        { "nothing is left to recover",           FAILOVER_DATABASE_ABSENT, LOCAL_SLOT,           0,   0,     false },
 };
 /* clang-format on */
 
@@ -90,7 +93,9 @@ static void serve(struct world *w, unsigned circumstances)
                 memcpy(own->facts.local_slots, "debezium", sizeof("debezium"));
         own->facts.failover_slots = circumstances & FAILOVER_SLOT ? 1 : 0;
         own->position.lsn += circumstances & LACKS ? 1 : 0;
-        w->view.moments_ago = circumstances & LAGS ? own->position : w->view.reports[2].position;
+        own->facts.transfers_tail = true;
+        w->view.reports[2].facts.transfers_tail = !(circumstances & NO_TAIL);
+        own->facts.unflushed[0] = circumstances & UNFLUSHED ? 'x' : '\0';
         w->view.reports[2].facts.replay_left = circumstances & BACKLOG ? 40 * USEC_PER_SEC : 0;
         w->view.reports[2].position.gtids.kind = circumstances & GTIDS ? GTID_MYSQL : GTID_NONE;
         w->view.reports[2].healthy = !(circumstances & ALONE);
@@ -108,7 +113,6 @@ static void break_down(struct world *w, const struct situation *s)
         own->facts.working = s->circumstances & WORKS;
         own->facts.has_more = s->circumstances & UNREAD;
         own->facts.replay_left = s->estimate * USEC_PER_SEC;
-        own->facts.commits_end = s->circumstances & NO_COMMITS ? own->position.lsn - 1 : 0;
         own->position.lsn = s->circumstances & NOWHERE ? 0 : own->position.lsn;
         look(w);
 }
@@ -182,8 +186,8 @@ static void the_wait_ends_when_a_failover_becomes_free(void **state)
         struct world w;
 
         (void)state;
-        serve(&w, LACKS);
-        break_down(&w, &(struct situation){ .database = RECOVERS, .circumstances = CRASHED });
+        serve(&w, LACKS | NO_TAIL);
+        break_down(&w, &(struct situation){ .database = HANGS });
         pass(&w, USEC_PER_SEC);
         w.view.reports[2].position = w.view.reports[1].position;
         assert_int_equal(seconds_until_it_gives_way(&w), 1);

@@ -5,6 +5,7 @@
 #include <stdint.h>
 
 #include "actions/agent/jobs/place.h"
+#include "actions/agent/jobs/transfer.h"
 #include "actions/agent/report/loss.h"
 #include "actions/agent/work.h"
 #include "actions/mysql/jobs/base/sql.h"
@@ -84,60 +85,13 @@ uint64_t lost_list_read(FILE *evidence, struct loss *loss);
 const char *lost_list_table_of(const char *line);
 
 /*
- * --- transfer.c: A copy on its way. The member that wants it listens, and the primary connects:
- * both show that they know the secret of this one copy, which only the database has told them. What
- * follows are parts with type and length, so that the end of a copy differs from the end of a
- * connection.
+ * --- work-clone-receive.c: The way of a copy from the primary into a directory here. The member that
+ * wants it listens, and tells the secret through the database; the primary connects. TRANSFER_BEGIN has
+ * the size of the database and its transactions, and TRANSFER_END has databases_list().
  */
 
-enum transfer_type {
-        /* how large the database is, and the transactions that it has already */
-        TRANSFER_BEGIN = 'b',
-        TRANSFER_DATA = 'd',
-        /* all of it was sent; with databases_list(), which earlier versions leave out */
-        TRANSFER_END = 'e',
-        TRANSFER_FAILED = 'f', /* the sender has failed; with the reason */
-};
-
-enum {
-        SECRET_SIZE = 65, /* with the final NUL: one half for each side */
-        TRANSFER_BYTES_MAX = 256 * 1024, /* of one part */
-};
-
-struct transfer_part {
-        enum transfer_type type;
-        size_t n;
-        char bytes[TRANSFER_BYTES_MAX + 1]; /* a received one has a NUL behind it */
-};
-
-/* Makes a new secret. Returns 0, or fails the job. */
-int transfer_make_secret(struct work *w, char ret[static SECRET_SIZE]);
-
-/* Returns a socket on @address and @port, or fails the job. */
-int transfer_listen(struct work *w, const char *address, unsigned port);
-
-/* Fails the job if a firewall is in front of copy_port on @to, whose machine must be up. */
-int transfer_test_way(struct work *w, const struct member *to);
-
-struct transfer {
-        int fd;
-        struct ssl_st *tls; /* or NULL */
-};
-
-void transfer_done(struct transfer *t);
-
-/* Takes a connection of somebody who knows @secret; -EAGAIN if nobody came within a second. */
-int transfer_accept(const struct work *w, int fd, char *secret, struct transfer *ret);
-
-/* Connects to the one who listens there and knows @secret, or fails the job. */
-int transfer_connect(struct work *w, const char *address, unsigned port, char *secret,
-                     struct transfer *ret);
-
-/* Return 0 or a negative errno; -ECONNRESET if nothing more comes. */
-int transfer_send(const struct transfer *t, enum transfer_type type, const void *bytes, size_t n);
-int transfer_receive(const struct transfer *t, struct transfer_part *ret);
-
-/* --- work-clone-receive.c: The way of a copy from the primary into a directory here. */
+/* Returns a socket on copy_port, or fails the job. */
+int clone_listen(struct work *w);
 
 /*
  * Asks the primary @there for a copy, and unpacks it in @dir, which is empty. The server here may run meanwhile. The

@@ -63,10 +63,12 @@ static int look(struct work *w, MYSQL *there, const char *secret, bool *ret_firs
 
 static int await(struct work *w, MYSQL *there, int fd_door, char *secret, struct transfer *ret)
 {
+        struct transfer_terms terms = { .requires_tls = w->settings->own->tls.mode >= TLS_REQUIRE };
         struct instant since = clock_now();
         bool is_first = false;
 
-        while (transfer_accept(w, fd_door, secret, ret) < 0) {
+        memcpy(terms.secret, secret, SECRET_SIZE);
+        while (transfer_accept(fd_door, &terms, ret) < 0) {
                 TRY(look(w, there, secret, &is_first));
                 if (!is_first)
                         since = clock_now(); /* the timeout does not run while other members are served */
@@ -79,16 +81,28 @@ static int await(struct work *w, MYSQL *there, int fd_door, char *secret, struct
         return 0;
 }
 
-static int ask(struct work *w, MYSQL *there, char secret[static SECRET_SIZE], struct transfer *ret)
+int clone_listen(struct work *w)
 {
         const struct member *self = settings_self(w->settings);
+        const char *address = self ? self->address : "";
+        unsigned port = w->settings->own->copy_port;
+        int fd = transfer_listen(address, port);
+
+        return fd < 0 ? work_fail_errno(w, fd, "cannot listen on %s, port %u (copy_port)", address,
+                                        port)
+                      : fd;
+}
+
+static int ask(struct work *w, MYSQL *there, char secret[static SECRET_SIZE], struct transfer *ret)
+{
         unsigned port = w->settings->own->copy_port;
         _cleanup_(closep) int fd_door = -1;
         int r;
 
-        r = transfer_make_secret(w, secret);
-        if (r == 0)
-                r = fd_door = transfer_listen(w, self ? self->address : "", port);
+        r = transfer_make_secret(w->settings->own->tls.mode != TLS_DISABLE, secret);
+        if (r < 0)
+                return work_fail_errno(w, r, "cannot generate random numbers");
+        r = fd_door = clone_listen(w);
         if (r >= 0)
                 r = sql_run(w, there,
                             "REPLACE INTO " TABLE_COPIES

@@ -236,6 +236,27 @@ static int serve(struct work *w, MYSQL *m, const struct request *q, const struct
         return r < 0 ? work_fail(w, "the base backup for %s failed: %.180s", q->name, error) : 0;
 }
 
+static int connect_to_receiver(struct work *w, const struct request *q, struct transfer *ret)
+{
+        struct transfer_terms terms = { .requires_tls = w->settings->own->tls.mode >= TLS_REQUIRE };
+        const char *address = q->member->address;
+        int r;
+
+        memcpy(terms.secret, q->secret, SECRET_SIZE);
+        r = transfer_connect(address, q->port, &terms, ret);
+        if (r == -EPROTONOSUPPORT)
+                return work_fail(w,
+                                 "sslmode requires TLS on %s, but the receiver does not offer it",
+                                 w->settings->node);
+        if (r == -EKEYREJECTED)
+                return work_fail(w,
+                                 "the process listening on %s, port %u, did not request this clone",
+                                 address, q->port);
+        return r < 0 ? work_fail_errno(w, r, "cannot connect to %s, port %u (copy_port)", address,
+                                       q->port)
+                     : 0;
+}
+
 int work_send(struct work *w)
 {
         _cleanup_(sql_closep) MYSQL *m = NULL;
@@ -251,6 +272,6 @@ int work_send(struct work *w)
         if (!q.member)
                 r = work_fail(w, "%s is not a member of this service", q.name);
         else
-                r = transfer_connect(w, q.member->address, q.port, q.secret, &t);
+                r = connect_to_receiver(w, &q, &t);
         return r < 0 ? refuse(w, m, &q) : serve(w, m, &q, &t);
 }

@@ -302,7 +302,7 @@ static void look_at_copy_port(struct work *w)
 
         if (!self)
                 return;
-        fd = transfer_listen(w, self->address, port);
+        fd = clone_listen(w);
         snprintf(command, sizeof(command), "ss -ltnp sport = :%u", port);
         if (fd < 0) {
                 advice_find_failure(w, VERDICT_MISSING, command);

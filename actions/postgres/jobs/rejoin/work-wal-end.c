@@ -10,7 +10,6 @@
 #include "election/base/words.h"
 
 enum {
-        WAL_PAGE = 8192,
         PAGE_HEADER_MAX = 40, /* bytes, at the beginning of a segment; 24 on other pages */
 };
 

@@ -20,7 +20,6 @@
 #include "system/files.h"
 
 enum {
-        SEGMENT_NAME = 24, /* characters of a WAL file's name, the first eight are the timeline */
         SEGMENTS_MAX = 64, /* that are kept as evidence, the oldest first */
 };
 
@@ -31,16 +30,6 @@ struct segments {
         char last[SEGMENT_NAME + 1]; /* the one that was written last */
         struct timespec last_time;
 };
-
-/* The name of the file that holds @lsn; 4 GiB of WAL share the middle part. */
-static void segment_name(uint32_t timeline, uint64_t lsn, uint32_t size,
-                         char ret[static SEGMENT_NAME + 1])
-{
-        uint64_t number = lsn / size, per_id = (uint64_t)0x100000000 / size;
-
-        (void)snprintf(ret, SEGMENT_NAME + 1, "%08" PRIX32 "%08" PRIX32 "%08" PRIX32, timeline,
-                       (uint32_t)(number / per_id), (uint32_t)(number % per_id));
-}
 
 static bool is_segment(const char *name)
 {
@@ -113,7 +102,7 @@ bool wal_keep(struct work *w, const struct wal_span *span, const char *dir)
         unsigned n_copied;
         int n;
 
-        segment_name(span->timeline, span->begin, w->found->control.segment_size, s.first);
+        lsn_name_segment(span->timeline, span->begin, w->found->control.segment_size, s.first);
         (void)dir_make(evidence, 0700); /* copying tells if it is not there */
         (void)dir_make(dir, 0700);
         n = scandir(wal, &entries, NULL, alphasort);
@@ -134,7 +123,7 @@ bool wal_has_begin(const struct work *w, const struct wal_span *span)
 {
         char name[SEGMENT_NAME + 1], path[PATH_SIZE * 2];
 
-        segment_name(span->timeline, span->begin, w->found->control.segment_size, name);
+        lsn_name_segment(span->timeline, span->begin, w->found->control.segment_size, name);
         (void)snprintf(path, sizeof(path), "%s/pg_wal/%s", w->settings->data_dir, name);
         return file_exists(path);
 }
@@ -146,7 +135,7 @@ void wal_remove_later(const struct work *w, uint32_t timeline)
         struct dirent **entries = NULL;
         int n;
 
-        segment_name(timeline + 1, 0, w->found->control.segment_size, first);
+        lsn_name_segment(timeline + 1, 0, w->found->control.segment_size, first);
         n = scandir(wal, &entries, NULL, NULL);
         for (int i = 0; i < n; i++) {
                 const char *name = entries[i]->d_name;
@@ -197,11 +186,11 @@ static bool name_segments(const struct work *w, const struct wal_span *span, con
 {
         uint32_t size = w->found->control.segment_size;
 
-        segment_name(span->timeline, span->begin, size, ret->first);
+        lsn_name_segment(span->timeline, span->begin, size, ret->first);
         if (!is_written(wal, ret->first))
                 return false;
         if (span->end != WAL_END) {
-                segment_name(span->timeline, span->end - 1, size, ret->last);
+                lsn_name_segment(span->timeline, span->end - 1, size, ret->last);
                 return span->end > span->begin && is_written(wal, ret->last);
         }
         return find_highest(wal, ret);
@@ -266,7 +255,7 @@ static bool is_end_of_wal(const struct work *w, const struct wal_span *span, con
 
         if (!file)
                 return waldump_parse_end(complaint, &last) && last >= c->checkpoint;
-        segment_name(span->timeline, c->checkpoint, c->segment_size, name);
+        lsn_name_segment(span->timeline, c->checkpoint, c->segment_size, name);
         return strncmp(strchr(file, '"') + 1, name, SEGMENT_NAME) > 0;
 }
 

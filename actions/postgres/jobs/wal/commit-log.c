@@ -8,7 +8,6 @@
 #include "system/io.h"
 
 enum {
-        SEGMENT_NAME = 24, /* digits of a WAL file's name */
         SEGMENT_DEFAULT = 16 * 1024 * 1024,
 };
 

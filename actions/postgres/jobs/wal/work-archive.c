@@ -25,7 +25,6 @@
 #define ARRIVING ".new" /* a copy that is not whole, or not ours yet */
 
 enum {
-        SEGMENT_NAME = 24, /* characters of a segment's name */
         FILE_PATH_SIZE = PATH_SIZE + 300,
         FREE_PART = 10, /* of the disk, one in so many bytes stays free */
         WORDS_MAX = 100, /* characters of what a command says, in a reason */

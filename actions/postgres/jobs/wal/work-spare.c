@@ -22,32 +22,30 @@
 #define ASIDE "pgsql_tmp.failoverd-" /* pg_rewind does not copy such files */
 
 enum {
-        WAL_NAME = 24, /* characters */
-        PAGE_POSITION_AT = 8, /* xlp_pageaddr in XLogPageHeaderData */
         KEPT = 2, /* files after the end of the WAL, which the new timeline will need first */
 };
 
 static int is_wal_file(const struct dirent *entry)
 {
-        return strspn(entry->d_name, "0123456789ABCDEF") == WAL_NAME && !entry->d_name[WAL_NAME];
+        return strspn(entry->d_name, "0123456789ABCDEF") == SEGMENT_NAME &&
+               !entry->d_name[SEGMENT_NAME];
 }
 
 static bool is_spare(int dir, const char *name)
 {
         _cleanup_(closep) int fd = openat(dir, name, O_RDONLY | O_CLOEXEC);
-        uint64_t position, expected;
+        char head[PAGE_HEAD];
         struct stat about;
 
         if (fd < 0 || fstat(fd, &about) < 0 || about.st_size > UINT32_MAX ||
-            pread(fd, &position, sizeof(position), PAGE_POSITION_AT) != sizeof(position))
+            read(fd, head, sizeof(head)) != sizeof(head))
                 return false;
-        expected = lsn_of_segment(name, (uint32_t)about.st_size);
-        return position < expected;
+        return lsn_of_page(head) < lsn_of_segment(name, (uint32_t)about.st_size);
 }
 
 static void set_aside(int dir, const char *name)
 {
-        char aside[sizeof(ASIDE) + WAL_NAME];
+        char aside[sizeof(ASIDE) + SEGMENT_NAME];
 
         words_print(aside, sizeof(aside), ASIDE "%s", name);
         (void)renameat(dir, name, dir, aside); /* or the server deletes it */

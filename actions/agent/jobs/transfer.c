@@ -1,5 +1,5 @@
 /* Sockets that block, for jobs. A side that has vanished is noticed within a minute. */
-#include "actions/mysql/jobs/rejoin/rejoin.h"
+#include "actions/agent/jobs/transfer.h"
 
 #include <errno.h>
 #include <netdb.h>
@@ -16,28 +16,36 @@
 
 #include "election/base/buffer.h"
 #include "election/base/cleanup.h"
+#include "election/base/try.h"
 #include "system/io.h"
 
 enum {
         HALF_SIZE = SECRET_SIZE / 2, /* without a NUL */
         HEAD_SIZE = 5, /* type and length */
-        HELLO_SEC = 5, /* for connecting, and for each half of the secret */
+        HELLO_SEC =
+                5, /* for connecting, and for each half of the secret, unless the terms allow less */
         KEEPALIVE_SEC = 10,
         SILENCE_MSEC = 60 * 1000, /* of a side that takes nothing any more */
         WAIT_MSEC = 1000,
-        TLS_MARK = 't', /* begins the secret of a receiver that speaks TLS */
+        TLS_MARK = 't', /* begins the secret of a listener that speaks TLS */
 };
 
-int transfer_make_secret(struct work *w, char ret[static SECRET_SIZE])
+void transfer_spell_secret(const unsigned char bytes[static SECRET_SIZE / 2], bool offers_tls,
+                           char ret[static SECRET_SIZE])
+{
+        for (size_t i = 0; i < HALF_SIZE; i++)
+                snprintf(ret + 2 * i, 3, "%02x", bytes[i]);
+        if (offers_tls)
+                ret[0] = TLS_MARK;
+}
+
+int transfer_make_secret(bool offers_tls, char ret[static SECRET_SIZE])
 {
         unsigned char bytes[HALF_SIZE];
 
-        if (getrandom(bytes, sizeof(bytes), 0) != sizeof(bytes))
-                return work_fail(w, "cannot generate random numbers");
-        for (size_t i = 0; i < sizeof(bytes); i++)
-                snprintf(ret + 2 * i, 3, "%02x", bytes[i]);
-        if (w->settings->own->tls.mode != TLS_DISABLE)
-                ret[0] = TLS_MARK;
+        if (getrandom(bytes, sizeof(bytes), 0) < 0) /* up to 256 bytes come whole */
+                return -errno;
+        transfer_spell_secret(bytes, offers_tls, ret);
         return 0;
 }
 
@@ -54,30 +62,34 @@ static int set_limit(int fd, int seconds)
         return 0;
 }
 
-static int set_options(int fd)
+static int set_options(int fd, int silence_sec)
 {
         static const struct {
                 int level, name, value;
         } options[] = {
+                { IPPROTO_TCP, TCP_NODELAY, 1 },
                 { SOL_SOCKET, SO_KEEPALIVE, 1 },
                 { IPPROTO_TCP, TCP_KEEPIDLE, KEEPALIVE_SEC },
                 { IPPROTO_TCP, TCP_KEEPINTVL, KEEPALIVE_SEC },
                 { IPPROTO_TCP, TCP_USER_TIMEOUT, SILENCE_MSEC },
         };
 
+        (void)signal(SIGPIPE, SIG_IGN); /* cannot fail */
         for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++)
                 if (setsockopt(fd, options[i].level, options[i].name, &options[i].value,
                                sizeof(int)) < 0)
                         return -errno;
-        return set_limit(fd, HELLO_SEC);
+        return set_limit(fd, silence_sec > 0 ? silence_sec : HELLO_SEC);
 }
 
+/* The port may be one that clients try too. Those that say nothing must not hold up the members. */
 static int begin_to_listen(int fd, const struct addrinfo *at)
 {
-        const int on = 1;
+        const int on = 1, hello = HELLO_SEC;
 
         if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) < 0 ||
-            bind(fd, at->ai_addr, at->ai_addrlen) < 0 || listen(fd, 1) < 0)
+            setsockopt(fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, &hello, sizeof(hello)) < 0 ||
+            bind(fd, at->ai_addr, at->ai_addrlen) < 0 || listen(fd, SOMAXCONN) < 0)
                 return -errno;
         return 0;
 }
@@ -90,7 +102,7 @@ static int connect_to(int fd, const struct addrinfo *to)
 }
 
 /* Returns a socket, connected or listening, or a negative errno. */
-static int open_socket(const char *address, unsigned port, bool listens)
+static int open_socket(const char *address, unsigned port, bool listens, int silence_sec)
 {
         const struct addrinfo hints = { .ai_socktype = SOCK_STREAM,
                                         .ai_flags = AI_NUMERICHOST | AI_NUMERICSERV };
@@ -102,7 +114,7 @@ static int open_socket(const char *address, unsigned port, bool listens)
         if (getaddrinfo(address, service, &hints, &found) != 0)
                 return -EINVAL;
         fd = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-        r = fd < 0 ? -errno : set_options(fd);
+        r = fd < 0 ? -errno : set_options(fd, silence_sec);
         if (r == 0)
                 r = listens ? begin_to_listen(fd, found) : connect_to(fd, found);
         freeaddrinfo(found);
@@ -113,26 +125,17 @@ static int open_socket(const char *address, unsigned port, bool listens)
         return r;
 }
 
-int transfer_listen(struct work *w, const char *address, unsigned port)
+int transfer_listen(const char *address, unsigned port)
 {
-        int fd = open_socket(address, port, true);
-
-        return fd < 0 ? work_fail_errno(w, fd, "cannot listen on %s, port %u (copy_port)", address,
-                                        port)
-                      : fd;
+        return open_socket(address, port, true, 0);
 }
 
-/* Between clones nobody listens, so a refusal is the normal answer. */
-int transfer_test_way(struct work *w, const struct member *to)
+/* Between transfers nobody listens, so a refusal is the normal answer. */
+int transfer_test_way(const char *address, unsigned port)
 {
-        unsigned port = w->settings->own->copy_port;
-        _cleanup_(closep) int fd = open_socket(to->address, port, false);
+        _cleanup_(closep) int fd = open_socket(address, port, false, 0);
 
-        if (fd >= 0 || fd == -ECONNREFUSED)
-                return 0;
-        return work_fail_errno(
-                w, fd, "a firewall seems to block port %u (copy_port) of %s, which clones need",
-                port, to->name);
+        return fd >= 0 || fd == -ECONNREFUSED ? 0 : fd;
 }
 
 static int receive_all(const struct transfer *t, void *ret, size_t n)
@@ -151,7 +154,6 @@ static int receive_all(const struct transfer *t, void *ret, size_t n)
 
 static int send_all(const struct transfer *t, const char *bytes, size_t n)
 {
-        (void)signal(SIGPIPE, SIG_IGN); /* cannot fail */
         if (!t->tls)
                 return write_all(t->fd, bytes, n);
         return n == 0 || SSL_write(t->tls, bytes, (int)n) > 0 ? 0 : -ECONNRESET;
@@ -206,14 +208,14 @@ static bool begin_tls(struct transfer *t, char *secret, bool listens)
 }
 
 /* A sender without TLS begins with the secret, which is text. */
-static bool accepts_transport(const struct work *w, struct transfer *t, char *secret)
+static bool accepts_transport(struct transfer *t, struct transfer_terms *terms)
 {
         char first;
 
         if (recv(t->fd, &first, 1, MSG_PEEK) != 1)
                 return false;
-        return first == SSL3_RT_HANDSHAKE ? begin_tls(t, secret, true)
-                                          : w->settings->own->tls.mode < TLS_REQUIRE;
+        return first == SSL3_RT_HANDSHAKE ? begin_tls(t, terms->secret, true)
+                                          : !terms->requires_tls;
 }
 
 /* --- The secret */
@@ -231,7 +233,7 @@ static bool hears(const struct transfer *t, const char *half)
         return differs == 0;
 }
 
-int transfer_accept(const struct work *w, int fd, char *secret, struct transfer *ret)
+int transfer_accept(int fd, struct transfer_terms *terms, struct transfer *ret)
 {
         struct pollfd p = { .fd = fd, .events = POLLIN };
         struct transfer t = { 0 };
@@ -239,9 +241,10 @@ int transfer_accept(const struct work *w, int fd, char *secret, struct transfer 
         if (poll(&p, 1, WAIT_MSEC) <= 0)
                 return -EAGAIN;
         t.fd = accept4(fd, NULL, NULL, SOCK_CLOEXEC);
-        if (t.fd >= 0 && set_options(t.fd) == 0 && accepts_transport(w, &t, secret) &&
-            hears(&t, secret) && send_all(&t, secret + HALF_SIZE, HALF_SIZE) == 0 &&
-            set_limit(t.fd, 0) == 0) {
+        if (t.fd >= 0 && set_options(t.fd, terms->silence_sec) == 0 &&
+            accepts_transport(&t, terms) && hears(&t, terms->secret) &&
+            send_all(&t, terms->secret + HALF_SIZE, HALF_SIZE) == 0 &&
+            set_limit(t.fd, terms->silence_sec) == 0) {
                 *ret = t;
                 return 0;
         }
@@ -249,28 +252,25 @@ int transfer_accept(const struct work *w, int fd, char *secret, struct transfer 
         return -EAGAIN;
 }
 
-int transfer_connect(struct work *w, const char *address, unsigned port, char *secret,
+int transfer_connect(const char *address, unsigned port, struct transfer_terms *terms,
                      struct transfer *ret)
 {
+        char *secret = terms->secret;
         bool is_plain = secret[0] != TLS_MARK;
         struct transfer t = { 0 };
 
-        if (is_plain && w->settings->own->tls.mode >= TLS_REQUIRE)
-                return work_fail(w,
-                                 "sslmode requires TLS on %s, but the receiver does not offer it",
-                                 w->settings->node);
-        t.fd = open_socket(address, port, false);
+        if (is_plain && terms->requires_tls)
+                return -EPROTONOSUPPORT;
+        t.fd = open_socket(address, port, false, terms->silence_sec);
         if (t.fd < 0)
-                return work_fail_errno(w, t.fd, "cannot connect to %s, port %u (copy_port)",
-                                       address, port);
+                return t.fd;
         if ((is_plain || begin_tls(&t, secret, false)) && send_all(&t, secret, HALF_SIZE) == 0 &&
-            hears(&t, secret + HALF_SIZE) && set_limit(t.fd, 0) == 0) {
+            hears(&t, secret + HALF_SIZE) && set_limit(t.fd, terms->silence_sec) == 0) {
                 *ret = t;
                 return 0;
         }
         transfer_done(&t);
-        return work_fail(w, "the process listening on %s, port %u, did not request this clone",
-                         address, port);
+        return -EKEYREJECTED;
 }
 
 /* --- Parts */
