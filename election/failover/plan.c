@@ -60,6 +60,13 @@ static enum failover_mode mode_of(const struct failover *f, enum failover_step s
         return f->plan.current > 0 ? FAILOVER_MODE_IMMEDIATE : FAILOVER_MODE_FAST;
 }
 
+/* The target of a forced failover fetches what it lacks afterwards, so the shutdown is as brief as for a restart. */
+static bool leaves_target_behind(const struct failover *f, const struct failover_view *v, enum failover_step step)
+{
+        return step == FAILOVER_STEP_DEMOTE && order_forces(v, f->handover.target) &&
+               tail_is_possible(own_report(f, v), &v->reports[f->handover.target]);
+}
+
 void plan_run_step(struct failover *f, const struct failover_view *v)
 {
         enum failover_step step = f->plan.steps[f->plan.current];
@@ -73,7 +80,7 @@ void plan_run_step(struct failover *f, const struct failover_view *v)
                 deadline = instant_after(v->now, STEP_UNLIMITED);
         f->plan.step = failover_run(f, step, deadline, f->handover.target);
         f->effects[f->n_effects - 1].mode = mode_of(f, step);
-        f->effects[f->n_effects - 1].for_restart = f->restart.stage != RESTART_NONE;
+        f->effects[f->n_effects - 1].for_restart = f->restart.stage != RESTART_NONE || leaves_target_behind(f, v, step);
 }
 
 /* Only the built-in agents know such a look, and it is pointless if nothing can call the change off. */
