@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
 #include "actions/agent/agent.h"
 #include "election/base/charset.h"
@@ -74,6 +76,11 @@ void step_free(struct step *s)
         if (!s)
                 return;
         loop_timer_done(&s->timer);
+        /* The server may need the port before the killed job has closed its copy. Neither call loses anything. */
+        if (s->fd_listening > 0) {
+                (void)shutdown(s->fd_listening, SHUT_RDWR);
+                (void)close(s->fd_listening);
+        }
         free(s->found);
         free(s->notes);
         free(s);

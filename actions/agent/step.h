@@ -103,6 +103,7 @@ struct step {
         char system_id[24]; /* for "done", in a major upgrade; or empty */
         /* A job of this step, and what became of it. */
         struct process *worker;
+        int fd_listening; /* that the job accepts on; or 0 */
         usec_t work_limit; /* of the next job alone; 0: it has as long as the step */
         bool work_over;
         struct work_result result;

@@ -7,7 +7,6 @@
 
 #include "actions/agent/agent.h"
 #include "actions/agent/passwords.h"
-#include "system/io.h"
 
 #define OFFER_IDLE (2 * USEC_PER_SEC) /* without a standby, after which the offer ends */
 #define OFFER_LIMIT (10 * USEC_PER_SEC)
@@ -78,10 +77,9 @@ static int listen_for_members(const struct member *self, uint16_t port)
 static enum progress begin_offer(struct agent *a, struct step *s)
 {
         const struct member *self = settings_self(&a->settings);
-        _cleanup_(closep) int fd = -1;
         enum progress progress;
         uint16_t port;
-        int r;
+        int fd, r;
 
         if (!self)
                 return step_fail(s, "this node is not among the members");
@@ -89,10 +87,10 @@ static enum progress begin_offer(struct agent *a, struct step *s)
         fd = listen_for_members(self, port);
         if (fd < 0)
                 return step_fail(s, "cannot listen on port %u: %s", port, strerror(-fd));
+        s->fd_listening = s->order.loan.fd = fd;
         r = transfer_make_secret(true, s->order.secret);
         if (r < 0)
                 return step_fail(s, "cannot generate random numbers: %s", strerror(-r));
-        s->order.loan.fd = fd;
         progress = step_work(a, s, work_offer);
         status_send(a, false);
         return progress;
