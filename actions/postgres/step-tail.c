@@ -7,7 +7,7 @@
 #define FETCH_LIMIT (10 * USEC_PER_SEC)
 #define REPLAY_WAIT USEC_PER_SEC
 
-/* T1. Nothing else may write in pg_wal meanwhile, and we must know where its WAL ends. */
+/* N1. Nothing else may write in pg_wal meanwhile, and we must know where its WAL ends. */
 static enum progress fetch(struct agent *a, struct step *s)
 {
         const struct view *v = &a->server->view;

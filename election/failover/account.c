@@ -215,7 +215,7 @@ static enum failover_certainty certainty_of(const struct failover *f, const stru
         if (v->reserved_for == f->config.self && a->departure.trigger != TRIGGER_FAILOVER &&
             missing_of_record(f, v) == 0)
                 return CERTAINTY_HANDOVER;
-        /* A holder that never came to serve has recorded no account of what it took over with. */
+        /* N5. A holder that never came to serve has recorded no account of what it took over with. */
         if (f->tail.is_taken && f->candidacy.served_epoch == v->epoch)
                 return unless(v->reports[v->holder].facts.unflushed, CERTAINTY_HANDOVER, a);
         if (v->holder == f->config.self && !rank_is_behind_record(v, f->config.self))

@@ -170,7 +170,7 @@ static bool last_master_may_return(struct failover *f, const struct failover_vie
         return true;
 }
 
-/* T4. Its commits are on a disk that works, so its own recovery keeps them. */
+/* N4. Its commits are on a disk that works, so its own recovery keeps them. */
 static bool last_master_recovers(struct failover *f, const struct failover_view *v)
 {
         struct instant limit = instant_after(f->candidacy.since, f->config.options.recovery_timeout);
@@ -219,7 +219,7 @@ bool candidate_is_chosen(struct failover *f, const struct failover_view *v)
         rank = own_rank(f, v, &eligible);
         if (!eligible || f->restart.stage != RESTART_NONE)
                 return false;
-        if (!instant_reached(tail_by, v->now)) { /* T3 */
+        if (!instant_reached(tail_by, v->now)) { /* N3 */
                 f->candidacy.turn_since = v->now;
                 f->wake = instant_earlier(f->wake, tail_by);
                 return false;

@@ -89,7 +89,7 @@ static bool fetch(struct failover *f, const struct failover_view *v)
         if (f->tail.is_taken || !is_wanted(f, v, f->config.self) || !has_new_offer(f, v) ||
             own_report(f, v)->database != FAILOVER_DATABASE_RUNNING || f->repair.step != 0)
                 return false;
-        /* T1. Nothing else freezes the standby of a paused service. */
+        /* N1. Nothing else freezes the standby of a paused service. */
         if (f->stream.frozen_epoch != v->epoch) {
                 if (!v->paused || f->repair.n_failures > 0)
                         return false;

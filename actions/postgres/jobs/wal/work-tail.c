@@ -223,7 +223,7 @@ static int close_segment(struct work *w, struct segment *s)
         return 0;
 }
 
-/* T2. What the standby has received stays as it is. The first page shows whether the sender has written it. */
+/* N2. What the standby has received stays as it is. The first page shows whether the sender has written it. */
 static int write_pages(struct work *w, const struct segment *s, const struct transfer_part *part)
 {
         uint64_t received = w->order.details->received;
