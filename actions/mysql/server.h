@@ -47,6 +47,7 @@ struct server {
         bool knows_difference; /* since the server was found; before that, @differs says nothing */
         char package_warning[TEXT_SIZE]; /* see struct findings */
         char settle_warning[TEXT_SIZE];
+        char privileged_warning[TEXT_SIZE];
         unsigned hazards; /* of a master, see struct findings */
         struct hazard_texts hazard_texts;
         char hazard[TEXT_SIZE];

@@ -153,6 +153,8 @@ struct rights {
         const struct right *monitor;
         /* the agent's additional rights for a flashback; NULL if the family has none */
         const struct right *flashback;
+        /* its additional rights to keep other accounts from writing to a standby; or NULL */
+        const struct right *revocation;
 };
 
 extern const struct rights rights_mariadb, rights_mysql;

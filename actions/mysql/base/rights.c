@@ -41,6 +41,13 @@ static const struct right mariadb_flashback[] = {
         { .names = NULL },
 };
 
+static const struct right mariadb_revocation[] = {
+        { .names = "GRANT OPTION",             .on = "*.*" }, /* REVOKE READ_ONLY ADMIN */
+        { .names = "SELECT",                   .on = "mysql.global_priv" }, /* who has that */
+        { .names = "SELECT",                   .on = "mysql.roles_mapping" }, /* whose sessions may have it by a role */
+        { .names = NULL },
+};
+
 /* What dialect.heartbeat_sql reads. */
 #define MYSQL_HEARTBEATS \
         { .names = "SELECT (channel_name, count_received_heartbeats)", .on = "performance_schema.replication_connection_status" }, \
@@ -101,6 +108,7 @@ const struct rights rights_mariadb = {
         .members = mariadb_members,
         .monitor = mariadb_monitor,
         .flashback = mariadb_flashback,
+        .revocation = mariadb_revocation,
 };
 
 const struct rights rights_mysql = {

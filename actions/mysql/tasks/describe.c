@@ -130,6 +130,7 @@ static void list_findings(const struct agent *a, struct status *s)
         status_find(s, "receiver", takes_over || is_stale ? "" : v->receiver_error);
         status_find(s, "degraded", a->server->pulse.excuse);
         status_find(s, "upkeep", server_role(a) == ROLE_PRIMARY ? a->server->settle_warning : "");
+        status_find(s, "upkeep", a->server->privileged_warning);
         status_find(s, "log_filter", a->server->log_filter.warning);
         status_find(s, "package", a->server->package_warning);
         if (server_role(a) != ROLE_PRIMARY)

@@ -32,6 +32,9 @@ const struct task_rule mysql_tasks[] = {
         /* Not on a stopped server: that is when a clone removes the mark which this task writes. */
         { &filtered_task,       ON_ANY_ROLE, FINISH,   START,    START,    START,     START,     false },
 
+        /* It writes nothing to the binary log. */
+        { &privileged_task,     ON_ANY_ROLE, CANCEL,   FINISH,   CANCEL,   START,     START,     false },
+
         { &silence_task,        ON_ANY_ROLE, FINISH,   START,    START,    START,     START,     false },
 
         /* A checkpoint can take minutes, and clients are served meanwhile, so the probes go on. */

@@ -194,6 +194,10 @@ void receiver_look(struct agent *a);
 
 extern const struct task_kind settle_task;
 
+/* --- privileged.c: Keeps MariaDB's accounts from writing to a standby. */
+
+extern const struct task_kind privileged_task;
+
 /*
  * --- silence.c: To find a standby's place, MariaDB reads a file of its binary log from the start,
  * and sends nothing meanwhile. A receiver that gives up sooner only makes it begin again. So one

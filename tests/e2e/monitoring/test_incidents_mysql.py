@@ -8,7 +8,7 @@ import os
 import pytest
 
 from databases import lab_class  # noqa: F401
-from expect import check, equal, wait_for
+from expect import check, equal, run, wait_for
 from harness.labs import shared_lab
 from harness.selection import databases
 from lab import SERVICE
@@ -233,8 +233,9 @@ def test_standby_without_heartbeats_is_unproved(lab):
 @databases(long=["mariadb"])
 def test_another_node_shows_every_finding(lab):
     master, standby = lab.wait_whole()
-    master.sql("CREATE USER boss; GRANT ALL ON *.* TO boss; CREATE DATABASE old;"
-               " CREATE TABLE old.t (n int) ENGINE = MyISAM")
+    as_root = ("mariadb", "--no-defaults", "--skip-ssl", "-S", master.socket, "-e")
+    run(*as_root, "REVOKE GRANT OPTION ON *.* FROM mysql@localhost; CREATE USER boss; GRANT ALL ON *.* TO boss")
+    master.sql("CREATE DATABASE old; CREATE TABLE old.t (n int) ENGINE = MyISAM")
 
     def findings():
         nodes = standby.ctl_json("status")["services"][0]["nodes"]
@@ -244,5 +245,5 @@ def test_another_node_shows_every_finding(lab):
     wait_for("both findings", lambda: findings() == wanted, poll=POLL)
     said = standby.ctl("status", check=False)
     check(said.count("old.t") == 1 and "boss" in said and "(privileged_accounts)" in said, said)
-    master.sql("DROP USER boss; DROP DATABASE old")
+    run(*as_root, "DROP USER boss; DROP DATABASE old; GRANT GRANT OPTION ON *.* TO mysql@localhost")
     wait_for("no finding", lambda: not findings(), poll=POLL)

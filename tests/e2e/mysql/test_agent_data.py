@@ -54,13 +54,11 @@ def test_clone_that_would_leave_tables_empty_is_refused(w):
 def test_crash_with_a_table_without_transactions_takes_a_clone(w):
     """A clean end does not."""
     one, a1, two, a2 = w.pair()
-    one.sql("CREATE USER app; GRANT ALL ON *.* TO app")
-    wait_reason(a1, "note: read_only does not keep 'app'@'%' from", healthy=True)
     one.sql("CREATE TABLE test.old (n int) ENGINE = MyISAM; CREATE TABLE test.heap (n int) ENGINE = MEMORY")
     found = warnings(one)
     assert "MEMORY tables, and a standby is then cloned: test.heap;" in found, found
     one.sql("DROP TABLE test.heap")
-    assert "test.old (MyISAM)" in found and "does not keep 'app'@'%' from" in found, found
+    assert "test.old (MyISAM)" in found, found
     a2.run("demote", 1, mode="fast")
     a2.run("rejoin", 1, primary=one.member())
     assert not has_told(a2, "new copy")

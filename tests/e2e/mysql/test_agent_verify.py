@@ -69,11 +69,15 @@ def test_status_warns_of_a_difference_until_verify_finds_none(w):
 def test_no_warning_hides_a_difference(w):
     """Nor do tables hide accounts. The daemon shows 159 bytes of a reason."""
     one, a1, two, _ = w.pair()
-    one.sql("CREATE USER app; GRANT ALL ON *.* TO app; CREATE TABLE test.old (n int) ENGINE = MyISAM")
+    unstoppable = ("REVOKE GRANT OPTION ON *.* FROM mysql@localhost;"
+                   "CREATE OR REPLACE USER app; GRANT ALL ON *.* TO app;")
+    one.sql(unstoppable + "CREATE TABLE test.old (n int) ENGINE = MyISAM", user="root")
     wait_reason(a1, "test.old (MyISAM); run ALTER TABLE ... ENGINE = InnoDB on the master; privileged accounts",
                 healthy=True)
+    one.sql("GRANT GRANT OPTION ON *.* TO mysql@localhost", user="root")
     two.write_by_hand("INSERT INTO test.t VALUES (1)")
     assert verify(one)[0].startswith("differs")
+    one.sql(unstoppable, user="root")
     with open(w.passfile, "w", encoding="ascii") as file:
         file.write("x" * 100 + "\n")  # too long, so the job that looks for hazards fails
     wait_reason(a1, "; verify found a difference; non-InnoDB tables; privileged accounts (see preflight)", healthy=True)

@@ -62,13 +62,15 @@ int differences_describe(struct work *w, MYSQL *m, char ret[static TEXT_SIZE]);
 
 enum { HAZARDS_LIST_SIZE = 100 };
 
+/* The first column of the answer to @sql, as a list for the operator. */
+int hazards_list(struct work *w, MYSQL *m, const char *sql, char ret[static HAZARDS_LIST_SIZE]);
+
 /* Whether there are fragile tables, by their files. @ret is like "shop.log (MyISAM) and 3 more". */
 bool hazards_find_tables(const char *data_dir, char ret[static HAZARDS_LIST_SIZE]);
 
 /* For the operator: what is wrong and what to do, or an empty text. */
 void hazards_describe_tables(const struct work *w, const struct dialect *d,
                              char ret[static TEXT_SIZE]);
-int hazards_describe_accounts(struct work *w, MYSQL *m, char ret[static TEXT_SIZE]);
 /* MEMORY tables have no files, so the server looks at every table: not for periodic use. */
 int hazards_describe_memory(struct work *w, MYSQL *m, char ret[static TEXT_SIZE]);
 
@@ -85,3 +87,12 @@ int hazards_refuse_torn(struct work *w);
 
 /* The data become the master's as they are. */
 int hazards_accept_torn(struct work *w);
+
+/* --- privileged.c: MariaDB's accounts that could write to a standby. */
+
+/* Takes that privilege from them, and on a standby ends their sessions. */
+work_job work_revoke_privileged;
+/* For the operator: the accounts that this job cannot stop, and what to do; or an empty text. */
+int privileged_describe_rest(struct work *w, MYSQL *m, char ret[static TEXT_SIZE]);
+/* The same, or else whom it will stop. */
+int privileged_describe_revocation(struct work *w, MYSQL *m, char ret[static TEXT_SIZE]);

@@ -45,8 +45,7 @@ static bool names_print(const struct names *l, char ret[static HAZARDS_LIST_SIZE
         return ret[0] != '\0';
 }
 
-static int list_answer(struct work *w, MYSQL *m, const char *sql,
-                       char ret[static HAZARDS_LIST_SIZE])
+int hazards_list(struct work *w, MYSQL *m, const char *sql, char ret[static HAZARDS_LIST_SIZE])
 {
         _cleanup_(sql_freep) MYSQL_RES *result = NULL;
         struct names l = { 0 };
@@ -58,7 +57,7 @@ static int list_answer(struct work *w, MYSQL *m, const char *sql,
         return r;
 }
 
-/* --- Tables and accounts */
+/* --- Tables */
 
 static const char *fragile_engine_of(const char *file)
 {
@@ -120,30 +119,10 @@ void hazards_describe_tables(const struct work *w, const struct dialect *d,
                          tables);
 }
 
-/* Only MariaDB has this privilege. A server shows other accounts only to an administrator. */
-int hazards_describe_accounts(struct work *w, MYSQL *m, char ret[static TEXT_SIZE])
-{
-        char accounts[HAZARDS_LIST_SIZE];
-        int r = list_answer(
-                w, m,
-                "SELECT grantee FROM information_schema.user_privileges"
-                " WHERE privilege_type = 'READ_ONLY ADMIN' AND grantee NOT RLIKE"
-                " concat('^.(root|debian-sys-maint|', substring_index(current_user(), '@', 1), ').@')",
-                accounts);
-
-        ret[0] = '\0';
-        if (accounts[0] != '\0')
-                snprintf(ret, TEXT_SIZE,
-                         "read_only does not keep %s from writing to a standby; "
-                         "run REVOKE READ_ONLY ADMIN ON *.* FROM ... on the master",
-                         accounts);
-        return r;
-}
-
 int hazards_describe_memory(struct work *w, MYSQL *m, char ret[static TEXT_SIZE])
 {
         char tables[HAZARDS_LIST_SIZE];
-        int r = list_answer(
+        int r = hazards_list(
                 w, m,
                 "SELECT concat(table_schema, '.', table_name) FROM information_schema.tables"
                 " WHERE engine = 'MEMORY' AND table_type = 'BASE TABLE'",
@@ -165,7 +144,7 @@ int hazards_check_donor(struct work *w, MYSQL *there)
         char tables[HAZARDS_LIST_SIZE], missing[TEXT_SIZE];
 
         TRY(preflight_find_missing(w, there, sees_tables, missing));
-        TRY(list_answer(
+        TRY(hazards_list(
                 w, there,
                 "SELECT concat(table_schema, '.', table_name, ' (', engine, ')')"
                 " FROM information_schema.tables WHERE engine IN ('MyISAM', 'CSV', 'ARCHIVE')"

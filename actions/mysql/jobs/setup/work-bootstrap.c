@@ -59,7 +59,7 @@ static int look_for_hazards(struct work *w, MYSQL *m)
         add_hazard(w->found, HAZARD_DIFFERENCE, t->difference);
         hazards_describe_tables(w, sql_dialect(m), t->tables);
         add_hazard(w->found, HAZARD_TABLES, t->tables);
-        r = hazards_describe_accounts(w, m, t->accounts);
+        r = privileged_describe_rest(w, m, t->accounts);
         add_hazard(w->found, HAZARD_ACCOUNTS, t->accounts);
         w->found->knows_hazards = true;
         return r;

@@ -112,6 +112,8 @@ int work_grants(struct work *w)
         snprintf(account, sizeof(account), "'%s'@'localhost'", s->user);
         state_account(account, rights->by_socket);
         state_rights(account, rights->agent, o.version);
+        if (rights->revocation)
+                state_rights(account, rights->revocation, o.version);
         if (s->may_flash_back && rights->flashback)
                 state_rights(account, rights->flashback, o.version);
         if ((o.runs_events || o.has_general_log) && rights->scheduler)

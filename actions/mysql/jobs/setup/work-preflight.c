@@ -263,7 +263,7 @@ static void look_at_running(struct work *w, MYSQL *m, bool runs_events)
         look_at_log_age(w, m);
         look_at_log_encryption(w, m);
         look_at_channel(w, m);
-        look_at_hazard(w, m, hazards_describe_accounts);
+        look_at_hazard(w, m, privileged_describe_revocation);
         look_at_hazard(w, m, hazards_describe_memory);
         preflight_rights(w, m, runs_events);
 }
