@@ -204,7 +204,7 @@ static const struct ctl_command setup[] = {
           "Upgrades all nodes in one pause, without a clone. Install the new version on each of them first. The dry "
           "run checks every node, rehearses the restore of the schema, and estimates the pause. Once ordered, the "
           "upgrade ends by itself, forward or back, even if the command dies. --force gives up logical slots that "
-          "cannot be carried over. On a terminal, it asks for confirmation.\n"
+          "cannot be carried over or, with --remove-old, WAL that was never archived. On a terminal, it asks for confirmation.\n"
           "Exit status: 0 the service runs that version, 1 failed and undone, 4 refused, nothing has changed, 5 timed out." },
         { "remove", "[SERVICE]", "remove a service, and leave its database running by itself",
           1, 1, CTL_OPTION_YES | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_remove_service,

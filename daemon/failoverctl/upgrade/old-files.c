@@ -25,6 +25,7 @@ static bool is_answered(struct waiting *w, const json_t *service, void *asking)
 static enum ctl_exit ask_all(struct waiting *w, struct survey *s)
 {
         struct asking x = { .survey = s };
+        size_t n_warnings;
 
         if (!waiting_until(w, is_answered, &x))
                 return waiting_end_late(w);
@@ -34,8 +35,9 @@ static enum ctl_exit ask_all(struct waiting *w, struct survey *s)
         (void)json_object_update_new(w->details, json_pack("{s:O, s:o}", "nodes", s->nodes,
                                                            "findings", survey_findings(s, NULL)));
         (void)survey_print(s, w->c, "note");
-        (void)survey_print(s, w->c, "warning");
-        if (survey_print(s, w->c, "refusal") > 0)
+        /* An agent of version 1.2 only warns of WAL that was never archived. */
+        n_warnings = survey_print(s, w->c, "warning");
+        if (survey_print(s, w->c, "refusal") > 0 || (n_warnings > 0 && !w->c->options.force))
                 return waiting_end(w, CTL_NO, "not all old files can be removed");
         return CTL_YES;
 }

@@ -46,9 +46,10 @@ class ConcludingNode(ConvertingNode):
         self.data = self.agent.status().get("installation", {}).get("data_dir", self.configured)
         return done
 
-    def request(self, action):
+    def request(self, action, force=False):
         number = next(self.world.requests)
-        self.agent.send({"type": "upgrade", "request": {"id": number, "action": action, "to": self.world.new}})
+        self.agent.send({"type": "upgrade",
+                         "request": {"id": number, "action": action, "to": self.world.new, "force": force}})
         return wait_for("the answer", lambda: [m["answer"] for m in self.agent.all("upgrade") if m["answer"]["done"]
                                                and m["answer"]["id"] == number], STEP_SECONDS)[0]
 
@@ -382,18 +383,34 @@ esac
     assert one.request("measure")["findings"] == []
 
 
-@pytest.mark.long
-def test_the_old_files_are_said_to_have_wal_that_the_archive_lacks(w):
-    one, _, two, _ = w.pair()
+def test_old_files_with_wal_that_the_archive_lacks_are_removed_only_by_force(w):
+    """The standby has an archive of its own."""
+    def levels(node, action, force=False):
+        return [finding["level"] for finding in node.request(action, force)["findings"]]
+
+    one, _, two, a2 = w.pair()
+    two.sql("ALTER SYSTEM SET archive_mode = always")
+    two.sql("ALTER SYSTEM SET archive_command = 'false'")
+    a2.run("demote", 1, mode="fast")
     w.archive_with("false")
-    last = one.sql("INSERT INTO t VALUES (1) RETURNING pg_walfile_name(pg_current_wal_insert_lsn())")
+    first = one.sql("INSERT INTO t VALUES (1) RETURNING pg_walfile_name(pg_current_wal_insert_lsn())")
+    one.sql("SELECT pg_switch_wal()")
+    last = one.sql("INSERT INTO t VALUES (2) RETURNING pg_walfile_name(pg_current_wal_insert_lsn())")
     wal = Path(one.data, "pg_wal")
     w.upgrade()
-    [finding] = one.request("measure")["findings"]
-    assert finding["level"] == "warning" and str(wal) in finding["text"] and (wal / last).exists()
-    assert two.request("measure")["findings"] == []
-    (wal / "archive_status" / (last + ".ready")).rename(wal / "archive_status" / (last + ".done"))
-    assert list(wal.glob("archive_status/*.ready")) and one.request("measure")["findings"] == []
+    for node in one, two:
+        assert levels(node, "measure") == levels(node, "remove") == ["refusal"]
+    assert str(wal) in one.request("remove")["findings"][0]["text"] and (wal / last).exists()
+
+    for name, expected in (last, ["refusal"]), (first, []):
+        for ready in wal.glob("archive_status/*.ready"):
+            if ready.stem == name or name == first and ready.stem < first:
+                ready.rename(ready.with_suffix(".done"))
+        assert levels(one, "measure") == expected
+    assert list(wal.glob("archive_status/*.ready")), "pg_upgrade's own WAL needs no archive"
+    assert levels(one, "remove") == [] and not wal.exists()
+    assert levels(two, "measure", force=True) == ["warning"]
+    assert levels(two, "remove", force=True) == [] and two.request("measure")["paths"] == []
 
 
 def make_debians(node):

@@ -174,11 +174,12 @@ static int old_files(struct preview *p, json_t *answer)
         const char *wal = NULL;
 
         TRY(upgrade_old_files(p->work, removes, answer, &wal));
-        if (wal && !removes)
+        if (wal && !(removes && p->request->is_forced))
                 preview_report(
-                        p, PREVIEW_WARNING,
-                        "to recover an older backup up to the upgrade, first archive the files marked .ready in its archive_status",
-                        "%s has WAL that failoverd could not archive before the upgrade", wal);
+                        p, p->request->is_forced ? PREVIEW_WARNING : PREVIEW_REFUSAL,
+                        "archive each file that is marked .ready in its archive_status, and rename the mark to .done; "
+                        "or add --force, after which no older backup can be recovered up to the upgrade",
+                        "%s has WAL that was never archived", wal);
         return json_object_set_new(
                 answer, "findings",
                 preview_list_findings(p, PREVIEW_ANSWER_SIZE - ANSWER_FRAME_SIZE));

@@ -1,5 +1,6 @@
 /* Finds, measures and removes what former versions have left on this node. */
 #include <errno.h>
+#include <fcntl.h>
 #include <fnmatch.h>
 #include <search.h>
 #include <stdio.h>
@@ -19,6 +20,8 @@
 
 /* What a server puts into pg_wal. If that has a disk to itself, people keep other things there too. */
 #define WAL_ENTRIES "@(+([0-9A-F])?(.*)|archive_status|summaries|xlogtemp.*|RECOVERY*|pgsql_tmp*)"
+
+enum { CONTROL_STATE_AT = 16, CONTROL_STATE_SHUT_DOWN = 1 };
 
 struct remnant {
         const char *path; /* a real one */
@@ -89,12 +92,34 @@ static void add_debians(struct remains *r, const struct installation *former)
                 add(r, parent_of(former->config_file));
 }
 
-static bool has_unarchived(const char *wal)
+/* By the beginning of pg_control, which is the same in all versions. The old programs may be gone. */
+static bool was_master(const struct installation *former)
 {
+        _cleanup_(closep) int fd = open(work_text("%s/" CONTROL_FILE_AWAY, former->kept),
+                                        O_RDONLY | O_CLOEXEC);
+        uint32_t state;
+
+        return fd >= 0 && pread(fd, &state, sizeof(state), CONTROL_STATE_AT) == sizeof(state) &&
+               state == CONTROL_STATE_SHUT_DOWN;
+}
+
+/*
+ * On the master, the files behind LAST_UNARCHIVED are pg_upgrade's. Any other node has waiting files if it archives as
+ * a standby, or was the master before.
+ */
+static bool has_unarchived(const struct installation *former, const char *wal)
+{
+        _cleanup_(closedirp) DIR *d = opendir(work_text("%s/archive_status", wal));
         _cleanup_(freep) char *last = NULL;
 
-        return wal && file_read(work_text("%s/" LAST_UNARCHIVED, wal), &last) == 0 &&
-               file_exists(work_text("%s/archive_status/%s.ready", wal, last));
+        if (file_read(work_text("%s/" LAST_UNARCHIVED, wal), &last) == -ENOENT &&
+            was_master(former))
+                return false;
+        for (const struct dirent *e; d && (e = readdir(d));)
+                if (fnmatch("*.ready", e->d_name, 0) == 0 &&
+                    (!last || strncmp(e->d_name, last, strlen(last)) <= 0))
+                        return true;
+        return false;
 }
 
 static void add_version(struct remains *r, const struct installation *former)
@@ -112,7 +137,7 @@ static void add_version(struct remains *r, const struct installation *former)
                 wal = real_or_null(work_text("%s/" WAL_LINK_AWAY, former->kept));
         if (!is_within(wal, former->kept))
                 add_remnant(r, (struct remnant){ wal, WAL_ENTRIES });
-        if (has_unarchived(wal))
+        if (wal && has_unarchived(former, wal))
                 r->unarchived = wal;
         add_debians(r, former);
         add(r, former->kept);
@@ -337,6 +362,8 @@ int upgrade_old_files(struct work *w, bool removes, json_t *answer, const char *
         }
         (void)json_object_set_new(answer, "bytes", json_integer((json_int_t)r.bytes));
         *ret_unarchived = r.unarchived;
+        if (r.unarchived && !w->order.details->request.is_forced)
+                return 0;
         for (size_t i = 0; removes && i < all.n; i++)
                 TRY(remove_version(&r, &all.list[i]));
         return 0;

@@ -145,6 +145,7 @@ const char *pgbackrest_find_stale_file(const struct work *w, const struct instal
 /*
  * Sets "paths" in @answer, and the "bytes" that removing them frees; then @removes them. Fails the job instead if
  * today's database uses any of it. @ret_unarchived is a pg_wal among them that has what the archive lacks, or NULL.
+ * If there is one, only a forced request removes anything.
  */
 int upgrade_old_files(struct work *w, bool removes, json_t *answer, const char **ret_unarchived);
 

@@ -155,7 +155,8 @@ static void begin_archiving(const struct work *w)
         _exit(0);
 }
 
-static void note_unarchived(const struct work *w, const struct controldata *old)
+/* Without the note, --remove-old would delete that WAL. */
+static int note_unarchived(struct work *w, const struct controldata *old)
 {
         struct work before = *w;
         const char *last;
@@ -163,12 +164,11 @@ static void note_unarchived(const struct work *w, const struct controldata *old)
         before.found = &(struct findings){ .control = *old };
         last = archive_last_of_rest(&before);
         if (!last)
-                return;
+                return 0;
         work_log("warning",
                  "the archive lacks the old version's WAL up to %s, which stays in its pg_wal",
                  last);
-        if (work_write(&before, work_file(w, "pg_wal/" LAST_UNARCHIVED), last) < 0)
-                work_log("warning", "%s", before.error);
+        return work_write(w, work_file(w, "pg_wal/" LAST_UNARCHIVED), last);
 }
 
 static int repeat(struct work *w, const struct layout *l)
@@ -203,6 +203,5 @@ int work_upgrade_convert(struct work *w)
         TRY(upgrade_look_at_new(w, l));
         c.new = w->found->control;
         TRY(hand_out(w, l, &c));
-        note_unarchived(w, &c.old);
-        return 0;
+        return note_unarchived(w, &c.old);
 }
