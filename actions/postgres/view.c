@@ -25,8 +25,9 @@ enum {
 /*
  * One look at everything. What cannot be called in recovery stands behind CASE; the function behind
  * pg_stat_wal_receiver is asked by itself, since the view hides a receiver that only connects.
+ * The text is longer than ISO C promises.
  */
-const char view_sql[] =
+__extension__ const char view_sql[] =
         "SELECT pg_is_in_recovery() AS in_recovery,"
         " CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn() END AS flushed,"
         " pg_last_wal_receive_lsn() AS received, pg_last_wal_replay_lsn() AS replayed,"
@@ -210,7 +211,8 @@ bool view_take(struct agent *a, const PGresult *result, struct instant asked)
         else
                 take_primary(a, result);
         senders_look(a, text_of(result, "senders"));
-        user_slots_take(a, text_of(result, "physical_slots"), text_of(result, "local_slots"));
+        user_slots_take(a, text_of(result, "physical_slots"), is_true(result, "has_user_slots"),
+                        text_of(result, "local_slots"));
         if (v->in_recovery)
                 crash_forget(a);
         else

@@ -4,6 +4,7 @@
 #include "actions/agent/jobs/advice.h"
 #include "actions/agent/passwords.h"
 #include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/config/config.h"
 #include "actions/postgres/jobs/slots/slots.h"
 
 #define OUR_SLOTS                                                                                  \
@@ -13,17 +14,18 @@
 static int move_settings(struct work *w)
 {
         static const char *const dropped[] = { WORK_FILE_HEAD, "include_if_exists", NULL };
-        _cleanup_(freep) char *shared = NULL, *own = NULL, *lines = NULL;
+        _cleanup_(freep) char *shared = NULL, *own = NULL, *lines = NULL, *common = NULL;
         _cleanup_(freep) char *pin = work_read_pin(w), *standbys = text_sql_quote(pin ? pin : "");
 
         TRY(work_read_or_empty(w, work_file(w, WORK_SHARED_CONF), &shared));
         TRY(work_read(w, work_file(w, WORK_REPLICATION_CONF), &own));
         lines = text_without_lines(own, dropped);
+        common = text_without_lines(shared, (const char *const[]){ REQUIRED_OWN_LIMIT, NULL });
         return work_replace_includes(
                 w,
                 work_text(
                         "# The settings that were in effect when the service was removed from failoverd.\n%s\n%ssynchronous_standby_names = %s\n",
-                        shared, lines, standbys));
+                        common, lines, standbys));
 }
 
 /* If somebody has restarted the primary since the removal, the guard has made it a standby, so promote it. */

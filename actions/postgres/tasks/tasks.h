@@ -323,6 +323,8 @@ void unit_leave(struct agent *a);
 #define USER_SLOTS_SQL                                                                                 \
         "(SELECT hashtext(string_agg(concat(slot_name, active), ' ')) FROM pg_get_replication_slots()" \
         " WHERE " WORK_IS_USER_SLOT_SQL ") AS physical_slots,"                                         \
+        " EXISTS (SELECT FROM pg_get_replication_slots() WHERE slot_name !~ '" WORK_LIMITED_SLOTS      \
+        "') AS has_user_slots,"                                                                        \
         " (SELECT string_agg(slot_name, ', ' ORDER BY slot_name) FROM pg_get_replication_slots() s"    \
         " WHERE slot_type = 'logical' AND NOT temporary AND NOT (active AND pg_is_in_recovery())"      \
         " AND NOT to_jsonb(s) @> '{\"failover\": true}') AS local_slots"
@@ -334,12 +336,15 @@ struct user_slots {
         char local
                 [FACT_TEXT_SIZE]; /* logical slots that a failover would lose, or that nobody reads on a standby */
         char warning[TEXT_SIZE];
+        bool has_any; /* of any kind */
+        bool had_any_at_limit; /* at the last run of slot_limit_task */
+        char limit_warning[TEXT_SIZE];
 };
 
-extern const struct task_kind user_slots_task;
+extern const struct task_kind user_slots_task, slot_limit_task;
 
 /* Takes the columns of USER_SLOTS_SQL. */
-void user_slots_take(struct agent *a, const char *digest, const char *local);
+void user_slots_take(struct agent *a, const char *digest, bool has_any, const char *local);
 
 /* --- aftermath.c: The work after a major upgrade. */
 

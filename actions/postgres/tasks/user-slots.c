@@ -7,10 +7,11 @@
 #include "actions/postgres/tasks/tasks.h"
 #include "election/base/words.h"
 
-void user_slots_take(struct agent *a, const char *digest, const char *local)
+void user_slots_take(struct agent *a, const char *digest, bool has_any, const char *local)
 {
         struct user_slots *u = &a->server->user_slots;
 
+        u->has_any = has_any;
         words_print(u->digest, sizeof(u->digest), "%s", digest);
         words_print(u->local, sizeof(u->local), "%s", local);
 }

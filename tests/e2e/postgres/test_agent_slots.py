@@ -1,11 +1,14 @@
 """Replication slots: those of the members follow them, and none keeps WAL until the disk is full."""
 import os
+import signal
+from pathlib import Path
 
 import pytest
 
 from agents import BIN, USER, VERSION
-from expect import run, wait_for
+from expect import kill_pids, run, wait_for
 from postgres.situations import own_folder
+from postgres.test_agent_guest import adopt, make_database, start_by_hand
 
 KEEP_LITTLE = ("max_wal_size = '32MB'", "min_wal_size = '32MB'", "wal_keep_size = 0")
 
@@ -83,6 +86,57 @@ def test_slots_may_keep_a_quarter_of_the_free_space(w):
     node.start_agent().run("bootstrap", 1, method="initdb")
     limit = run(*node.inside(BIN + "/postgres", "-D", node.data, "-C", "max_slot_wal_keep_size"), cwd="/")
     assert 2000 < int(limit.split()[-1]) < 2048  # MB; the new database has taken some of the disk
+
+
+def lower_our_limit(node):
+    """As bootstrap would have chosen it for a tiny disk."""
+    run("sed", "-i", r"s/\(max_slot_wal_keep_size = \).*/\1'64MB'/", node.data + "/failoverd.conf")
+    keep_little_wal(node)
+
+
+def wait_limit(node, limit):
+    wait_for("the limit " + limit, lambda: node.sql("SHOW max_slot_wal_keep_size") == limit, poll=0.1)
+
+
+@pytest.mark.per_version
+def test_our_limit_on_slots_spares_those_of_users_and_still_bounds_ours(w):
+    """The standby hangs, so its slot is in use."""
+    one, a1, two, _ = w.pair()
+    lower_our_limit(one)
+    wait_limit(one, "64MB")
+    Path(one.data, "postgresql.conf").touch()  # an edit that nobody has reloaded must not delay it
+    one.sql("SELECT pg_create_physical_replication_slot('barman', true)")
+    for node in one, two:
+        wait_limit(node, "-1")
+    [ours] = set(slots_of(one)) - {"barman"}
+    stopped = two.processes()
+    kill_pids(stopped, signal.SIGSTOP)
+    try:
+        write_wal_files(one, 7)
+        assert slots_of(one)["barman"] != "lost" and ours in slots_of(one)
+        one.sql("SELECT pg_replication_slot_advance('barman', pg_current_wal_flush_lsn())")
+        a1.wait_logged("dropped slot %s: it keeps more than 64MB" % ours)
+        assert list(slots_of(one)) == ["barman"]
+    finally:
+        kill_pids(stopped, signal.SIGCONT)
+    one.sql("SELECT pg_drop_replication_slot('barman')")
+    wait_limit(one, "64MB")
+
+
+def test_adoption_sets_no_limit_on_the_slot_of_a_user(w):
+    """Not even for a moment: the server logs each change of the setting."""
+    node = w.nodes[0]
+    make_database(node, "wal_level = logical\nlisten_addresses = '*'\nwal_log_hints = on\nlogging_collector = on")
+    start_by_hand(node)
+    node.sql("SELECT pg_create_logical_replication_slot('debezium', 'pgoutput')")
+    adopt(node.start_agent())
+
+    def log():
+        return "".join(path.read_text() for path in Path(node.data, "log").iterdir())
+
+    wait_for("the reload", lambda: '"wal_keep_size" changed' in log())
+    assert '"max_slot_wal_keep_size" changed' not in log() and node.sql("SHOW max_slot_wal_keep_size") == "-1"
+    assert node.sql("SHOW failoverd.max_slot_wal_keep_size").endswith("MB")
 
 
 def test_archive_that_takes_no_wal_is_named(w):

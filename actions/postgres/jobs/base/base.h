@@ -32,6 +32,9 @@ DEFINE_CLEANUP(PGresult *, PQclear)
 /* The physical slots that follow the master; see jobs/slots/slots.h. */
 #define WORK_IS_USER_SLOT_SQL                                                                      \
         "slot_type = 'physical' AND NOT temporary AND slot_name !~ '^(failoverd_|pg_conflict_detection$)'"
+/* The names of slots that failoverd's limit on WAL may invalidate. All others, of any kind, are the users'. */
+#define WORK_LIMITED_SLOTS                                                                         \
+        "^(failoverd_|pg_basebackup_|pg_conflict_detection$|" WORK_DEPOSED_SLOT "$)"
 /* In a data directory that has only this node's own files, after a major upgrade, and waits for a clone. */
 #define WORK_SEED_MARK "failoverd.seed"
 /* How configuration begins that belongs to one node alone. */

@@ -182,6 +182,11 @@ int required_write_new(struct work *w);
 /* The text that the file should have with the administrator's present settings, or NULL if it has it; free() it. */
 char *required_review(const struct work *w);
 
+/* While users have slots, our line for max_slot_wal_keep_size has this name, on which the server does not act. */
+#define REQUIRED_OWN_LIMIT "failoverd.max_slot_wal_keep_size"
+/* Whether it should have that name now. */
+bool required_lifts_limit(const struct work *w);
+
 /* Gives the members' lines and the limits of WAL to a standby that others have made, and that has never been ours. */
 int work_admit_members_once(struct work *w);
 

@@ -1,5 +1,6 @@
 /* The settings that bootstrap writes. Each yields to the administrator's own value if that will do. */
 #include <glob.h>
+#include <regex.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,9 +11,11 @@
 #include "actions/postgres/jobs/config/config.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
+#include "system/io.h"
 
 #define HEAD "# Written by failoverd when the service was made; the same on all members.\n"
 #define YIELDS "# this node has its own: " /* in front of a line */
+#define SLOT_LIMIT "max_slot_wal_keep_size"
 #define WAL_KEPT "256MB" /* pg_rewind needs the WAL back to a checkpoint before the fork */
 
 enum {
@@ -105,6 +108,36 @@ static const struct demand demands[] = {
 
 enum { DEMANDS = sizeof(demands) / sizeof(demands[0]) };
 
+/* --- The limit on slots. It is meant for ours, but the server would apply it to those of users too. */
+
+/* By their directories, so the server need not run. No slot's name has a dot. */
+static bool has_slots_of_users(const struct work *w)
+{
+        _cleanup_(closedirp) DIR *d = opendir(work_file(w, "pg_replslot"));
+        bool has = false;
+        regex_t limited;
+
+        if (regcomp(&limited, "[.]|" WORK_LIMITED_SLOTS, REG_EXTENDED | REG_NOSUB) != 0)
+                return true;
+        for (const struct dirent *e; d && !has && (e = readdir(d));)
+                has = regexec(&limited, e->d_name, 0, NULL, 0) != 0;
+        regfree(&limited);
+        return has;
+}
+
+static bool begins_with(const char *line, const char *name)
+{
+        return strncmp(line, name, strlen(name)) == 0;
+}
+
+/* An administrator who has a lower limit of his own wants one, and lifting ours would put his in force. */
+static bool lifts(const struct work *w, const char *theirs)
+{
+        _cleanup_(freep) char *value = text_setting_value(theirs, SLOT_LIMIT);
+
+        return !(value && is_limit(w, value)) && has_slots_of_users(w);
+}
+
 /* --- What is missing */
 
 static int put_missing(struct work *w, PGconn *conn, bool precautions, struct buffer *b,
@@ -112,6 +145,7 @@ static int put_missing(struct work *w, PGconn *conn, bool precautions, struct bu
 {
         for (const struct demand *d = demands; d < demands + DEMANDS; d++) {
                 _cleanup_(freep) char *value = NULL;
+                const char *name = d->name;
                 size_t n = strlen(missing);
 
                 if (d->is_precaution != precautions)
@@ -119,7 +153,12 @@ static int put_missing(struct work *w, PGconn *conn, bool precautions, struct bu
                 TRY(work_get_setting(w, conn, d->name, &value));
                 if (d->is_met(w, value))
                         continue;
-                text_setting_put(b, d->name, d->value ? d->value : d->make_value(w));
+                if (strcmp(d->name, SLOT_LIMIT) == 0 && b->n > 0 &&
+                    memmem(b->bytes, b->n, REQUIRED_OWN_LIMIT, strlen(REQUIRED_OWN_LIMIT)))
+                        continue;
+                if (strcmp(d->name, SLOT_LIMIT) == 0 && has_slots_of_users(w))
+                        name = REQUIRED_OWN_LIMIT;
+                text_setting_put(b, name, d->value ? d->value : d->make_value(w));
                 snprintf(missing + n, TEXT_SIZE - n, "%s%s is %s", n > 0 ? ", " : "", d->name,
                          value);
         }
@@ -247,10 +286,24 @@ char *required_review(const struct work *w)
         for (line = text; *line && line != end; line = text_next_line(line)) {
                 if (strncmp(line, YIELDS, strlen(YIELDS)) == 0)
                         line += strlen(YIELDS);
-                if (yields(w, line, theirs))
+                if (begins_with(line, REQUIRED_OWN_LIMIT))
+                        line += strlen(REQUIRED_OWN_LIMIT) - strlen(SLOT_LIMIT);
+                if (yields(w, line, theirs)) {
                         buffer_put_text(&b, YIELDS);
+                } else if (begins_with(line, SLOT_LIMIT) && lifts(w, theirs)) {
+                        buffer_put_text(&b, REQUIRED_OWN_LIMIT);
+                        line += strlen(SLOT_LIMIT);
+                }
                 buffer_put(&b, line, (size_t)(text_next_line(line) - line));
         }
         buffer_put(&b, line, strlen(line) + 1);
         return strcmp(text, (const char *)b.bytes) == 0 ? NULL : (char *)TAKE_PTR(b.bytes);
+}
+
+bool required_lifts_limit(const struct work *w)
+{
+        _cleanup_(freep) char *text = required_review(w);
+
+        return (text || file_read(work_file(w, WORK_SHARED_CONF), &text) == 0) &&
+               strstr(text, "\n" REQUIRED_OWN_LIMIT);
 }

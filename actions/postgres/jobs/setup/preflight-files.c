@@ -51,7 +51,7 @@ int preflight_overrides(struct work *w, PGconn *conn)
                     (const char *)list.bytes,
                     is_ours ? "" : ", and synchronous_standby_names unless replication is async");
         TRY(work_get_setting(w, conn, "max_slot_wal_keep_size", &limit));
-        if (is_ours && limit[0] == '-')
+        if (is_ours && limit[0] == '-' && !required_lifts_limit(w))
                 advice_find(
                         VERDICT_WARNING, NULL,
                         "the slot of a dead standby can fill the disk: set max_slot_wal_keep_size");

@@ -153,6 +153,11 @@ int revival_note(struct work *w, const char *data_dir);
 int revival_run(struct work *w, PGconn *conn);
 work_job work_revive_slots;
 
+/* --- work-limit.c */
+
+/* Lifts or restores our max_slot_wal_keep_size, and drops a slot of ours that is beyond the lifted one. */
+work_job work_limit_slots;
+
 /* --- work-slots.c */
 
 /* Keeps the users' physical slots ready: on a standby of order.primary, or without that on the master. */
