@@ -367,7 +367,9 @@ static enum ctl_exit remove_member(struct ctl *c)
                 return exit_status;
         ctl_url_append(path, id, false);
         ask_members(c, "/v1/members", &members);
-        (void)ctl_fetch_status(c); /* without it, the member still refuses what it must */
+        if (!ctl_is_good(&members))
+                return ctl_complain(c, &members); /* the hazards are known only by its name */
+        (void)ctl_fetch_status(c); /* without it, the plan has a hazard */
         plan_consult(&plan, (struct hazard_order){ .verb = "member-remove", .node = name_of(members.body, id) });
         plan_step(&plan, "ask the leader, which may still refuse, to remove member %s", c->options.arguments[1]);
         if (!c->options.keep_certificate)

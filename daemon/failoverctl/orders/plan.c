@@ -12,8 +12,7 @@
 #define HAZARD_PATIENCE (10 * USEC_PER_SEC) /* a failed probe has run again by then */
 #define CONSULT_TIMEOUT (2 * USEC_PER_SEC)
 #define HAZARD_INTERVAL (250 * USEC_PER_MSEC)
-
-enum { ANSWER_PATIENCE_SEC = 30 };
+#define ANSWER_PATIENCE (30 * USEC_PER_SEC)
 
 void plan_step(struct plan *p, const char *format, ...)
 {
@@ -78,6 +77,8 @@ void plan_consult(struct plan *p, struct hazard_order order)
 
         if (!p->is_of_node)
                 order.service = p->c->options.arguments[0];
+        if (!ctl_is_good(&p->c->status))
+                plan_hazard(p, "there is no status, so this cannot be checked");
         hazards = plan_fetch_hazards(p->c, &order);
         json_array_foreach(hazards, i, hazard) {
                 enum hazard_kind kind = hazard_kind(hazard);
@@ -196,17 +197,18 @@ bool ctl_has_operator(const struct ctl *c)
                (foreground <= 0 || foreground == getpgrp());
 }
 
-/* A script under "ssh -t" has a terminal too, and has never needed --yes. So silence is consent. */
-static bool operator_agrees(void)
+/* A script under "ssh -t" has a terminal too, and must not hang. Silence is no consent. */
+static bool operator_agrees(const struct ctl *c)
 {
         struct pollfd input = { .fd = STDIN_FILENO, .events = POLLIN };
+        usec_t patience = MIN(ANSWER_PATIENCE,
+                              c->options.timeout ? c->options.timeout : USEC_INFINITY);
         char line[16];
 
-        fprintf(stderr, "Go on? Type \"yes\" or \"no\"; without an answer, this goes on in %d s: ",
-                ANSWER_PATIENCE_SEC);
-        if (poll(&input, 1, ANSWER_PATIENCE_SEC * 1000) == 0) {
-                fputs("\nfailoverctl: no answer, so going on; --yes skips the question\n", stderr);
-                return true;
+        fputs("Go on? Type \"yes\" or \"no\": ", stderr);
+        if (poll(&input, 1, (int)(patience / USEC_PER_MSEC)) <= 0) {
+                fputs("\nfailoverctl: no answer; --yes skips the question\n", stderr);
+                return false;
         }
         return fgets(line, sizeof(line), stdin) &&
                (strcmp(line, "yes\n") == 0 || strcmp(line, "y\n") == 0);
@@ -247,7 +249,7 @@ enum ctl_exit plan_judge(const struct plan *p)
                 print_steps(p);
         else if (asks && !ctl_is_confirmed(p->c, p->question, p->risk))
                 return CTL_REFUSED;
-        else if (!asks && offers && !operator_agrees())
+        else if (!asks && offers && !operator_agrees(p->c))
                 return ctl_fail(p->c, CTL_REFUSED, "not confirmed, so nothing has changed");
         return CTL_YES;
 }

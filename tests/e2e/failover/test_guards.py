@@ -74,12 +74,11 @@ def test_a_terminal_is_asked_before_a_healthy_standby_goes(lab, pair):
 
 
 @on_postgres
-@pytest.mark.long
-def test_a_script_with_a_terminal_goes_on_without_an_answer(lab, pair):
-    _, standby = pair
-    status, text = at_terminal(standby, "", "maintenance", "begin")
-    assert status == 0 and "no answer" in text and in_maintenance(standby), text
-    standby.ctl("maintenance", "end")
+def test_a_question_without_an_answer_changes_nothing(lab, pair):
+    primary, standby = pair
+    status, text = at_terminal(primary, "", "member", "remove", standby.name, "--timeout", "3s")
+    assert status == 4 and "no answer" in text, text
+    assert len(get(primary, "/v1/members")[1]["members"]) == 3
 
 
 @on_postgres
