@@ -3,7 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <glob.h>
+#include <fnmatch.h>
 #include <inttypes.h>
 #include <libgen.h>
 #include <linux/magic.h>
@@ -54,25 +54,32 @@ int place_find(struct work *w, struct place *ret)
         return 0;
 }
 
+/* Only a name that ends in an epoch is ours: people keep directories such as main.new-schema there too. */
+static bool is_partial_copy(const char *name, const char *data_name)
+{
+        size_t n = strlen(data_name);
+
+        return strncmp(name, data_name, n) == 0 &&
+               fnmatch(".new-+([0-9])", name + n, FNM_EXTMATCH) == 0;
+}
+
 int place_clear(struct work *w, const struct place *p)
 {
-        char pattern[PATH_SIZE + 64];
-        glob_t found = { 0 };
-        int r;
+        const char *slash = strrchr(p->data, '/');
+        const char *parent = work_text("%.*s", slash ? (int)(slash - p->data) + 1 : 0, p->data);
+        _cleanup_(closedirp) DIR *d = opendir(parent);
+        int r = dir_remove(p->made);
 
-        r = dir_remove(p->made);
         if (r < 0)
                 return work_fail_errno(w, r, "cannot remove %s", p->made);
-        snprintf(pattern, sizeof(pattern), "%s.new-*", p->data);
-        if (glob(pattern, 0, NULL, &found) != 0)
-                return 0;
-        for (size_t i = 0; i < found.gl_pathc && r == 0; i++) {
-                r = dir_remove(found.gl_pathv[i]);
-                if (r < 0)
-                        r = work_fail_errno(w, r, "cannot remove %s", found.gl_pathv[i]);
+        for (const struct dirent *e; d && (e = readdir(d));) {
+                const char *path = work_text("%s%s", parent, e->d_name);
+
+                if (is_partial_copy(e->d_name, p->data + strlen(parent)) &&
+                    (r = dir_remove(path)) < 0)
+                        return work_fail_errno(w, r, "cannot remove %s", path);
         }
-        globfree(&found);
-        return r;
+        return 0;
 }
 
 /* A killed program still completes its last system call, which may create a file. */

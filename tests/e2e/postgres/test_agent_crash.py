@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from agents import BIN, USER, Agent, clock, processes_in
-from expect import LIMIT, kill_pids, wait_for
+from expect import LIMIT, kill_pids, run, wait_for
 
 
 @pytest.mark.per_version
@@ -155,10 +155,12 @@ def test_killed_agent_takes_its_programs_along(w):
     os.kill(checkpointer, signal.SIGCONT)
     wait_for("the end of the copying", lambda: one.sql(
         "SELECT count(*) FROM pg_stat_replication WHERE application_name = 'db-2'") == "0")
+    for suffix in "0", "schema":  # of an earlier epoch, and of the user
+        run("install", "-d", "-o", "postgres", two.data + ".new-" + suffix)
     a2 = two.start_agent()
     a2.run("clone", 1, primary=one.member())
     a2.wait_status(state="running", role="standby", streaming=True)
-    assert not glob.glob(two.data + ".new-*")
+    assert glob.glob(two.data + ".new-*") == [two.data + ".new-schema"]
     # Killed while it starts the server: whatever has become of it is found and finished.
     a2.run("demote", 1, mode="fast")
     a2.begin("start", 1)
