@@ -61,6 +61,7 @@
   ansible.builtin.template:
     src: failoverd.conf.j2
     dest: "{{ failoverd_file }}"
+    backup: true  # somebody may have written or edited it by hand
     mode: "0644"
 
 - name: Start failoverd

@@ -12,9 +12,9 @@
     block: "{{ failoverd_pg_hba | join('\n') }}"
     # Only the server can check the rules, and only in their place. It does not start with a bad file.
     validate: >-
-      sh -ec 'cp -p "$1" "$1.before"; cat "$0" >"$1";
+      sh -ec 'cp -p "$1" "$1.failoverd"; cat "$0" >"$1";
       errors=$({{ failoverd_psql }} "$2") || errors="the server does not answer";
-      cp -p "$1.before" "$1"; rm "$1.before"; echo "$errors" >&2; test -z "$errors"'
+      cp -p "$1.failoverd" "$1"; rm "$1.failoverd"; echo "$errors" >&2; test -z "$errors"'
       %s {{ failoverd_hba_file.stdout | quote }}
       "SELECT concat('pg_hba.conf, line ', line_number, ': ', error) FROM pg_hba_file_rules WHERE type IS NULL"
   register: failoverd_hba
