@@ -215,14 +215,17 @@ static enum failover_certainty certainty_of(const struct failover *f, const stru
         if (v->reserved_for == f->config.self && a->departure.trigger != TRIGGER_FAILOVER &&
             missing_of_record(f, v) == 0)
                 return CERTAINTY_HANDOVER;
-        /* N5. A holder that never came to serve has recorded no account of what it took over with. */
-        if (f->tail.is_taken && f->candidacy.served_epoch == v->epoch)
-                return unless(v->reports[v->holder].facts.unflushed, CERTAINTY_HANDOVER, a);
         if (v->holder == f->config.self && !rank_is_behind_record(v, f->config.self))
                 return unless(f->change.unflushed, CERTAINTY_SAME_NODE, a);
-        if (v->reports[v->holder].facts.unflushed[0] || !is_promised(f, v))
+        if (v->reports[v->holder].facts.unflushed[0])
                 return unless(v->reports[v->holder].facts.unflushed, CERTAINTY_NONE, a);
-        return unless(find_gap_in_promise(f, v), CERTAINTY_SYNC, a);
+        if (is_promised(f, v) &&
+            unless(find_gap_in_promise(f, v), CERTAINTY_SYNC, a) == CERTAINTY_SYNC)
+                return CERTAINTY_SYNC;
+        /* N5. A holder that never came to serve has recorded no account of what it took over with. */
+        if (f->tail.is_taken && f->candidacy.served_epoch == v->epoch)
+                return unless("", CERTAINTY_HANDOVER, a);
+        return CERTAINTY_NONE;
 }
 
 static void set_bound(const struct failover *f, const struct failover_view *v,

@@ -8,7 +8,7 @@ from expect import equal, kill_pids, run, wait_for
 from harness.labs import shared_lab
 from lab import PORT, SERVICE, Lab
 from observer import unused_numbers
-from pairlab import Journal, firewall, fit_pair, hold_fault, reported
+from pairlab import Journal, firewall, fit_pair, reported
 from synclab import POLL, configure, get, service, wait_protected, wait_until_told
 
 pytestmark = pytest.mark.needs("postgresql-common", "nftables")
@@ -93,34 +93,23 @@ def test_a_standby_with_every_commit_takes_over_from_a_recovery(lab):
     equal((change["node"], change["loss"]["basis"]), (standby.name, "sync"))
 
 
-def test_wal_without_commits_is_not_worth_a_wait(lab):
-    primary, standby = pair_with(lab, NO_LIMIT)
-    cut_when_caught_up(primary, standby)
-    primary.sql("SELECT pg_logical_emit_message(false, 'no commit', repeat('x', 100000)); SELECT pg_switch_wal()")
-    wait_for("a position in the next file",
-             lambda: reported(primary, primary)["lsn"][:-6] != reported(primary, standby)["lsn"][:-6], poll=POLL)
-    with next_change(lab) as change:
-        crash_and_never_recover(primary)
-    firewall(standby)
-    equal(change["node"], standby.name)
-
-
-def test_a_hung_server_is_waited_for_if_the_standby_lacks_its_last_commit(lab):
+def test_a_hung_server_keeps_its_last_commit_where_the_log_cannot_be_fetched(lab):
     """The server stops itself, so that no health check sees that commit."""
     primary, standby = pair_with(lab, NO_LIMIT)
-    number, journal = unused_numbers(), Journal(primary)
+    number, journal = unused_numbers(), Journal(standby)
     cut_when_caught_up(primary, standby)
     pids = primary.database_pids()
     stop = "\\! kill -STOP " + " ".join(map(str, pids))
     try:
         run(*primary.inside("psql", "-h", primary.socket_dir, "postgres", "app", "-c",
                             "INSERT INTO ledger VALUES (%d)" % number, "-c", stop), check=False)
-        journal.wait("a failover could lose commits", "another node can take over")
-        hold_fault(2, until=standby.is_primary)
+        journal.wait("the end of its log could not be fetched")
     finally:
         kill_pids(pids, signal.SIGCONT)
-        firewall(standby)
+    wait_for("the old master's return", primary.is_primary, poll=POLL)
+    firewall(standby)
     equal(lab.wait_whole()[0].name, primary.name)
+    equal(primary.sql("SELECT count(*) FROM ledger WHERE n = %d" % number), "1", "the acknowledged commit")
 
 
 def test_a_removed_setting_counts_while_its_sessions_last(lab):

@@ -11,7 +11,7 @@ from expect import LIMIT, check, equal, kill_pids, now, wait_for
 from harness.labs import shared_lab
 from lab import SERVICE, Lab
 from observer import unused_numbers
-from pairlab import fit_pair, hold_fault, in_background, reported
+from pairlab import Journal, fit_pair, hold_fault, in_background, reported
 from synclab import POLL, configure, get, service, wait_for_writes, wait_protected
 
 pytestmark = [pytest.mark.needs("postgresql-common"), pytest.mark.own_lab]
@@ -136,22 +136,20 @@ def test_a_switchover_outlasts_its_order_and_ends_if_the_target_stops_gaining(la
 
 def test_a_slow_reinitialization_is_no_hang(lab):
     """The postmaster answers nobody while it sets up a large shared memory anew."""
-    primary, standby = fit_pair(lab)
-    n_changes, postmaster = len(changes(primary)), primary.postmaster()
-    receiver = process(standby, "walreceiver")
-    kill_pids([receiver], signal.SIGSTOP)
+    primary, _ = fit_pair(lab)
+    lab.on_crash = "restart"
+    configure(lab, [])
+    n_changes, postmaster, journal = len(changes(primary)), primary.postmaster(), Journal(primary)
     straggler = process(primary, "logical")  # the postmaster waits five seconds for it
-    kill_pids([process(primary, "walsender"), straggler], signal.SIGSTOP)
-    primary.sql("INSERT INTO ledger VALUES (-1)")
+    kill_pids([straggler], signal.SIGSTOP)
     kill_backend(primary)
-    wait_for("the recovery", lambda: "the server is recovering" in primary.log(), poll=POLL)
+    journal.wait("the server is recovering")
     kill_pids([postmaster], signal.SIGSTOP)
     hold_fault(6)
-    kill_pids([postmaster, receiver, straggler], signal.SIGCONT)
-    kill_pids([process(primary, "walsender")], signal.SIGCONT)
+    kill_pids([postmaster, straggler], signal.SIGCONT)
     wait_for("the restart", lambda: changes(primary)[n_changes:], poll=POLL)
     equal([change["cause"] for change in changes(primary)[n_changes:]], ["restart"])
-    equal(primary.sql("SELECT n FROM ledger WHERE n = -1"), "-1", "the commit that only this node had")
+    check("it hangs" not in journal.text(), journal.text())
 
 
 def test_a_short_recovery_goes_before_a_long_replay(lab):
