@@ -42,6 +42,7 @@ enum fact {
         STRICT_WAITS = 1 << 18, /* a new master would lack standbys to commit */
         IN_FORCE = 1 << 19, /* each commit waits for a standby, which may be unable to take over */
         FENCE_VAGUE = 1 << 20, /* the fence agent reports a suspended machine as off */
+        TAIL = 1 << 21, /* a successor would fetch the end of the log, which has every commit */
 };
 
 enum topic { STOP, WAIT, WAIT_FENCE, WAIT_CLOUD, WAIT_STANDBY, LOSS, TOPICS };
@@ -130,6 +131,8 @@ static const struct rule rules[] = {
 
         { CRASH | SILENT, LOSS, DATABASE | PROMISED, "no_commit", NULL, NULL,
           "no acknowledged commit" },
+        { CRASH, LOSS, DATABASE | TAIL, "unreplicated", NULL, "databases/large.md#waiting-or-failing-over",
+          "no acknowledged commit, unless the end of the log cannot be fetched from {master}, and its recovery outlasts recovery_timeout" },
         { CRASH | SILENT, LOSS, DATABASE | IN_FORCE | NO_SUCCESSOR, "unreplicated", NULL, "reference/problems.md#cannot_fail_over",
           "commits that a standby lacks, but only if you force a failover to it" },
         { CRASH | SILENT, LOSS, DATABASE | SYNC, "unreplicated", NULL, "databases/replication.md#check-that-you-are-protected",
@@ -199,6 +202,7 @@ static unsigned service_facts(const json_t *service)
         const json_t *prospect = json_object_get(service, "can_failover");
         const json_t *replication = json_object_get(service, "replication");
         int64_t candidates = integer_at(prospect, "candidates");
+        const json_t *master = master_node(service);
         bool is_kept = bool_at(service, "master_kept");
 
         return (bool_at(service, "database") ? DATABASE : NO_DATABASE) |
@@ -215,6 +219,10 @@ static unsigned service_facts(const json_t *service)
                             json_array_size(json_object_get(replication, "escapes")) == 0,
                     IN_FORCE) |
                when(bool_at(service, "possible_loss.promised"), PROMISED) |
+               when(bool_at(master, "transfers_tail") && !has_value(master, "unflushed") &&
+                            bool_at(ctl_node_in(service, text_at(prospect, "successor")),
+                                    "transfers_tail"),
+                    TAIL) |
                when(is_at(replication, "mode", "strict") &&
                             candidates <= integer_at(replication, "wanted"),
                     STRICT_WAITS);

@@ -42,7 +42,7 @@ const struct fact fact_table[] = {
         { FACT(upgrade, NUMBER),        .tag = 131, .is_news = true },
         { FACT(upgrade_phase, TEXT),    .tag = 132, .is_news = true },
         { FACT(database_version, NUMBER), .tag = 133, .is_news = true },
-        { FACT(transfers_tail, FLAG),   .tag = 160, .is_news = true, .is_private = true },
+        { FACT(transfers_tail, FLAG),   .tag = 160, .is_news = true },
         { FACT(tail_secret, TEXT),      .tag = 161, .is_news = true, .is_private = true },
         { FACT(working, FLAG),                     .is_news = false },
         { FACT(since_commit, DURATION),            .is_news = false },

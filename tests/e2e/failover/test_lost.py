@@ -121,8 +121,9 @@ def test_loss_is_told_once(lab):
 @pytest.mark.spoils_lab
 @databases("postgres")
 def test_crash_of_the_server_loses_what_the_standby_lacks(lab):
+    """Only if the end of the log cannot be fetched, as through this firewall, and the recovery is too slow."""
     master, standby = fit_pair(lab)
-    configure(lab, ["recovery_timeout = 0s"])  # or a standby that has lagged for a second gets no turn
+    configure(lab, ["recovery_timeout = 0s"])
     catch_up(master, standby)
     predicts(master, "server_crash", "takeover", "unreplicated")
     with losing(master, standby, lambda node: kill_pids([node.postmaster()]), lambda node: None):

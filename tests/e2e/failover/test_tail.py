@@ -12,7 +12,7 @@ from harness.selection import databases
 from lab import SERVICE
 from observer import unused_numbers
 from pairlab import Journal, exit_of, firewall, fit_pair, pick_moment
-from synclab import configure, get, wait_for_writes, wait_protected
+from synclab import configure, get, wait_for_writes, wait_protected, wait_until_told
 
 pytestmark = pytest.mark.needs("nftables")
 
@@ -58,6 +58,7 @@ def check_takeover(lab, primary, standby, writers, journal):
 def test_a_killed_server_loses_no_commit(lab):
     primary, standby = fit_pair(lab)
     journal = Journal(primary)
+    wait_until_told(standby, "unless the end of the log cannot be fetched", "safety", SERVICE)
     writer = write_unreplicated(lab, primary, standby)
     kill_pids([primary.postmaster()])
     check_takeover(lab, primary, standby, [writer], journal)
