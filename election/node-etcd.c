@@ -1,7 +1,7 @@
 /*
  * An external etcd in the place of Raft's elections and replication. Each member still has its own
  * copy of the log. It appends by a compare-and-swap in etcd, and polls for the entries of the
- * others. One transaction is under way at a time. The rules E1 to E12 are in docs/design/leases.md.
+ * others. One transaction is under way at a time. The rules E1 to E12 are in docs/design/etcd.md.
  */
 #include <assert.h>
 #include <errno.h>

@@ -1,6 +1,6 @@
 /*
  * Tells an outage of the quorum from a mere election. After an outage, suspended masters get time
- * to answer before their leases expire: rule S6 in docs/design/leases.md.
+ * to answer before their leases expire: rule S6 in docs/design/gate.md.
  */
 #include "election/node-internal.h"
 

@@ -1,7 +1,7 @@
 /*
  * A member's side of direct renewals. A member that confirms a renewal promises to append no expiry
  * of that lease for a TTL. The promise is kept in memory only. The rules D1 to D8 and the argument
- * for them are in docs/design/leases.md.
+ * for them are in docs/design/renewals.md.
  */
 #include <assert.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /*
  * Two live machines with one identity. The members stay with the boot that they hear, and tell any
- * other one, which then keeps itself out. The rules T1 to T5 are in docs/design/leases.md.
+ * other one, which then keeps itself out. The rules T1 to T5 are in docs/design/data-directory.md.
  */
 #include <assert.h>
 

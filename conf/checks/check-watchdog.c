@@ -1,4 +1,4 @@
-/* The watchdog, and the time that it needs in each release: rule W3 of docs/design/leases.md. */
+/* The watchdog, and the time that it needs in each release: rule W3 of docs/design/fencing.md. */
 #include <string.h>
 
 #include "conf/checks/check.h"

@@ -1,4 +1,4 @@
-/* When a watchdog is fed, starved or disarmed: rules W1 to W3 of docs/design/leases.md. */
+/* When a watchdog is fed, starved or disarmed: rules W1 to W3 of docs/design/fencing.md. */
 #pragma once
 
 #include "election/base/time.h"

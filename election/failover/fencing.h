@@ -1,6 +1,6 @@
 /*
  * Fencing: a successor powers the old master off. The store has one record for each service, which
- * names the last node that may have served it. docs/design/leases.md has the rules, F1 to F7.
+ * names the last node that may have served it. docs/design/fencing.md has the rules, F1 to F7.
  */
 #pragma once
 

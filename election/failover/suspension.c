@@ -1,6 +1,6 @@
 /*
  * A master that cannot renew its lease serves nobody, but keeps its server. It continues only if no
- * other node can have been master meanwhile. docs/design/leases.md has the rules, S1 to S6.
+ * other node can have been master meanwhile. docs/design/gate.md has the rules, S1 to S6.
  */
 #include <assert.h>
 

@@ -1,6 +1,6 @@
 /*
  * Synchronous replication as values: what the administrator wants, what the store says, what a database is told and
- * what it answers. sync.c changes the record, quorum.c judges by it; docs/design/leases.md has the argument.
+ * what it answers. sync.c changes the record, quorum.c judges by it; docs/design/replication.md has the argument.
  */
 #pragma once
 

@@ -1,5 +1,5 @@
 /*
- * Rule E9 of docs/design/leases.md: the master records which members its service does not list, and which
+ * Rule E9 of docs/design/etcd.md: the master records which members its service does not list, and which
  * standbys have long been absent. Those bystanders expire no lease of the service, whatever their
  * own files say, so the master can do without their confirmations.
  */

@@ -1,6 +1,6 @@
 /*
  * "pause --keep-master": a master that needs neither a quorum nor failoverd, because its lease is not
- * expired until it has itself agreed to that again. The rules K1 to K5 are in docs/design/leases.md.
+ * expired until it has itself agreed to that again. The rules K1 to K5 are in docs/design/kept-masters.md.
  */
 #include <inttypes.h>
 #include <stdio.h>

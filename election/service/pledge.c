@@ -1,5 +1,5 @@
 /*
- * Rules P1 to P4 of docs/design/leases.md. Without etcd, a master needs its standby: to confirm its lease
+ * Rules P1 to P4 of docs/design/etcd.md. Without etcd, a master needs its standby: to confirm its lease
  * and, with synchronous replication, its commits. A standby that is about to stop, or that receives
  * nothing, therefore pledges not to take over, and the master does without it.
  */

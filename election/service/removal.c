@@ -1,7 +1,7 @@
 /*
  * A removed service is one that has never had a master, until the operator brings it back: no node
  * takes its lease, closes its database or fences for it. So its block can leave the nodes' files at
- * any time. The rules R1 to R5 are in docs/design/leases.md.
+ * any time. The rules R1 to R5 are in docs/design/kept-masters.md.
  */
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /*
  * A respite gives a master the time to restart failoverd. It is kept as in pause.c, but by a key that
  * expires, so that a machine that never returns is still replaced. The rules K6 to K8 are in
- * docs/design/leases.md.
+ * docs/design/kept-masters.md.
  */
 #include <inttypes.h>
 #include <stdlib.h>

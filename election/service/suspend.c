@@ -1,6 +1,6 @@
 /*
  * What a suspended master needs of the lease: its holder keeps the epoch, and a cluster that has just
- * regained its quorum waits for it. The rules S1 to S6 are in docs/design/leases.md.
+ * regained its quorum waits for it. The rules S1 to S6 are in docs/design/gate.md.
  */
 #include "election/service/service-internal.h"
 

@@ -1,7 +1,7 @@
 /*
  * Suspends a master whose hold has ended, by SIGSTOP. A frozen server acknowledges nothing, so it is as safe
  * as a stopped one, but it can continue with its sessions if the lease is renewed after all. Without a new
- * hold it must never run again, not even to shut down, and is killed. docs/design/leases.md has the rules, S1
+ * hold it must never run again, not even to shut down, and is killed. docs/design/gate.md has the rules, S1
  * to S6.
  */
 #include <assert.h>

@@ -1,4 +1,4 @@
-/* The kernel's gate as something that a service holds. docs/design/leases.md has the rules, G1 to G4. */
+/* The kernel's gate as something that a service holds. docs/design/gate.md has the rules, G1 to G4. */
 #pragma once
 
 #include <jansson.h>

@@ -1,4 +1,4 @@
-/* The machine's watchdog, as something that services hold together. docs/design/leases.md has the rules. */
+/* The machine's watchdog, as something that services hold together. docs/design/fencing.md has the rules. */
 #pragma once
 
 #include <event2/event.h>

@@ -1,6 +1,6 @@
 /*
  * Locks and elections: wait for the turn, run a command during it, and end the command before the
- * turn can be anybody else's. The argument stands in docs/design/leases.md, as do the rules L1 to L12.
+ * turn can be anybody else's. The argument stands in docs/design/store.md, the rules L1 to L12 in leases.md.
  */
 #include <errno.h>
 #include <inttypes.h>

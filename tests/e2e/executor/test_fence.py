@@ -1,4 +1,4 @@
-"""When the executor runs a fence agent, and believes it: rules F2, F4 and F7 of docs/design/leases.md."""
+"""When the executor runs a fence agent, and believes it: rules F2, F4 and F7 of docs/design/fencing.md."""
 import shutil
 
 import pytest

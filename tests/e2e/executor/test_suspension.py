@@ -1,4 +1,4 @@
-"""When the executor refuses to begin or to continue a suspension: rules S1 to S5 of docs/design/leases.md."""
+"""When the executor refuses to begin or to continue a suspension: rules S1 to S5 of docs/design/gate.md."""
 import socket
 
 import pytest

@@ -1,4 +1,4 @@
-"""When the executor feeds, starves and disarms a watchdog: rules W1 to W5 of docs/design/leases.md."""
+"""When the executor feeds, starves and disarms a watchdog: rules W1 to W5 of docs/design/fencing.md."""
 import socket
 
 import pytest

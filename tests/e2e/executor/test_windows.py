@@ -1,4 +1,4 @@
-"""What the executor has in place at the moment when it goes on. The rules are those of docs/design/leases.md."""
+"""What the executor has in place at the moment when it goes on. Rules: docs/design/leases.md and gate.md."""
 import json
 import re
 import socket

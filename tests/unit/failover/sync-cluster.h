@@ -1,6 +1,6 @@
 /*
  * Node 1 becomes the master of three standbys under synchronous replication. The store takes each record, the agent
- * obeys it, and each one is checked against the invariant of docs/design/leases.md.
+ * obeys it, and each one is checked against the invariant of docs/design/replication.md.
  */
 #pragma once
 

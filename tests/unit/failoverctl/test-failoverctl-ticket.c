@@ -1,4 +1,4 @@
-/* What the holder of a lock makes of an answer; see "Locks" in docs/design/leases.md. A thread plays the member. */
+/* What the holder of a lock makes of an answer; see "Locks" in docs/design/store.md. A thread plays the member. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,6 +1,6 @@
 /*
  * What a member agrees to, appends and confirms while expiries are about: rules D2 to D8 of
- * docs/design/leases.md.
+ * docs/design/renewals.md.
  */
 #include "tests/unit/node/lease-bench.h"
 

@@ -1,6 +1,6 @@
 /*
  * With etcd, a master does without the members that it has recorded as bystanders: rule E9 of
- * docs/design/leases.md.
+ * docs/design/etcd.md.
  */
 #include <inttypes.h>
 

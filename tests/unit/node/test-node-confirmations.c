@@ -1,6 +1,6 @@
 /*
  * Whose confirmations extend a lease, and when a renewal goes into the log too. The rules are in
- * docs/design/leases.md.
+ * docs/design/renewals.md.
  */
 #include "tests/unit/node/lease-bench.h"
 

@@ -1,4 +1,4 @@
-/* The copy of a machine that reaches etcd, but no member: rules T3 and T5 of docs/design/leases.md. */
+/* The copy of a machine that reaches etcd, but no member: rules T3 and T5 of docs/design/data-directory.md. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,4 +1,4 @@
-/* When a member must not write to etcd, or take a lease there. The rules are in docs/design/leases.md. */
+/* When a member must not write to etcd, or take a lease there. The rules are in docs/design/etcd.md. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,6 +1,6 @@
 /*
  * A master that is kept without a quorum, and the key that spares its lease: rules K1 to K5 of
- * docs/design/leases.md.
+ * docs/design/kept-masters.md.
  */
 #include "tests/unit/node/lease-bench.h"
 

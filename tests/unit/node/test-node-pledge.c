@@ -1,4 +1,4 @@
-/* A master does without a standby while etcd is away: rules P1 to P4 of docs/design/leases.md. */
+/* A master does without a standby while etcd is away: rules P1 to P4 of docs/design/etcd.md. */
 #include "tests/unit/node/lease-bench.h"
 
 static bool master_relies_on_a_pledge(const struct etcd_bench *e)

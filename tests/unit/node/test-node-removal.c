@@ -1,4 +1,4 @@
-/* A database accepts writes without a lease: rules R1 to R5 of docs/design/leases.md. */
+/* A database accepts writes without a lease: rules R1 to R5 of docs/design/kept-masters.md. */
 #include <stdlib.h>
 
 #include "election/base/memory.h"

@@ -1,6 +1,6 @@
 /*
- * When a suspended master gets its lease back, and how long the others wait for it: rules D9, S3
- * and S6 of docs/design/leases.md.
+ * When a suspended master gets its lease back, and how long the others wait for it: rules S3 and S6
+ * of docs/design/gate.md, and D9 of renewals.md.
  */
 #include "tests/unit/node/lease-bench.h"
 
