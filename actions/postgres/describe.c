@@ -227,6 +227,7 @@ void server_describe(const struct agent *a, struct status *ret)
         else
                 describe_alive(a, ret);
         describe_upgrade(a, ret);
+        unlogged_describe(a, ret);
         ret->facts.passwordless = a->settings.passfile[0] == '\0' &&
                                   !a->settings.own->trusts_members;
 }

@@ -255,6 +255,7 @@ struct server {
         struct fitness fitness;
         struct logical logical;
         struct user_slots user_slots;
+        struct unlogged unlogged;
         struct pause pause;
         struct replay replay;
         struct replay_speed speed; /* of a standby, or of a crash recovery */

@@ -52,6 +52,18 @@ static enum progress checkpoint_work(struct agent *a, struct step *s)
         return stage_work(a, s, work_prepare);
 }
 
+static enum progress checkpoint_find_unlogged(struct agent *a, struct step *s)
+{
+        enum progress progress;
+
+        if (s->fresh)
+                task_reset(a, &unlogged_task); /* its older result must not replace this one */
+        progress = stage_work(a, s, work_find_unlogged);
+        if (progress == STEP_NEXT)
+                unlogged_take(a, &s->found->unlogged);
+        return progress;
+}
+
 static enum progress checkpoint_stages(struct agent *a, struct step *s)
 {
         struct notes *n = s->notes;
@@ -64,6 +76,11 @@ static enum progress checkpoint_stages(struct agent *a, struct step *s)
                 if (n->before_restart)
                         RUN(s, stage_work(a, s, work_check_restart));
                 RUN(s, checkpoint_work(a, s));
+                /* The engine decides by the unlogged tables and logical slots of this moment. */
+                if (!n->before_restart) {
+                        RUN(s, checkpoint_find_unlogged(a, s));
+                        RUN(s, stage_look(a, s));
+                }
                 /* A slot that was created a moment ago has no copy on the target of the switchover yet. */
                 if (s->target[0] != '\0')
                         RUN(s, stage_user_slots(a, s));

@@ -96,13 +96,15 @@ static enum progress stop_at(struct step *s, enum obstacle obstacle)
         return STEP_NEXT;
 }
 
-/* A start as a standby would empty the unlogged tables of a database that was just adopted. */
+/* A start as a standby would empty the unlogged tables of an adopted database, or of the last master. */
 static enum progress promote_start(struct agent *a, struct step *s)
 {
         struct details *d = &s->notes->details;
 
         if (s->fresh)
                 d->adopted_at = a->watch.state == WATCH_NONE ? a->server->adopted_at : 0;
+        if (s->fresh && a->watch.state == WATCH_NONE && s->notes->before_restart)
+                d->adopted_at = unlogged_resume(a);
         if (d->adopted_at == 0)
                 return stage_start(a, s);
         if (s->fresh && promotion_check(a, s) == STEP_FAILED)

@@ -58,6 +58,8 @@ const struct step_kind step_renew = {
 
 static enum progress restart_work(struct agent *a, struct step *s)
 {
+        if (s->fresh && latch_inspects(a))
+                return STEP_AGAIN;
         if (s->fresh)
                 s->notes->was_latched = latch_admit_primary(a, s);
         if (s->fresh && a->watch.state == WATCH_ALIVE)

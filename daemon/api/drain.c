@@ -129,6 +129,7 @@ static void begin(struct api *a, struct http_request *r, const struct form *form
                 order.drain = FAILOVER_DRAIN_STOP;
         order.is_patient = patient && strcmp(patient, "true") == 0;
         order.is_forced = api_is_forced(form);
+        order.accepts_loss = api_accepts_loss(form);
         c = call_new(a, r, on_begun,
                      api_find_hazards(
                              a, &(struct hazard_order){ .verb = order.drain == FAILOVER_DRAIN_STOP

@@ -58,6 +58,8 @@ form_handler api_hazards;
 /* Returns a new array; see hazards_find(). */
 json_t *api_find_hazards(struct api *a, const struct hazard_order *order);
 bool api_is_forced(const struct form *form);
+/* Whether the caller agrees to the hazards with "needs_consent". */
+bool api_accepts_loss(const struct form *form);
 /* Refuses an order because the first of its @hazards needs force=true. */
 void api_reply_hazardous(struct http_request *r, json_t *hazards);
 

@@ -17,13 +17,26 @@ bool api_is_forced(const struct form *form)
         return force && strcmp(force, "true") == 0;
 }
 
+bool api_accepts_loss(const struct form *form)
+{
+        const char *accepts = form_value(form, "accept_loss");
+
+        return accepts && strcmp(accepts, "true") == 0;
+}
+
 void api_reply_hazardous(struct http_request *r, json_t *hazards)
 {
-        api_reply_json(r, 409,
-                       json_pack("{s:o, s:b, s:O}", "error",
-                                 json_sprintf("%s" API_HOW_TO_FORCE,
-                                              hazards_first(hazards, HAZARD_REFUSED)),
-                                 "refused", 1, "hazards", hazards));
+        const char *refusal = hazards_first(hazards, HAZARD_REFUSED);
+        json_auto_t *loss = hazards_to_accept(hazards);
+        json_t *error =
+                refusal ? json_sprintf("%s" API_HOW_TO_FORCE, refusal)
+                        : json_sprintf(
+                                  "%s; to accept that, add --yes, or accept_loss=true in the API",
+                                  json_string_value(loss));
+
+        api_reply_json(
+                r, 409,
+                json_pack("{s:o, s:b, s:O}", "error", error, "refused", 1, "hazards", hazards));
 }
 
 void api_hazards(struct api *a, struct http_request *r, const struct form *form)

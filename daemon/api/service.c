@@ -257,6 +257,14 @@ static void on_ordered(struct call *c, const struct node_effect *answer)
         call_end(c);
 }
 
+/* A dry run only lists the loss, so that its caller can ask for consent. */
+static bool lacks_consent(const struct judged_order *j)
+{
+        json_auto_t *loss = hazards_to_accept(j->hazards);
+
+        return loss && j->order.type == NODE_ORDER_SWITCHOVER && !j->order.accepts_loss && !j->order.is_dry_run;
+}
+
 static void begin_order(struct api *a, struct http_request *r, const struct api_target *t,
                         const struct node_order *order)
 {
@@ -265,7 +273,7 @@ static void begin_order(struct api *a, struct http_request *r, const struct api_
         struct call *c;
 
         *j = (struct judged_order){ .order = *order, .hazards = api_find_hazards(a, &described) };
-        j->is_refused = !order->is_forced && hazards_first(j->hazards, HAZARD_REFUSED);
+        j->is_refused = (!order->is_forced && hazards_first(j->hazards, HAZARD_REFUSED)) || lacks_consent(j);
         j->order.is_dry_run |= j->is_refused;
         c = call_new(a, r, on_ordered, j, judged_order_free);
         if (!c)
@@ -377,6 +385,7 @@ void api_order(struct api *a, struct http_request *r, enum node_order_type verb,
         const char *master = form_value(form, "master");
 
         order.is_forced = api_is_forced(form);
+        order.accepts_loss = api_accepts_loss(form);
         order.master_is_off = verb == NODE_ORDER_BOOTSTRAP && master && strcmp(master, "off") == 0;
         if (master && order.type == verb && !order.master_is_off) {
                 api_reply_error(r, HTTP_BADREQUEST, "use pause?master=keep, pause?master=alone, resume?master=off or bootstrap?master=off");

@@ -97,6 +97,8 @@ static json_t *step_arguments(const struct conf *conf, const struct conf_service
         case FAILOVER_STEP_DEMOTE:
                 return json_pack("{s:s, s:s*, s:o*}", "mode", failover_mode_name(run->mode), "target",
                                  name_of(conf, run->peer), "restart", run->for_restart ? json_true() : NULL);
+        case FAILOVER_STEP_PROMOTE:
+                return json_pack("{s:o*}", "restart", run->for_restart ? json_true() : NULL);
         case FAILOVER_STEP_BEFORE_DEMOTE:
         case FAILOVER_STEP_AFTER_DEMOTE:
         case FAILOVER_STEP_POWER_OFF:

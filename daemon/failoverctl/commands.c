@@ -24,11 +24,12 @@ static const struct ctl_command daily[] = {
           "A majority of the members confirms the answer.\n"
           "Exit status: 0 there is a master, 1 there is none, 3 unknown, because no majority answers." },
         { "switchover", "[SERVICE] [--to NODE] [--at TIME]", "move the master without losing data",
-          1, 1, CTL_OPTION_TO | CTL_OPTION_AT | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_switchover,
+          1, 1, CTL_OPTION_TO | CTL_OPTION_AT | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE | CTL_OPTION_YES, false, true, ctl_switchover,
           "switchover orders --to db2",
           "Without --to, the best candidate becomes master. Waits until it is done, refused or undone. With --at, "
           "the master switches over at that time, unless \"failoverctl cancel\" is run before. With --force, it waits "
-          "neither for clients' work nor for the target's replay, but still loses no commit.\n"
+          "neither for clients' work nor for the target's replay, but still loses no commit. If it would empty "
+          "unlogged tables or lose logical slots, it names them and asks; --yes agrees.\n"
           "Exit status: 0 done, 1 failed and undone, 4 refused for safety, 5 timed out." },
         { "why-not", "[SERVICE] [NODE]", "show which nodes could take over, and why others could not",
           1, 2, 0, false, true, ctl_why_not, "why-not orders",
@@ -73,9 +74,9 @@ static const struct ctl_command moving[] = {
           "Use --master-is-off only if the master really is off. If it is running but cut off, there will be two "
           "masters. Commits that no standby has received are lost." },
         { "drain", "", "switch over all services that this node is master of",
-          0, 0, CTL_OPTION_FOR_STOP | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_drain, "drain --dry-run",
+          0, 0, CTL_OPTION_FOR_STOP | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE | CTL_OPTION_YES, false, true, ctl_drain, "drain --dry-run",
           "Also transfers the cluster's leadership. Waits until it is done, and prints what stays and why. "
-          "--force is as for switchover. Use "
+          "--force and --yes are as for switchover. Use "
           "--for-stop just before failoverd stops: a service that no other node can take over is shut down cleanly; "
           "if the service manager only restarts failoverd, the leases are extended. With --dry-run, it prints "
           "what a stop would do to each service.\n"

@@ -75,6 +75,24 @@ const char *hazards_first(const json_t *list, enum hazard_kind kind)
         return NULL;
 }
 
+json_t *hazards_to_accept(const json_t *list)
+{
+        const json_t *hazard;
+        json_t *all = NULL;
+        size_t i;
+
+        json_array_foreach(list, i, hazard) {
+                json_auto_t *before = NULL;
+
+                if (!bool_at(hazard, "needs_consent"))
+                        continue;
+                before = all;
+                all = json_sprintf("%s%s%s", before ? json_string_value(before) : "",
+                                   before ? "; " : "", text_at(hazard, "text"));
+        }
+        return all;
+}
+
 json_t *hazard_add(const struct hazard_case *c, enum hazard_kind kind, const char *code,
                    const char *format, ...)
 {

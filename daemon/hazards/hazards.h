@@ -52,5 +52,8 @@ enum hazard_kind hazard_kind(const json_t *hazard);
 /* The text of the first in @list that is @kind or graver, or NULL. */
 const char *hazards_first(const json_t *list, enum hazard_kind kind);
 
+/* The text of those in @list with "needs_consent", as a new JSON string; or NULL. */
+json_t *hazards_to_accept(const json_t *list);
+
 /* Why a drain would leave this @service of the status where it is, or NULL. */
 const char *hazards_drain_obstacle(const json_t *service);

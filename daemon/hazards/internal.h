@@ -37,6 +37,8 @@ hazard_rule hazards_of_clone, hazards_of_restart, hazards_of_restart_all;
 
 /* masters.c */
 
+/* Adds what @service would lose in a change of master to the node @to. */
+void hazard_add_costs(const struct hazard_case *c, const json_t *service, const char *to);
 hazard_rule hazards_of_switchover, hazards_of_failover, hazards_of_bootstrap, hazards_of_pause;
 hazard_rule hazards_of_resume, hazards_of_promote, hazards_of_secede, hazards_of_remove;
 

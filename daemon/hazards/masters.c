@@ -18,23 +18,52 @@ static bool is(const char *given, const char *word)
 
 /* --- Moves */
 
+static void needs_consent(json_t *hazard)
+{
+        (void)json_object_set_new(hazard, "needs_consent", json_true());
+}
+
+void hazard_add_costs(const struct hazard_case *c, const json_t *service, const char *to)
+{
+        const json_t *master = hazard_node(service, text_at(service, "holder"));
+        const json_t *target = hazard_node(service, to);
+        const char *name = text_at(service, "name");
+
+        if (target == master)
+                return;
+        if (has_text(master, "unlogged"))
+                needs_consent(
+                        hazard_add(c, HAZARD_LOSS, "unlogged_tables",
+                                   "a change of master empties the unlogged tables of %s (%s)",
+                                   name, text_at(master, "unlogged")));
+        if (has_text(master, "local_slots"))
+                needs_consent(hazard_add(
+                        c, HAZARD_LOSS, "local_slots",
+                        "the logical slots of %s (%s) will not survive a change of master, so their consumers must be resynchronized",
+                        name, text_at(master, "local_slots")));
+        /* A switchover to such a node is refused in any case. */
+        if (target && !is(c->order->verb, "switchover") &&
+            integer_at(target, "failover_slots") < integer_at(master, "failover_slots"))
+                needs_consent(hazard_add(
+                        c, HAZARD_LOSS, "failover_slots",
+                        "not all failover slots of %s are ready on %s, so their consumers may have to be resynchronized",
+                        name, to));
+}
+
 void hazards_of_switchover(const struct hazard_case *c)
 {
         const char *to = c->order->node ? c->order->node
                                         : text_at(c->service, "can_failover.successor");
         const char *unfit = problems_switchover_hazard(c->status, c->order->service, to);
-        const json_t *slots = problems_local_slots(value_at(c->status, "problems"), c->service);
 
         if (unfit && !c->order->is_scheduled)
                 hazard_add(c, HAZARD_OUTAGE, "target_unfit", "%s", unfit);
-        if (slots)
-                hazard_add(c, HAZARD_NOTE, "local_slots", "%s", text_at(slots, "text"));
+        hazard_add_costs(c, c->service, to);
 }
 
 /* A failover to a node that waits for a fence device states that the old master is off (F6). */
 void hazards_of_failover(const struct hazard_case *c)
 {
-        const json_t *slots = problems_local_slots(value_at(c->status, "problems"), c->service);
         const char *victim = text_at(c->service, "fencing.powering_off");
 
         if (victim[0] && is_at(c->service, "holder", c->node))
@@ -42,8 +71,7 @@ void hazards_of_failover(const struct hazard_case *c)
                            "unless %s is off, this can make two masters; also, " LOSS, victim);
         else
                 hazard_add(c, HAZARD_LOSS, "data_loss", LOSS);
-        if (slots)
-                hazard_add(c, HAZARD_NOTE, "local_slots", "%s", text_at(slots, "text"));
+        hazard_add_costs(c, c->service, c->node);
 }
 
 void hazards_of_promote(const struct hazard_case *c)

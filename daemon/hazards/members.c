@@ -88,6 +88,8 @@ void hazards_of_maintenance(const struct hazard_case *c)
                 if (is_at(service, "holder", c->node) && hazards_drain_obstacle(service))
                         hazard_add(c, HAZARD_OUTAGE, "cannot_move", "service %s cannot move: %s",
                                    name, hazards_drain_obstacle(service));
+                else if (is_at(service, "holder", c->node))
+                        hazard_add_costs(c, service, text_at(service, "can_failover.successor"));
                 if (failover_needs(service, c->node))
                         hazard_add(c, HAZARD_WEAKER, "last_standby",
                                    "service %s cannot fail over while %s is in maintenance", name,
@@ -106,6 +108,8 @@ void hazards_of_drain(const struct hazard_case *c)
                 if (is_at(service, "holder", c->node) && hazards_drain_obstacle(service))
                         hazard_add(c, HAZARD_NOTE, "cannot_move", "service %s cannot move: %s",
                                    text_at(service, "name"), hazards_drain_obstacle(service));
+                else if (is_at(service, "holder", c->node))
+                        hazard_add_costs(c, service, text_at(service, "can_failover.successor"));
 }
 
 /* An external etcd has the quorum then. */
@@ -115,6 +119,16 @@ static bool has_last_vote(const struct hazard_case *c)
 
         return !has_value(c->status, "etcd") && has_value(c->status, "raft.quorum_margin") &&
                integer_at(c->status, "raft.quorum_margin") == 0 && is_voter(member);
+}
+
+static bool is_costly(const struct hazard_case *c, const json_t *service)
+{
+        json_auto_t *costs = json_array();
+        struct hazard_case apart = *c;
+
+        apart.list = costs;
+        hazard_add_costs(&apart, service, text_at(service, "can_failover.successor"));
+        return json_array_size(costs) > 0;
 }
 
 static void judge_stop_of_master(const struct hazard_case *c, const json_t *service)
@@ -134,6 +148,11 @@ static void judge_stop_of_master(const struct hazard_case *c, const json_t *serv
                         c, HAZARD_OUTAGE, "shuts_down",
                         "this stop shuts %s down: %s; \"failoverctl pause %s --keep-master\" before a stop keeps it serving",
                         name, obstacle, name);
+        else if (is_costly(c, service))
+                hazard_add(
+                        c, HAZARD_OUTAGE, "awaits_return",
+                        "this stop shuts %s down until this node is back, or recovery_timeout has passed, because a switchover would lose unlogged tables or logical slots; \"failoverctl drain\" before a stop names them, and offers to switch over",
+                        name);
         else
                 hazard_add(c, HAZARD_NOTE, "switches_over",
                            "this stop switches %s over to %s, and its clients must reconnect", name,

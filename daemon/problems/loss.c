@@ -260,6 +260,19 @@ static json_t *answer_for(const struct inquiry *q, const char *node)
         return loss;
 }
 
+/* What replication does not carry is lost even if no commit is. */
+static void add_costs(const json_t *change)
+{
+        json_t *loss = json_object_get(change, "loss");
+
+        if (bool_at(change, "account.emptied"))
+                set_text(loss, "text", "%s Unlogged tables were EMPTIED.", text_at(loss, "text"));
+        if (bool_at(change, "account.stranded"))
+                set_text(loss, "text",
+                         "%s Logical slots were LEFT BEHIND, or their copies were not ready.",
+                         text_at(loss, "text"));
+}
+
 static void judge(const struct inquiry *q)
 {
         json_auto_t *of_holder = answer_for(q, q->holder);
@@ -273,6 +286,7 @@ static void judge(const struct inquiry *q)
                                             is_at(q->change, "node", q->holder))
                                       ? of_master
                                       : of_holder);
+        add_costs(q->change);
 }
 
 void loss_explain(const json_t *changes, const json_t *events)

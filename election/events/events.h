@@ -73,6 +73,7 @@ struct node_order {
         bool is_dry_run; /* only answer whether it would be accepted */
         /* SWITCHOVER, DRAIN, RESTART: despite an outage. MASTER_IS_OFF: although a standby says that it streams */
         bool is_forced;
+        bool accepts_loss; /* SWITCHOVER, DRAIN: of unlogged tables and logical slots */
         bool master_is_off; /* BOOTSTRAP: the last one of a removed service, says the operator */
         size_t service;
         node_id target;

@@ -32,6 +32,7 @@ static enum failover_trigger trigger_of(const struct failover *f, const struct f
                 [MASTER_UPGRADE_READY]        = TRIGGER_RESTART,
                 [MASTER_STOPPED]              = TRIGGER_STOP,
                 [MASTER_OUTDATED]             = TRIGGER_UPGRADE,
+                [MASTER_RESTART_DUE]          = TRIGGER_UPGRADE,
                 [MASTER_OUTRANKED]            = TRIGGER_FAILBACK,
                 [MASTER_UNADDRESSED]          = TRIGGER_ADDRESS,
                 [MASTER_UNHEALTHY]            = TRIGGER_HEALTH,
@@ -145,11 +146,13 @@ static void remember_bypass(struct failover_early *e, const struct failover_view
 
 void account_look(struct failover *f, const struct failover_view *v)
 {
-        const struct failover_report *own = own_report(f, v);
+        const struct failover_report *own = own_report(f, v), *master = &v->reports[v->holder];
         bool is_primary = own->role == FAILOVER_ROLE_PRIMARY &&
                           (own->database == FAILOVER_DATABASE_RUNNING ||
                            own->database == FAILOVER_DATABASE_HUNG);
 
+        if (master->role == FAILOVER_ROLE_PRIMARY && master->database == FAILOVER_DATABASE_RUNNING)
+                f->change.failover_slots = master->facts.failover_slots;
         remember_bypass(&f->early, v);
         /* Of a primary, the fact only says what a crash would do. It outlasts an unclean end. */
         if (!is_primary && own->database != FAILOVER_DATABASE_UNKNOWN)
@@ -247,6 +250,7 @@ static void set_bound(const struct failover *f, const struct failover_view *v,
 
 void account_campaign(struct failover *f, const struct failover_view *v)
 {
+        const struct database_facts *last = &v->reports[v->holder].facts;
         struct failover_account *a = &f->change.account;
 
         /* Our own promotion has failed, so this is still the change from the master before. */
@@ -255,6 +259,10 @@ void account_campaign(struct failover *f, const struct failover_view *v)
         *a = (struct failover_account){ .departure = departure_of_holder(f, v) };
         words_print(a->from, sizeof(a->from), "%s", failover_member(&f->config, v->holder));
         a->certainty = certainty_of(f, v, a);
+        a->has_emptied = cost_last_master_has_unlogged(f, v) && !f->change.starts_in_place;
+        a->has_stranded = v->holder != f->config.self &&
+                          (last->local_slots[0] ||
+                           f->change.failover_slots > own_report(f, v)->facts.failover_slots);
         if (a->certainty == CERTAINTY_NONE)
                 set_bound(f, v, a);
 }

@@ -59,6 +59,8 @@ struct failover_account {
         uint64_t behind;
         bool counts_transactions; /* otherwise bytes */
         usec_t unseen; /* and for how long it can have committed after that; 0: not known */
+        bool has_emptied; /* unlogged tables */
+        bool has_stranded; /* logical slots: they have stayed behind, or their copies were not ready */
 };
 
 const char *failover_trigger_name(enum failover_trigger t);

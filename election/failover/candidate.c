@@ -184,6 +184,31 @@ static bool last_master_recovers(struct failover *f, const struct failover_view 
         return true;
 }
 
+static bool last_master_has_more_to_keep(struct failover *f, const struct failover_view *v)
+{
+        if (!cost_awaits_last_master(f, v))
+                return false;
+        set_waits(f, "for", v->holder, ", the last master, which has unlogged tables or logical slots");
+        return true;
+}
+
+/* The last master is back with less than it had. A standby that has waited for it may not have been heard yet. */
+static bool others_are_unheard(struct failover *f, const struct failover_view *v)
+{
+        struct instant limit = instant_after(f->candidacy.since, 2 * (f->config.report_interval + v->slack));
+
+        if (v->holder != f->config.self || !rank_is_behind_record(v, f->config.self) || instant_reached(limit, v->now))
+                return false;
+        for (unsigned i = 0; i < f->config.n_members; i++) {
+                if (v->reports[f->config.members[i]].known)
+                        continue;
+                set_waits(f, "to hear from", f->config.members[i], ", which may have more data");
+                f->wake = instant_earlier(f->wake, limit);
+                return true;
+        }
+        return false;
+}
+
 /* Whether it is better to leave the lease to somebody who is not there yet. Whoever asks is told for whom. */
 static bool must_wait(struct failover *f, const struct failover_view *v)
 {
@@ -191,7 +216,8 @@ static bool must_wait(struct failover *f, const struct failover_view *v)
 
         f->waits[0] = '\0';
         if (!f->config.has_database || (!last_master_recovers(f, v) && !last_master_may_return(f, v) &&
-                                        !others_may_still_start(f, v)))
+                                        !others_may_still_start(f, v) && !last_master_has_more_to_keep(f, v) &&
+                                        !others_are_unheard(f, v)))
                 return false;
         if (!waited) {
                 failover_note(f, "%s", f->waits);

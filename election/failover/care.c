@@ -141,6 +141,18 @@ static bool is_stopped(const struct failover_report *own)
                own->database == FAILOVER_DATABASE_CRASHED;
 }
 
+/* A start as a standby would empty the unlogged tables of the last master. */
+static bool stays_down(struct failover *f, const struct failover_view *v)
+{
+        struct instant limit = instant_after(v->freed_at, FAILOVER_COLD_WAIT);
+
+        if (v->holder == f->config.self && own_report(f, v)->facts.examining && !instant_reached(limit, v->now)) {
+                f->wake = instant_earlier(f->wake, limit);
+                return true;
+        }
+        return cost_lets_resume(&f->config, v, f->config.self);
+}
+
 /*
  * For a free lease: stop receiving, so that the position is final. A database that is down is
  * started when nobody else can take over, or has not done so for a while; not before, because
@@ -153,6 +165,8 @@ static void prepare_candidate(struct failover *f, const struct failover_view *v)
 
         assert(v->lease == FAILOVER_LEASE_FREE);
         if (is_stopped(own) && v->drain == FAILOVER_DRAIN_STOP)
+                return;
+        if (is_stopped(own) && stays_down(f, v))
                 return;
         if (is_stopped(own)) {
                 struct instant late = instant_after(f->candidacy.since, FAILOVER_COLD_PAUSE);

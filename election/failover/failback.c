@@ -59,6 +59,18 @@ static node_id watch_standbys(struct failover *f, const struct failover_view *v)
         return best;
 }
 
+static bool is_costly(struct failover *f, const struct failover_view *v, node_id target)
+{
+        char cost[FAILOVER_REASON_SIZE];
+        bool was_held_back = f->failback.is_held_back;
+
+        f->failback.is_held_back = cost_of_handover(f, v, target, cost);
+        if (f->failback.is_held_back && !was_held_back)
+                failover_note(f, "not failing back to %s, because %s",
+                              failover_member(&f->config, target), cost);
+        return f->failback.is_held_back;
+}
+
 bool look_at_failback(struct failover *f, const struct failover_view *v)
 {
         struct failover_failback *b = &f->failback;
@@ -81,6 +93,8 @@ bool look_at_failback(struct failover *f, const struct failover_view *v)
                 f->wake = instant_earlier(f->wake, due);
                 return false;
         }
+        if (is_costly(f, v, target))
+                return false;
         b->ready_since[target] = INSTANT_NEVER;
         b->tried_at = v->now;
         b->penalty = b->penalty > 0 ? backoff_next(b->penalty, PENALTY_MAX) : PENALTY_MIN;

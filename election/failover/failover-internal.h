@@ -36,6 +36,8 @@
 #define FAILOVER_PHASE_LIMIT (USEC_PER_SEC * 3600 * 24)
 #define FAILOVER_UPGRADE_SETTLES (15 * USEC_PER_SEC) /* for standbys to stream after its outcome */
 /* until the agent has seen what was done to the database in a pause */
+#define FAILOVER_UPGRADE_RETRY (600 * USEC_PER_SEC) /* after a restart that was refused */
+#define FAILOVER_START_PAUSE (2 * USEC_PER_SEC) /* between the two halves of a restart by others */
 #define FAILOVER_RESUME_PAUSE USEC_PER_SEC
 #define FAILOVER_LAG_MAX ((uint64_t)16 << 20) /* bytes behind, for a switchover to begin */
 #define FAILOVER_LAG_TRANSACTIONS_MAX 10000 /* or transactions */
@@ -61,6 +63,7 @@ enum master_event {
         MASTER_DRAINED, /* another node can take over */
         MASTER_STOPPED, /* nobody can, and failoverd ends here */
         MASTER_RESTART_ORDERED, /* all is ready for it */
+        MASTER_RESTART_DUE, /* the same for new programs, where a hand-over would cost something */
         MASTER_UPGRADE_READY, /* all is ready for the pause of a major upgrade */
         MASTER_UPGRADE_FOUND, /* the process before this one has ended in that pause */
         MASTER_OUTDATED, /* the database runs old programs, and another node can take over */
@@ -135,6 +138,9 @@ void suspension_ended(struct failover *f, const struct failover_view *v,
 bool handover_begin(struct failover *f, const struct failover_view *v, enum handover_reason reason,
                     node_id target, const char *detail);
 /* The only way from FAILOVER_MASTER to FAILOVER_SWITCHING. Returns what happen() does. */
+/* Whether the planned hand-over would lose something that nobody has agreed to lose. */
+bool handover_lacks_consent(const struct failover *f, const struct failover_view *v,
+                            char ret_why[static FAILOVER_REASON_SIZE]);
 bool handover_close(struct failover *f, const struct failover_view *v);
 /* Whoever wanted the hand-over is told that it came to nothing. */
 void handover_end_in_vain(struct failover *f, enum outcome outcome, const char *why);
@@ -198,6 +204,19 @@ static inline bool patience_is_tried(const struct failover *f)
 {
         return f->primary.patient_until.usec != INSTANT_NEVER.usec;
 }
+
+/* cost.c */
+/* Whether @master has unlogged tables whose rows still exist. */
+bool cost_has_unlogged(const struct failover_report *master);
+/* Whether a hand-over to @target, which may be nobody, would lose something. Only then @ret says what. */
+bool cost_of_handover(const struct failover *f, const struct failover_view *v, node_id target,
+                      char ret[static FAILOVER_REASON_SIZE]);
+/* Whether @node may take the free lease with its database down, and start that as the primary. */
+bool cost_lets_resume(const struct failover_config *c, const struct failover_view *v, node_id node);
+/* By its report, or else by the files here. */
+bool cost_last_master_has_unlogged(const struct failover *f, const struct failover_view *v);
+/* Whether this candidate leaves the free lease to the last master for now. */
+bool cost_awaits_last_master(struct failover *f, const struct failover_view *v);
 
 /* outage.c */
 void outage_change_is_complete(struct failover *f);

@@ -257,6 +257,7 @@ struct failover_order {
         node_id target;
         uint64_t id; /* tells it from an order of the same words before */
         bool is_forced; /* a switchover that may cause an outage, but still no loss */
+        bool accepts_loss; /* of unlogged tables and logical slots */
 };
 
 /* The lease that this process holds or held last, as far as a suspension depends on it. */
@@ -317,6 +318,7 @@ struct failover_view {
         struct instant drain_until; /* all should be closed by then */
         bool drain_is_patient; /* that is put off while failover_is_flushing() */
         bool drain_is_forced; /* like a forced switchover */
+        bool drain_accepts_loss; /* likewise */
         struct failover_order order;
         node_id order_from; /* the master when it was given; nobody: not known */
         struct reach_verdicts reach;
@@ -378,7 +380,8 @@ struct failover_effect {
         struct instant deadline;
         enum failover_mode mode;
         enum failover_bootstrap bootstrap;
-        bool for_restart; /* of a checkpoint or a shutdown: the server is to be started again */
+        /* Of a checkpoint or a shutdown: the server is to be started again. Of a promotion: as the primary. */
+        bool for_restart;
         bool is_forced; /* of a checkpoint: clients need not finish, and @peer need only receive */
         bool for_stop; /* of a checkpoint: failoverd is stopping, so clients need not finish */
         const char *history_kind; /* of a move or a note: it is also an event of that kind */
@@ -573,6 +576,8 @@ bool failover_correct_recorded(struct failover_view *v);
 struct upgrade_report failover_upgrade_report(const struct failover *f);
 /* Whether CONDITION_UPGRADE is the case. */
 bool failover_is_upgrading(const struct failover *f, const struct failover_view *v);
+/* Whether CONDITION_AWAITED is the case. */
+bool failover_asks_to_be_awaited(const struct failover *f, const struct failover_view *v);
 /* Whether this standby is being restarted, so that commits should not wait for it. */
 bool failover_is_leaving(const struct failover *f);
 /* for the master to stop waiting for a standby that leaves; one of an earlier version never does */

@@ -68,6 +68,37 @@ bool handover_may_be_vetoed(const struct failover *f, const struct failover_view
                f->handover.reason != HANDOVER_RETURN;
 }
 
+/* The operator reads this as the result of a command. */
+static bool asks_for_consent(const struct failover *f, const struct failover_view *v, node_id target,
+                             char ret_why[static FAILOVER_REASON_SIZE])
+{
+        char cost[FAILOVER_REASON_SIZE];
+
+        if (!cost_of_handover(f, v, target, cost))
+                return false;
+        words_print(ret_why, FAILOVER_REASON_SIZE, "%s%s", cost,
+                    v->drain == FAILOVER_DRAIN_STOP ? "" : "; --yes accepts that");
+        return true;
+}
+
+static bool order_accepts_loss(const struct failover_view *v, node_id target)
+{
+        return v->order.accepts_loss || order_forces(v, target);
+}
+
+bool handover_lacks_consent(const struct failover *f, const struct failover_view *v,
+                            char ret_why[static FAILOVER_REASON_SIZE])
+{
+        const struct failover_handover *h = &f->handover;
+
+        if (h->reason == HANDOVER_ORDER)
+                return !order_accepts_loss(v, h->target) && asks_for_consent(f, v, h->target, ret_why);
+        if (h->reason == HANDOVER_DRAIN)
+                return !v->drain_accepts_loss && asks_for_consent(f, v, h->target, ret_why);
+        return (h->reason == HANDOVER_UPGRADE || h->reason == HANDOVER_FAILBACK) &&
+               cost_of_handover(f, v, h->target, ret_why);
+}
+
 bool failover_carries_order(const struct failover *f)
 {
         return f->handover.is_ordered && (failover_is_preparing(f) || f->state == FAILOVER_SWITCHING);
@@ -100,6 +131,10 @@ bool look_at_order(struct failover *f, const struct failover_view *v)
                                     : target_is_fit(f, v, target, why_not))) {
                 if (!order_may_wait(f, v))
                         end_order(f, &v->order, OUTCOME_REFUSED, "%s", why_not);
+                return false;
+        }
+        if (!order_accepts_loss(v, target) && asks_for_consent(f, v, target, why_not)) {
+                end_order(f, &v->order, OUTCOME_REFUSED, "%s", why_not);
                 return false;
         }
         return handover_begin(f, v, HANDOVER_ORDER, target, "");
@@ -146,8 +181,8 @@ static bool waits_for_reconnection(struct failover *f, const struct failover_vie
 /* One hand-over is tried for each drain: it costs an outage, also where it has to be undone. */
 bool look_at_drain(struct failover *f, const struct failover_view *v)
 {
-        char why_not[FAILOVER_REASON_SIZE] = "the service is in manual mode";
-        bool is_new = f->drain.tried != v->drain_id;
+        char why_not[FAILOVER_REASON_SIZE] = "the service is in manual mode", cost[FAILOVER_REASON_SIZE];
+        bool is_new = f->drain.tried != v->drain_id, has_target, is_costly;
 
         if (f->state != FAILOVER_MASTER || failover_is_preparing(f) || v->drain == FAILOVER_DRAIN_NONE)
                 return false;
@@ -158,23 +193,28 @@ bool look_at_drain(struct failover *f, const struct failover_view *v)
                 return false;
         }
         f->handover.is_ordered = false;
-        if (is_new && may_hand_over(f, v) && target_find(f, v, &f->handover.target, why_not)) {
+        has_target = may_hand_over(f, v) && target_find(f, v, &f->handover.target, why_not);
+        is_costly = !v->drain_accepts_loss &&
+                    (has_target ? asks_for_consent(f, v, f->handover.target, why_not)
+                                : cost_of_handover(f, v, NODE_NOBODY, cost));
+        if (is_new && has_target && !is_costly) {
                 if (waits_for_target(f, v))
                         return false;
                 f->drain.tried = v->drain_id;
                 return handover_begin(f, v, HANDOVER_DRAIN, f->handover.target, "");
         }
-        if (is_new && may_hand_over(f, v) && waits_for_reconnection(f, v))
+        if (is_new && !is_costly && may_hand_over(f, v) && waits_for_reconnection(f, v))
                 return false;
         if (!f->drain.stays[0])
                 set_stays(f, "%s", why_not);
         f->handover.target = NODE_NOBODY;
+        f->drain.costly = is_costly ? v->drain_id : 0;
         return v->drain == FAILOVER_DRAIN_STOP && handover_begin(f, v, HANDOVER_STOP, NODE_NOBODY, f->drain.stays);
 }
 
 /*
  * The old master starts its database with the new programs. Standbys have been restarted before, where they
- * had old ones, too.
+ * had old ones, too. A restart in place keeps clients waiting longer than a hand-over, but loses nothing.
  */
 bool look_at_upgrade(struct failover *f, const struct failover_view *v)
 {
@@ -196,7 +236,15 @@ bool look_at_upgrade(struct failover *f, const struct failover_view *v)
         }
         if (!target_find(f, v, &target, why_not) || v->reports[target].facts.outdated)
                 return false;
-        return handover_begin(f, v, HANDOVER_UPGRADE, target, "");
+        if (!cost_of_handover(f, v, target, why_not))
+                return handover_begin(f, v, HANDOVER_UPGRADE, target, "");
+        if (failover_restart_objection(f, v))
+                return false;
+        f->primary.upgrade_at = instant_after(v->now, FAILOVER_UPGRADE_RETRY);
+        failover_note(f, "the database's binaries were upgraded: restarting it here, because %s", why_not);
+        restart_begin(f, v, false);
+        f->restart.is_for_programs = true;
+        return true;
 }
 
 /* A step may have failed before the hands took it up: then the addresses do not come when their obstacle goes. */
@@ -357,7 +405,11 @@ bool handover_may_be_cancelled(const struct failover *f, const struct failover_v
 bool handover_reconsider(struct failover *f, const struct failover_view *v)
 {
         const char *why = handover_still_serves(f) ? handover_change_of_mind(f, v) : NULL;
+        char cost[FAILOVER_REASON_SIZE];
 
+        if (!why && handover_still_serves(f) && handover_may_be_vetoed(f, v) &&
+            f->change.yielded == FAILOVER_CAUSE_NONE && handover_lacks_consent(f, v, cost))
+                why = cost;
         return why && happen(f, v, MASTER_CALLED_OFF, why);
 }
 

@@ -71,6 +71,7 @@ static void campaign(struct failover *f, const struct failover_view *v)
         assert(v->lease == FAILOVER_LEASE_FREE || v->lease == FAILOVER_LEASE_UNUSED);
         assert(!v->deposed);
         f->change.began = v->freed_at.usec ? v->freed_at : v->now;
+        f->change.starts_in_place = !bootstrap_is_ready(f, v) && cost_lets_resume(&f->config, v, f->config.self);
         if (f->change.cause_code != FAILOVER_CAUSE_FIRST)
                 account_campaign(f, v);
         trial_campaign(f, v);
@@ -94,6 +95,8 @@ static void promote(struct failover *f, const struct failover_view *v)
         assert(holds_lease(v)); /* L11 */
         /* Without a campaign, the process before this one had the lease: was it through with it? */
         f->change.is_resuming = !f->change.cause[0];
+        /* Since the campaign, another node may have had the lease, and been promoted. */
+        f->change.starts_in_place &= v->is_in_turn;
         if (f->change.is_resuming && (is_known_not_to_be_primary(own) || own->facts.crashed_at != 0))
                 set_cause(f, FAILOVER_CAUSE_UNKNOWN, CHANGE_AFTER_RESTART);
         care_drop(f);
@@ -209,7 +212,8 @@ static void restart_by_force(struct failover *f, const struct failover_view *v)
 static void renew(struct failover *f, const struct failover_view *v)
 {
         assert(holds_lease(v) && restart_is_ready(f));
-        set_cause(f, FAILOVER_CAUSE_RESTART, "the operator restarted the database");
+        set_cause(f, FAILOVER_CAUSE_RESTART, "%s",
+                  f->restart.is_for_programs ? "the database was restarted in place" : "the operator restarted the database");
         f->change.began = v->now;
         restart_close(f, v);
         set_deadline(f, v, FAILOVER_RECOVERY_LIMIT);
@@ -314,6 +318,7 @@ static const struct master_rule rules[] = {
         { FAILOVER_MASTER,      MASTER_DRAINED,        hand_over,      FAILOVER_SWITCHING,   "this node is being drained, and another node can take over" },
         { FAILOVER_MASTER,      MASTER_STOPPED,        hand_over,      FAILOVER_SWITCHING,   "failoverd is stopping here, and no other node can take over" },
         { FAILOVER_MASTER,      MASTER_RESTART_ORDERED, renew,         FAILOVER_RESTARTING,  "the operator has requested a restart of the database" },
+        { FAILOVER_MASTER,      MASTER_RESTART_DUE,    renew,          FAILOVER_RESTARTING,  "the database's binaries were upgraded, and it stays the master" },
         { FAILOVER_MASTER,      MASTER_OUTDATED,       hand_over,      FAILOVER_SWITCHING,   "the database's binaries were upgraded, and another node can take over" },
         { FAILOVER_MASTER,      MASTER_OUTRANKED,      hand_over,      FAILOVER_SWITCHING,   "failing back to a node with a higher priority" },
         { FAILOVER_MASTER,      MASTER_UNADDRESSED,    hand_over,      FAILOVER_SWITCHING,   "clients cannot reach this node, and another node can take over" },
@@ -421,7 +426,7 @@ static void move(struct failover *f, const struct failover_view *v, const struct
         if (f->state == FAILOVER_SUSPENDED)
                 suspension_ended(f, v, &moved);
         preparation_moved(f, &moved);
-        if (rule->event != MASTER_RESTART_ORDERED)
+        if (rule->action != renew)
                 restart_moved(f, &moved);
         upgrade_moved(f, v, rule->event);
         if (rule->action)

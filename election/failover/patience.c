@@ -28,6 +28,8 @@ static const char *loss_of(const struct failover *f, const struct failover_view 
         if (own_report(f, v)->facts.local_slots[0] ||
             f->primary.failover_slots > v->reports[other].facts.failover_slots)
                 return "a failover would lose a logical slot";
+        if (cost_has_unlogged(own_report(f, v)))
+                return "a failover would empty unlogged tables";
         return loses_commits(f, v, other) ? "a failover could lose commits" : NULL;
 }
 

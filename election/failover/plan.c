@@ -80,7 +80,9 @@ void plan_run_step(struct failover *f, const struct failover_view *v)
                 deadline = instant_after(v->now, STEP_UNLIMITED);
         f->plan.step = failover_run(f, step, deadline, f->handover.target);
         f->effects[f->n_effects - 1].mode = mode_of(f, step);
-        f->effects[f->n_effects - 1].for_restart = f->restart.stage != RESTART_NONE || leaves_target_behind(f, v, step);
+        f->effects[f->n_effects - 1].for_restart =
+                step == FAILOVER_STEP_PROMOTE ? f->change.starts_in_place
+                                              : f->restart.stage != RESTART_NONE || leaves_target_behind(f, v, step);
 }
 
 /* Only the built-in agents know such a look, and it is pointless if nothing can call the change off. */

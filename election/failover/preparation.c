@@ -135,6 +135,7 @@ static bool is_complete(const struct failover *f, const struct failover_view *v)
 bool look_at_preparation(struct failover *f, const struct failover_view *v)
 {
         struct failover_preparation *p = &f->preparation;
+        char cost[FAILOVER_REASON_SIZE];
         const char *why;
 
         if (!failover_is_preparing(f))
@@ -145,6 +146,10 @@ bool look_at_preparation(struct failover *f, const struct failover_view *v)
         why = f->handover.target == NODE_NOBODY ? NULL : handover_target_trouble(f, v);
         if (why)
                 return preparation_call_off(f, TARGET_LOST, why);
+        if (handover_lacks_consent(f, v, cost)) {
+                end(f, OUTCOME_REFUSED, cost);
+                return true;
+        }
         hurry_for_stop(f, v);
         tell_of_stop(f, v);
         if (is_complete(f, v))

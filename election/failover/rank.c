@@ -153,7 +153,7 @@ static bool fit(const struct failover_config *c, const struct failover_view *v,
                 return !c->observes || observed_is_primary(r, ret->reason);
         if (upgrade_bars(v, r, ret->reason))
                 return false;
-        return database_fit(v, r, ret) && data_fit(c, v, r, ret);
+        return (cost_lets_resume(c, v, ret->node) || database_fit(v, r, ret)) && data_fit(c, v, r, ret);
 }
 
 static bool has_all_commits(const struct failover_config *c, const struct failover_view *v,

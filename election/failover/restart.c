@@ -180,6 +180,7 @@ void restart_begin(struct failover *f, const struct failover_view *v, bool is_fo
         if (f->repair.kind == FAILOVER_STEP_FREEZE) /* an unhealthy database may never answer */
                 care_drop(f);
         f->restart.stage = RESTART_PREPARING;
+        f->restart.is_for_programs = false;
         if (f->state == FAILOVER_MASTER)
                 plan_start(f, v, steps, !serves ? 0 : is_forced ? 2 : 3);
         else if (serves)

@@ -23,6 +23,8 @@ struct failover_change {
         struct failover_account account; /* from the campaign until the history has it */
         char unflushed[FACT_TEXT_SIZE]; /* that fact of the last primary here, after its end */
         bool is_resuming; /* the promotion only continues the mastership of an earlier process */
+        bool starts_in_place; /* it has asked for the lease with a stopped primary */
+        uint64_t failover_slots; /* that the master has last reported */
         bool leads; /* its last mastership is that of a standby cluster, and opens nothing */
 };
 
@@ -159,6 +161,7 @@ struct failover_primary {
         uint64_t failover_slots; /* that it had when it last ran */
         /* a hand-over for new programs is not tried before; NEVER: no need */
         struct instant upgrade_at;
+        struct instant down_since; /* it was stopped cleanly; NEVER: it was not */
         bool was_paused; /* in the last view */
         struct instant resumed_at; /* the service was paused until then */
 };
@@ -187,6 +190,7 @@ struct failover_failback {
         struct instant ready_since[MEMBERS_MAX + 1]; /* by node; NEVER: it is not */
         struct instant tried_at; /* the last one */
         usec_t penalty; /* added to the delay, until a failback has lasted */
+        bool is_held_back; /* by its cost, and the journal says so */
 };
 
 /* What a master has seen of a standby; see standbys.c. */
@@ -291,6 +295,7 @@ struct failover_candidacy {
         struct instant turn_since; /* unchanged since then */
         uint64_t served_epoch; /* the last mastership that we have seen at work */
         uint64_t unheard_epoch; /* its master may have served since we last heard it; otherwise 0 */
+        uint64_t awaited_epoch; /* its master has asked for time to come back */
         bool has_listened; /* this process has looked at the master before */
 };
 
@@ -308,6 +313,7 @@ struct failover_orders {
 struct failover_draining {
         uint64_t tried; /* id of the drain for which a hand-over was begun */
         uint64_t seen; /* id of the last one that found no target */
+        uint64_t costly; /* id of the last stop that has kept the service here for its cost */
         struct instant reconnect_by; /* until then it waits for one to reconnect to etcd */
         char stays[FAILOVER_REASON_SIZE]; /* why the last one left the service here */
 };
@@ -326,6 +332,7 @@ struct failover_restart {
         enum restart_stage stage;
         struct instant leaves_by; /* the end of RESTART_LEAVING, at the latest */
         struct instant down_since;
+        bool is_for_programs; /* nobody has ordered it: they were replaced */
 };
 
 /* What the master does for a major upgrade, in this order. */

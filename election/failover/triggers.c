@@ -160,6 +160,21 @@ static bool must_keep_restarting(const struct failover *f, const struct failover
         return f->state == FAILOVER_RESTARTING && f->config.n_members > 1 && v->drain != FAILOVER_DRAIN_STOP;
 }
 
+/* Whoever has stopped it may be about to start it, and would be told that this has failed. */
+static bool leaves_start_to_others(struct failover *f, const struct failover_view *v)
+{
+        const struct failover_report *own = own_report(f, v);
+        struct instant limit = own->database == FAILOVER_DATABASE_STOPPING
+                                       ? f->primary.patient_until
+                                       : instant_after(f->primary.down_since, FAILOVER_START_PAUSE);
+
+        if ((!f->primary.cost && !cost_has_unlogged(own)) || instant_reached(limit, v->now) ||
+            (own->database != FAILOVER_DATABASE_STOPPING && !own->facts.clean))
+                return false;
+        f->wake = instant_earlier(f->wake, limit);
+        return true;
+}
+
 static bool look_at_database(struct failover *f, const struct failover_view *v)
 {
         const char *trouble = database_trouble(own_report(f, v));
@@ -167,6 +182,10 @@ static bool look_at_database(struct failover *f, const struct failover_view *v)
         if (f->primary.was_paused && !v->paused)
                 f->primary.resumed_at = v->now;
         f->primary.was_paused = v->paused;
+        if (!own_report(f, v)->facts.clean)
+                f->primary.down_since = INSTANT_NEVER;
+        else if (f->primary.down_since.usec == INSTANT_NEVER.usec)
+                f->primary.down_since = v->now;
         patience_look(f, v);
         if ((f->state != FAILOVER_MASTER && !resumes_hung_server(f, v) && !restarts_hung_server(f, v)) ||
             !f->config.has_database)
@@ -179,9 +198,12 @@ static bool look_at_database(struct failover *f, const struct failover_view *v)
                 return false;
         if (!trouble || has_just_resumed(f, v))
                 return false;
+        if (own_report(f, v)->facts.examining && !instant_reached(f->primary.patient_until, v->now))
+                return false; /* it is not known yet what a failover would cost */
         switch (patience_judge(f, v)) {
         case PATIENCE_RESTART:
-                return f->state == FAILOVER_MASTER && happen(f, v, MASTER_DATABASE_RESTARTABLE, trouble);
+                return f->state == FAILOVER_MASTER && !leaves_start_to_others(f, v) &&
+                       happen(f, v, MASTER_DATABASE_RESTARTABLE, trouble);
         case PATIENCE_FAIL_OVER:
                 return happen(f, v, MASTER_DATABASE_LOST, trouble);
         case PATIENCE_WAIT:
@@ -235,7 +257,8 @@ static const struct failover_verdict *verdict_of(const struct failover_verdict *
 
 static bool look_at_restart(struct failover *f, const struct failover_view *v)
 {
-        return restart_is_ready(f) && f->upgrade.task != TASK_PREPARE && happen(f, v, MASTER_RESTART_ORDERED, "");
+        return restart_is_ready(f) && f->upgrade.task != TASK_PREPARE &&
+               happen(f, v, f->restart.is_for_programs ? MASTER_RESTART_DUE : MASTER_RESTART_ORDERED, "");
 }
 
 /* An order to take a free lease, here, where the database does not become fit for it. */

@@ -27,6 +27,7 @@ void service_drain_begin(struct service_node *n, const struct node_event *event)
         n->drain.returned = 0;
         n->drain.reserve = event->order.is_patient ? event->order.length / 2 : 0;
         n->drain.is_forced = event->order.is_forced;
+        n->drain.accepts_loss = event->order.accepts_loss;
         n->drain.began = n->now;
         n->drain.until = instant_after(n->now, event->order.length);
         n->drain.ends_at = instant_after(n->drain.until, NOT_STOPPED);

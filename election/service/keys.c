@@ -13,6 +13,9 @@
 #define DOUBT_MARK " doubt="
 #define CRASH_MARK " crashed"
 #define FORCE_MARK " force"
+#define LOSS_MARK " accept-loss"
+#define EMPTIED_MARK " emptied"
+#define STRANDED_MARK " stranded"
 #define FROM_MARK " from="
 
 void service_key_path(enum service_key key, const char *service,
@@ -52,9 +55,10 @@ void service_order_print(const struct failover_order *order, node_id from,
 
         if (from != NODE_NOBODY)
                 words_print(mark, sizeof(mark), FROM_MARK "%u", from);
-        (void)snprintf(ret, SERVICE_KEY_VALUE_SIZE, "%s %" PRIu64 " %u%s%s",
+        (void)snprintf(ret, SERVICE_KEY_VALUE_SIZE, "%s %" PRIu64 " %u%s%s%s",
                        order->type == FAILOVER_ORDER_FAILOVER ? "failover" : "switchover",
-                       order->epoch, order->target, order->is_forced ? FORCE_MARK : "", mark);
+                       order->epoch, order->target, order->is_forced ? FORCE_MARK : "",
+                       order->accepts_loss ? LOSS_MARK : "", mark);
 }
 
 node_id service_order_parse_from(const char *value)
@@ -82,6 +86,7 @@ bool service_order_parse(const char *value, struct failover_order *ret)
                 return false;
         order.target = (node_id)target;
         order.is_forced = strstr(value, FORCE_MARK);
+        order.accepts_loss = strstr(value, LOSS_MARK);
         *ret = order;
         return true;
 }
@@ -110,8 +115,10 @@ bool service_result_parse(const char *value, struct service_result *ret)
 void service_schedule_print(const struct service_schedule *schedule,
                             char ret[static SERVICE_KEY_VALUE_SIZE])
 {
-        (void)snprintf(ret, SERVICE_KEY_VALUE_SIZE, "%" PRIu64 " %u %" PRIu64 "%s", schedule->epoch,
-                       schedule->target, schedule->wall, schedule->is_forced ? FORCE_MARK : "");
+        (void)snprintf(ret, SERVICE_KEY_VALUE_SIZE, "%" PRIu64 " %u %" PRIu64 "%s%s",
+                       schedule->epoch, schedule->target, schedule->wall,
+                       schedule->is_forced ? FORCE_MARK : "",
+                       schedule->accepts_loss ? LOSS_MARK : "");
 }
 
 bool service_schedule_parse(const char *value, struct service_schedule *ret)
@@ -123,6 +130,7 @@ bool service_schedule_parse(const char *value, struct service_schedule *ret)
             s.target > MEMBERS_MAX)
                 return false;
         s.is_forced = strstr(value, FORCE_MARK);
+        s.accepts_loss = strstr(value, LOSS_MARK);
         *ret = s;
         return true;
 }
@@ -211,13 +219,19 @@ static void print_account(const struct failover_account *a, char *ret, size_t si
                 *bracket = ')'; /* it would end the account */
         words_print(ret, size,
                     ACCOUNT_MARK "%s trigger=%s certainty=%s behind=%" PRIu64 " %s unseen=%" PRIu64
-                                 "%s%s%s] %s",
+                                 "%s%s%s%s%s] %s",
                     name_is_valid(a->from) ? a->from : "?",
                     failover_trigger_name(a->departure.trigger),
                     failover_certainty_name(a->certainty), a->behind,
                     a->counts_transactions ? "transactions" : "bytes", a->unseen,
-                    a->departure.crashed ? CRASH_MARK : "", doubt[0] ? DOUBT_MARK : "", doubt,
+                    a->departure.crashed ? CRASH_MARK : "", a->has_emptied ? EMPTIED_MARK : "",
+                    a->has_stranded ? STRANDED_MARK : "", doubt[0] ? DOUBT_MARK : "", doubt,
                     a->departure.detail);
+}
+
+static bool has_mark(const char *text, const char *end, const char *mark)
+{
+        return memmem(text, (size_t)(end - text), mark, strlen(mark));
 }
 
 /* A name of a later version counts as no trigger, or as no certainty. */
@@ -239,8 +253,9 @@ static void parse_account(const char *text, struct failover_account *ret)
                 if (strcmp(certainty, failover_certainty_name(c)) == 0)
                         a.certainty = c;
         doubt = memmem(text, (size_t)(end - text), DOUBT_MARK, strlen(DOUBT_MARK));
-        a.departure.crashed = memmem(text, (size_t)((doubt ? doubt : end) - text), CRASH_MARK,
-                                     strlen(CRASH_MARK));
+        a.departure.crashed = has_mark(text, doubt ? doubt : end, CRASH_MARK);
+        a.has_emptied = has_mark(text, doubt ? doubt : end, EMPTIED_MARK);
+        a.has_stranded = has_mark(text, doubt ? doubt : end, STRANDED_MARK);
         if (doubt) {
                 doubt += strlen(DOUBT_MARK);
                 words_print(a.doubt, sizeof(a.doubt), "%.*s", (int)(end - doubt), doubt);

@@ -4,7 +4,7 @@
  *
  *      order/SERVICE           TYPE EPOCH TARGET [MARKS]       switchover or failover; a target of 0 is the best node
  *      result/SERVICE          EPOCH ok|failed TEXT            how the last order ended; see base/status/outcome.h
- *      schedule/SERVICE        EPOCH TARGET WALL [force]       a switchover from that mastership at that time
+ *      schedule/SERVICE        EPOCH TARGET WALL [MARKS]       a switchover from that mastership at that time
  *      restart/SERVICE         NODE STAGE TEXT                 asked, running, ok or failed: a restart ordered elsewhere
  *      paused/SERVICE          1|keep|alone                    only while the service is paused
  *      follows/SERVICE         1                               only while the service is a standby cluster
@@ -23,8 +23,8 @@
  *      maintenance/NODE        1                               that member takes no service
  *      restarting/NODE         1|STAMP                         with a TTL: failoverd restarts there; STAMP asks for a respite
  *
- * The MARKS of an order are "force", and "from=NODE" for the master when it was given. The TEXT of a restart that is
- * asked for is "force" or empty.
+ * The MARKS are "force", "accept-loss", and in an order "from=NODE" for the master when it was given. The TEXT of a
+ * restart that is asked for is "force" or empty.
  *
  * The LINEAGE of an upgrade is ID LINKED STRAGGLERS ORIGIN VERSIONS. LAST and ORIGIN are SYSTEM_ID TIMELINE LSN, and
  * VERSIONS are separated by commas. Later versions may add fields before the semicolon.
@@ -34,7 +34,8 @@
  *
  *      TEXT [from=NODE trigger=NAME certainty=NAME behind=NUMBER bytes|transactions unseen=TIME crashed doubt=WHY] DETAIL
  *
- * The word "crashed" is there only after a crash of the database, and "doubt" only if there is one.
+ * The word "crashed" is there only after a crash of the database, and "doubt" only if there is one. It can be
+ * followed by "emptied" for unlogged tables, and "stranded" for logical slots.
  */
 #pragma once
 
@@ -90,7 +91,7 @@ struct service_schedule {
         uint64_t epoch;
         node_id target;
         uint64_t wall; /* since 1970 */
-        bool is_forced;
+        bool is_forced, accepts_loss;
 };
 
 enum service_restart_stage {

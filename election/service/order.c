@@ -237,6 +237,7 @@ static void store_order(struct service_node *n, const struct node_event *event,
         const struct failover_order order = { .type = type,
                                               .epoch = s->view.epoch,
                                               .target = event->order.target,
+                                              .accepts_loss = event->order.accepts_loss,
                                               .is_forced = event->order.is_forced };
         char value[SERVICE_KEY_VALUE_SIZE];
 
@@ -364,6 +365,7 @@ static void store_schedule(struct service_node *n, const struct node_event *even
         const struct service_schedule schedule = { .epoch = s->view.epoch,
                                                    .target = event->order.target,
                                                    .wall = event->order.due,
+                                                   .accepts_loss = event->order.accepts_loss,
                                                    .is_forced = event->order.is_forced };
         char value[SERVICE_KEY_VALUE_SIZE];
 
@@ -394,7 +396,8 @@ static void look_at_schedule(struct service_node *n, size_t service)
         if (!is_void && !s->view.paused && !is_late) {
                 store_order(n,
                             &(struct node_event){
-                                    .order = { .service = service, .target = d->schedule.target, .is_forced = d->schedule.is_forced } },
+                                    .order = { .service = service, .target = d->schedule.target, .is_forced = d->schedule.is_forced,
+                                               .accepts_loss = d->schedule.accepts_loss } },
                             FAILOVER_ORDER_SWITCHOVER);
                 return;
         }

@@ -65,6 +65,8 @@ static unsigned conditions_of(const struct service_node *n, const struct node_se
                 conditions |= CONDITION_NEVER_PROMOTED | CONDITION_NEVER_SYNCHRONOUS;
         if (s->view.drain == FAILOVER_DRAIN_STOP || failover_is_leaving(s->failover))
                 conditions |= CONDITION_LEAVING;
+        if (failover_asks_to_be_awaited(s->failover, &s->view))
+                conditions |= CONDITION_AWAITED;
         if (s->pledge.given.gives_up_sync)
                 conditions |= CONDITION_PLEDGED;
         if (is_restoring(s))

@@ -205,7 +205,7 @@ struct node_drain {
         struct instant began;
         struct instant until; /* all should be closed by then */
         struct instant ends_at; /* nobody has stopped us: as if there had been none */
-        bool is_forced;
+        bool is_forced, accepts_loss;
         bool is_settled;
 };
 

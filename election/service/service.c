@@ -43,6 +43,7 @@ void service_refresh(struct service_node *n, size_t service)
         v->drain_until = n->drain.until;
         v->drain_is_patient = n->drain.reserve > 0;
         v->drain_is_forced = n->drain.is_forced;
+        v->drain_accepts_loss = n->drain.accepts_loss;
         v->deposed = service_is_deposed(n, s);
         v->lease = service_lease_state(n, service);
         v->is_of_other_boot = service_lease_is_of_other_boot(n, l);

@@ -171,7 +171,7 @@ def test_what_is_mentioned_exists(interface, patterns, parts_of):
     (messages, 'fail("run \\"failoverctl rejoin %s\\"");', ["rejoin"]),
     (markdown, "Run `failoverctl -c FILE member\nevict db1`.", ["evict"]),
     (markdown, "Run `pause orders --to db2`.", ["--to"]),
-    (markdown, "Run:\n\n    $ sudo failoverctl switchover orders --yes\n", ["--yes"]),
+    (markdown, "Run:\n\n    $ sudo failoverctl switchover orders --adopt\n", ["--adopt"]),
     (markdown, "Run `failoverctl -o json switchover orders --to db2 --timeout 5s`.", []),
     (markdown, "Run `failoverctl keygen`, `failoverctl kv members`.", ["keygen", "members"]),
     (markdown, "Run `failoverctl auth token passwd`, `failoverctl kv get /a --ttl 5`.", ["passwd", "--ttl"]),

@@ -9,6 +9,7 @@
 #include "actions/agent/work.h"
 #include "actions/postgres/formats/formats.h"
 #include "actions/postgres/own-settings.h"
+#include "election/base/status/facts.h"
 
 /* The primary at the last test commit. As long as this stays the same, it is idle. */
 struct idle_mark {
@@ -97,8 +98,9 @@ struct details {
         bool may_restart; /* and may restart the server for it */
         bool may_be_standby; /* and may take a standby */
         bool has_just_run; /* as the primary, until bootstrap shut it down */
-        /* the checkpoint of an adopted database that is to start as the primary; or 0 */
+        /* the checkpoint of a stopped database that is to start as the primary; or 0 */
         uint64_t adopted_at;
+        uint32_t named; /* the digest of the unlogged tables whose names are known */
         bool in_standby_cluster; /* order.primary is its leader, and a standby itself */
         bool is_stale; /* the data may only seem to be part of order.primary's history */
         bool running; /* the server runs */
@@ -126,6 +128,14 @@ struct logical_findings {
         unsigned n_ready;
 };
 
+struct unlogged_findings {
+        bool is_known; /* otherwise the rest says nothing */
+        bool is_named; /* the server has been asked */
+        uint32_t digest; /* of the names of their files; 0: there are none */
+        char names[FACT_TEXT_SIZE];
+        usec_t took; /* to list the files */
+};
+
 struct findings {
         enum work_cause cause;
         bool wal_is_gone; /* the primary has not kept what this server needs next */
@@ -147,6 +157,7 @@ struct findings {
         bool is_unreachable; /* the job could not log in */
         bool is_reloaded; /* the server has read the service's settings */
         struct logical_findings logical;
+        struct unlogged_findings unlogged;
         struct idle_mark idle;
         char unit[2 * NAME_SIZE]; /* the distribution's for it, without ".service"; or empty */
         char dbname[DBNAME_SIZE]; /* that our connections are to use here, or empty */
@@ -181,8 +192,9 @@ work_job work_check_conf; /* whether a server would start with the files as they
 work_job work_check_restart; /* the same, and what only a running server can find in them */
 work_job work_explain; /* fails with the reason why the server ended */
 work_job work_find_end; /* where the WAL ends behind order.lsn, into control.recovery_end */
+work_job work_find_unlogged; /* a primary's tables of that kind, and keeps_unlogged */
 work_job work_restart; /* starts the server as the primary that it was */
-work_job work_start_adopted; /* the same for its first master, if it is as bootstrap has left it */
+work_job work_start_adopted; /* the same for a promotion, if it is still at details->adopted_at */
 work_job work_preset_sync; /* writes the order of synchronous replication for a stopped server */
 work_job work_recover; /* starts a restored backup that has a target */
 work_job work_tell_recovered; /* tells where its recovery has paused */

@@ -5,7 +5,7 @@
  *
  * The "latch" is a read lease (fcntl(2)) on postmaster.opts. A postmaster writes that file at every start,
  * before it forks the process that looks for standby.signal, and the kernel blocks it there until the lease is
- * given up. Only latch_admit_primary() removes the guard. If anything else ends the wait, such as the death of
+ * given up. Only the step "restart" removes the guard. If anything else ends the wait, such as the death of
  * the agent, or if the file system has no leases, the server starts as a standby.
  */
 #include <fcntl.h>
@@ -74,10 +74,20 @@ static void on_inspected(struct agent *a, const struct work_result *result)
         if (!result->ok || !result->found->keeps_unlogged ||
             !continues_last_primary(&a->server->crash, &result->found->control)) {
                 let_go(l);
-                return;
+        } else {
+                l->state = LATCH_AWAITS_STEP;
+                status_send(a, false);
         }
-        l->state = LATCH_AWAITS_STEP;
-        status_send(a, false);
+        step_poll(a);
+}
+
+/* The step "restart" removes it just before it starts a server. */
+static bool has_guard(const struct agent *a)
+{
+        char path[PATH_SIZE + 32];
+
+        snprintf(path, sizeof(path), "%s/standby.signal", a->settings.data_dir);
+        return access(path, F_OK) == 0;
 }
 
 static void begin_inspection(struct agent *a)
@@ -89,9 +99,9 @@ static void begin_inspection(struct agent *a)
         l->until = instant_after(clock_now(), LATCH_LIMIT);
         watch_look(a); /* the new postmaster has written its pid file */
         l->pid = a->watch.pid;
-        /* A step starts the server in its own way. */
-        if (l->state != LATCH_INSPECTS || a->step || l->pid == 0 || a->watch.foreign ||
-            a->server->view.known ||
+        /* A step starts the server in its own way, but others can be faster than a restart. */
+        if (l->state != LATCH_INSPECTS || (a->step && a->step->type != FAILOVER_STEP_RESTART) ||
+            !has_guard(a) || l->pid == 0 || a->watch.foreign || a->server->view.known ||
             agent_work(a, inspect, &order, LATCH_LIMIT, on_inspected, &l->worker) < 0)
                 let_go(l);
 }
@@ -110,7 +120,8 @@ void latch_look(struct agent *a)
                     is_wanted(a, a->epoch.highest))
                         set(a);
         } else if (!is_wanted(a, l->epoch) ||
-                   (l->state != LATCH_SET && instant_reached(l->until, clock_now()))) {
+                   (l->state != LATCH_SET &&
+                    (instant_reached(l->until, clock_now()) || !has_guard(a)))) {
                 let_go(l);
         } else if (l->state == LATCH_SET && fcntl(l->fd, F_GETLEASE) != F_RDLCK) {
                 begin_inspection(a);
@@ -124,12 +135,20 @@ bool latch_awaits_step(const struct agent *a)
         return l->state == LATCH_AWAITS_STEP && a->watch.pid == l->pid;
 }
 
+bool latch_inspects(struct agent *a)
+{
+        latch_look(a);
+        return a->server->latch.state == LATCH_INSPECTS;
+}
+
 bool latch_admit_primary(struct agent *a, struct step *s)
 {
         char path[PATH_SIZE + 32];
         bool is_admitted;
 
-        latch_look(a);
+        /* Others may yet start it before the step has removed the guard. */
+        if (a->server->latch.state == LATCH_SET && a->watch.state != WATCH_ALIVE)
+                return false;
         snprintf(path, sizeof(path), "%s/standby.signal", a->settings.data_dir);
         /* In the loop, so that the server cannot be let go between the check and the removal. */
         is_admitted = latch_awaits_step(a) && promotion_check(a, s) == STEP_NEXT &&

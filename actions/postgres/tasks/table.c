@@ -50,6 +50,7 @@ const struct task_rule postgres_tasks[] = {
 
         { &environment_task,    ON_RUNNING,  FINISH,   START,    START,    START,     START,     false },
         { &user_slots_task,     ON_ANY_ROLE, FINISH,   FINISH,   FINISH,   FINISH,    FINISH,    false },
+        { &unlogged_task,       ON_OURS,     FINISH,   FINISH,   FINISH,   START,     FINISH,    false },
 
         /* It writes failoverd.conf, like service_apply_task. A checkpoint can take minutes, in which WAL piles up. */
         { &slot_limit_task,     ON_ANY_ROLE, FINISH,   FINISH,   FINISH,   START,     FINISH,    true },

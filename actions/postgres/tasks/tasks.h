@@ -149,8 +149,31 @@ void latch_init(struct agent *a);
 void latch_done(struct agent *a);
 void latch_look(struct agent *a);
 bool latch_awaits_step(const struct agent *a);
+/* Whether a server is held up, and it is not known yet how it is to go on. */
+bool latch_inspects(struct agent *a);
 /* Lets a server that is held up go on. Returns whether it does so as the primary, without the guard. */
 bool latch_admit_primary(struct agent *a, struct step *s);
+
+/* --- unlogged.c: The unlogged tables of the primary, which no standby has. */
+
+enum unlogged_phase { UNLOGGED_NO_LOOK, UNLOGGED_RUNNING, UNLOGGED_STOPPING, UNLOGGED_STOPPED };
+
+struct unlogged {
+        char names[FACT_TEXT_SIZE];
+        uint32_t digest; /* of the files that they are the names for; or 0 */
+        enum unlogged_phase looking,
+                looked; /* of the server, at the last run and the last result */
+        uint64_t lsn; /* at the last run */
+        uint64_t checkpoint; /* of a stopped primary that still has their rows; or 0 */
+        bool was_resumed; /* and has not run since: a second try would keep the standbys waiting */
+};
+
+extern const struct task_kind unlogged_task;
+
+void unlogged_take(struct agent *a, const struct unlogged_findings *found);
+void unlogged_describe(const struct agent *a, struct status *ret);
+/* The stopped server is about to be started as the primary. Returns its checkpoint, or 0 if it cannot be. */
+uint64_t unlogged_resume(struct agent *a);
 
 /* --- idle-slots.c: Slots that do harm, or are of no use any more. */
 

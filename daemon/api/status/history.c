@@ -18,14 +18,16 @@ static json_t *account_json(const struct failover_account *a)
 {
         if (!a->from[0])
                 return NULL;
-        return json_pack("{s:o, s:s, s:o, s:s, s:o, s:s, s:o, s:b, s:o*}", "from",
+        return json_pack("{s:o, s:s, s:o, s:s, s:o, s:s, s:o, s:b, s:o*, s:o*, s:o*}", "from",
                          api_json_string(a->from), "trigger",
                          failover_trigger_name(a->departure.trigger), "detail",
                          api_json_string(a->departure.detail), "certainty",
                          failover_certainty_name(a->certainty), "behind", api_json_u64(a->behind),
                          "unit", a->counts_transactions ? "transactions" : "bytes", "unseen_ms",
                          api_json_msec(a->unseen), "crashed", a->departure.crashed, "doubt",
-                         a->doubt[0] ? api_json_string(a->doubt) : NULL);
+                         a->doubt[0] ? api_json_string(a->doubt) : NULL, "emptied",
+                         a->has_emptied ? json_true() : NULL, "stranded",
+                         a->has_stranded ? json_true() : NULL);
 }
 
 /* NULL if the value is something else. */

@@ -289,6 +289,8 @@ static enum ctl_exit drain(struct draining *d)
                 ctl_url_add(url, "shutdown", "true");
         if (d->c->options.force)
                 ctl_url_add(url, "force", "true");
+        if (d->c->options.yes)
+                ctl_url_add(url, "accept_loss", "true");
         if (d->only[0])
                 ctl_url_add(url, "services", d->only);
         ask_here(d, CTL_POST, url, &a);
@@ -472,9 +474,12 @@ static bool plan_restart(struct draining *d)
 
 static void describe(struct plan *p, const json_t *status)
 {
+        json_auto_t *hazards = plan_fetch_hazards(p->c, &(struct hazard_order){ .verb = "drain" });
+        json_auto_t *loss = hazards_to_accept(hazards);
         const json_t *service;
         size_t i;
 
+        words_print(p->risk, sizeof(p->risk), "%s", loss ? json_string_value(loss) : "");
         json_array_foreach(value_at(status, "services"), i, service) {
                 const char *name = text_at(service, "name");
 
@@ -510,16 +515,34 @@ static enum ctl_exit run_dry(struct ctl *c)
 }
 
 /* A member that does not answer must not hold the stop up. */
-static void warn_of_shutdowns(struct ctl *c)
+static json_t *fetch_hazards(struct ctl *c, const char *verb)
 {
-        json_auto_t *hazards = NULL;
-        const json_t *hazard;
-        size_t i;
-
         ctl_answer_done(&c->status);
         ctl_ask_one(c, 0, &(struct ctl_question){ .path = "/v1/status", .timeout = ABSENCE_MAX },
                     &c->status);
-        hazards = plan_fetch_hazards(c, &(struct hazard_order){ .verb = "stop" });
+        return plan_fetch_hazards(c, &(struct hazard_order){ .verb = verb });
+}
+
+/* Without consent the master keeps such a service, also if the member could not be asked here. */
+static bool is_loss_accepted(struct ctl *c)
+{
+        json_auto_t *hazards = fetch_hazards(c, "drain");
+        json_auto_t *loss = hazards_to_accept(hazards);
+
+        if (!loss)
+                return true;
+        if (c->options.yes && !c->options.json)
+                fprintf(stderr, "failoverctl: warning: %s\n", json_string_value(loss));
+        c->options.yes = ctl_is_confirmed(c, NULL, json_string_value(loss));
+        return c->options.yes;
+}
+
+static void warn_of_shutdowns(struct ctl *c)
+{
+        json_auto_t *hazards = fetch_hazards(c, "stop");
+        const json_t *hazard;
+        size_t i;
+
         json_array_foreach(hazards, i, hazard)
                 if (hazard_kind(hazard) <= HAZARD_OUTAGE)
                         fprintf(stderr, "failoverctl: warning: %s\n", text_at(hazard, "text"));
@@ -547,6 +570,10 @@ enum ctl_exit ctl_drain(struct ctl *c)
                 return CTL_YES;
         if (d.is_stop && !intent.is_restart && !intent.is_shutdown && !c->options.json)
                 warn_of_shutdowns(c);
+        if (!c->options.for_stop && !is_loss_accepted(c))
+                return CTL_REFUSED;
+        if (!c->options.for_stop)
+                d.began = ctl_now(); /* the operator may have taken time to answer */
         d.timeout = timeout_of(c, &intent);
         d.is_shutdown = intent.is_shutdown;
         d.held = json_array();

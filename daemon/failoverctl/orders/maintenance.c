@@ -33,6 +33,7 @@ static enum ctl_exit begin(struct ctl *c)
 
         if (exit_status != CTL_YES || !plan_approve(&p, &exit_status))
                 return exit_status;
+        c->options.yes |= p.risk[0] != '\0'; /* the drain need not ask again */
         exit_status = order_post(c, "/v1/maintenance/begin");
         if (exit_status != CTL_YES)
                 return exit_status;

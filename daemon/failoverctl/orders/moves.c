@@ -223,10 +223,15 @@ static enum ctl_exit move(struct ctl *c, const char *verb,
                 return exit_status;
         if (!plan_approve(&plan, &exit_status))
                 return exit_status;
+        if (plan.risk[0] && c->options.yes && !c->options.json && strcmp(verb, "switchover") == 0)
+                fprintf(stderr, "failoverctl: warning: %s\n", plan.risk);
+        if (plan.risk[0] && !c->options.yes) {
+                w.began = ctl_now(); /* the operator has taken time to answer */
+                c->options.yes = true;
+                order_url_by_options(url, c, verb);
+        }
         if (c->options.at != 0)
                 return schedule(c);
-        if (plan.risk[0] && !c->options.yes)
-                w.began = ctl_now(); /* the operator has taken time to answer */
         if (strcmp(verb, "switchover") == 0)
                 words_print(from, sizeof(from), "%s", text_at(waiting_fetch(&w), "holder"));
         w.before = move_result_number(&w);

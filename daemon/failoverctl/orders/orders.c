@@ -53,6 +53,8 @@ void order_url_by_options(char url[static CTL_URL_SIZE], const struct ctl *c, co
                 ctl_url_add(url, "master", "off");
         if (c->options.force)
                 ctl_url_add(url, "force", "true");
+        if (c->options.yes && strcmp(verb, "switchover") == 0)
+                ctl_url_add(url, "accept_loss", "true");
 }
 
 void order_print_done(const struct ctl *c, const struct ctl_answer *a, const char *done)

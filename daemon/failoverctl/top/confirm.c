@@ -89,12 +89,16 @@ static void draw_obstacle(const struct top *t, struct sheet *s)
 }
 
 /* A view that follows every change asks no questions, so the member's rules are applied to its status here. */
-static void draw_hazards(const struct top *t, struct sheet *s)
+static json_t *find_hazards(const struct top *t)
 {
-        json_auto_t *hazards = hazards_find(t->feed.status, NULL,
-                                            &(struct hazard_order){ .verb = "switchover",
-                                                                    .service = t->order.service,
-                                                                    .node = t->order.target });
+        return hazards_find(t->feed.status, NULL,
+                            &(struct hazard_order){ .verb = "switchover",
+                                                    .service = t->order.service,
+                                                    .node = t->order.target });
+}
+
+static void draw_hazards(const json_t *hazards, struct sheet *s)
+{
         const json_t *hazard;
         size_t i;
 
@@ -107,6 +111,8 @@ static void draw_switchover(const struct top *t, struct sheet *s)
 {
         const json_t *service = top_service(t);
         const json_t *node = ctl_node_in(service, t->order.target);
+        json_auto_t *hazards = find_hazards(t);
+        json_auto_t *loss = hazards_to_accept(hazards);
         char lag[32];
 
         sheet_put(s, CTL_BOLD, "Switch %s over from %s to %s?", t->order.service,
@@ -115,14 +121,15 @@ static void draw_switchover(const struct top *t, struct sheet *s)
         sheet_end_line(s);
         sheet_wrap(
                 s, CTL_PLAIN,
-                bool_at(service, "database")
+                loss ? "Expected loss: see below. The command asks once more."
+                : bool_at(service, "database")
                         ? "Expected loss: none. If the target does not receive everything, the master resumes."
                         : "Expected loss: none. Clients have to reconnect.");
         if (has_value(node, "lag"))
                 sheet_put(s, CTL_PLAIN, "%s is %s behind%s. ", t->order.target,
                           top_print_lag(node, integer_at(node, "lag"), lag), top_replay_note(node));
         sheet_wrap(s, CTL_YELLOW, text_at(node, "reason"));
-        draw_hazards(t, s);
+        draw_hazards(hazards, s);
 }
 
 void top_draw_order(const struct top *t, struct sheet *s)

@@ -36,6 +36,8 @@ const char *condition_name(enum condition condition)
                 return "maintenance";
         case CONDITION_PLEDGED:
                 return "pledged";
+        case CONDITION_AWAITED:
+                return "awaited";
         case CONDITION_AHEAD:
                 return "ahead";
         case CONDITION_BARRED:

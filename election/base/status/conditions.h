@@ -28,7 +28,8 @@ enum condition {
         CONDITION_UPGRADE =
                 1 << 20, /* its database pauses for a major upgrade that runs normally */
         CONDITION_PLEDGED = 1 << 21, /* the master may commit without it, whatever etcd says */
-        CONDITION_LAST = CONDITION_PLEDGED,
+        CONDITION_AWAITED = 1 << 22, /* it stops with unlogged tables or logical slots */
+        CONDITION_LAST = CONDITION_AWAITED,
 };
 
 /*

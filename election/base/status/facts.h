@@ -48,6 +48,10 @@ struct database_facts {
         char progress[FACT_TEXT_SIZE]; /* of a long step, for people */
         char pending_restart[FACT_TEXT_SIZE]; /* the settings that wait for one */
         char local_slots[FACT_TEXT_SIZE]; /* the logical slots that stay on this node */
+        /* the unlogged tables of a primary or a stopped server, until it follows a primary */
+        char unlogged[FACT_TEXT_SIZE];
+        bool resumable; /* it is down, and keeps them if it is next started as the primary */
+        bool examining; /* it stops or has stopped, and the agent has yet to find those two */
         bool awaits_delay; /* a delayed standby does not connect before it has replayed its WAL */
         uint64_t disk_used_permille; /* the engine works it out from disk_size and disk_free */
         uint64_t group_id; /* a hash that all servers of an observed cluster share */

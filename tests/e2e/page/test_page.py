@@ -168,6 +168,16 @@ def test_a_switchover_by_click_needs_rights_and_is_audited(lab):
     page.sees(".steps", "Demote " + master.name, "Promote " + standby.name)
     in_history(lab, "token alice from 10.77.0.60: POST /v1/services/orders/switchover to=%s: accepted" % standby.name)
 
+    standby.sql("CREATE UNLOGGED TABLE carts AS SELECT 1")
+    lab.wait_well()
+    page.click(".orders button", "Switch over", until="dialog[open]")
+    page.sees("dialog", "Accept this loss", "postgres.public.carts")
+    page.sees("dialog .primary:disabled", "Switch over to " + master.name)
+    page.click("dialog label", "Accept this loss", until="dialog .primary:enabled")
+    page.click("dialog .primary", until="dialog [role]")
+    page.sees("dialog", "Done")
+    master.sql("DROP TABLE carts")
+
 
 @in_chromium
 def test_another_site_cannot_send_a_command(lab):

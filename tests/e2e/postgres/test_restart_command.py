@@ -150,3 +150,4 @@ def test_restart_by_hand_in_a_pause_takes_the_files(lab):
              primary.sql("SHOW max_connections", check=False) == connections, poll=0.1)
     equal(lab.wait_whole()[0].name, primary.name, "the primary")
     equal(primary.sql("SELECT count(*) FROM carts"), "1", "rows in an unlogged table")
+    primary.sql("DROP TABLE carts")

@@ -220,16 +220,20 @@ def test_upstream_slot_of_a_standby_cluster_follows_and_its_feedback_does_not_st
     wait_for("the old feedback to go", lambda: old.sql(has_feedback) == "f", poll=0.2)
 
 
-def test_logical_slot_is_named_before_and_after_and_stops_no_switchover(lab):
+def test_logical_slot_is_named_before_and_after_and_a_switchover_needs_consent(lab):
     old, new = fit_pair(lab)
     old.sql("SELECT pg_create_logical_replication_slot('debezium', 'pgoutput')")
     warning = "on %s will not survive a change of master: debezium; use failover slots" % old.name
     wait_for("status to name it", lambda: warning in lab.witness.ctl("status", check=False), poll=0.2)
     said = wait_for("a yes", lambda: re.search("yes, .*\n.*", lab.witness.ctl("can-failover", SERVICE, check=False)))
     check(warning in said[0], said[0])
-    check(warning in lab.witness.ctl("switchover", SERVICE), "switchover says nothing")
+    refusal = lab.witness.ctl("switchover", SERVICE, check=False)
+    check("(debezium) will not survive" in refusal and "--yes" in refusal, refusal)
+    equal(lab.master(), old.name, "the master")
+    lab.witness.ctl("switchover", SERVICE, "--yes")
     equal(lab.master(), new.name, "the master")
     wait_for("the history", lambda: "stayed behind on %s: debezium" % old.name in new.ctl("history", SERVICE), poll=0.2)
+    wait_for("the change's cost", lambda: "slots were LEFT BEHIND" in new.ctl("history", SERVICE), poll=0.2)
     warning = "keep WAL on the standby %s, and nobody reads them: debezium" % old.name
     wait_for("status to name it again", lambda: warning in new.ctl("status", check=False), poll=0.2)
     old.sql("SELECT pg_drop_replication_slot('debezium')")

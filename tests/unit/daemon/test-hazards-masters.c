@@ -2,7 +2,8 @@
 #include "tests/unit/daemon/hazards-examples.h"
 
 /* clang-format off */
-#define SLOTS "'problems': [{'code': 'local_slots', 'service': 's', 'node': 'a', 'text': 'x'}]"
+#define SLOTS "'local_slots': 'x'"
+#define UNLOGGED "'unlogged': 'x'"
 
 static void a_switchover_is_judged_by_its_own_target(void **state)
 {
@@ -13,7 +14,13 @@ static void a_switchover_is_judged_by_its_own_target(void **state)
                 { "",                    TO("b"), .status = PROBLEM("standby_lags") },
                 { "",                    TO("c"), .status = PROBLEM("cannot_promote"), .third = THIRD },
                 { "",                    TO("b"), .status = "'problems': [{'code': 'cannot_promote', 'service': 't', 'node': 'b'}]" },
-                { "note:local_slots",    TO("b"), .status = SLOTS },
+                { "loss:local_slots",    TO("b"), .master = SLOTS },
+                { "",                    TO("b"), .standby = SLOTS },
+                { "loss:unlogged_tables", TO("b"), .master = UNLOGGED },
+                { "loss:unlogged_tables", .order = { .verb = "drain", .node = "a" }, .master = UNLOGGED },
+                { "loss:failover_slots", .order = { .verb = "drain", .node = "a" }, .master = "'failover_slots': 1" },
+                { "",                    .order = { .verb = "drain", .node = "b" }, .master = UNLOGGED },
+                { "outage:awaits_return", .order = { .verb = "stop", .node = "a" }, .master = UNLOGGED },
         };
 
         (void)state;
@@ -29,7 +36,7 @@ static void a_forced_change_of_master_always_needs_a_confirmation(void **state)
                 { "loss:two_masters",                .order = { .verb = "secede" } },
                 { "loss:data_loss",                  REPLACE("follow-clone") },
                 { "loss:data_loss",                  REPLACE("follow-adopt") },
-                { "loss:data_loss note:local_slots", FAILOVER, .status = SLOTS },
+                { "loss:data_loss loss:local_slots", FAILOVER, .master = SLOTS },
                 /* Only an order to the node that waits for a fence device ends that wait. */
                 { "loss:data_loss",                  FAILOVER, .service = "'holder': 'b'" },
                 { "loss:data_loss",                  FAILOVER, .service = "'holder': 'c', 'fencing': {'powering_off': 'a'}" },

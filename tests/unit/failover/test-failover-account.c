@@ -426,7 +426,8 @@ static void a_master_says_what_has_made_it_leave(void **state)
 
                 make_master(&w);
                 w.view.reports[1].conditions = cases[i].conditions;
-                w.view.order = (struct failover_order){ cases[i].order, w.view.epoch, 2, 1, false };
+                w.view.order = (struct failover_order){ cases[i].order, w.view.epoch, 2, 1,
+                                                        false,          false };
                 drain(&w, cases[i].drain);
                 if (failover_is_preparing(w.f))
                         end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 5000);

@@ -96,7 +96,7 @@ static void draw_view(struct world *w)
         v->closed_by.usec = v->now.usec + draw(w, USEC_PER_SEC) - draw(w, USEC_PER_SEC);
         v->order = (struct failover_order){ (enum failover_order_type)draw(w, 3), draw(w, 4),
                                             (node_id)draw(w, MEMBERS_MAX + 1), draw(w, 6),
-                                            draw(w, 2) == 0 };
+                                            draw(w, 2) == 0, false };
         for (unsigned i = 1; i <= 3; i++)
                 draw_report(w, &v->reports[i]);
 }

@@ -150,10 +150,12 @@ static void a_successor_that_waits_tries_again_until_the_operator_decides(void *
         assert_int_equal(w.view.fencing.n_failures, 1);
         end_step(&w, FAILOVER_STEP_POWER_OFF, false, 0);
 
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_FAILOVER, OLD_EPOCH, 1, 5, false };
+        w.view.order =
+                (struct failover_order){ FAILOVER_ORDER_FAILOVER, OLD_EPOCH, 1, 5, false, false };
         look(&w);
         assert_null(find(&w, FAILOVER_FENCING_RECORD));
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_FAILOVER, EPOCH, 1, 6, false };
+        w.view.order =
+                (struct failover_order){ FAILOVER_ORDER_FAILOVER, EPOCH, 1, 6, false, false };
         look(&w);
         commit(&w);
         end_step(&w, FAILOVER_STEP_ADDRESS_ADD, true, 0);
@@ -172,7 +174,8 @@ static void the_operator_ends_a_retry_that_is_running(void **state)
         commit(&w);
         assert_non_null(find_step(&w, FAILOVER_STEP_POWER_OFF));
 
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_FAILOVER, EPOCH, 1, 6, false };
+        w.view.order =
+                (struct failover_order){ FAILOVER_ORDER_FAILOVER, EPOCH, 1, 6, false, false };
         look(&w);
         assert_non_null(find(&w, FAILOVER_CANCEL));
         commit(&w);
@@ -189,7 +192,8 @@ static void a_failover_during_the_first_attempt_waits_for_it_and_succeeds(void *
               FENCING_END_NONE);
         acquire(&w);
         commit(&w);
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_FAILOVER, EPOCH, 1, 6, false };
+        w.view.order =
+                (struct failover_order){ FAILOVER_ORDER_FAILOVER, EPOCH, 1, 6, false, false };
         end_step(&w, FAILOVER_STEP_POWER_OFF, true, 0);
         commit(&w);
         end_step(&w, FAILOVER_STEP_ADDRESS_ADD, true, 0);
@@ -382,7 +386,8 @@ static void a_failover_cuts_no_first_attempt_short(void **state)
         begin(&w, waiting, FENCING_END_NONE);
         acquire(&w);
         commit(&w);
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_FAILOVER, EPOCH, 1, 6, false };
+        w.view.order =
+                (struct failover_order){ FAILOVER_ORDER_FAILOVER, EPOCH, 1, 6, false, false };
         look(&w);
         assert_int_equal(w.effects.n, 0);
         failover_free(w.f);
@@ -391,9 +396,9 @@ static void a_failover_cuts_no_first_attempt_short(void **state)
 static void only_the_command_that_chose_this_node_fails_with_an_attempt_and_only_once(void **state)
 {
         static const struct failover_order orders[] = {
-                { FAILOVER_ORDER_FAILOVER, OLD_EPOCH, 1, 6, false },
-                { FAILOVER_ORDER_FAILOVER, EPOCH, 1, 6, false },
-                { FAILOVER_ORDER_NONE, 0, 0, 0, false },
+                { FAILOVER_ORDER_FAILOVER, OLD_EPOCH, 1, 6, false, false },
+                { FAILOVER_ORDER_FAILOVER, EPOCH, 1, 6, false, false },
+                { FAILOVER_ORDER_NONE, 0, 0, 0, false, false },
         };
 
         (void)state;
@@ -425,7 +430,8 @@ static void a_failover_is_not_called_done_if_the_lease_ends_first(void **state)
         begin(&w, waiting, FENCING_END_NONE);
         acquire(&w);
         commit(&w);
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_FAILOVER, EPOCH, 1, 6, false };
+        w.view.order =
+                (struct failover_order){ FAILOVER_ORDER_FAILOVER, EPOCH, 1, 6, false, false };
         w.view.lease = FAILOVER_LEASE_EARLIER;
         look(&w);
         assert_null(find(&w, FAILOVER_END_ORDER));
@@ -625,7 +631,8 @@ static void a_handover_is_recorded_as_one_although_the_release_is_repeated(void 
         commit(&w);
         end_step(&w, FAILOVER_STEP_ADDRESS_ADD, true, 0);
         w.view.reports[OLD] = (struct failover_report){ .known = true, .heard = w.view.now };
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, EPOCH, OLD, 6, false };
+        w.view.order =
+                (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, EPOCH, OLD, 6, false, false };
         look(&w);
         end_step(&w, FAILOVER_STEP_ADDRESS_REMOVE, true, 0);
         for (unsigned i = 0; i < 3; i++) {

@@ -33,6 +33,7 @@ static const char *const event_names[MASTER_EVENTS] = {
         [MASTER_DRAINED] = "drained",
         [MASTER_STOPPED] = "stopped",
         [MASTER_RESTART_ORDERED] = "restart_ordered",
+        [MASTER_RESTART_DUE] = "restart_due",
         [MASTER_UPGRADE_READY] = "upgrade_ready",
         [MASTER_UPGRADE_FOUND] = "upgrade_found",
         [MASTER_OUTDATED] = "outdated",
@@ -285,7 +286,7 @@ static void standby_freezes_for_a_master_that_closes_but_not_for_a_switchover(vo
         (void)state;
         follow(&w, false);
         w.view.reports[2].state = FAILOVER_RELEASING;
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 10, 1, 100, false };
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 10, 1, 100, false, false };
         look(&w);
         assert_null(find_step(&w, FAILOVER_STEP_FREEZE));
         w.view.order = (struct failover_order){ 0 };
@@ -327,7 +328,7 @@ static void operator_may_take_what_would_lose_too_much(void **state)
         w.view.reports[1] = standby(2, 3000);
         w.view.lease = FAILOVER_LEASE_FREE;
         w.view.freed = 15;
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_FAILOVER, 10, 1, 100, false };
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_FAILOVER, 10, 1, 100, false, false };
         look(&w);
         assert_int_equal(failover_state(w.f), FAILOVER_CAMPAIGNING);
         failover_free(w.f);
@@ -598,7 +599,7 @@ static void switchover_gives_the_lease_only_when_the_target_has_everything(void 
 
         (void)state;
         make_master(&w);
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false };
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false, false };
         look(&w);
         end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 0);
         end_step(&w, FAILOVER_STEP_ADDRESS_REMOVE, true, 0);
@@ -618,7 +619,7 @@ static void switchover_is_undone_when_the_store_has_just_failed(void **state)
         (void)state;
         make_master(&w);
         w.view.is_store_doubted = true;
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false };
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false, false };
         look(&w);
         end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 0);
         end_step(&w, FAILOVER_STEP_ADDRESS_REMOVE, true, 0);
@@ -639,7 +640,7 @@ static void switchover_to_a_node_without_its_hook_is_refused(void **state)
         make_master(&w);
         w.view.reports[2].conditions = CONDITION_PROMOTION_WOULD_FAIL;
         strcpy(w.view.reports[2].checks.problem, "no hook");
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false };
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false, false };
         look(&w);
         assert_int_equal(failover_state(w.f), FAILOVER_MASTER);
         assert_string_equal(find(&w, FAILOVER_END_ORDER)->text,
@@ -653,7 +654,7 @@ static void switchover_is_undone_when_the_target_stays_behind(void **state)
 
         (void)state;
         make_master(&w);
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false };
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false, false };
         look(&w);
         end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 0);
         end_step(&w, FAILOVER_STEP_ADDRESS_REMOVE, true, 0);
@@ -675,7 +676,7 @@ static void switchover_whose_target_is_lost_early_closes_nothing(void **state)
 
         (void)state;
         make_master(&w);
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false };
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false, false };
         look(&w);
         w.view.now.usec += 100 * USEC_PER_MSEC;
         w.view.reports[2].heard = w.view.now;
@@ -695,7 +696,7 @@ static void switchover_whose_target_is_lost_while_closing_is_undone_at_once(void
 
         (void)state;
         make_master(&w);
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false };
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false, false };
         look(&w);
         end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 0);
         end_step(&w, FAILOVER_STEP_ADDRESS_REMOVE, true, 0);
@@ -713,7 +714,7 @@ static void switchover_counts_as_planned_until_it_hangs_or_fails(void **state)
 
         (void)state;
         make_master(&w);
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false };
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false, false };
         look(&w);
         assert_int_equal(failover_planned(w.f, &w.view), 0); /* nothing needs an excuse yet */
         w.view.now = instant_after(w.view.now, 10 * USEC_PER_SEC);
@@ -810,7 +811,7 @@ static void switchover_whose_close_takes_too_long_says_so(void **state)
 
         (void)state;
         make_master(&w);
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false };
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false, false };
         look(&w);
         end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 0);
         end_step(&w, FAILOVER_STEP_ADDRESS_REMOVE, true, 0);
@@ -832,7 +833,7 @@ static void switchover_with_a_late_checkpoint_closes_nothing(void **state)
 
         (void)state;
         make_master(&w);
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false };
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false, false };
         look(&w);
         w.view.now = find_step(&w, FAILOVER_STEP_CHECKPOINT)->deadline;
         w.view.demote_at = instant_after(w.view.now, USEC_PER_SEC);
@@ -849,7 +850,7 @@ static void fail_checkpoint(struct world *w, const char *error)
         struct failover_event event = { .type = FAILOVER_EVENT_STEP_FAILED, .text = error };
 
         make_master(w);
-        w->view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false };
+        w->view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false, false };
         look(w);
         event.id = find_step(w, FAILOVER_STEP_CHECKPOINT)->id;
         failover_step(w->f, &event, &w->view, &w->effects);
@@ -915,7 +916,7 @@ static void switchover_serves_clients_until_the_target_has_caught_up(void **stat
         for (int receives = 0; receives < 2; receives++) {
                 make_master(&w);
                 w.view.reports[1].position.lsn += 100;
-                w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false };
+                w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false, false };
                 look(&w);
                 end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 0);
                 assert_null(find_step(&w, FAILOVER_STEP_ADDRESS_REMOVE));
@@ -936,7 +937,7 @@ static void crash_ends_the_wait_for_the_target(void **state)
         (void)state;
         make_master(&w);
         w.view.reports[1].position.lsn += 100;
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false };
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false, false };
         look(&w);
         end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 0);
         w.view.reports[1].database = FAILOVER_DATABASE_CRASHED;
@@ -953,7 +954,7 @@ static void only_a_drain_hands_over_to_a_node_that_must_still_wait(void **state)
         (void)state;
         make_master(&w);
         w.view.may_acquire_at[2] = instant_after(w.view.now, USEC_PER_SEC);
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false };
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false, false };
         look(&w);
         assert_non_null(strstr(find(&w, FAILOVER_END_ORDER)->text, "only just reconnected"));
         drain(&w, FAILOVER_DRAIN_STOP);
@@ -1235,7 +1236,7 @@ static void hard_shutdown_has_little_time_also_during_a_stop(void **state)
 
         (void)state;
         make_master(&w);
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false };
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false, false };
         look(&w);
         end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 0);
         end_step(&w, FAILOVER_STEP_ADDRESS_REMOVE, true, 0);
@@ -1400,7 +1401,7 @@ static void switchover_to_a_node_that_does_not_stream_is_refused_once(void **sta
         (void)state;
         make_master(&w);
         w.view.reports[2].streaming = false;
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false };
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false, false };
         look(&w);
         assert_int_equal(failover_state(w.f), FAILOVER_MASTER);
         assert_string_equal(find(&w, FAILOVER_END_ORDER)->text,
@@ -1417,7 +1418,7 @@ static void switchover_needs_no_name_of_the_system(void **state)
 
         (void)state;
         make_master(&w);
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false };
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false, false };
         look(&w);
         end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 0);
         end_step(&w, FAILOVER_STEP_ADDRESS_REMOVE, true, 0);
@@ -1436,7 +1437,7 @@ static void second_order_in_the_same_mastership_is_answered_too(void **state)
         (void)state;
         make_master(&w);
         w.view.reports[2].streaming = false;
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false };
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false, false };
         look(&w);
         assert_non_null(find(&w, FAILOVER_END_ORDER));
         look(&w);
@@ -1455,7 +1456,7 @@ static void undone_switchover_is_not_begun_again(void **state)
 
         (void)state;
         make_master(&w);
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false };
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false, false };
         look(&w);
         end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 0);
         w.view.now.usec += 11 * USEC_PER_SEC;
@@ -1483,7 +1484,7 @@ static void order_is_done_only_if_its_target_became_master(void **state)
                 setup(&w);
                 w.view.reports[1] = standby(2, 5000);
                 w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 10, targets[i],
-                                                        100, false };
+                                                        100, false, false };
                 have_lease(&w);
                 look(&w);
                 end_step(&w, FAILOVER_STEP_PROMOTE, true, 0);
@@ -1554,7 +1555,7 @@ static void forced_takeover_by_what_stays_unfit_is_refused(void **state)
         w.view.reports[1].database = FAILOVER_DATABASE_DOWN;
         w.view.lease = FAILOVER_LEASE_FREE;
         w.view.freed = 11;
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_FAILOVER, 10, 1, 100, false };
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_FAILOVER, 10, 1, 100, false, false };
         look(&w);
         assert_int_equal(failover_state(w.f), FAILOVER_CANDIDATE);
         assert_null(find(&w, FAILOVER_END_ORDER));

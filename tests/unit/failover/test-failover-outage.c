@@ -31,7 +31,8 @@ static void take_over(struct world *w, usec_t outage)
         w->view.reports[1] = standby(2, 5000);
         w->view.reports[2] = primary(10, 5000);
         w->view.reports[2].outage = outage;
-        w->view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 10, 1, 100, false };
+        w->view.order =
+                (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 10, 1, 100, false, false };
         pass(w, 0);
         w->view.lease = FAILOVER_LEASE_FREE;
         w->view.reserved_for = 1;

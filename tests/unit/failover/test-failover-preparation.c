@@ -3,7 +3,7 @@
 
 #include "tests/lib/failover-pair.h"
 
-static const struct failover_order order = { FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false };
+static const struct failover_order order = { FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false, false };
 
 static void make_watched_master(struct world *w)
 {
@@ -419,7 +419,8 @@ static void a_master_that_is_back_after_a_reboot_has_not_been_switched_over(void
         (void)state;
         setup(&w);
         w.view.reports[1] = w.view.reports[2] = standby(NODE_NOBODY, 5000);
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 10, 0, 100, false };
+        w.view.order =
+                (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 10, 0, 100, false, false };
         w.view.order_from = 1;
         have_lease(&w);
         look(&w);

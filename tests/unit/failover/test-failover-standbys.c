@@ -295,7 +295,8 @@ static void a_hook_before_a_switchover_does_not_keep_commits_waiting(void **stat
         serve(&c, (struct sync_policy)SYNC(1, CHOSEN), (const unsigned[3]){ 0 });
         c.config.options.hook_limits[FAILOVER_STEP_BEFORE_DEMOTE] = 10 * TTL;
         reload(&c, c.config.options.sync);
-        c.w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, EPOCH, 3, 1, false };
+        c.w.view.order =
+                (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, EPOCH, 3, 1, false, false };
         look(&c.w);
         end_step(&c.w, FAILOVER_STEP_CHECKPOINT, true, START);
         c.traits[0] = APART;

@@ -219,7 +219,8 @@ static void operators_choice_ends_it(void **state)
         struct world *w = suspend(*state);
 
         w->view.lease = FAILOVER_LEASE_FREE;
-        w->view.order = (struct failover_order){ FAILOVER_ORDER_FAILOVER, EPOCH, 2, 1, false };
+        w->view.order =
+                (struct failover_order){ FAILOVER_ORDER_FAILOVER, EPOCH, 2, 1, false, false };
         assert_gives_up(w);
 }
 
@@ -275,7 +276,8 @@ static void failover_ends_it_only_for_another_node_and_a_free_lease(void **state
 {
         struct world *w = suspend(*state);
 
-        w->view.order = (struct failover_order){ FAILOVER_ORDER_FAILOVER, EPOCH, 2, 1, false };
+        w->view.order =
+                (struct failover_order){ FAILOVER_ORDER_FAILOVER, EPOCH, 2, 1, false, false };
         look(w);
         assert_true(failover_may_suspend(w->f));
         w->view.lease = FAILOVER_LEASE_FREE;
@@ -302,9 +304,9 @@ static void request_for_the_lease_is_repeated_after_a_pause(void **state)
 static void new_epoch_refuses_only_an_order_for_the_old_one(void **state)
 {
         static const struct failover_order orders[] = {
-                { FAILOVER_ORDER_NONE, 0, 0, 0, false },
-                { FAILOVER_ORDER_SWITCHOVER, EPOCH + 2, 2, 1, false },
-                { FAILOVER_ORDER_SWITCHOVER, EPOCH + 2, 2, 1, false },
+                { FAILOVER_ORDER_NONE, 0, 0, 0, false, false },
+                { FAILOVER_ORDER_SWITCHOVER, EPOCH + 2, 2, 1, false, false },
+                { FAILOVER_ORDER_SWITCHOVER, EPOCH + 2, 2, 1, false, false },
         };
         struct world *w = *state;
 
@@ -366,8 +368,8 @@ static void switchover_that_has_made_this_master_is_not_refused_afterwards(void 
 {
         struct world *w = suspend(*state);
 
-        w->view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, EPOCH - 1, 1, 1,
-                                                 false };
+        w->view.order =
+                (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, EPOCH - 1, 1, 1, false, false };
         w->f->orders.has_arrived = true;
         hold(w, EPOCH + 5, EPOCH);
         assert_continues(w);

@@ -451,8 +451,9 @@ static void a_switchover_does_not_keep_commits_waiting_for_its_target(void **sta
         (void)state;
         promote_and_choose_the_second(&w, &config);
         answer(&w);
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, w.view.epoch, 2, 100,
-                                                false };
+        w.view.order = (struct failover_order){
+                FAILOVER_ORDER_SWITCHOVER, w.view.epoch, 2, 100, false, false
+        };
         assert_false(writes_after(&w, 0));
         assert_true(failover_is_preparing(w.f));
         assert_true(writes_after(&w, config.ttl));

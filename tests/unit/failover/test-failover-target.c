@@ -41,7 +41,9 @@ static void a_missing_hook_or_slot_bars_a_switchover_but_not_a_drain(void **stat
                                    t->db2->conditions = CONDITION_PROMOTION_WOULD_FAIL)),
                          2);
         assert_int_equal(heir(WITH(ordered, t->own->facts.failover_slots = 1)), 1);
-        assert_int_equal(heir(WITH(drained, t->own->facts.failover_slots = 1)), 2);
+        assert_int_equal(heir(WITH(drained, t->own->facts.failover_slots = 1,
+                                   t->view.drain_accepts_loss = true)),
+                         2);
 }
 
 static bool would_switch_with_lag(struct trio *t, uint64_t n_transactions)

@@ -275,7 +275,7 @@ static void old_version_cannot_be_forced_to_take_over(void **state)
         come_back(&w, FAILOVER_LEASE_FREE);
         w.view.paused = true;
         w.view.has_recorded = false;
-        w.view.order = (struct failover_order){ FAILOVER_ORDER_FAILOVER, 20, 1, 1, true };
+        w.view.order = (struct failover_order){ FAILOVER_ORDER_FAILOVER, 20, 1, 1, true, false };
         look(&w);
         assert_int_equal(failover_state(w.f), FAILOVER_CANDIDATE);
         go_by(&w, 10 * USEC_PER_SEC);

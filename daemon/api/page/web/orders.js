@@ -56,6 +56,21 @@ function obstacleOf(service) {
   return order.answers?.[order.target]?.refusal;
 }
 
+// What the switchover would lose. Consent is given to this very text, so it lapses if that changes.
+const lossToAccept = () => (order.answers?.[order.target]?.hazards ?? [])
+  .filter(hazard => hazard.needs_consent).map(({ text }) => text).join("; ");
+
+function consent() {
+  const text = lossToAccept();
+  const toggle = event => {
+    order.acceptedLoss = event.target.checked ? text : null;
+    redraw();
+  };
+  return h("label", { class: "choice", "data-key": text },
+    h("input", { type: "checkbox", checked: order.acceptedLoss === text, onchange: toggle }),
+    h("span", {}, h("strong", {}, "Accept this loss:"), ` ${text}.`));
+}
+
 const hasLoss = ({ unacknowledged: open }) => open?.losses > 0 || open?.doubts > 0;
 
 export function orderButtons(service) {
@@ -66,10 +81,11 @@ export function orderButtons(service) {
 }
 
 // The master accepts a switchover first, and records its result when it has ended.
-async function switchOver({ name, target }) {
+async function switchOver({ name, target, acceptedLoss }) {
+  const consent = acceptedLoss ? "&accept_loss=true" : "";
   const lastResult = async () => (await ask(servicePath(name, "result"))).result;
   const before = await lastResult();
-  const accepted = await ask(servicePath(name, `switchover?to=${encodeURIComponent(target)}`), { method: "POST" });
+  const accepted = await ask(servicePath(name, `switchover?to=${encodeURIComponent(target)}${consent}`), { method: "POST" });
   for (const end = Date.now() + RESULT_MAX_MS + (accepted.hooks_ms ?? 0); Date.now() < end;) {
     await new Promise(resolve => setTimeout(resolve, RESULT_POLL_MS));
     const result = await lastResult().catch(() => null);
@@ -138,7 +154,8 @@ function explanation(service) {
   return [
     h("fieldset", {}, h("legend", {}, `From ${order.master ?? "no master"} to`),
       order.verdicts?.map(verdict => target(service, verdict))),
-    !obstacleOf(service) && loss(service.database ? "Writes stop until the target has received everything. If it does not, the master resumes."
+    !obstacleOf(service) && lossToAccept() !== "" && consent(),
+    !obstacleOf(service) && !lossToAccept() && loss(service.database ? "Writes stop until the target has received everything. If it does not, the master resumes."
       : "Clients have to reconnect."),
   ];
 }
@@ -148,12 +165,13 @@ export function orderDialog() {
   if (!service) return null;
   const obstacle = obstacleOf(service);
   const hazards = !order.isSent && order.answers?.[order.target]?.hazards || [];
-  const isReady = isCurrent() && !obstacle && (order.verb !== "switchover" || order.target);
+  const isReady = isCurrent() && !obstacle && (order.verb !== "switchover" || order.target) &&
+    (!lossToAccept() || order.acceptedLoss === lossToAccept());
   return h("form", { "data-key": "order", onsubmit: send },
     h("h2", { id: "dialog-title" }, `${LABELS[order.verb]} ${order.verb === "acknowledge" ? "in " : ""}${order.name}${order.isSent ? "" : "?"}`),
     !order.isSent && explanation(service),
     obstacle && h("p", { class: "error obstacle", "aria-live": "polite" }, `Not possible: ${obstacle}.`),
-    hazards.map(({ kind, text }) => h("p", { class: "error", "aria-live": "polite" },
+    hazards.filter(hazard => !hazard.needs_consent).map(({ kind, text }) => h("p", { class: "error", "aria-live": "polite" },
       `${kind === "note" ? "Note" : "Not advisable"}: ${text}.`)),
     order.isSent && !order.error && h("p", { role: "status" }, order.outcome ?? "Under way…"),
     order.error && h("p", { class: "error", role: "alert" }, capital(order.error)),
