@@ -30,6 +30,32 @@ static void read_rows(struct log_event e)
                 abort();
 }
 
+/* An excerpt is a log in which nothing is torn. */
+static void make_excerpt(const uint8_t *bytes, size_t n)
+{
+        const struct log_source file = {
+                .bytes = bytes, .n = n, .hint = n / 2, .may_be_torn = true
+        };
+        struct gtid_list has = { 0 }, nothing = { 0 };
+        struct log_excerpt x = { .has = &has, .size_max = SIZE_MAX };
+        struct log_excerpt again = { .has = &nothing, .size_max = SIZE_MAX };
+        size_t at;
+
+        if (gtid_list_add(&has, "0-1-2") < 0)
+                abort();
+        (void)log_has_all_before(bytes, n, &has); /* any answer will do for these three */
+        (void)log_checksums_match(bytes, n);
+        (void)log_find_rotation(bytes, n, &at);
+        if (log_excerpt_add(&x, &file) == 0 &&
+            (log_excerpt_add(&again, &(struct log_source){ .bytes = x.log.bytes, .n = x.log.n }) <
+                     0 ||
+             again.n_transactions != x.n_transactions))
+                abort();
+        log_excerpt_done(&again);
+        log_excerpt_done(&x);
+        gtid_list_done(&has);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t n)
 {
         struct log_event e = { .body = reader_of(bytes, n) };
@@ -38,6 +64,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t n)
         e.server = reader_get_u32(&e.body);
         read_transactions(e);
         read_rows(e);
+        make_excerpt(bytes, n);
         if (log_tail_find(bytes, n) > n)
                 abort();
         return 0;

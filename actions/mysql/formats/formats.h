@@ -57,6 +57,28 @@ enum group_standing group_judge(const struct group_facts *facts, char ret_reason
 /* A hash of the cluster's present membership, on which all of its servers agree. */
 uint32_t group_id(const struct group_facts *facts);
 
+/* --- gtid-list.c: The transactions that a standby has, however long its history. */
+
+/* Starts zeroed. */
+struct gtid_list {
+        struct gtid_entry *entries;
+        size_t n;
+};
+
+enum gtid_verdict { GTID_MISSING, GTID_DOUBTED, GTID_PRESENT };
+
+void gtid_list_done(struct gtid_list *l);
+
+/* Adds a set as a server prints it. Returns 0 or -EINVAL. */
+int gtid_list_add(struct gtid_list *l, const char *text);
+
+/* Call it in the order of the log: a transaction that is present ends the doubt about earlier ones. */
+enum gtid_verdict gtid_list_judge(struct gtid_list *l, enum gtid_kind kind,
+                                  const struct gtid_range *r);
+
+/* After the last one: whether the standby has other transactions in the place of some. */
+bool gtid_list_has_doubt(const struct gtid_list *l);
+
 /*
  * --- log-event.c: What the events of a binary log say of transactions. MariaDB's are described
  * under "Replication protocol" in its documentation, MySQL's in libs/mysql/binlog/event and
@@ -94,6 +116,50 @@ bool log_event_get_gtid(struct log_event *e, struct gtid_range *ret);
 
 /* Adds the transactions of the files before. Returns false if they cannot be read. */
 bool log_event_add_before(struct log_event *e, struct gtid_set *set);
+
+/* The same, range by range. */
+typedef void log_take_range(enum gtid_kind kind, const struct gtid_range *r, void *userdata);
+bool log_event_each_before(struct log_event *e, log_take_range *take, void *userdata);
+
+/* Only MySQL's: the bytes of the transaction that begins, with this event. 0 if that cannot be read. */
+uint64_t log_event_get_transaction_size(struct log_event e);
+
+/*
+ * --- log-excerpt.c: The whole transactions of a binary log that a standby lacks. The errors are
+ * -ENOKEY for an encrypted file, and -EBADMSG for a damaged one.
+ */
+
+struct log_excerpt {
+        struct gtid_list *has; /* set by the caller, like the next one */
+        size_t size_max;
+        struct buffer log; /* like one file of a binary log */
+        struct gtid_set gtids;
+        uint64_t n_transactions;
+};
+
+struct log_source {
+        const uint8_t *bytes;
+        size_t n;
+        size_t hint; /* the standby believes that it has applied the file up to here; or 0 */
+        bool may_be_torn; /* it is the last file */
+};
+
+void log_excerpt_done(struct log_excerpt *x);
+
+/*
+ * Adds the next file. Also returns -EFBIG, or -ENOTSUP for an event that an applier could not get
+ * past. @x is of no use after an error.
+ */
+int log_excerpt_add(struct log_excerpt *x, const struct log_source *file);
+
+/* Returns 1 if nothing of the files before this one is missing in @has, 0, or an error. */
+int log_has_all_before(const uint8_t *bytes, size_t n, struct gtid_list *has);
+
+/* For an excerpt. In a file that a server has open, the checksum of the first event does not match. */
+bool log_checksums_match(const uint8_t *bytes, size_t n);
+
+/* Where the last event of a closed file without transactions begins. Returns -ENOENT for another file. */
+int log_find_rotation(const uint8_t *bytes, size_t n, size_t *ret);
 
 /* --- log-tail.c: A torn transaction at the end of a file of MariaDB's binary log. */
 

@@ -132,7 +132,52 @@ bool log_event_get_gtid(struct log_event *e, struct gtid_range *ret)
         return !r->failed && ret->last > 0;
 }
 
-static bool add_mariadb(struct reader *r, struct gtid_set *set)
+/* Behind the tag come two numbers for the parallel applier, and one or two times. */
+static uint64_t get_tagged_size(struct reader *r)
+{
+        enum { SIZE = 8 };
+
+        while (!r->failed) {
+                uint64_t field = get_number(r), value = get_number(r);
+
+                if (field >= SIZE)
+                        return field == SIZE ? value : 0;
+        }
+        return 0;
+}
+
+/* The same fields with fixed sizes. The highest bit of a time says that another one follows. */
+static uint64_t get_plain_size(struct reader *r)
+{
+        enum { CLOCK_SIZE = 17, TIME_SIZE = 7, TWO_BYTES = 252, THREE_BYTES = 253 };
+        uint8_t byte = 0;
+        uint64_t low;
+
+        for (unsigned i = 0; i < CLOCK_SIZE + TIME_SIZE; i++)
+                byte = reader_get_u8(r);
+        for (unsigned i = 0; byte >> 7 && i < TIME_SIZE; i++)
+                (void)reader_get_u8(r);
+        byte = reader_get_u8(r);
+        if (byte < TWO_BYTES)
+                return byte;
+        if (byte > THREE_BYTES)
+                return reader_get_u64(r);
+        low = reader_get_u16(r);
+        return byte == TWO_BYTES ? low : low | (uint64_t)reader_get_u8(r) << 16;
+}
+
+uint64_t log_event_get_transaction_size(struct log_event e)
+{
+        struct gtid_range gtid;
+        uint64_t size;
+
+        if (!log_event_get_gtid(&e, &gtid))
+                return 0;
+        size = e.type == MYSQL_GTID ? get_plain_size(&e.body) : get_tagged_size(&e.body);
+        return e.body.failed ? 0 : size;
+}
+
+static bool each_mariadb(struct reader *r, log_take_range *take, void *userdata)
 {
         uint32_t n = reader_get_u32(r) & LIST_COUNT_MASK;
 
@@ -143,13 +188,13 @@ static bool add_mariadb(struct reader *r, struct gtid_set *set)
                 range.last = reader_get_u64(r);
                 gtid_set_mariadb_source(&range, domain, server);
                 if (!r->failed)
-                        gtid_add(set, GTID_MARIADB, &range);
+                        take(GTID_MARIADB, &range, userdata);
         }
         return !r->failed;
 }
 
 /* The highest byte of the number of sources says whether there are tags; then the lowest byte repeats it. */
-static bool add_mysql(struct reader *r, struct gtid_set *set)
+static bool each_mysql(struct reader *r, log_take_range *take, void *userdata)
 {
         uint64_t n_sources = reader_get_u64(r);
         bool has_tags = n_sources >> 56 != 0;
@@ -170,13 +215,24 @@ static bool add_mysql(struct reader *r, struct gtid_set *set)
                         if (range.first == 0 || range.last < range.first)
                                 r->failed = true;
                         if (!r->failed)
-                                gtid_add(set, GTID_MYSQL, &range);
+                                take(GTID_MYSQL, &range, userdata);
                 }
         }
         return !r->failed;
 }
 
+bool log_event_each_before(struct log_event *e, log_take_range *take, void *userdata)
+{
+        return e->type == MARIADB_GTID_LIST ? each_mariadb(&e->body, take, userdata)
+                                            : each_mysql(&e->body, take, userdata);
+}
+
+static void add_range(enum gtid_kind kind, const struct gtid_range *r, void *set)
+{
+        gtid_add(set, kind, r);
+}
+
 bool log_event_add_before(struct log_event *e, struct gtid_set *set)
 {
-        return e->type == MARIADB_GTID_LIST ? add_mariadb(&e->body, set) : add_mysql(&e->body, set);
+        return log_event_each_before(e, add_range, set);
 }
