@@ -216,6 +216,8 @@ const struct database mysql = {
         .inspected = inspected,
         .synchronize = work_synchronize,
 
+        .tail = &mysql_tail,
+
         .grants = work_grants,
         .passwords = &mysql_passwords,
         .preflight = work_preflight,
@@ -250,6 +252,8 @@ const struct database mysql = {
                 [FAILOVER_STEP_POSITION] = &step_position,
                 [FAILOVER_STEP_CHECKPOINT] = &step_checkpoint,
                 [FAILOVER_STEP_SLOTS] = &step_slots,
+                [FAILOVER_STEP_SEND_TAIL] = &step_offer_tail,
+                [FAILOVER_STEP_FETCH_TAIL] = &step_fetch_tail,
         },
         .notes_size = sizeof(struct notes),
         .take_args = stages_take_args,

@@ -42,6 +42,7 @@ struct server {
         /* writes have stopped and the logs are on disk, so a kill is as good as a clean shutdown */
         bool is_flushed;
         struct gtid_set flushed; /* all that it has then */
+        struct gtid_set tail; /* fetched from the old master, for a promotion to apply */
         bool is_settled; /* work_settle() has succeeded since it became the master */
         bool differs; /* see struct findings */
         bool knows_difference; /* since the server was found; before that, @differs says nothing */

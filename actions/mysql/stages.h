@@ -1,6 +1,7 @@
 /* What the steps of this agent have in common. */
 #pragma once
 
+#include "actions/agent/tail.h"
 #include "actions/mysql/server.h"
 
 /* What a round of a rejoin does to the server. */
@@ -52,6 +53,7 @@ step_stage stage_start; /* starts a stopped server, closed and following nobody 
 step_stage stage_known; /* waits until a running server has said what it is */
 step_stage stage_start_and_wait; /* both of these */
 step_stage stage_close; /* closes a running standby; refuses a primary */
+step_stage stage_standby; /* fails unless a standby is running */
 step_stage stage_follow; /* tells a running standby whom to follow */
 step_stage stage_streaming; /* waits until it receives from the primary */
 
@@ -61,6 +63,8 @@ extern const struct step_kind step_start, step_demote, step_checkpoint, step_boo
 extern const struct step_kind step_promote, step_restart; /* step-promote.c */
 /* step-standby.c */
 extern const struct step_kind step_follow, step_freeze, step_unfreeze, step_position, step_slots;
+extern const struct step_kind step_offer_tail, step_fetch_tail; /* step-tail.c */
+extern const struct tail_ways mysql_tail;
 extern const struct step_kind step_rejoin, step_clone; /* step-rejoin.c */
 
 /* For the table in mysql.c. */

@@ -1,6 +1,7 @@
 /*
  * Makes the server writable, under the hold. Opening it discards the relay log, so a promotion first applies
- * all that was received, here or by another standby. Otherwise acknowledged commits would be lost.
+ * all that was received, here or by another standby, and the tail of the old master's log. Otherwise
+ * acknowledged commits would be lost.
  */
 #include <string.h>
 
@@ -15,7 +16,7 @@ static enum progress promote_apply(struct agent *a, struct step *s)
         if (s->fresh && !a->server->view.is_read_only)
                 return STEP_NEXT;
         stage_watch_applier(a);
-        progress = stage_work(a, s, work_apply);
+        progress = stage_work(a, s, work_apply_with_tail);
         /*
          * This makes the standby unhealthy, so that another node takes over and this one does not fail the
          * same way again.

@@ -5,7 +5,7 @@
 
 #define STANDBY_LIMIT (60 * USEC_PER_SEC)
 
-static enum progress standby_check(struct agent *a, struct step *s)
+enum progress stage_standby(struct agent *a, struct step *s)
 {
         if (a->watch.state == WATCH_ALIVE && !a->server->view.known)
                 return stage_known(a, s) == STEP_FAILED ? STEP_FAILED : STEP_WAIT;
@@ -55,7 +55,7 @@ enum progress stage_streaming(struct agent *a, struct step *s)
 static enum progress follow_stages(struct agent *a, struct step *s)
 {
         STAGES(s) {
-                RUN(s, standby_check(a, s));
+                RUN(s, stage_standby(a, s));
                 RUN(s, stage_follow(a, s));
                 RUN(s, stage_streaming(a, s));
         }
@@ -79,7 +79,7 @@ static enum progress freeze_wait(struct agent *a, struct step *s)
 static enum progress freeze_stages(struct agent *a, struct step *s)
 {
         STAGES(s) {
-                RUN(s, standby_check(a, s));
+                RUN(s, stage_standby(a, s));
                 RUN(s, stage_work(a, s, work_freeze));
                 RUN(s, freeze_wait(a, s));
         }

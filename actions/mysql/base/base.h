@@ -108,7 +108,7 @@ struct own_settings {
         char socket[PATH_SIZE];
         char config_file[PATH_SIZE]; /* read instead of the usual option files; or empty */
         bool syncs_relay_log; /* while this standby acknowledges commits */
-        uint16_t copy_port; /* where this member takes a copy of the primary */
+        uint16_t copy_port; /* where this member takes a copy of the primary, and offers its tail */
 };
 
 extern const struct settings_kind mysql_settings;

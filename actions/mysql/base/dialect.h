@@ -79,6 +79,7 @@ struct dialect {
         const char *written_sql;
         const char *owned_sql; /* for rows_find_committing(); NULL if written_sql has those too */
         const char *goal_sql; /* the same in the form that wait takes */
+        const char *applied_sql; /* written_sql, and what the applier had no reason to log */
         const char *origin_sql; /* the first GTID that the server could have made itself */
         const char *log_status_sql; /* waits for whoever writes the binary log, as a commit does */
         const char *log_seconds_sql; /* how long that is kept; 0: for ever */
@@ -95,6 +96,7 @@ struct dialect {
         /* a column, and its value when nothing is left to apply */
         const char *applier_state, *all_applied;
         const char *relay_file, *relay_place; /* where the applier is */
+        const char *applied_file, *applied_place; /* the same in its source's log */
         const char *receiver_state, *uses_tls;
         const char *source_file, *source_place; /* where the receiver is, in its source's log */
         const char *heartbeats, *heartbeat_period;

@@ -3,6 +3,7 @@
 
 #include <stdbool.h>
 
+#include "actions/agent/jobs/transfer.h"
 #include "actions/agent/work.h"
 #include "actions/mysql/base/base.h"
 #include "actions/mysql/base/session.h"
@@ -28,6 +29,7 @@ struct details {
         uint32_t good_files; /* see struct findings */
         bool before_restart; /* the server is to be closed and started next */
         bool is_hurried; /* the last look before a shutdown, when a hook may have paused the clients */
+        const char *log_index; /* if this agent has seen the server run; or NULL */
         bool has_target;
         struct member target; /* of a switchover: who must have all before the server is closed */
 };
@@ -61,6 +63,7 @@ struct findings {
         bool had_dirty_pages; /* so many that they were waited for */
         bool is_flushed; /* it writes no more, and loses nothing if it is killed */
         struct gtid_set gtids; /* of a clean or flushed one: all transactions of its binary log */
+        struct gtid_set tail; /* the transactions that were fetched */
         uint64_t n_transactions; /* see errant.c and veto.c */
         unsigned long max_connections; /* see jam.c */
         uint32_t good_files; /* the checksum of option files that were found to load, or 0 */
@@ -81,6 +84,11 @@ work_job work_inspect; /* what is in the data directory */
 work_job work_start; /* starts the server closed, and following nobody */
 work_job work_explain; /* fails with the reason why the server ended */
 work_job work_apply; /* waits until all that was received is applied */
+/* For a frozen standby: starts the applier, and waits for the GTIDs @goal, or with NULL for all that was received. */
+int work_await_applier(struct work *w, MYSQL *m, const char *goal);
+int work_send_tail(struct work *w, const struct transfer *t); /* see struct tail_ways */
+work_job work_fetch_tail; /* saves what order.primary has written and this node has not received */
+work_job work_apply_with_tail; /* work_apply(), and then the saved tail */
 work_job work_fetch; /* fetches transactions that only another standby has */
 work_job work_open; /* makes the running server the primary */
 work_job work_flush; /* writes the dirty pages of a running master */

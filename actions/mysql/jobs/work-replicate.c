@@ -29,6 +29,9 @@ static int freeze(struct work *w, MYSQL *m)
         /* With both threads stopped, a repair by hand would throw away what was received. */
         if (!here.applies && here.error[0] != '\0' && sql_dialect(m)->keep_received)
                 return work_fail(w, "it cannot apply what it has received: %s", here.error);
+        /* If somebody else has started the receiver, a tail is left from an earlier failure. */
+        if (here.receives && !w->order.details->is_for_promotion)
+                TRY(work_remove(w, work_file(w, REPLICA_TAIL)));
         if (here.receives)
                 TRY(replica_run(w, m, "STOP REPLICA IO_THREAD"));
         if (here.applies || !here.has_source || w->order.details->is_held)
@@ -50,30 +53,29 @@ int work_unfreeze(struct work *w)
         _cleanup_(sql_closep) MYSQL *m = NULL;
 
         TRY(sql_connect_here(w, &m));
-        return replica_run(w, m, "START REPLICA");
+        return replica_resume(w, m);
 }
 
-static int is_applied(struct work *w, MYSQL *m, const struct replica *here, bool *ret)
+static int is_applied(struct work *w, MYSQL *m, const struct replica *here, const char *goal,
+                      bool *ret)
 {
+        const char *gtids = goal ? goal : here->received;
         _cleanup_(freep) char *answer = NULL;
         int r = 0;
 
-        if (here->received[0] != '\0')
+        if (gtids[0] != '\0')
                 r = sql_get_whole(w, m, &answer, "SELECT %s('%s', 0.5)", sql_dialect(m)->wait,
-                                  here->received);
-        *ret = here->is_all_applied && (!answer || strcmp(answer, "0") == 0);
+                                  gtids);
+        *ret = (goal || here->is_all_applied) && (!answer || strcmp(answer, "0") == 0);
         return r;
 }
 
-int work_apply(struct work *w)
+int work_await_applier(struct work *w, MYSQL *m, const char *goal)
 {
         struct instant late = instant_after(clock_now(), PATIENCE);
-        _cleanup_(sql_closep) MYSQL *m = NULL;
         struct replica here;
         bool is_started = false, is_done = false;
 
-        TRY(sql_connect_here(w, &m));
-        TRY(freeze(w, m));
         while (!is_done) {
                 TRY(replica_read(w, m, &here));
                 if (!here.has_source)
@@ -84,7 +86,7 @@ int work_apply(struct work *w)
                 if (here.delay_seconds > 0) {
                         TRY(replica_end_delay(w, m));
                 } else if (here.applies) {
-                        TRY(is_applied(w, m, &here, &is_done));
+                        TRY(is_applied(w, m, &here, goal, &is_done));
                 } else if (!is_started) {
                         TRY(start_applier(w, m, &here));
                         is_started = true;
@@ -104,6 +106,15 @@ int work_apply(struct work *w)
                 }
         }
         return 0;
+}
+
+int work_apply(struct work *w)
+{
+        _cleanup_(sql_closep) MYSQL *m = NULL;
+
+        TRY(sql_connect_here(w, &m));
+        TRY(freeze(w, m));
+        return work_await_applier(w, m, NULL);
 }
 
 /* --- Following a primary */

@@ -160,8 +160,21 @@ static void describe_filter(const struct agent *a, struct status *s)
         s->healthy = false;
 }
 
+/* What a running server will have before it becomes writable. */
+static struct position position_with_tail(const struct server *server)
+{
+        const struct view *v = &server->view;
+        struct position p = { .timeline = v->timeline, .lsn = v->lsn, .gtids = v->gtids };
+
+        for (struct gtid_cursor c = gtid_begin(&server->tail); gtid_next(&c);)
+                gtid_add(&p.gtids, c.kind, &c.range);
+        p.lsn += gtid_count(&p.gtids) - gtid_count(&v->gtids);
+        return p;
+}
+
 void server_describe(const struct agent *a, struct status *ret)
 {
+        const struct position position = position_with_tail(a->server);
         const struct view *v = &a->server->view;
         uint64_t n_errant;
 
@@ -193,11 +206,11 @@ void server_describe(const struct agent *a, struct status *ret)
         ret->timeline = v->timeline;
         /* Partial sets are ranked by these numbers, so errant transactions must not count. */
         n_errant = a->server->errant.n <= v->applied ? a->server->errant.n : 0;
-        ret->lsn = v->lsn - n_errant;
+        ret->lsn = position.lsn - n_errant;
         ret->replayed = v->applied - n_errant;
         ret->version = v->version;
         memcpy(ret->system_id, v->system_id, sizeof(ret->system_id));
-        gtid_print(&v->gtids, ret->gtid, sizeof(ret->gtid));
+        gtid_print(&position.gtids, ret->gtid, sizeof(ret->gtid));
         if (v->is_read_only)
                 snprintf(ret->upstream, sizeof(ret->upstream), "%s", upstream_name(a));
         if (v->is_read_only)
@@ -218,9 +231,7 @@ void server_position(const struct agent *a, struct position *ret)
         /* unknown after a kill: the server may have written more than it last reported */
         *ret = (struct position){ 0 };
         if (a->watch.state == WATCH_ALIVE || a->watch.stuck)
-                *ret = (struct position){ .timeline = a->server->view.timeline,
-                                          .lsn = a->server->view.lsn,
-                                          .gtids = a->server->view.gtids };
+                *ret = position_with_tail(a->server);
         else if (a->server->is_flushed)
                 *ret = (struct position){ .timeline = a->server->last.timeline,
                                           .lsn = gtid_count(&a->server->flushed),

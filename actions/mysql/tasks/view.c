@@ -143,6 +143,8 @@ static void finish(struct agent *a, int error, const char *why)
         if (error == 0) {
                 v->known = true;
                 look_for_discarded(a, v);
+                if (v->is_receiver_on || !v->is_read_only)
+                        a->server->tail = (struct gtid_set){ 0 };
                 look_for_hold(a, v);
                 a->server->view = *v;
                 promotion_heard(a, v->is_read_only);
@@ -468,6 +470,7 @@ void view_forget(struct agent *a)
 {
         session_reset(a->server->watching);
         a->server->view = (struct view){ 0 };
+        a->server->tail = (struct gtid_set){ 0 };
         free(a->server->pulse.written);
         free(a->server->pulse.digest);
         a->server->pulse = (struct pulse){ 0 };

@@ -35,7 +35,8 @@ def write_unreplicated(lab, primary, standby, *more_rules):
     hold_back(primary, standby, *more_rules)
     wait_for_writes(writer, 0.1)
     last = writer.acks()[-1][0]
-    assert standby.sql("SELECT count(*) FROM ledger WHERE n = %d" % last) == "0", "the standby is not behind"
+    ledger = "test.ledger" if standby.agent == "failoverd-mysql" else "ledger"
+    assert standby.sql("SELECT count(*) FROM %s WHERE n = %d" % (ledger, last)) == "0", "the standby is not behind"
     return writer
 
 

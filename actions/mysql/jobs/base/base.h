@@ -115,6 +115,30 @@ int identity_note(struct work *w, MYSQL *m, const char *dir);
 /* Whether the entry @name of a data directory is certainly no database of a user. */
 bool identity_is_system(const char *name);
 
+/* --- log-files.c: Reading the files of a log. All return 0 or a negative errno. */
+
+struct log_place;
+
+struct log_file {
+        char path[PATH_SIZE];
+        const uint8_t *bytes;
+        size_t n;
+};
+
+struct log_files {
+        const char *data_dir;
+        char *text;
+        char **names; /* in @text, the oldest first */
+        size_t n;
+};
+
+int log_file_open(const char *path, struct log_file *ret);
+void log_file_close(struct log_file *f);
+
+int log_files_list(const struct log_place *log, struct log_files *ret);
+int log_files_open(const struct log_files *files, size_t i, struct log_file *ret);
+void log_files_done(struct log_files *files);
+
 /*
  * --- log-name.c: Under another name MariaDB begins a new binary log, and has then forgotten its
  * GTIDs.
@@ -359,6 +383,9 @@ void relay_log_skip_applied(MYSQL *m, const struct gtid_set *applied, struct rel
 /* In the data directory of a clone that has not replicated yet: the delay that it is to have, in seconds. */
 #define REPLICA_DELAY_NOTE "failoverd.delay"
 
+/* In the data directory: the tail of the old master's log, until a promotion applies it or the receiver starts. */
+#define REPLICA_TAIL "failoverd.tail"
+
 enum { REPLICA_RECEIVED_SIZE = 64 * GTID_RANGES_MAX };
 
 struct replica {
@@ -378,6 +405,7 @@ struct replica {
         char received[REPLICA_RECEIVED_SIZE];
         bool is_all_applied; /* while it applies: it has read all that is here */
         struct relay_place relay; /* of the applier */
+        struct relay_place applied; /* the same in its source's log */
         char source_file[TEXT_SIZE]; /* with the next field: how much of its source's log it has */
         unsigned long source_place;
         char error[TEXT_SIZE]; /* why nothing is applied */
@@ -397,6 +425,12 @@ int replica_stop(struct work *w, MYSQL *m);
  * the same password and TLS mode as our connection @source.
  */
 int replica_start_from(struct work *w, MYSQL *m, MYSQL *source);
+
+/* Lets a frozen standby receive from the same source again. */
+int replica_resume(struct work *w, MYSQL *m);
+
+/* Stops the channel, and begins a new relay log that is to get other events than the receiver's. */
+int replica_empty_relay_log(struct work *w, MYSQL *m);
 
 /* Stops the channel; from its next start on it applies without delay what it has received. */
 int replica_end_delay(struct work *w, MYSQL *m);

@@ -16,6 +16,12 @@
 #include "system/files.h"
 #include "system/io.h"
 
+/*
+ * In place of the source's file, while the relay log has events that the receiver knows nothing of. MariaDB
+ * applies them only with GTIDs off. A receiver that is then started by hand fails, instead of getting them again.
+ */
+#define NO_SOURCE_FILE "failoverd-tail"
+
 enum { UNFINISHED_POLL_MSEC = 20 };
 
 static bool runs(const struct dialect *d, MYSQL_RES *result, MYSQL_ROW row)
@@ -50,6 +56,9 @@ static void take(const struct dialect *d, MYSQL_RES *result, MYSQL_ROW row, stru
         snprintf(ret->relay.file, sizeof(ret->relay.file), "%s",
                  rows_text(result, row, d->relay_file));
         ret->relay.offset = strtoull(rows_text(result, row, d->relay_place), NULL, 10);
+        snprintf(ret->applied.file, sizeof(ret->applied.file), "%s",
+                 rows_text(result, row, d->applied_file));
+        ret->applied.offset = strtoull(rows_text(result, row, d->applied_place), NULL, 10);
 }
 
 int replica_read(struct work *w, MYSQL *m, struct replica *ret)
@@ -198,19 +207,27 @@ static int apply_as_configured(struct work *w, MYSQL *m)
         return sql_run(w, m, "SET GLOBAL slave_parallel_mode = '%s'", o.parallel_mode);
 }
 
+/* @ret are the options with which the stopped channel goes on after the last transaction in the binary log. */
+static int take_position(struct work *w, MYSQL *m, const struct replica *here, const char **ret)
+{
+        const struct dialect *d = sql_dialect(m);
+        bool is_beside_others = d->take_position && here->others_run;
+
+        *ret = is_beside_others ? d->options_beside_others : d->source_options;
+        return d->take_position && !is_beside_others ? sql_run(w, m, "%s", d->take_position) : 0;
+}
+
 /* A delay is named again, because a clone or RESET REPLICA has lost it. */
 static int start_from(struct work *w, MYSQL *m, MYSQL *source, const struct replica *here)
 {
         const struct dialect *d = sql_dialect(m);
-        bool is_beside_others = d->take_position && here->others_run;
         char options[TEXT_SIZE], delay[NAME_SIZE] = "";
+        const char *by_gtids;
 
         if (here->delay_seconds > 0)
                 snprintf(delay, sizeof(delay), ", %s_delay = %lu", d->source, here->delay_seconds);
-        snprintf(options, sizeof(options), "%s%s",
-                 is_beside_others ? d->options_beside_others : d->source_options, delay);
-        if (d->take_position && !is_beside_others)
-                TRY(sql_run(w, m, "%s", d->take_position));
+        TRY(take_position(w, m, here, &by_gtids));
+        snprintf(options, sizeof(options), "%s%s", by_gtids, delay);
         if (d->keep_received)
                 TRY(apply_as_configured(w, m));
         TRY(sql_run(w, m, "SET GLOBAL %s = %d", d->network_timeout, HEARTBEAT_TIMEOUT_SECONDS));
@@ -232,6 +249,7 @@ int replica_start_from(struct work *w, MYSQL *m, MYSQL *source)
         struct replica here;
         int r;
 
+        TRY(work_remove(w, work_file(w, REPLICA_TAIL)));
         TRY(replica_read(w, m, &here));
         r = file_read(note, &seconds);
         if (r == -ENOENT)
@@ -243,6 +261,40 @@ int replica_start_from(struct work *w, MYSQL *m, MYSQL *source)
         if (r == 0 && (r = file_remove(note)) < 0)
                 r = work_fail_errno(w, r, "cannot remove %s", note);
         return r;
+}
+
+/* A change of a stopped channel discards its relay log. */
+static int begin_anew(struct work *w, MYSQL *m, const struct replica *here, const char *more)
+{
+        const char *by_gtids;
+
+        TRY(replica_stop(w, m));
+        TRY(take_position(w, m, here, &by_gtids));
+        return replica_run(w, m,
+                           work_text("%s TO %s%s", sql_dialect(m)->change_source, by_gtids, more));
+}
+
+int replica_empty_relay_log(struct work *w, MYSQL *m)
+{
+        struct replica here;
+
+        TRY(replica_read(w, m, &here));
+        return begin_anew(w, m, &here,
+                          sql_dialect(m)->keep_received ? ", master_log_file = '" NO_SOURCE_FILE "'"
+                                                        : "");
+}
+
+int replica_resume(struct work *w, MYSQL *m)
+{
+        struct replica here;
+
+        TRY(work_remove(w, work_file(w, REPLICA_TAIL)));
+        TRY(replica_read(w, m, &here));
+        if (strcmp(here.source_file, NO_SOURCE_FILE) == 0) {
+                TRY(begin_anew(w, m, &here, ""));
+                TRY(apply_as_configured(w, m));
+        }
+        return replica_run(w, m, "START REPLICA");
 }
 
 /* A change that names the place of the applier leaves the relay log as it is. */
