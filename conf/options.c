@@ -124,7 +124,7 @@ const struct conf_section conf_sections[] = {
           .meaning = "How much a clone may copy in a second. 0 means no limit. A change applies to the next clone." }
 #define KEEP_DIVERGED(kind) \
         { (kind), "keep_diverged", &type_bool, AGENT(keep_diverged), BY_RELOAD, .defaults = { "true" }, \
-          .meaning = "Whether to keep what a rejoin discards: the old data directory after a clone, and the evidence of lost transactions." }
+          .meaning = "Whether to keep what a rejoin discards: the old data directory after a clone, and the rows and evidence of lost transactions." }
 
 const struct conf_option conf_options[] = {
         { "node", "address", &type_address, NODE(address), BY_RESTART,

@@ -27,6 +27,7 @@ struct notes {
         bool was_receiving; /* before an operator's clone */
         bool has_diverged;
         bool has_tried_flashback;
+        unsigned n_recoveries; /* of a server that was killed as its flashback began */
         bool has_asked_others; /* the other standbys, for transactions that this one lacks */
 };
 

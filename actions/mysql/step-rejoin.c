@@ -6,6 +6,7 @@
 #include "actions/mysql/stages.h"
 
 enum {
+        RECOVERIES_MAX = 3, /* of a server that is killed as its flashback begins, in one step */
         CROSSED_MAX = 20, /* collisions with somebody else's start, in one step */
 };
 
@@ -211,7 +212,9 @@ static enum progress rejoin_save(struct agent *a, struct step *s)
                 memcpy(s->notes->why, s->error, sizeof(s->notes->why));
                 s->notes->has_diverged = s->result.diverged;
         }
-        return stage_work(a, s, work_evidence);
+        /* Whoever asks for a clone wants it even if they cannot be saved. */
+        return s->notes->details.copy ? stage_try(a, s, work_evidence)
+                                      : stage_work(a, s, work_evidence);
 }
 
 static enum progress rejoin_flashback(struct agent *a, struct step *s)
@@ -227,6 +230,12 @@ static enum progress rejoin_flashback(struct agent *a, struct step *s)
                 n->remedy = REMEDY_FOLLOW;
         if (progress != STEP_FAILED)
                 return progress;
+        if (s->found->is_interrupted && n->n_recoveries++ < RECOVERIES_MAX) {
+                agent_log(a, "warning", "the flashback was interrupted: %s; trying again",
+                          s->error);
+                n->has_tried_flashback = false;
+                return retry(s, REMEDY_START);
+        }
         snprintf(n->why, sizeof(n->why), "it has diverged, and a flashback is not possible: %.200s",
                  s->error);
         return STEP_NEXT;

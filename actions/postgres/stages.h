@@ -38,6 +38,7 @@ struct notes {
         struct instant looked; /* a view that was asked for before this is stale */
         unsigned quiet; /* answers in a row that say the same */
         unsigned attempts; /* of rejoining */
+        unsigned n_recoveries; /* of a server that was killed before its rewind */
         uint64_t replayed; /* where the rejoining server was when it last moved */
         struct instant moved;
         struct instant

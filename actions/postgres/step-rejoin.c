@@ -9,6 +9,7 @@
 
 enum {
         ATTEMPTS_MAX = 2, /* after the first one: a rewind, then a clone */
+        RECOVERIES_MAX = 3, /* of a server that is killed before its rewind, in one step */
         CROSSED_MAX = 3, /* servers of others that are closed in one step */
 };
 
@@ -17,14 +18,21 @@ enum {
 #define WAL_CHECK_INTERVAL (10 * USEC_PER_SEC)
 #define PATIENCE (30 * USEC_PER_SEC) /* for a rejoined server to stream, before it is cloned */
 
-/* While the server still runs, and knows the names of its tables. A failure holds up nothing. */
+/*
+ * While the server still runs, and knows its tables. If the rows cannot be kept, a repair leaves it running, so that they
+ * can be read there. After any other failure, the job that repairs it tries again.
+ */
 static enum progress count_lost(struct agent *a, struct step *s)
 {
+        const struct details *d = &s->notes->details;
         enum progress progress;
 
         if (s->fresh && (a->watch.state != WATCH_ALIVE || !a->server->view.known))
                 return STEP_NEXT;
         progress = stage_work(a, s, work_lost);
+        if (progress == STEP_FAILED && s->result.diverged && s->order.is_repair && !d->copy && (d->rewind || d->clone) &&
+            a->watch.state == WATCH_ALIVE)
+                return STEP_FAILED;
         return progress == STEP_FAILED ? STEP_NEXT : progress;
 }
 
@@ -90,6 +98,16 @@ static enum progress close_that_of_others(struct agent *a, struct step *s)
         return retry(s, REMEDY_UNKNOWN);
 }
 
+/* The server was killed after it had been compared. It recovers as a standby, and is compared again. */
+static enum progress recover_for_rewind(struct agent *a, struct step *s)
+{
+        agent_log(a, "warning", "%s: starting it again", s->error);
+        s->notes->n_recoveries++;
+        s->notes->attempts = 0;
+        s->notes->details.force = false;
+        return retry(s, REMEDY_REPLACE);
+}
+
 /* Whatever a rejoin or copy has come to, once its files are in place. */
 static void note_attempt(struct agent *a, const struct findings *found)
 {
@@ -107,6 +125,7 @@ static enum progress rejoin_work(struct agent *a, struct step *s)
 
         if (s->fresh) {
                 s->notes->details.clone_now = s->notes->attempts >= ATTEMPTS_MAX;
+                s->notes->details.may_recover = s->notes->n_recoveries < RECOVERIES_MAX;
                 s->notes->details.copy_at = a->attempts.copy_at;
                 s->notes->details.n_rewinds = a->server->n_rewinds;
         }
@@ -318,7 +337,7 @@ static enum progress rejoin_round(struct agent *a, struct step *s)
                         RUN(s, stage_close(a, s));
                         ATTEMPT(s, rejoin_work(a, s));
                         if (s->outcome == STEP_FAILED)
-                                return close_that_of_others(a, s);
+                                return s->found->must_recover ? recover_for_rewind(a, s) : close_that_of_others(a, s);
                 }
                 if (n->remedy >= REMEDY_START) {
                         ATTEMPT(s, stage_start(a, s));

@@ -236,7 +236,7 @@ static const struct ctl_command recovery[] = {
         { "lost", "[SERVICE]", "show the transactions that failovers have lost",
           1, 1, CTL_OPTION_ACKNOWLEDGE, false, true, ctl_lost, "lost orders",
           "Says for each failover that nothing was lost, what was lost, or that it is not known. Run this as root on "
-          "the old master to list each transaction." },
+          "the old master to list each transaction, or to print their rows with --sql." },
         { "promote", "[SERVICE]", "make a standby cluster accept writes",
           1, 1, CTL_OPTION_YES | CTL_OPTION_DRY_RUN, false, true, ctl_promote, "promote orders",
           "Refused while the leader streams from its upstream. Asks for confirmation.\n"

@@ -366,6 +366,7 @@ static const struct ctl_option_row rows[] = {
         { "timeout-result",  0,   CTL_OPTION_PLUGIN,    TAKE(take_timeout_result), "STATE",          "the state after a timeout: ok, warning, critical or unknown (the default)" },
         { "audit",           0,   CTL_OPTION_AUDIT,     FLAG(audit),         NULL,             "also list each request, each refusal, and the events that other lines sum up" },
         { "acknowledge",     0,   CTL_OPTION_ACKNOWLEDGE, FLAG(acknowledge), NULL,             "take known and possible losses out of the headline and the alerts" },
+        { "sql",             0,   CTL_OPTION_ACKNOWLEDGE, FLAG(sql),         NULL,             "print the lost rows as SQL, without applying them; run it as root on the old master" },
         { "verbose",         0,   CTL_OPTION_VERBOSE,   FLAG(verbose),       NULL,             "also print what the answer rests on" },
         { "ttl",             0,   CTL_OPTION_TTL,       TAKE(take_ttl),      "SECONDS",        "expire after this time, which may have a unit, as in 24h" },
         { "recursive",       'r', CTL_OPTION_RECURSIVE, FLAG(recursive),     NULL,             "include everything below" },

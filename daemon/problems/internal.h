@@ -102,8 +102,6 @@ static inline bool is_earlier(const json_t *entry, const json_t *other)
 /* Gives the @changes their "loss", and marks the @events that report on it. */
 void loss_explain(const json_t *changes, const json_t *events);
 bool loss_is_exact(const json_t *report);
-/* @entry is a "lost" event, or a change whose loss is not known. */
-bool loss_is_acknowledged(const json_t *events, const json_t *entry);
 
 /* What goes between a sentence and its reason, which may be empty. */
 static inline const char *colon_before(const char *reason)

@@ -189,6 +189,9 @@ void problems_explain_history(const json_t *changes, const json_t *events, bool 
 const char *problems_summary(const json_t *entry);
 const char *problems_label(const json_t *entry);
 
+/* @entry is a "lost" event, or a change whose loss is not known. */
+bool loss_is_acknowledged(const json_t *events, const json_t *entry);
+
 /* A new value for a service's "recent" (see openapi.json), from its explained @history. */
 json_t *problems_recent(const json_t *history);
 /* The newest entry of the service's "recent.crashes", or NULL. */

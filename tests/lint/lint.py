@@ -99,8 +99,8 @@ ACYCLIC_ROOMS = {
     "api": None,
     "failoverctl": None,
     "agent": ["jobs", "report", "hold"],
-    "postgres": ["formats", "jobs/base", "jobs/config", "jobs/probes", "jobs/wal", "jobs/slots", "jobs/rejoin",
-                 "jobs/setup", "jobs/upgrade", "jobs/preview", "jobs", "tasks"],
+    "postgres": ["formats", "jobs/base", "jobs/config", "jobs/probes", "jobs/wal", "jobs/slots", "jobs/lost",
+                 "jobs/rejoin", "jobs/setup", "jobs/upgrade", "jobs/preview", "jobs", "tasks"],
     "mysql": ["formats", "base", "jobs/base", "jobs/data", "jobs/rejoin", "jobs/setup", "jobs", "tasks", "."],
 }
 

@@ -1,7 +1,6 @@
 /* A list has one JSON object a line; docs/design/agent-protocol.md describes it, and the message. */
 #include "actions/agent/report/loss.h"
 
-#include <glob.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,29 +10,21 @@
 #include "actions/agent/agent.h"
 #include "actions/agent/jobs/evidence.h"
 #include "election/base/charset.h"
+#include "election/base/status/lost.h"
 #include "system/files.h"
 
-#define LISTS "lost"
+#define LISTS LOST_DIR
 #define LIST_UNFINISHED LISTS "/.new"
 #define LAST_MESSAGE LISTS "/.told"
 
 enum {
-        LISTS_MAX = 20,
         TABLES_BYTES_MAX = 4000, /* in the message; the list has all tables */
         TABLE_BYTES = 24, /* beside its name */
 };
 
 bool loss_is_told(const struct work *w, const char *name)
 {
-        char pattern[PATH_SIZE * 2];
-        glob_t found = { 0 };
-        bool is_there;
-
-        (void)snprintf(pattern, sizeof(pattern), "%s/" LISTS "/*_%s.jsonl", w->settings->state_dir,
-                       name);
-        is_there = glob(pattern, 0, NULL, &found) == 0;
-        globfree(&found);
-        return is_there;
+        return evidence_find_loss(w, name) != NULL;
 }
 
 void loss_init(struct loss *l, struct work *w, const char *name)
@@ -41,10 +32,11 @@ void loss_init(struct loss *l, struct work *w, const char *name)
         char path[PATH_SIZE];
 
         *l = (struct loss){ .work = w, .pending = json_object(), .tables = json_object() };
+        evidence_forget_old(w); /* now, while all losses may be acknowledged */
         work_state_path(w, LISTS, path);
         (void)dir_make(path, 0700); /* writing tells if it is not there */
-        (void)snprintf(l->path, sizeof(l->path), "%s/%020" PRIu64 "_%s.jsonl", path, w->order.epoch,
-                       name);
+        (void)snprintf(l->path, sizeof(l->path), "%s/%020" PRIu64 "_%s" LOST_LIST, path,
+                       w->order.epoch, name);
         work_state_path(w, LIST_UNFINISHED, path);
         l->list = fopen(path, "we");
 }
@@ -180,7 +172,6 @@ void loss_tell(struct loss *l)
         if (!has_list || rename(path, l->path) < 0 || file_sync_parent(l->path) < 0)
                 work_log("warning", "cannot write the list of lost transactions to %s", l->path);
         send_message(message);
-        evidence_keep_newest(l->work, LISTS, LISTS_MAX);
 }
 
 void loss_tell_again(struct agent *a)

@@ -56,6 +56,7 @@ struct findings {
         bool absent; /* there is no data directory */
         bool is_clean; /* the last server has closed its binary log */
         bool needs_restart; /* the running server lacks settings that count from a start on */
+        bool is_interrupted; /* the server has ended before a flashback changed anything */
         bool has_copied; /* a copy was made, or has begun */
         bool has_fetched; /* transactions of another standby may wait to be applied */
         /* the server was told to accept no more writes, and has not confirmed it */

@@ -52,7 +52,7 @@ static int compare_xids(const void *a, const void *b)
         return (x->xid > y->xid) - (x->xid < y->xid);
 }
 
-static struct commit *find(struct commits *c, uint32_t xid)
+struct commit *commits_find(struct commits *c, uint32_t xid)
 {
         const struct commit_xid wanted = { .xid = xid }, *found;
 
@@ -67,7 +67,7 @@ static struct commit *find(struct commits *c, uint32_t xid)
 
 void commits_mark_test(struct commits *c, const struct wal_record *record)
 {
-        struct commit *commit = find(c, record->xid);
+        struct commit *commit = commits_find(c, record->xid);
 
         if (!commit || commit->is_test)
                 return;
@@ -77,7 +77,7 @@ void commits_mark_test(struct commits *c, const struct wal_record *record)
 
 bool commits_add_change(struct commits *c, const struct wal_record *record)
 {
-        struct commit *commit = find(c, record->xid);
+        struct commit *commit = commits_find(c, record->xid);
 
         if (!commit)
                 return false;

@@ -170,6 +170,9 @@ void commits_done(struct commits *c);
 /* Of a WAL_COMMIT. False if there are too many. */
 bool commits_add(struct commits *c, const struct wal_record *record);
 
+/* The one that a transaction or subtransaction belongs to, or NULL. */
+struct commit *commits_find(struct commits *c, uint32_t xid);
+
 /* Of a WAL_CHANGE. False if it belongs to none of them. */
 bool commits_add_change(struct commits *c, const struct wal_record *record);
 

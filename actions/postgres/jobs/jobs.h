@@ -91,6 +91,7 @@ struct details {
         bool was_streaming; /* before the server was closed for an operator's clone */
         bool takes_backup; /* the copy that is to take the place is from clone_command */
         bool clone_now; /* a rewind did not help */
+        bool may_recover; /* a server that was not shut down cleanly may be started again for a rewind */
         struct instant copy_at; /* no automatic clone begins before */
         unsigned n_rewinds; /* that have failed in a row */
         bool force; /* the data did not stream as they were, so at least rewind */
@@ -142,6 +143,7 @@ struct findings {
         bool cloned; /* the data directory is new, and the old one is kept beside it */
         bool from_backup; /* clone_command has made it */
         bool is_incomplete; /* it lacks a database */
+        bool must_recover; /* see details.may_recover */
         bool is_held; /* the pause of a delayed standby will outlast a restart */
         /* the standby cannot replay on, because settings are lower than its primary's */
         bool limits_low;

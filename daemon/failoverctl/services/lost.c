@@ -1,9 +1,6 @@
 /* lost: the sums that the history has, and each transaction where its list is on this machine. */
-#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "daemon/failoverctl/ctl.h"
 #include "daemon/failoverctl/orders/orders.h"
@@ -14,23 +11,12 @@
 
 #define RECORD_PATIENCE (10 * USEC_PER_SEC)
 
-/* NULL if it is not here. It belongs to the database's user, and we may be root: only a plain file will do. */
+/* NULL if it is not here. */
 static FILE *open_list(const struct ctl *c, const json_t *event)
 {
-        FILE *list = NULL;
-        struct stat st;
-        int fd;
-
         if (!c->conf || strcmp(c->conf->node.name, text_at(event, "node")) != 0)
                 return NULL;
-        fd = open(text_at(event, "details.list"), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
-        if (fd < 0)
-                return NULL;
-        if (fstat(fd, &st) == 0 && S_ISREG(st.st_mode))
-                list = fdopen(fd, "r");
-        if (!list)
-                close(fd);
-        return list;
+        return lost_open_file(text_at(event, "details.list"));
 }
 
 /* NULL at the end. */
@@ -101,6 +87,9 @@ static void print_loss(const struct ctl *c, const json_t *event, FILE *list)
         }
         print_field("evidence", text_at(details, "evidence"));
         print_field("read with", text_at(details, "read_with"));
+        if (json_object_get(details, "list"))
+                printf("  %-10s failoverctl lost %s --sql, as root on %s\n", "rows",
+                       c->options.arguments[0], text_at(event, "node"));
         print_field("list", text_at(details, "list"));
         if (!list && json_object_get(details, "list"))
                 printf("  The list cannot be read here; run this command as root on %s.\n",
@@ -238,6 +227,7 @@ static enum ctl_exit acknowledge(struct ctl *c)
         if (a.status == 202 && !wait_until_recorded(c, value_at(a.body, "losses")))
                 return ctl_fail(c, CTL_TIMED_OUT,
                                 "the acknowledgement is not recorded yet; it needs a quorum");
+        lost_release_files(c);
         if (c->options.json)
                 ctl_print_json(a.body);
         else
@@ -249,5 +239,9 @@ static enum ctl_exit acknowledge(struct ctl *c)
 
 enum ctl_exit ctl_lost(struct ctl *c)
 {
+        if (c->options.sql && (c->options.acknowledge || c->options.json))
+                return ctl_fail(c, CTL_USAGE, "--sql goes with neither --acknowledge nor --json");
+        if (c->options.sql)
+                return lost_print_sql(c);
         return c->options.acknowledge ? acknowledge(c) : ctl_show_history(c, show_losses);
 }

@@ -82,3 +82,13 @@ json_t *settings_text_parse(const char *text, unsigned *ret_line);
 
 /* @conf with one line for @name, in place of the first that it had. Without @value, it has none. */
 char *settings_text_set(const char *conf, const char *name, const char *value);
+
+/* --- lost-sql.c */
+
+/* Opens a file of an agent for reading; NULL if it is no plain file. */
+FILE *lost_open_file(const char *path);
+
+/* Marks this machine's losses as acknowledged, so that the agent may remove their files in time. */
+void lost_release_files(const struct ctl *c);
+
+enum ctl_exit lost_print_sql(struct ctl *c);

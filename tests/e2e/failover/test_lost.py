@@ -1,12 +1,16 @@
 """The history reports exactly what a failover has lost. To cause a loss, the standby's replication is cut while all
 members hear each other."""
 
+import glob
 import os
+import re
 import shlex
 import shutil
+import subprocess
 import time
 from contextlib import contextmanager
 from datetime import datetime
+from pathlib import Path
 
 import pytest
 
@@ -31,6 +35,13 @@ def ledger(node):
 
 def losses(node):
     return (node.ctl_json("lost") or {}).get("lost", [])
+
+
+def refusal(node, *words):
+    done = subprocess.run(node.inside(os.path.join(node.build, "failoverctl"), "-c", node.conf, *words),
+                          capture_output=True, text=True, timeout=LIMIT, check=False)
+    equal(done.returncode, 1)
+    return done.stderr
 
 
 def numbers(node):
@@ -101,6 +112,10 @@ def test_unique_values_are_counted_exactly(lab):
     reader = shlex.split(details["read_with"]) if is_postgres(master) else ["cat", details["evidence"]]
     evidence = run(*reader, check=False)
     assert all(t["id"] in evidence for t in loss["transactions"])
+    script = master.ctl("lost", SERVICE, "--sql")
+    equal(len(re.findall("^INSERT INTO .*ledger", script, re.MULTILINE)), missing)
+    assert all(re.search(r"[( ]%s[,);]" % n, script) for n in committed - numbers(standby))
+    assert "as root on " + master.name in refusal(lab.witness, "lost", SERVICE, "--sql")
 
 
 @databases("postgres", long=["mariadb", "mysql"])
@@ -116,6 +131,35 @@ def test_loss_is_told_once(lab):
     node.boot()
     fit_pair(lab)
     equal(losses(node), before)
+
+
+@databases("postgres")
+def test_nothing_is_removed_before_it_is_acknowledged(lab):
+    """The old master has more earlier losses than it keeps of acknowledged ones."""
+    def lose(n):
+        master, standby = fit_pair(lab)
+        if master is not node:
+            master.ctl("switchover", SERVICE)
+            master, standby = fit_pair(lab)
+        catch_up(master, standby)
+        with losing(master, standby) as loss:
+            master.sql("INSERT INTO ledger (n) VALUES (%d)" % n)
+        return Path(loss["details"]["list"]).parent.parent
+
+    node = fit_pair(lab)[0]
+    state = lose(61)
+    names = "lost/%020d_old.jsonl", "lost/%020d_old.sql", "evidence/%020d-old"
+    earlier = [state / (name % n) for n in range(21) for name in names]
+    for path in earlier:
+        path.touch()
+    lose(62)
+    assert all(path.exists() for path in earlier)
+    assert re.search(r"\(61[,)].*\(62[,)]", node.ctl("lost", SERVICE, "--sql"), re.DOTALL)
+    node.ctl("lost", SERVICE, "--acknowledge")
+    assert "INSERT" not in node.ctl("lost", SERVICE, "--sql")
+    lose(63)
+    assert not any(path.exists() for path in earlier[:3])
+    equal(re.findall(r"\((6\d)[,)]", node.ctl("lost", SERVICE, "--sql")), ["63"])
 
 
 @pytest.mark.spoils_lab
@@ -194,7 +238,7 @@ def test_postgres_counts_beside_files_in_reserve(lab):
 
 @databases("postgres")
 def test_postgres_says_when_wal_is_missing(lab):
-    """No rewind is possible then, so this is the way of a copy, too."""
+    """Not all rows can be kept then, so the old master waits for an operator."""
     master, standby = fit_pair(lab)
     catch_up(master, standby)
 
@@ -202,7 +246,15 @@ def test_postgres_says_when_wal_is_missing(lab):
         node.die()
         os.remove(os.path.join(node.data_dir, "pg_wal", segment))
 
-    with losing(master, standby, fault) as loss:
+    def repair(node):
+        node.boot()
+        wait_for("advice", lambda: 'or run "failoverctl clone' in standby.ctl("status", check=False), poll=0.2)
+        assert "not all lost rows" in refusal(node, "lost", SERVICE, "--sql")
+        equal({"1", "2"} - numbers(node), set())
+        wait_for("a clone", lambda: node.ctl("clone", SERVICE, check=False) and node.streams(), 120, poll=0.2)
+        assert glob.glob(node.data_dir + ".old*")
+
+    with losing(master, standby, fault, repair) as loss:
         master.sql("INSERT INTO ledger (n) VALUES (1)")
         segment = master.sql("SELECT pg_walfile_name(pg_switch_wal())")
         master.sql("INSERT INTO ledger (n) VALUES (2)")

@@ -152,7 +152,8 @@ def test_encrypted_log_reports_a_loss_only_if_there_may_be_one(w):
     a1.send(one.hello(rejoin="manual"))
     a1.run("rejoin", 2, ok=False, primary=two.member())
     a1.send(one.hello())
-    a1.run("rejoin", 2, primary=two.member())
+    assert 'or run "failoverctl clone test"' in a1.run("rejoin", 2, ok=False, primary=two.member())["error"]
+    a1.run("clone", 2, primary=two.member())
     assert [(m["transactions"], m["incomplete"]) for m in a1.all("lost")] == [(0, "the binary log is encrypted")]
 
 

@@ -2,13 +2,12 @@
 
 import os
 import random
-import subprocess
 
 import pytest
 
 from agents import ask
 from expect import wait_for
-from mysql.servers import CLIENT, has_told, on_both, on_mariadb, on_mysql
+from mysql.servers import has_told, on_mariadb, on_mysql
 from mysql.steps import evidence_of, fail_over, numbers_in
 
 TABLES = """CREATE TABLE test.wide (id int PRIMARY KEY, n decimal(9, 2), words text, at datetime(3));
@@ -50,22 +49,6 @@ def test_flashback_spares_the_old_master_a_copy(w):
         assert one.sql(SUMS, user="root") == two.sql(SUMS)
         assert has_told(a1, "has undone %d transactions" % n) and evidence_of(one)
         one.sql("INSERT INTO test.t VALUES (4)", user="root")
-
-
-@on_both
-def test_rows_that_are_given_back_reach_the_standby(w):
-    """By the command of docs/databases/lost-transactions.md. The standby is the server that wrote them first."""
-    one, a1, two, a2 = w.pair()
-    fail_over(one, a1, two, a2, 2, 3)
-    a1.send(one.hello(rejoin="clone" if w.is_mysql else "flashback"))
-    a1.run("rejoin", 2, primary=two.member())
-    file, = evidence_of(one)
-    statements = subprocess.run(["sed", "/gtid_seq_no/d", file], stdout=subprocess.PIPE, check=True).stdout
-    subprocess.run([*CLIENT, "-S", two.socket], input=statements, user="mysql", group="mysql", extra_groups=[],
-                   check=True, cwd="/")
-    two.sql("INSERT INTO test.t VALUES (101)")
-    w.caught_up(two, one)
-    assert numbers_in(one) == numbers_in(two) == [2, 3, 100, 101], (numbers_in(one), numbers_in(two))
 
 
 @on_mariadb

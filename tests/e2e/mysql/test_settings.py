@@ -97,10 +97,13 @@ def test_life_of_a_pair(w, lines):
     a1.hold(3)
     a1.run("promote", 3)
     write(one, 5)
-    a2.run("rejoin", 3, seconds=CLONE_SECONDS, primary=one.member())
+    done = a2.done(a2.begin("rejoin", 3, seconds=CLONE_SECONDS, primary=one.member()), CLONE_SECONDS)
+    if not done["ok"]:  # its rows cannot be saved, so it waits for an operator
+        assert "the binary log is encrypted" in done["error"], done
+        a2.run("clone", 3, seconds=CLONE_SECONDS, primary=one.member())
     write(one, 6)
     if has_told(a2, "new copy"):
-        assert evidence_of(two) or has_told(a2, "the binary log is encrypted")
+        assert evidence_of(two)
 
     assert verify(one) == ["ok 5 of 5 tables are the same on db-2 as on db1"]
     assert administer(two, "SELECT id FROM test.t ORDER BY id").split() == ["1", "2", "3", "5", "6"]

@@ -286,4 +286,4 @@ def test_commits_in_a_partial_file_are_reported_as_lost(w, n_switches):
     a1.run("demote", 3, mode="fast")
     a1.run("rejoin", 4, primary=two.member())
     assert [m["tables"] for m in a1.all("lost")] == [{"postgres.public.t": 2 + n_switches}], a1.all("lost")
-    assert not a1.logged("cannot save")
+    assert not a1.logged("cannot save") and "incomplete" not in a1.all("lost")[0]

@@ -181,6 +181,9 @@ int lost_find(const struct log_place *log, const struct gtid_set *theirs, struct
 int lost_each(const struct log_place *log, const struct gtid_set *lost,
               int (*take)(const struct lost_run *run, void *userdata), void *userdata);
 
+/* Whether some of @lost may have been in files that are gone. */
+bool lost_is_purged(const struct log_place *log, const struct gtid_set *lost);
+
 /* All transactions of the log before @run. Errors as above. */
 int lost_read_before(const struct lost_run *run, struct gtid_set *ret);
 
@@ -350,6 +353,8 @@ int position_settle(struct work *w, MYSQL *m);
  * position_settle() refuses them, even after a power failure. Return 0, or fail the job.
  */
 int position_leave(struct work *w, const struct gtid_set *goal);
+/* Takes that back, if the flashback has changed nothing. */
+int position_stay(struct work *w);
 int position_arrive(struct work *w, MYSQL *m);
 
 /* --- preflight-rights.c: Whether an account has the rights that rights.c says. */

@@ -217,6 +217,17 @@ static int take_runs(const struct file *f, const struct gtid_set *lost,
         return r == 0 && run.begin > 0 ? take(&run, userdata) : r;
 }
 
+bool lost_is_purged(const struct log_place *log, const struct gtid_set *lost)
+{
+        _cleanup_(freep) char *text = NULL;
+        _cleanup_(freep) char **names = NULL;
+        _cleanup_(file_close) struct file f = { 0 };
+        size_t n = 0;
+
+        return read_index(log, &text, &names, &n) < 0 || n == 0 ||
+               open_named(log, names[0], &f) < 0 || goes_back(&f, lost);
+}
+
 int lost_each(const struct log_place *log, const struct gtid_set *lost,
               int (*take)(const struct lost_run *run, void *userdata), void *userdata)
 {

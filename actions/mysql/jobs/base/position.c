@@ -182,6 +182,11 @@ int position_leave(struct work *w, const struct gtid_set *goal)
         return r < 0 ? work_fail_errno(w, r, "cannot write %s", path) : 0;
 }
 
+int position_stay(struct work *w)
+{
+        return work_remove(w, work_file(w, GOAL));
+}
+
 int position_arrive(struct work *w, MYSQL *m)
 {
         const char *note = work_file(w, NOTE);

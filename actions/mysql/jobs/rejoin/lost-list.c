@@ -4,10 +4,12 @@
  */
 #include "actions/mysql/jobs/rejoin/rejoin.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
+#include "actions/agent/jobs/evidence.h"
 #include "election/base/cleanup.h"
 #include "election/base/words.h"
 
@@ -32,17 +34,6 @@ struct listing {
 static const char *behind(const char *line, const char *words)
 {
         return strncmp(line, words, strlen(words)) == 0 ? line + strlen(words) : NULL;
-}
-
-const char *lost_list_table_of(const char *line)
-{
-        static const char *const words[] = { "### INSERT INTO ", "### UPDATE ",
-                                             "### DELETE FROM " };
-        const char *table = NULL;
-
-        for (size_t i = 0; i < sizeof(words) / sizeof(words[0]) && !table; i++)
-                table = behind(line, words[i]);
-        return table;
 }
 
 static void end_transaction(struct listing *l)
@@ -87,7 +78,7 @@ static void take_event(struct listing *l, const char *line)
 
 static void take_line(struct listing *l, const char *line)
 {
-        const char *table = lost_list_table_of(line),
+        const char *table = lost_rows_table_of(line),
                    *mysql_gtid = behind(line, "SET @@SESSION.GTID_NEXT= '");
         struct transaction *t = &l->transaction;
 
@@ -125,24 +116,49 @@ uint64_t lost_list_read(FILE *evidence, struct loss *loss)
         return l.n_seen;
 }
 
-void lost_list_tell(struct work *w, const char *path, uint64_t n_expected)
+struct saved {
+        struct work *work;
+        FILE *evidence;
+        const char *incomplete;
+};
+
+static int write_rows(FILE *to, void *userdata)
+{
+        const struct saved *s = userdata;
+        _cleanup_(row_writer_done) struct row_writer rows = { 0 };
+        int r;
+
+        row_writer_init(&rows, s->work);
+        r = lost_script_write(s->evidence, &rows, to);
+        if (r < 0)
+                return work_fail_errno(s->work, r, "cannot convert the saved binary log");
+        return s->incomplete ? work_fail(s->work, "%s", s->incomplete) : 0;
+}
+
+int lost_list_tell(struct work *w, const char *path, uint64_t n_expected, bool is_purged)
 {
         const char *last_gtid = strchr(strrchr(path, '/'), '_') + 1;
-        char name[TEXT_SIZE];
-        struct loss loss;
-        FILE *evidence;
+        const char *name = work_text("%.*s", (int)strcspn(last_gtid, "."), last_gtid);
+        _cleanup_(loss_done) struct loss loss = { 0 };
+        struct saved s = { .work = w };
+        int r;
 
-        (void)snprintf(name, sizeof(name), "%.*s", (int)strcspn(last_gtid, "."), last_gtid);
-        if (loss_is_told(w, name))
-                return;
+        if (evidence_has_rows(w, name))
+                return 0;
+        s.evidence = fopen(path, "re");
+        if (!s.evidence)
+                return work_fail_errno(w, -errno, "cannot read %s", path);
         loss_init(&loss, w, name);
-        evidence = fopen(path, "re");
-        if (!evidence || lost_list_read(evidence, &loss) < n_expected)
+        if (lost_list_read(s.evidence, &loss) < n_expected)
                 loss.incomplete = "the binary log has fewer transactions than the GTIDs indicate";
-        if (evidence)
-                (void)fclose(evidence); /* read only */
+        s.incomplete = is_purged ? loss.incomplete : NULL;
         if (w->settings->keep_diverged)
                 loss.evidence = path;
-        loss_tell(&loss);
-        loss_done(&loss);
+        if (!loss_is_told(w, name))
+                loss_tell(&loss);
+        /* There may be only failoverd's own rows, or a transaction that was never committed. */
+        r = loss.n_transactions > 0 || loss.incomplete ? evidence_keep_rows(w, name, write_rows, &s)
+                                                       : 0;
+        (void)fclose(s.evidence); /* read only */
+        return r;
 }

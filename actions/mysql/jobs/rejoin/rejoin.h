@@ -9,6 +9,7 @@
 #include "actions/agent/report/loss.h"
 #include "actions/agent/work.h"
 #include "actions/mysql/jobs/base/sql.h"
+#include "election/base/buffer.h"
 #include "election/base/gtid.h"
 
 /*
@@ -75,14 +76,51 @@ int databases_check(struct work *w, const char *dir, const char *list);
  * has printed of them.
  */
 
-/* Tells those in the evidence at @path, EPOCH_NAME.sql, once. By their GTIDs they are @n_expected. */
-void lost_list_tell(struct work *w, const char *path, uint64_t n_expected);
+/*
+ * Tells those in the evidence at @path, EPOCH_NAME.sql, once, and keeps their rows. By their GTIDs they are
+ * @n_expected. Fails the job if the rows are not kept. If some are missing although nothing @is_purged, those
+ * GTIDs have no rows, as after a torn transaction was removed.
+ */
+int lost_list_tell(struct work *w, const char *path, uint64_t n_expected, bool is_purged);
 
 /* Adds those that are committed to @loss. Returns how many have begun. */
 uint64_t lost_list_read(FILE *evidence, struct loss *loss);
 
+/* --- lost-rows.c: Makes statements of the rows that those programs print as comments. */
+
 /* The table of the row that begins with @line; NULL for another line. */
-const char *lost_list_table_of(const char *line);
+const char *lost_rows_table_of(const char *line);
+
+struct row_writer {
+        MYSQL *catalog; /* knows the columns; or NULL */
+        bool is_mysql;
+        char *table; /* as the programs print it */
+        MYSQL_RES *answer;
+        MYSQL_ROW *columns;
+        size_t n_columns;
+};
+
+/* Connects to the server here, if it runs. */
+void row_writer_init(struct row_writer *r, const struct work *w);
+void row_writer_done(struct row_writer *r);
+
+/* The session in which the statements mean what they should. */
+#define ROW_WRITER_SESSION                                                                         \
+        "SET NAMES utf8mb4; SET sql_mode = 'NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES', time_zone = '+00:00', timestamp = DEFAULT;\n"
+
+/*
+ * Appends the statement, on one line, for @lines, which are the comments of one row and are changed. Returns false if
+ * there is none, or it only comes close.
+ */
+bool row_writer_put(struct row_writer *r, char *lines, struct buffer *ret);
+
+/* --- lost-script.c */
+
+/*
+ * Rewrites what those programs have printed as a script that a person can read, and apply on another server. Returns 0
+ * or a negative errno.
+ */
+int lost_script_write(FILE *evidence, struct row_writer *rows, FILE *to);
 
 /*
  * --- work-clone-receive.c: The way of a copy from the primary into a directory here. The member that

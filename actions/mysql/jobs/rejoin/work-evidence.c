@@ -122,7 +122,7 @@ static uint64_t count_rows(const char *path, char ret_tables[static TABLES_SIZE]
                 const char *table;
 
                 line[length - 1] = '\0';
-                table = lost_list_table_of(line);
+                table = lost_rows_table_of(line);
                 if (!table)
                         continue;
                 add_table(ret_tables, table);
@@ -213,13 +213,13 @@ static int save(struct evidence *e)
         name_it(&e->lost, name);
         saved = find_saved(dir, name);
         if (saved) { /* that attempt may have ended before its report */
-                lost_list_tell(w, saved, e->n);
+                TRY(lost_list_tell(w, saved, e->n, lost_is_purged(&e->log, &e->lost)));
                 mastership_forget(w);
                 return 0;
         }
         snprintf(path, sizeof(path), "%s/%020" PRIu64 "_%s", dir, w->order.epoch, name);
         TRY(create_evidence(e, dir, path));
-        lost_list_tell(w, path, e->n);
+        TRY(lost_list_tell(w, path, e->n, lost_is_purged(&e->log, &e->lost)));
         if (!w->settings->keep_diverged)
                 return file_remove(path);
         n_rows = count_rows(path, tables);
@@ -253,19 +253,25 @@ static bool has_lost_nothing(const struct work *w, MYSQL *there)
                replica_get_surplus(&aside, here, there, &lost, &n) == 0 && n == 0;
 }
 
-/* Silence would be taken for proof that nothing was lost. It is told once for each new master. */
-static void tell_uncounted(struct work *w, MYSQL *there, const char *why)
+/*
+ * Silence would be taken for proof that nothing was lost. It is told once for each new master. Fails the job unless
+ * nothing was lost, or nothing is to be kept.
+ */
+static int tell_uncounted(struct work *w, MYSQL *there, const char *why)
 {
         char name[NAME_TEXT_SIZE];
         struct loss loss;
 
+        if (has_lost_nothing(w, there))
+                return 0;
         snprintf(name, sizeof(name), "uncounted-%" PRIu64, w->order.epoch);
-        if (loss_is_told(w, name) || has_lost_nothing(w, there))
-                return;
-        loss_init(&loss, w, name);
-        loss.incomplete = why;
-        loss_tell(&loss);
-        loss_done(&loss);
+        if (!loss_is_told(w, name)) {
+                loss_init(&loss, w, name);
+                loss.incomplete = why;
+                loss_tell(&loss);
+                loss_done(&loss);
+        }
+        return w->settings->keep_diverged ? work_fail(w, "%s", why) : 0;
 }
 
 /* --- Finding */
@@ -279,7 +285,7 @@ static int ask_server(struct evidence *e, MYSQL *there)
                 work_log("warning", "cannot identify the diverged transactions: %s",
                          e->work->error);
                 if (e->n > 0 || e->lost.partial)
-                        tell_uncounted(e->work, there, "the GTIDs could not be compared");
+                        return tell_uncounted(e->work, there, "the GTIDs could not be compared");
                 return 0;
         }
         TRY(replica_get_surplus(e->work, here, there, &e->lost, &e->n));
@@ -299,8 +305,7 @@ static int find_and_save(struct work *w, const struct options *o, MYSQL *there)
         if (r == -EACCES) {
                 work_log("warning",
                          "cannot save the diverged transactions: the binary log is encrypted");
-                tell_uncounted(w, there, "the binary log is encrypted");
-                return 0;
+                return tell_uncounted(w, there, "the binary log is encrypted");
         }
         if (r < 0)
                 return work_fail_errno(
@@ -324,9 +329,10 @@ int work_evidence(struct work *w)
         TRY(sql_connect_member(w, &w->order.primary, &there));
         TRY(identity_check(w, there));
         r = find_and_save(w, &o, there);
-        if (r == 0 || w->settings->keep_diverged)
-                return r;
+        if (r == 0)
+                return 0;
+        if (w->settings->keep_diverged)
+                return evidence_refuse_repair(w);
         work_log("warning", "cannot count the diverged transactions: %s", w->error);
-        tell_uncounted(w, there, "counting failed; see the journal");
-        return 0; /* a failure to count does not prevent the clone */
+        return tell_uncounted(w, there, "counting failed; see the journal");
 }

@@ -7,6 +7,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "actions/mysql/base/base.h"
@@ -16,6 +18,7 @@
 #include "actions/mysql/jobs/jobs.h"
 #include "actions/mysql/jobs/rejoin/rejoin.h"
 #include "election/base/cleanup.h"
+#include "election/base/words.h"
 #include "system/io.h"
 
 enum {
@@ -31,6 +34,8 @@ struct flashback {
         struct lost_run runs[RUNS_MAX];
         size_t n_runs, n_bytes;
         uint64_t n_begun, n_committed;
+        bool has_begun; /* a mark is this job's own */
+        bool may_have_changed; /* the data */
         struct row_table checked; /* last */
 };
 
@@ -154,16 +159,63 @@ static int compare(struct flashback *f)
 
 /* --- Doing it */
 
+/* Writes @text over the first @n bytes of the line at @at, and fills up with spaces. */
+static int overwrite(int fd, off_t at, size_t n, const char *text)
+{
+        char bytes[NAME_SIZE];
+
+        (void)snprintf(bytes, sizeof(bytes), "%-*s", (int)n, text);
+        return pwrite(fd, bytes, n, at) == (ssize_t)n ? 0 : -EIO;
+}
+
+/*
+ * Makes one transaction of the script from @at on, which prints a line before it commits. If the server dies before
+ * that line, nothing has changed, and the flashback can begin again.
+ */
+static int join_transactions(int fd, off_t at)
+{
+        static const char end[] = WORDS_OF(mariadb_binlog,
+                                           "ROLLBACK /* added by mysqlbinlog */;\n");
+        FILE *script = fopen(work_text("/proc/self/fd/%d", fd), "re");
+        _cleanup_(freep) char *line = NULL;
+        bool has_begun = false, has_ended = false;
+        int r = !script || fseeko(script, at, SEEK_SET) < 0 ? -errno : 0;
+        size_t size = 0;
+
+        for (ssize_t n; r == 0 && script && (n = getline(&line, &size, script)) > 0; at += n) {
+                size_t n_word = strcspn(line, "/\n");
+                bool is_begin = strcmp(line, WORDS_OF(mariadb_binlog,
+                                                      "START TRANSACTION/*!*/;\n")) == 0 ||
+                                strcmp(line, "BEGIN/*!*/;\n") == 0;
+
+                if (strcmp(line, end) == 0) {
+                        has_ended = true;
+                        r = overwrite(fd, at, strlen(end) - 1, "SELECT 'committing'; COMMIT;");
+                } else if (is_begin ? has_begun : strcmp(line, "COMMIT\n") == 0) {
+                        r = overwrite(fd, at, n_word, "DO 0");
+                }
+                has_begun = has_begun || is_begin;
+        }
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): _cleanup_ frees the line */
+        if (script)
+                (void)fclose(script); /* read only */
+        return r == 0 && !(has_begun && has_ended) ? -EBADMSG : r;
+}
+
 static int write_run(struct flashback *f, const struct lost_run *run, int fd)
 {
         char begin[40], end[40];
         const char *const args[] = { "--no-defaults", "--flashback", begin, end, run->path, NULL };
+        off_t at = lseek(fd, 0, SEEK_CUR);
         struct backup b;
+        int r;
 
         snprintf(begin, sizeof(begin), "--start-position=%zu", run->begin);
         snprintf(end, sizeof(end), "--stop-position=%zu", run->end);
         TRY(backup_begin(f->work, sql_dialect(f->here)->log_program, args, -1, fd, &b));
-        return backup_end(f->work, &b);
+        TRY(backup_end(f->work, &b));
+        r = join_transactions(fd, at);
+        return r < 0 ? work_fail_errno(f->work, r, "cannot prepare the transactions to undo") : 0;
 }
 
 static int run_script(struct flashback *f, int fd)
@@ -173,6 +225,7 @@ static int run_script(struct flashback *f, int fd)
                 "--no-defaults",
                 "--binary-mode",
                 "--skip-reconnect",
+                "--unbuffered",
                 "--max-allowed-packet=1G",
                 "--init-command=SET sql_log_bin = OFF",
                 "--socket",
@@ -181,12 +234,17 @@ static int run_script(struct flashback *f, int fd)
                 w->settings->user,
                 NULL,
         };
+        _cleanup_(closep) int fd_output = memfd_create("output", MFD_CLOEXEC);
         struct backup b;
+        struct stat st;
+        int r;
 
-        if (lseek(fd, 0, SEEK_SET) < 0)
+        if (fd_output < 0 || lseek(fd, 0, SEEK_SET) < 0)
                 return work_fail_errno(w, -errno, "cannot read the transactions to undo");
-        TRY(backup_begin(w, sql_dialect(f->here)->rights->client, args, fd, -1, &b));
-        return backup_end(w, &b);
+        TRY(backup_begin(w, sql_dialect(f->here)->rights->client, args, fd, fd_output, &b));
+        r = backup_end(w, &b);
+        f->may_have_changed = r == 0 || fstat(fd_output, &st) < 0 || st.st_size > 0;
+        return r;
 }
 
 static int undo(struct flashback *f)
@@ -227,22 +285,38 @@ static int flash_back(struct work *w, void *flashback)
         return finish(flashback);
 }
 
+static int check_and_flash_back(struct flashback *f)
+{
+        struct work *w = f->work;
+
+        TRY(check_rights(w, f->here));
+        TRY(position_settle(w, f->here));
+        TRY(hazards_refuse_torn(w));
+        TRY(replica_run(w, f->here, "STOP REPLICA"));
+        TRY(compare(f));
+        TRY(read_log(f));
+        TRY(clients_end(w, f->here));
+        f->has_begun = true;
+        return lasting_run(w, flash_back, f);
+}
+
 int work_flashback(struct work *w)
 {
         _cleanup_(sql_closep) MYSQL *m = NULL;
         struct flashback f = { .work = w };
+        int r = sql_connect_here(w, &m);
 
-        TRY(sql_connect_here(w, &m));
         f.here = m;
-        TRY(check_rights(w, m));
-        TRY(position_settle(w, m));
-        TRY(hazards_refuse_torn(w));
-        TRY(replica_run(w, m, "STOP REPLICA"));
-        TRY(compare(&f));
-        TRY(read_log(&f));
-        TRY(clients_end(w, m));
-        TRY(lasting_run(w, flash_back, &f));
-        work_log("info", "a flashback has undone %" PRIu64 " transactions that %s never received",
-                 f.n_begun, w->order.primary.name);
-        return 0;
+        if (r == 0)
+                r = check_and_flash_back(&f);
+        if (r == 0)
+                work_log("info",
+                         "a flashback has undone %" PRIu64 " transactions that %s never received",
+                         f.n_begun, w->order.primary.name);
+        if (r == 0 || f.may_have_changed || (m && mysql_ping(m) == 0))
+                return r;
+        if (f.has_begun)
+                TRY(position_stay(w));
+        w->found->is_interrupted = true;
+        return r;
 }

@@ -35,14 +35,14 @@ bool backup_restore(struct work *w, const struct source *source, const struct pl
 
 /*
  * The transactions that this server has committed and its primary never got, told before a rewind or a copy destroys
- * them. Each loss is told once, and nothing that goes wrong here fails a job. work_look() comes first.
+ * them. Each loss is told once, and its rows are kept as SQL. work_look() comes first.
  */
 
-/* Of a server that is stopped. */
-void lost_tell(struct work *w, const struct source *s);
+/* Of a server that is stopped. Fails the job if the rows are not kept. */
+int lost_keep(struct work *w, const struct source *s);
 
-/* The same, unless the primary does not know all their tables: then nothing is told yet, and this returns false. */
-bool lost_tell_if_named(struct work *w, const struct source *s);
+/* The same, but if the primary does not know all their tables, it fails before anything is told. */
+int lost_keep_if_named(struct work *w, const struct source *s);
 
 /* --- work-ready.c: What a copy of the primary needs, looked at before anything is closed or written. */
 
@@ -52,33 +52,6 @@ bool lost_tell_if_named(struct work *w, const struct source *s);
  */
 int work_ready_to_clone(struct work *w, bool tell, struct source *ret_source,
                         struct outside *ret_outside, struct parts *ret_parts);
-
-/* --- work-tables.c: The names of the tables that WAL knows by number only. */
-
-struct catalog {
-        bool is_asked; /* for a connection to @database */
-        uint32_t database;
-        PGconn *conn; /* NULL if there is none to be had */
-};
-
-struct tables {
-        struct work *work;
-        /* the server that has written the WAL can be asked, and not only order.primary */
-        bool runs_here;
-        uint32_t first_own_oid,
-                n_own_oids; /* OIDs assigned after the fork, which mean other tables on the primary */
-        bool has_unknown; /* some have no name */
-        struct catalog here, primary;
-        void *names; /* for tsearch() */
-};
-
-void tables_done(struct tables *t);
-
-/*
- * "database.schema.table", "database.pg_catalog" for all system catalogs, or the numbers if nobody knows it. Empty for
- * what is nobody's data: statistics, indexes, the pieces of long values. Valid as long as @t.
- */
-const char *tables_name(struct tables *t, const struct wal_relation *relation);
 
 /* --- work-wal.c */
 

@@ -199,7 +199,10 @@ int work_clone_copy(struct work *w)
                 r = work_keep_servers_out(w);
         if (r < 0)
                 return r;
-        lost_tell(w, &s);
+        /* A repair gets here only with the rows kept. An operator's clone keeps the old directory. */
+        if (lost_keep(w, &s) < 0)
+                work_log("warning", "cannot save the lost rows as SQL: %s", w->error);
+        w->error[0] = '\0';
         survey_keep_drops(w);
         r = archive_save(w, &s);
         if (r == 0) {

@@ -1,8 +1,9 @@
 /*
  * Counts lost transactions: the commits in this server's WAL after the fork, where its history leaves the
  * primary's. Their changes may precede the fork, so the WAL is read twice: for the commits, and then from
- * where the oldest began.
+ * where the oldest began. Their rows take further readings; see jobs/lost/lost.h.
  */
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/param.h>
@@ -11,15 +12,15 @@
 #include "actions/agent/report/loss.h"
 #include "actions/postgres/formats/formats.h"
 #include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/lost/lost.h"
 #include "actions/postgres/jobs/rejoin/rejoin.h"
 #include "election/base/cleanup.h"
 #include "system/clock.h"
 #include "system/files.h"
 
-enum { SEGMENTS_BEFORE_MAX = 32 }; /* how far before the fork changes are looked for */
-
 /* Counting delays the rejoin, and the service lacks a standby meanwhile. */
 #define READ_LIMIT (120 * USEC_PER_SEC)
+#define ROWS_LIMIT (300 * USEC_PER_SEC)
 #define REPLAY_LIMIT (10 * USEC_PER_SEC)
 
 enum naming {
@@ -103,16 +104,6 @@ static struct wal_span own_span(const struct search *s, uint64_t lsn)
         return span;
 }
 
-/* Where to go on behind @span: at its last file, if only the next timeline has that. */
-static uint64_t after_span(const struct search *s, const struct wal_span *span)
-{
-        uint64_t last = file_begin(s, span->end);
-
-        if (span->end == WAL_END || last <= span->begin)
-                return span->end;
-        return own_span(s, last).timeline == span->timeline ? span->end : last;
-}
-
 /*
  * Where, according to @h, the oldest timeline in @other begins; @other is the history of @timeline. That is
  * not timeline 1 after a restore from an archive that lacks the backup's history file.
@@ -193,7 +184,7 @@ static void read_from(struct search *s, uint64_t lsn, const struct wal_reader *r
                         s->incomplete = instant_reached(s->deadline, clock_now())
                                                 ? "reading the WAL took too long"
                                                 : "pg_waldump could not read all WAL";
-                lsn = after_span(s, &span);
+                lsn = span.end;
         }
 }
 
@@ -250,7 +241,7 @@ static uint64_t find_beginning(struct search *s)
         const struct wal_reader reader = { "Standby", take_next_xid, s, s->deadline };
         uint64_t lsn = s->fork;
 
-        for (unsigned i = 0; i < SEGMENTS_BEFORE_MAX && lsn > 0; i++) {
+        while (lsn > 0 && !instant_reached(s->deadline, clock_now())) {
                 struct wal_span span = own_span(s, step_back(s, lsn));
 
                 span.end = lsn;
@@ -286,6 +277,66 @@ static void wait_for_replay(const struct search *s)
                 PQclear(result);
         } while (is_behind && work_wait(&w));
         PQfinish(conn);
+}
+
+/* --- Rows */
+
+static uint32_t timeline_at(uint64_t lsn, void *search)
+{
+        return own_span(search, lsn).timeline;
+}
+
+/* Goes back from @lsn by up to @n_files, as far as there is WAL. */
+static uint64_t go_back(const struct search *s, uint64_t lsn, uint64_t n_files)
+{
+        for (; n_files > 0 && lsn > 0; n_files--) {
+                struct wal_span span = own_span(s, step_back(s, lsn));
+
+                if (!wal_has_begin(s->work, &span))
+                        break;
+                lsn = span.begin;
+        }
+        return lsn;
+}
+
+/* Each reading begins earlier, until the old rows are found. The checkpoint before the first change is early enough. */
+static void read_changes(struct search *s, struct changes *c)
+{
+        const struct wal_reader reader = { NULL, changes_take, c, s->deadline };
+        uint64_t lsn = s->first_change;
+
+        read_from(s, lsn, &reader);
+        for (uint64_t n_files = 1; c->n_missing > 0 && !c->failure && !c->reads_tables;
+             n_files *= 4) {
+                uint64_t earlier = go_back(s, lsn, n_files);
+
+                if (instant_reached(s->deadline, clock_now())) {
+                        c->failure = "reading the WAL took too long";
+                        return;
+                }
+                c->reads_tables = earlier == lsn;
+                lsn = earlier;
+                changes_restart(c);
+                read_from(s, lsn, &reader);
+        }
+}
+
+static int write_rows(FILE *to, void *search)
+{
+        struct search *s = search;
+        _cleanup_(changes_done) struct changes changes = {
+                .storage = { .work = s->work, .timeline_at = timeline_at, .userdata = s },
+                .commits = &s->commits,
+        };
+
+        s->deadline = instant_after(clock_now(), ROWS_LIMIT);
+        if (s->commits.n > 0)
+                read_changes(s, &changes);
+        if (changes.failure)
+                return work_fail(s->work, "%s", changes.failure);
+        if (changes.n > 0)
+                TRY(script_write(&changes, &s->tables, to));
+        return s->incomplete ? work_fail(s->work, "%s", s->incomplete) : 0;
 }
 
 /* --- Telling */
@@ -328,23 +379,26 @@ static void tell_with_evidence(const struct search *s, struct loss *loss)
                         loss->read_with = command;
                 }
         }
-        evidence_forget_old(w);
         loss->incomplete = s->incomplete;
         loss_tell(loss);
         loss->evidence = loss->read_with = NULL;
 }
 
 /* Silence would be taken for proof that nothing was lost. */
-static void tell_uncounted(struct work *w, const char *name)
+static int tell_uncounted(struct search *s, const char *name)
 {
         _cleanup_(loss_done) struct loss loss = { 0 };
 
-        loss_init(&loss, w, name);
-        loss.incomplete = "the timeline history cannot be read";
-        loss_tell(&loss);
+        s->incomplete = "the timeline history cannot be read";
+        if (!loss_is_told(s->work, name)) {
+                loss_init(&loss, s->work, name);
+                loss.incomplete = s->incomplete;
+                loss_tell(&loss);
+        }
+        return evidence_keep_rows(s->work, name, write_rows, s);
 }
 
-static bool tell(struct work *w, const struct source *source, enum naming naming)
+static int keep(struct work *w, const struct source *source, enum naming naming)
 {
         _cleanup_(search_done) struct search s = {
                 .work = w,
@@ -356,21 +410,19 @@ static bool tell(struct work *w, const struct source *source, enum naming naming
         bool has_history, has_all_commits;
 
         if (!has_own_wal(w, source))
-                return true;
+                return 0;
         has_history = read_history(&s);
         s.fork = has_history ? find_fork(&s, source) : find_fork_by_source(&s, source);
         s.first_change = s.fork;
         (void)snprintf(name, sizeof(name), "%08" PRIX32 "-%016" PRIX64, s.timeline, s.fork);
-        if (loss_is_told(w, name))
-                return true;
+        if (evidence_has_rows(w, name))
+                return 0;
         if (ends_before_fork(&s)) {
                 loss_tell_none(w);
-                return true;
+                return 0;
         }
-        if (!has_history && s.fork == 0) {
-                tell_uncounted(w, name);
-                return true;
-        }
+        if (!has_history && s.fork == 0)
+                return tell_uncounted(&s, name);
         read_from(&s, s.fork, &(struct wal_reader){ "Transaction", take_commit, &s, s.deadline });
         has_all_commits = !s.incomplete;
         if (s.commits.n > 0)
@@ -378,7 +430,7 @@ static bool tell(struct work *w, const struct source *source, enum naming naming
                           &(struct wal_reader){ NULL, take_change, &s, s.deadline });
         if (has_all_commits && s.commits.n_tests == s.commits.n) {
                 loss_tell_none(w);
-                return true;
+                return 0;
         }
         if (s.commits.n > 0 && s.tables.runs_here)
                 wait_for_replay(&s);
@@ -386,22 +438,24 @@ static bool tell(struct work *w, const struct source *source, enum naming naming
         for (size_t i = 0; i < s.commits.n; i++)
                 add_commit(&s, &s.commits.list[i], &loss);
         if (s.tables.has_unknown && naming == NAMES_OF_PRIMARY_OR_LATER)
-                return false;
-        if (loss.n_transactions > 0 || s.incomplete)
-                tell_with_evidence(&s, &loss);
-        else
+                return work_fail(w, "%s does not know all their tables", w->order.primary.name);
+        if (loss.n_transactions == 0 && !s.incomplete) {
                 loss_tell_none(w);
-        return true;
+                return 0;
+        }
+        if (!loss_is_told(w, name))
+                tell_with_evidence(&s, &loss);
+        return evidence_keep_rows(w, name, write_rows, &s);
 }
 
-void lost_tell(struct work *w, const struct source *s)
+int lost_keep(struct work *w, const struct source *s)
 {
-        (void)tell(w, s, NAMES_OF_PRIMARY); /* is never put off */
+        return keep(w, s, NAMES_OF_PRIMARY);
 }
 
-bool lost_tell_if_named(struct work *w, const struct source *s)
+int lost_keep_if_named(struct work *w, const struct source *s)
 {
-        return tell(w, s, NAMES_OF_PRIMARY_OR_LATER);
+        return keep(w, s, NAMES_OF_PRIMARY_OR_LATER);
 }
 
 int work_lost(struct work *w)
@@ -410,6 +464,10 @@ int work_lost(struct work *w)
 
         TRY(work_look(w, w->settings->data_dir));
         TRY(source_open_any(w, &s));
-        (void)tell(w, &s, NAMES_OF_BOTH); /* is never put off */
-        return 0;
+        if (keep(w, &s, NAMES_OF_BOTH) == 0)
+                return 0;
+        /* A server that was killed meanwhile gets another try. */
+        return tables_answer_here(&(struct tables){ .work = w, .runs_here = true })
+                       ? evidence_refuse_repair(w)
+                       : -EIO;
 }

@@ -1,6 +1,6 @@
 /*
  * Making a stopped server a standby of the primary again: as it is, by pg_rewind, or by a copy. The
- * WAL that a rewind throws away is kept first: it is the only trace of transactions that are lost.
+ * rows of lost transactions are kept first, and so is the WAL that a rewind throws away.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -29,8 +29,11 @@ enum {
 
 #define REWIND_ROOM (UINT64_C(64) << 20) /* for the files that the primary has and this server has not */
 
+#define TWIN_TIMELINES "its primary may have another timeline under the same number, which a rewind cannot tell apart"
+
 enum need {
         NEED_NOTHING,
+        NEED_RECOVERY, /* and then a rewind */
         NEED_REWIND,
         NEED_CLONE,
 };
@@ -209,7 +212,13 @@ static int rewind_server(struct work *w, void *userdata)
 
 /* --- Decision */
 
-static enum need need_of_standby(const struct work *w, const struct source *s)
+static enum need need_clone(const char *reason, const char **ret_reason)
+{
+        *ret_reason = reason;
+        return NEED_CLONE;
+}
+
+static enum need need_of_standby(const struct work *w, const struct source *s, const char **ret_reason)
 {
         const struct controldata *c = &w->found->control;
         uint32_t timeline = c->timeline;
@@ -226,12 +235,12 @@ static enum need need_of_standby(const struct work *w, const struct source *s)
                 work_log("warning", "%s lacks the latest WAL of this server; "
                                     "was it restored from a backup? This server must be cloned again",
                          w->order.primary.name);
-                return NEED_CLONE;
+                return need_clone("it is ahead of its primary", ret_reason);
         }
         a = source_compare(s, w->settings->data_dir, timeline, lsn);
         if (work_wrote_timeline(w, s->timeline) ||
             (a == ANCESTRY_FOREIGN && timeline == s->timeline))
-                return NEED_CLONE; /* the same number for another timeline */
+                return need_clone(TWIN_TIMELINES, ret_reason);
         if (a == ANCESTRY_DIVERGED || a == ANCESTRY_FOREIGN || w->order.details->force)
                 return NEED_REWIND;
         return NEED_NOTHING;
@@ -270,10 +279,17 @@ static bool has_become_history(const struct work *w, const struct source *s)
                source_compare(s, w->settings->data_dir, c->timeline, c->checkpoint) == ANCESTRY_CHILD_FOLLOWS;
 }
 
-static enum need decide(const struct work *w, const struct source *s)
+/* @ret_reason is set for NEED_CLONE. */
+static enum need decide(const struct work *w, const struct source *s, const char **ret_reason)
 {
-        if (w->found->absent || w->order.details->clone_now || w->order.details->copy || was_rewind_interrupted(w))
-                return NEED_CLONE;
+        if (w->found->absent)
+                return need_clone("it has no data", ret_reason);
+        if (w->order.details->copy)
+                return need_clone("a clone was requested", ret_reason);
+        if (was_rewind_interrupted(w))
+                return need_clone("the last rewind did not finish", ret_reason);
+        if (w->order.details->clone_now)
+                return need_clone("nothing else has made it stream", ret_reason);
         if (is_new_copy(w) && !w->order.details->force)
                 return NEED_NOTHING;
         /*
@@ -282,15 +298,18 @@ static enum need decide(const struct work *w, const struct source *s)
          */
         if (controldata_was_primary(&w->found->control) &&
             (work_newest_timeline(w) == s->timeline || w->order.primary.is_upstream))
-                return NEED_CLONE;
+                return need_clone(TWIN_TIMELINES, ret_reason);
         /*
          * The server recovers from a crash by itself, as a standby, and is compared when it runs. pg_rewind
          * would do it in a single-user server, which wants no standby.signal: whoever started another one at
          * that moment would get it writable.
          */
+        if (!controldata_is_clean(&w->found->control) && !w->order.details->force)
+                return NEED_NOTHING;
         if (!controldata_is_clean(&w->found->control))
-                return w->order.details->force ? NEED_CLONE : NEED_NOTHING;
-        return controldata_was_primary(&w->found->control) ? NEED_REWIND : need_of_standby(w, s);
+                return w->order.details->may_recover ? NEED_RECOVERY
+                                                     : need_clone("it does not shut down cleanly, as a rewind requires", ret_reason);
+        return controldata_was_primary(&w->found->control) ? NEED_REWIND : need_of_standby(w, s, ret_reason);
 }
 
 /* Behind copies that did not help there is a pause, which grows. */
@@ -306,7 +325,8 @@ static int wait_for_copy(struct work *w)
                          (unsigned)(left / USEC_PER_SEC));
 }
 
-static int clone_if_allowed(struct work *w)
+/* The journal gets the job's error as the reason, or else @reason. */
+static int clone_if_allowed(struct work *w, const char *reason)
 {
         if (!w->order.details->clone) {
                 char why[sizeof(w->error)];
@@ -321,6 +341,8 @@ static int clone_if_allowed(struct work *w)
                 return -EIO;
         if (w->error[0])
                 work_log("warning", "%s; cloning again", w->error);
+        else
+                work_log("info", "cloning this server: %s", reason);
         w->error[0] = '\0';
         w->found->cause = CAUSE_ANY;
         return work_clone(w);
@@ -336,10 +358,43 @@ static bool copy_may_help(const struct work *w, int error)
                (w->found->cause == CAUSE_REWIND && w->order.details->n_rewinds >= REWINDS_MAX);
 }
 
+/*
+ * A server that has diverged may have fetched the history of the primary's timeline before it was stopped. With that
+ * file it refuses to start again, and could neither recover for a rewind nor describe its tables.
+ */
+static int let_it_start(struct work *w, const struct source *s)
+{
+        const struct controldata *c = &w->found->control;
+        const struct history_entry *left = history_find(&s->history, c->timeline);
+
+        if (!left || controldata_was_primary(c) || c->recovery_end_timeline > c->timeline || is_new_copy(w) ||
+            (c->checkpoint < left->end && c->recovery_end <= left->end))
+                return 0;
+        for (const struct history_entry *e = left + 1; e <= s->history.entries + s->history.n; e++) {
+                uint32_t timeline = e < s->history.entries + s->history.n ? e->timeline : s->timeline;
+
+                if (!work_wrote_timeline(w, timeline))
+                        TRY(work_remove(w, work_file(w, work_text("pg_wal/%08" PRIX32 ".history", timeline))));
+        }
+        return 0;
+}
+
+/* Fails if a repair would destroy rows that are not kept. */
+static int keep_rows(struct work *w, const struct source *s)
+{
+        const struct details *d = w->order.details;
+
+        if (lost_keep(w, s) < 0 && !d->copy && (d->rewind || d->clone))
+                return evidence_refuse_repair(w);
+        w->error[0] = '\0';
+        return 0;
+}
+
 static int rejoin(struct work *w)
 {
         _cleanup_(source_done)
         struct source s = { 0 };
+        const char *reason = "it cannot be rewound";
         int r;
 
         r = work_look(w, w->settings->data_dir);
@@ -352,14 +407,18 @@ static int rejoin(struct work *w)
                 r = source_open(w, &s);
         if (r < 0)
                 return r;
-        switch (decide(w, &s)) {
+        switch (decide(w, &s, &reason)) {
         case NEED_NOTHING:
+                TRY(let_it_start(w, &s));
                 return source_make_slot(w, &s);
+        case NEED_RECOVERY:
+                w->found->must_recover = true;
+                return work_fail(w, "the server has ended without the clean shutdown that a rewind needs");
         case NEED_CLONE:
-                lost_tell(w, &s);
+                TRY(keep_rows(w, &s));
                 if (was_rewind_interrupted(w))
                         (void)work_fail(w, "the last rewind did not finish, so the data are unusable");
-                return clone_if_allowed(w);
+                return clone_if_allowed(w, reason);
         case NEED_REWIND:
                 break;
         }
@@ -367,14 +426,18 @@ static int rejoin(struct work *w)
                 archive_save_some(w, &s);
                 return source_make_slot(w, &s);
         }
-        /* If only this server knows the names of tables, it is started and compared first, as after a crash. */
-        if (w->order.details->force || !controldata_was_primary(&w->found->control))
-                lost_tell(w, &s);
-        else if (!lost_tell_if_named(w, &s))
+        /* If only this server knows the tables, it is started and compared first, as after a crash. */
+        if (w->order.details->force) {
+                TRY(keep_rows(w, &s));
+        } else if (lost_keep_if_named(w, &s) < 0) {
+                work_log("info", "starting the server to save its lost rows: %s", w->error);
+                w->error[0] = '\0';
+                TRY(let_it_start(w, &s));
                 return source_make_slot(w, &s);
+        }
         if (!w->order.details->rewind) {
                 (void)work_fail(w, "this server has diverged, but rejoin does not allow a rewind");
-                return clone_if_allowed(w);
+                return clone_if_allowed(w, reason);
         }
         survey_keep_drops(w);
         r = source_make_slot(w, &s);
@@ -382,7 +445,7 @@ static int rejoin(struct work *w)
                 r = prepare_rewind(w, &s);
         if (r == 0)
                 r = lasting_run(w, rewind_server, &s);
-        return r < 0 && copy_may_help(w, r) ? clone_if_allowed(w) : r;
+        return r < 0 && copy_may_help(w, r) ? clone_if_allowed(w, reason) : r;
 }
 
 int work_rejoin(struct work *w)

@@ -150,6 +150,8 @@ void wal_remove_later(const struct work *w, uint32_t timeline)
 
 /* --- Records */
 
+#define LINKS_DIR "wal-links" /* in the state directory */
+
 static bool is_written(const char *wal, const char *name)
 {
         char path[PATH_SIZE * 2];
@@ -206,12 +208,39 @@ void wal_name_files(const struct work *w, const struct wal_span *span, const cha
         ret[1] = work_text("%s", files.last);
 }
 
+/*
+ * A server that archives renames the last file of a timeline to .partial when it is promoted, and pg_waldump does not
+ * find it so. Returns a directory of links that has all files of @span under their first names, or NULL if pg_wal will do.
+ */
+static const char *link_with_partial(const struct work *w, const struct wal_span *span)
+{
+        const char *dir = work_state_file(w, LINKS_DIR), *wal = work_file(w, "pg_wal");
+        uint32_t size = w->found->control.segment_size;
+        char name[SEGMENT_NAME + 1];
+
+        if (span->end == WAL_END || span->end <= span->begin)
+                return NULL;
+        lsn_name_segment(span->timeline, span->end - 1, size, name);
+        if (is_written(wal, name) || !is_written(wal, work_text("%s.partial", name)) ||
+            dir_remove(dir) < 0 || dir_make(dir, 0700) < 0)
+                return NULL;
+        for (uint64_t lsn = span->begin - span->begin % size; lsn < span->end; lsn += size) {
+                lsn_name_segment(span->timeline, lsn, size, name);
+                if (symlink(work_text("%s/%s%s", wal, name,
+                                      lsn + size < span->end ? "" : ".partial"),
+                            work_text("%s/%s", dir, name)) < 0)
+                        return NULL;
+        }
+        return dir;
+}
+
 /* Its output and its complaints; NULL if it cannot be started. */
 static FILE *start_waldump(const struct work *w, const struct wal_span *span, const char *manager,
                            pid_t *ret)
 {
         char program[PATH_SIZE + 16], wal[PATH_SIZE], timeline[16], begin[LSN_SIZE], end[LSN_SIZE];
-        const char *args[13] = { "-p", wal, "-t", timeline, "-s", begin };
+        const char *links = link_with_partial(w, span);
+        const char *args[13] = { "-p", links ? links : wal, "-t", timeline, "-s", begin };
         struct work in_utc = *w;
         size_t n = 6;
         int fds[2], r;
@@ -287,5 +316,6 @@ bool wal_read(struct work *w, const struct wal_span *span, const struct wal_read
         (void)fclose(output); /* read only */
         while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
                 ;
+        (void)dir_remove(work_state_file(w, LINKS_DIR)); /* or the next reading does it */
         return is_understood && (status == 0 || is_at_end);
 }

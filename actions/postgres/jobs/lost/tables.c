@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "actions/postgres/jobs/base/base.h"
-#include "actions/postgres/jobs/rejoin/rejoin.h"
+#include "actions/postgres/jobs/lost/lost.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
 
@@ -21,7 +21,7 @@ static const char table_sql[] =
         " WHEN relisshared THEN 'pg_catalog'"
         " WHEN relnamespace = 'pg_catalog'::regnamespace THEN format('%I.pg_catalog', current_database())"
         " ELSE format('%I.%s.%I', current_database(), relnamespace::regnamespace, relname) END"
-        " FROM pg_class WHERE oid = CASE WHEN $1 = 0 THEN $3 ELSE pg_filenode_relation($1, $3)::oid END";
+        " FROM pg_class WHERE oid = " TABLES_OID_SQL;
 
 enum { TYPE_OID = 26 };
 
@@ -37,21 +37,32 @@ void tables_done(struct tables *t)
         tdestroy(t->names, free);
 }
 
-/* The numbers of @relation are $1 to $3. */
-static bool ask(PGconn *conn, const char *sql, const struct wal_relation *relation,
-                char ret[static TEXT_SIZE])
+bool tables_answer_here(const struct tables *t)
+{
+        _cleanup_(PQfinishp) PGconn *conn = NULL;
+        struct work w = *t->work; /* its failure is not the job's */
+
+        return t->runs_here && work_connect_locally(&w, NULL, NULL, &conn) == 0;
+}
+
+PGresult *tables_ask(PGconn *conn, const char *sql, const struct wal_relation *relation)
 {
         static const Oid types[] = { TYPE_OID, TYPE_OID, TYPE_OID };
         char tablespace[16], database[16], number[16];
         const char *const values[] = { tablespace, database, number };
-        PGresult *result;
-        bool is_found;
 
         (void)snprintf(tablespace, sizeof(tablespace), "%" PRIu32, relation->tablespace);
         (void)snprintf(database, sizeof(database), "%" PRIu32, relation->database);
         (void)snprintf(number, sizeof(number), "%" PRIu32, relation->number);
-        result = PQexecParams(conn, sql, 3, types, values, NULL, NULL, 0);
-        is_found = PQntuples(result) == 1;
+        return PQexecParams(conn, sql, 3, types, values, NULL, NULL, 0);
+}
+
+static bool ask(PGconn *conn, const char *sql, const struct wal_relation *relation,
+                char ret[static TEXT_SIZE])
+{
+        PGresult *result = tables_ask(conn, sql, relation);
+        bool is_found = PQntuples(result) == 1;
+
         if (is_found)
                 (void)snprintf(ret, TEXT_SIZE, "%s", PQgetvalue(result, 0, 0));
         PQclear(result);
@@ -102,13 +113,27 @@ static bool is_own(const struct tables *t, uint32_t oid)
         return oid - t->first_own_oid < t->n_own_oids;
 }
 
-static void find_name(struct tables *t, struct table *table)
+static PGconn *find_server(struct tables *t, struct table *table)
 {
         const struct wal_relation *r = &table->relation;
 
         if (t->runs_here && look_up(t, &t->here, table))
-                return;
+                return t->here.conn;
         if (!is_own(t, r->database) && !is_own(t, r->number) && look_up(t, &t->primary, table))
+                return t->primary.conn;
+        return NULL;
+}
+
+PGconn *tables_find_server(struct tables *t, const struct wal_relation *relation)
+{
+        return find_server(t, &(struct table){ .relation = *relation });
+}
+
+static void find_name(struct tables *t, struct table *table)
+{
+        const struct wal_relation *r = &table->relation;
+
+        if (find_server(t, table))
                 return;
         t->has_unknown = true;
         if (r->tablespace != 0)
