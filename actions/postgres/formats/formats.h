@@ -8,6 +8,7 @@
 #include <sys/types.h>
 
 #include "election/base/buffer.h"
+#include "system/pidfile.h"
 
 /* --- text.c */
 
@@ -311,28 +312,7 @@ enum ancestry {
 enum ancestry history_compare(const struct history *h, uint32_t primary_timeline, uint32_t timeline,
                               uint64_t lsn);
 
-/* --- pidfile.c: What postmaster.pid says: the server's process, and how far it has come. */
-
-enum pidfile_state {
-        PIDFILE_UNKNOWN, /* not written yet */
-        PIDFILE_STARTING,
-        PIDFILE_STOPPING,
-        PIDFILE_READY,
-        PIDFILE_STANDBY, /* in recovery, and accepts no connections yet */
-};
-
-struct pidfile {
-        pid_t pid; /* of the postmaster, or of a single-user server */
-        bool single_user;
-        char data_dir[PATH_MAX];
-        int64_t started; /* seconds since 1970 */
-        uint16_t port; /* 0 until known */
-        int memory; /* the id of its System V segment; -1 until known */
-        enum pidfile_state state;
-};
-
-/* Parses the text of the file. Lines at its end may be missing, since they come with time. */
-int pidfile_parse(const char *text, struct pidfile *ret);
+/* --- postmaster.pid, which system/pidfile.h parses */
 
 /* Takes the port in the file and the configured one. */
 #define PIDFILE_OTHER_PORT                                                                         \

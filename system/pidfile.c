@@ -1,10 +1,10 @@
 /* postmaster.pid: one value a line, of which the last ones come with time. */
+#include "system/pidfile.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-#include "actions/postgres/formats/formats.h"
 
 enum {
         LINE_PID = 1,
