@@ -11,6 +11,7 @@ enum {
         LINE_DATA_DIR = 2,
         LINE_STARTED = 3,
         LINE_PORT = 4,
+        LINE_SOCKET_DIR = 5,
         LINE_MEMORY = 7,
         LINE_STATE = 8,
 };
@@ -72,6 +73,9 @@ static int parse_line(unsigned number, const char *line, struct pidfile *p)
                 if (r == 0 && *line)
                         p->port = (uint16_t)value;
                 return r;
+        case LINE_SOCKET_DIR:
+                snprintf(p->socket_dir, sizeof(p->socket_dir), "%s", line);
+                return 0;
         case LINE_MEMORY: /* the key, then the id */
                 line += strspn(line, " ");
                 if (parse_number(line + strcspn(line, " "), 0, INT_MAX, &value) == 0)

@@ -20,6 +20,7 @@ struct pidfile {
         char data_dir[PATH_MAX];
         int64_t started; /* seconds since 1970 */
         uint16_t port; /* 0 until known */
+        char socket_dir[PATH_MAX]; /* the first one; may be empty, or relative to @data_dir */
         int memory; /* the id of its System V segment; -1 until known */
         enum pidfile_state state;
 };

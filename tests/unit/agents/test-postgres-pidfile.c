@@ -22,6 +22,7 @@ static void complete_file_is_read(void **state)
         assert_string_equal(p.data_dir, "/srv/data");
         assert_int_equal(p.started, 1700000000);
         assert_int_equal(p.port, 5433);
+        assert_string_equal(p.socket_dir, "/run/postgresql");
         assert_int_equal(p.memory, 5);
         assert_int_equal(p.state, PIDFILE_READY);
 }
