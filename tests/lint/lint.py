@@ -69,7 +69,7 @@ LIBRARIES = {
     "systemd/": ["system", "checks", "executor", "failoverctl"],
     "pthread.h": ["system", "checks", "disk", "etcd", "ground"],
     "openssl/": ["access", "agent", "cloud", "etcd", "ground", "mysql", "tls", "pool", "failoverctl"],
-    "utlist.h": ["store", "gossip", "http", "pool", "api"],
+    "utlist.h": ["store", "gossip", "http", "pool", "api", "failoverctl"],
     "pcre2.h": ["gossip"],
     "uthash.h": ["store", "engine", "api"],
 }

@@ -12,7 +12,7 @@
 #include <systemd/sd-daemon.h>
 #include <unistd.h>
 
-#include "daemon/failoverctl/machine/manager.h"
+#include "daemon/failoverctl/host/host.h"
 #include "election/base/try.h"
 #include "election/base/words.h"
 #include "system/files.h"
@@ -129,7 +129,7 @@ static enum ctl_exit restart_under(struct ctl *c, const char *unit, bool is_prim
         enum ctl_exit exit_status;
         sighandler_t on_interrupt, on_termination;
 
-        if (!manager_is_loaded(unit))
+        if (!unit_is_loaded(unit))
                 return ctl_fail(
                         c, CTL_NO,
                         "%s is masked, missing or invalid, so the database is left as it is; repair the unit, and repeat this command",
@@ -139,7 +139,7 @@ static enum ctl_exit restart_under(struct ctl *c, const char *unit, bool is_prim
         on_interrupt = signal(SIGINT, SIG_IGN);
         on_termination = signal(SIGTERM, SIG_IGN);
         exit_status = ctl_run_agent_job(c, "stop", is_primary, lines);
-        if (exit_status == CTL_YES && !manager_start(unit))
+        if (exit_status == CTL_YES && !unit_start(unit))
                 exit_status = ctl_fail(
                         c, CTL_NO,
                         "the database is down, because its unit does not start; see \"journalctl -u %s\"",
@@ -167,9 +167,9 @@ static enum ctl_exit disown_mysql(struct ctl *c, const struct conf_mysql *m, boo
         if (m->config_file[0] || m->bin_dir[0] || m->database.port != 3306 ||
             strcmp(m->database.data_dir, "/var/lib/mysql") != 0 || sd_booted() <= 0)
                 return CTL_YES;
-        if (!manager_has_unit(unit))
-                unit = manager_has_unit("mysqld.service") ? "mysqld.service" : "mysql.service";
-        if (manager_unmask(unit) && manager_enable(unit))
+        if (!unit_exists(unit))
+                unit = unit_exists("mysqld.service") ? "mysqld.service" : "mysql.service";
+        if (unit_unmask(unit) && unit_enable(unit))
                 words_print(ret_unit, CTL_URL_SIZE, "%s", unit);
         return CTL_YES;
 }
@@ -192,7 +192,7 @@ static enum ctl_exit disown_postgres(struct ctl *c, bool is_primary, char *ret_u
 
         json_array_foreach(lines, i, line)
                 if (names_postgres_units(line) && sd_booted() > 0 &&
-                    manager_enable(text_at(line, "starter")))
+                    unit_enable(text_at(line, "starter")))
                         words_print(ret_unit, CTL_URL_SIZE, "%s", text_at(line, "unit"));
         return exit_status;
 }
@@ -214,10 +214,9 @@ void disown_relieve_unit(struct ctl *c, bool disables)
 
                 if (!names_postgres_units(line))
                         continue;
-                manager_forget_failure(unit);
+                unit_forget_failure(unit);
                 /* Debian's is only "enabled-runtime", by its start.conf. */
-                if (disables && manager_is_enabled(unit) && manager_disable(unit) &&
-                    !c->options.json)
+                if (disables && unit_is_enabled(unit) && unit_disable(unit) && !c->options.json)
                         printf("%s is now disabled: failoverd starts the database at boot\n", unit);
         }
 }
@@ -234,7 +233,7 @@ enum ctl_exit disown_database(struct ctl *c, const struct conf_service *s, bool 
                               ? disown_postgres(c, is_primary, ret_unit)
                               : disown_mysql(c, (const struct conf_mysql *)s->database, is_primary,
                                              ret_unit);
-        if (exit_status != CTL_YES || !ret_unit[0] || manager_is_active(ret_unit))
+        if (exit_status != CTL_YES || !ret_unit[0] || unit_is_active(ret_unit))
                 return exit_status;
         return restart_under(c, ret_unit, is_primary);
 }

@@ -2,16 +2,13 @@
 #include "daemon/failoverctl/machine/manager.h"
 
 #include <errno.h>
-#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <systemd/sd-bus.h>
 #include <systemd/sd-daemon.h>
 #include <systemd/sd-login.h>
-#include <unistd.h>
 
 #include "daemon/failoverctl/ctl.h"
-#include "election/base/try.h"
 #include "system/units.h"
 
 /* While it is executed anew (daemon-reexec), it is deaf for a fraction of a second, and forgets questions. */
@@ -96,123 +93,4 @@ int manager_ask(struct manager_intent *ret)
         while ((r = ask(unit, ret)) < 0 && ctl_now() - began < TIMEOUT)
                 ctl_pause(TRY_AGAIN);
         return r;
-}
-
-void manager_forget_failure(const char *unit)
-{
-        _cleanup_(sd_bus_unrefp) sd_bus *bus = NULL;
-
-        if (geteuid() != 0 || sd_booted() <= 0 || units_open(ANSWER_TIMEOUT, &bus) < 0)
-                return;
-        /* Of a unit that is not loaded there is nothing to forget. */
-        (void)sd_bus_call_method(bus, UNITS_SERVICE, UNITS_PATH, UNITS_SERVICE ".Manager",
-                                 "ResetFailedUnit", NULL, NULL, "s", unit);
-}
-
-/* --- Units of databases */
-
-/* Calls a method of the manager, on a connection of its own. @ret may be NULL. */
-static int call(const char *method, sd_bus_message **ret, const char *types, ...)
-{
-        _cleanup_(sd_bus_close_unrefp) sd_bus *bus = NULL;
-        va_list args;
-        int r;
-
-        TRY(units_open(UNITS_TIMEOUT, &bus));
-        va_start(args, types);
-        r = sd_bus_call_methodv(bus, UNITS_SERVICE, UNITS_PATH, UNITS_SERVICE ".Manager", method,
-                                NULL, ret, types, args);
-        va_end(args);
-        return r;
-}
-
-static int get_state(const char *unit, const char *property, char **ret)
-{
-        _cleanup_(sd_bus_close_unrefp) sd_bus *bus = NULL;
-
-        TRY(units_open(UNITS_TIMEOUT, &bus));
-        return units_get_state(bus, unit, property, ret);
-}
-
-bool manager_has_unit(const char *unit)
-{
-        _cleanup_(freep) char *state = NULL;
-
-        return get_state(unit, "LoadState", &state) == 0 && strcmp(state, "not-found") != 0;
-}
-
-bool manager_is_loaded(const char *unit)
-{
-        _cleanup_(freep) char *state = NULL;
-
-        return get_state(unit, "LoadState", &state) == 0 && strcmp(state, "loaded") == 0;
-}
-
-bool manager_is_active(const char *unit)
-{
-        _cleanup_(freep) char *state = NULL;
-
-        return get_state(unit, "ActiveState", &state) == 0 && units_state_is_active(state);
-}
-
-bool manager_is_enabled(const char *unit)
-{
-        _cleanup_(sd_bus_message_unrefp) sd_bus_message *answer = NULL;
-        const char *state;
-
-        return call("GetUnitFileState", &answer, "s", unit) >= 0 &&
-               sd_bus_message_read(answer, "s", &state) > 0 && strcmp(state, "enabled") == 0;
-}
-
-static bool reload(void)
-{
-        return call("Reload", NULL, "") >= 0;
-}
-
-bool manager_unmask(const char *unit)
-{
-        return call("UnmaskUnitFiles", NULL, "asb", 1, unit, false) >= 0 && reload();
-}
-
-bool manager_enable(const char *unit)
-{
-        return call("EnableUnitFiles", NULL, "asbb", 1, unit, false, false) >= 0 && reload();
-}
-
-bool manager_disable(const char *unit)
-{
-        return call("DisableUnitFiles", NULL, "asb", 1, unit, false) >= 0 && reload();
-}
-
-/* A job's object vanishes when the job ends. */
-static bool job_exists(const char *job)
-{
-        _cleanup_(sd_bus_close_unrefp) sd_bus *bus = NULL;
-        _cleanup_(freep) char *type = NULL;
-
-        return units_open(UNITS_TIMEOUT, &bus) == 0 &&
-               get_text(bus, job, UNITS_SERVICE ".Job", "JobType", &type) >= 0;
-}
-
-static bool run_job(const char *method, const char *unit)
-{
-        _cleanup_(sd_bus_message_unrefp) sd_bus_message *answer = NULL;
-        const char *job;
-
-        if (call(method, &answer, "ss", unit, "replace") < 0 ||
-            sd_bus_message_read(answer, "o", &job) <= 0)
-                return false;
-        while (job_exists(job))
-                ctl_pause(TRY_AGAIN);
-        return true;
-}
-
-bool manager_start(const char *unit)
-{
-        return run_job("StartUnit", unit) && manager_is_active(unit);
-}
-
-bool manager_stop(const char *unit)
-{
-        return run_job("StopUnit", unit) && !manager_is_active(unit);
 }

@@ -1,6 +1,5 @@
 /* failoverd's configuration for this node, from the terms and from Patroni's settings here. */
 #include <fnmatch.h>
-#include <string.h>
 #include <sys/mman.h>
 
 #include "daemon/failoverctl/patroni/internal.h"
@@ -30,11 +29,11 @@ enum { SECRETS = sizeof(secrets) / sizeof(secrets[0]) };
 
 static const json_t *etcd_section(const struct handover *h)
 {
-        const json_t *section = value_at(h->facts, "local.etcd3");
+        const json_t *section = value_at(h->local, "etcd3");
 
-        if (!has_value(h->facts, "terms.etcd_prefix"))
+        if (!h->terms.etcd_prefix[0])
                 return NULL;
-        return section ? section : value_at(h->facts, "local.etcd");
+        return section ? section : value_at(h->local, "etcd");
 }
 
 static bool is_password(const struct secret *s)
@@ -45,14 +44,13 @@ static bool is_password(const struct secret *s)
 /* A key may be in the file of its certificate. */
 static const char *source_of(struct handover *h, const struct secret *s)
 {
-        const json_t *section = s->section[0] ? value_at(value_at(h->facts, "local"), s->section)
-                                              : etcd_section(h);
+        const json_t *section = s->section[0] ? value_at(h->local, s->section) : etcd_section(h);
         const char *source = handover_text(h, value_at(section, s->key));
 
         if (!source[0] && strcmp(s->option, "key_file") == 0)
                 return source_of(h, s - 1);
         return source[0] && source[0] != '/' && !is_password(s)
-                       ? handover_print(h, "%s/%s", handover_fact(h, "process.cwd"), source)
+                       ? host_print(h->host, "%s/%s", h->process.cwd, source)
                        : source;
 }
 
@@ -62,7 +60,7 @@ static const char *file_in_memory(struct handover *h, const char *text)
         int fd = memfd_create("secret", MFD_CLOEXEC);
 
         (void)write_all(fd, text, strlen(text)); /* or the trial fails */
-        return handover_print(h, "/proc/self/fd/%d", fd);
+        return host_print(h->host, "/proc/self/fd/%d", fd);
 }
 
 static void put_secrets(struct handover *h, struct setup_text *t, const char *section,
@@ -86,10 +84,10 @@ enum ctl_exit configuration_copy_secrets(struct handover *h)
 
                 if (!source[0])
                         continue;
-                text = is_password(s) ? source : host_read_theirs(h, source);
-                SETUP_TRY(handover_check(h, text));
-                SETUP_TRY(setup_write_file(h->c, &(struct setup_file){ handover_path(h, s->copy),
-                                                                       text, ENGINE_USER, 0600 }));
+                text = is_password(s) ? source : server_read_file(h, source);
+                CTL_TRY(host_check(h->host, text));
+                CTL_TRY(host_write_file(h->c, &(struct host_file){ handover_path(h, s->copy), text,
+                                                                   ENGINE_USER, 0600 }));
         }
         return CTL_YES;
 }
@@ -100,16 +98,15 @@ static const char *add_endpoints(struct handover *h, const char *list, const jso
         const char *protocol = text_at(etcd_section(h), "protocol");
 
         for (const char *host = handover_text(h, hosts); *(host += strspn(host, ", '\"[]"));) {
-                const char *one = handover_print(h, "%.*s", (int)strcspn(host, ", '\"]"), host);
+                const char *one = host_print(h->host, "%.*s", (int)strcspn(host, ", '\"]"), host);
                 bool has_scheme = strstr(one, "://");
 
-                list = handover_print(h, "%s%s\"%s%s%s%s\"", list, list[0] ? ", " : "",
-                                      has_scheme    ? ""
-                                      : protocol[0] ? protocol
-                                                    : "http",
-                                      has_scheme ? "" : "://", one,
-                                      fnmatch("*:+([0-9])?(/)", one, FNM_EXTMATCH) == 0 ? ""
-                                                                                        : ":2379");
+                list = host_print(h->host, "%s%s\"%s%s%s%s\"", list, list[0] ? ", " : "",
+                                  has_scheme    ? ""
+                                  : protocol[0] ? protocol
+                                                : "http",
+                                  has_scheme ? "" : "://", one,
+                                  fnmatch("*:+([0-9])?(/)", one, FNM_EXTMATCH) == 0 ? "" : ":2379");
                 host += strlen(one);
         }
         return list;
@@ -131,7 +128,7 @@ static void put_etcd(struct handover *h, struct setup_text *t, bool is_trial)
         setup_text_line(t, "# Patroni's etcd casts the deciding vote.");
         setup_text_line(t, "etcd {");
         setup_text_line(t, "endpoints = { %s }", list);
-        setup_text_option(t, "prefix", handover_fact(h, "terms.etcd_prefix"));
+        setup_text_option(t, "prefix", h->terms.etcd_prefix);
         setup_text_option(t, "user", handover_text(h, value_at(etcd, "username")));
         put_secrets(h, t, "", is_trial);
         setup_text_line(t, "}\n");
@@ -139,19 +136,13 @@ static void put_etcd(struct handover *h, struct setup_text *t, bool is_trial)
 
 static void put_cluster(struct handover *h, struct setup_text *t)
 {
-        const json_t *member;
-        size_t i;
-
-        setup_text_line(t, "node \"%s\" { patroni_metrics = true }\n", handover_fact(h, "name"));
-        setup_text_line(t, "cluster \"%s\" {", handover_fact(h, "terms.service"));
+        setup_text_line(t, "node \"%s\" { patroni_metrics = true }\n", h->name);
+        setup_text_line(t, "cluster \"%s\" {", h->terms.service);
         setup_text_line(
                 t,
                 "# This suits any network and disk. With lan, a failover takes a third of the time.");
         setup_text_line(t, "profile = cloud");
-        json_array_foreach(value_at(h->facts, "terms.members"), i, member)
-                setup_text_line(t, "member \"%s\" { address = \"%s\"%s }", text_at(member, "name"),
-                                text_at(member, "host"),
-                                bool_at(member, "witness") ? "  role = witness" : "");
+        config_put_members(t, h->terms.members);
         setup_text_line(t, "}\n");
         setup_text_line(t, "tls { }\n");
 }
@@ -192,8 +183,7 @@ static void put_callbacks(struct handover *h, struct setup_text *t)
                         t,
                         "# handler \"%s\" { command = '%.*s on_role_change %s %s'  user = \"%s\" }",
                         i == 0 ? "promoted" : "standby", (int)strcspn(command, "\n"), command,
-                        i == 0 ? "primary" : "replica", handover_fact(h, "terms.service"),
-                        handover_fact(h, "server.user"));
+                        i == 0 ? "primary" : "replica", h->terms.service, h->server.db.user);
 }
 
 static void put_gossip(struct handover *h, struct setup_text *t)
@@ -201,17 +191,17 @@ static void put_gossip(struct handover *h, struct setup_text *t)
         const char *key, *list = "";
         json_t *value;
 
-        json_object_foreach(value_at(h->facts, "local.tags"), key, value) {
+        json_object_foreach(value_at(h->local, "tags"), key, value) {
                 bool is_flag = json_is_boolean(value) || strcmp(key, "noloadbalance") == 0;
                 const char *text = !is_flag                ? handover_text(h, value)
                                    : document_is_on(value) ? "true"
                                                            : "false";
-                const char *tag = handover_print(h, "%s=%s", key, text);
+                const char *tag = host_print(h->host, "%s=%s", key, text);
 
                 if (fnmatch("@(nofailover|nosync|nostream|clonefrom|replicatefrom|*_priority|noloadbalance=false)?(=*)",
                             tag, FNM_EXTMATCH) != 0 &&
                     !strpbrk(tag, "\"\\$\n"))
-                        list = handover_print(h, "%s%s\"%s\"", list, list[0] ? ", " : "", tag);
+                        list = host_print(h->host, "%s%s\"%s\"", list, list[0] ? ", " : "", tag);
         }
         if (!list[0] && json_object_size(handover_setting(h, "postgresql.callbacks")) == 0)
                 return;
@@ -241,25 +231,25 @@ static void put_clone_rate(struct handover *h, struct setup_text *t)
 
 static void put_postgres(struct handover *h, struct setup_text *t)
 {
-        static const char *const copied[] = { "data_dir", "bin_dir", "config_file", "socket_dir",
-                                              "listen" };
-        const json_t *server = value_at(h->facts, "server");
+        const struct database *db = &h->server.db;
+        bool has_server = handover_has_server(h);
         const json_t *account = handover_setting(h, "postgresql.authentication.replication");
         const char *sslmode = text_at(account, "sslmode");
 
         setup_text_line(t, "postgres {");
-        for (size_t i = 0; server && i < sizeof(copied) / sizeof(copied[0]); i++)
-                setup_text_option(t, copied[i], text_at(server, copied[i]));
-        if (!server)
-                setup_text_option(t, "data_dir", handover_fact(h, "terms.data_dir"));
-        setup_text_line(t, "port = %d", (int)integer_at(h->facts, "terms.port"));
-        if (server && !is_at(server, "user", "postgres"))
-                setup_text_option(t, "user", text_at(server, "user"));
+        setup_text_option(t, "data_dir", has_server ? db->data_dir : h->terms.data_dir);
+        setup_text_option(t, "bin_dir", db->bin_dir);
+        setup_text_option(t, "config_file", db->config_file);
+        setup_text_option(t, "socket_dir", db->socket);
+        setup_text_option(t, "listen", db->listen);
+        setup_text_line(t, "port = %d", (int)h->terms.port);
+        if (!streq(db->user, "postgres"))
+                setup_text_option(t, "user", db->user);
         setup_text_option(t, "passfile", handover_path(h, "pgpass"));
         setup_text_option(t, "sslmode", strcmp(sslmode, "allow") == 0 ? "prefer" : sslmode);
         setup_text_option(t, "sslrootcert", text_at(account, "sslrootcert"));
         setup_text_line(t, "service_settings = true");
-        if (server && !document_is_on(handover_setting(h, "postgresql.use_pg_rewind")))
+        if (has_server && !document_is_on(handover_setting(h, "postgresql.use_pg_rewind")))
                 setup_text_line(t, "rejoin = clone");
         put_clone_rate(h, t);
         setup_text_line(t, "}");
@@ -267,19 +257,16 @@ static void put_postgres(struct handover *h, struct setup_text *t)
 
 static void put_service(struct handover *h, struct setup_text *t)
 {
-        const json_t *terms = value_at(h->facts, "terms"), *tags = value_at(h->facts, "local.tags"),
-                     *vip;
+        const json_t *tags = value_at(h->local, "tags");
         int64_t priority = document_number(value_at(tags, "failover_priority"), 1);
-        size_t i;
 
-        setup_text_line(t, "service \"%s\" {", text_at(terms, "service"));
-        setup_text_line(t, "replication = %s", text_at(terms, "replication"));
-        if (!is_at(terms, "replication", "async"))
+        setup_text_line(t, "service \"%s\" {", h->terms.service);
+        setup_text_line(t, "replication = %s", h->terms.replication);
+        if (!streq(h->terms.replication, "async"))
                 setup_text_line(t,
-                                bool_at(terms, "any") ? "sync_standbys = \"ANY %d\""
-                                                      : "sync_standbys = %d",
-                                (int)integer_at(terms, "count"));
-        setup_text_line(t, "max_loss = %lld", (long long)integer_at(terms, "max_loss"));
+                                h->terms.any ? "sync_standbys = \"ANY %d\"" : "sync_standbys = %d",
+                                (int)h->terms.count);
+        setup_text_line(t, "max_loss = %lld", (long long)h->terms.max_loss);
         if (has_value(tags, "nofailover") ? document_is_on(value_at(tags, "nofailover"))
                                           : priority <= 0)
                 setup_text_line(t, "may_be_promoted = false");
@@ -289,15 +276,13 @@ static void put_service(struct handover *h, struct setup_text *t)
         if (priority > 1) /* Patroni's default is 1, and ours 100 */
                 setup_text_line(t, "priority = %lld", 99 + (long long)priority);
         put_postgres(h, t);
-        json_array_foreach(value_at(terms, "vips"), i, vip) {
-                const json_t *own = find_by(value_at(h->facts, "mover.vips"), "address",
-                                            text_at(vip, "address"));
+        for (const struct moved_address *vip = h->terms.vips; vip; vip = vip->next) {
+                const struct moved_address *own = movers_find(h->mover.vips, vip->address);
 
                 setup_text_line(t, "vip {");
-                setup_text_line(t, "address = \"%s/%d\"", text_at(vip, "address"),
-                                (int)integer_at(vip, "prefix"));
-                setup_text_option(t, "interface", text_at(own, "interface"));
-                setup_text_option(t, "label", text_at(own, "label"));
+                setup_text_line(t, "address = \"%s/%d\"", vip->address, (int)vip->prefix);
+                setup_text_option(t, "interface", own ? own->interface : "");
+                setup_text_option(t, "label", own ? own->label : "");
                 setup_text_line(t, "}");
         }
         setup_text_line(t, "}");
@@ -311,12 +296,12 @@ const char *configuration_main(struct handover *h, bool is_trial)
                 &t,
                 "# Written by \"failoverctl from-patroni\". From now on, this file is yours.\n");
         put_cluster(h, &t);
-        if (has_value(h->facts, "terms.etcd_prefix"))
+        if (h->terms.etcd_prefix[0])
                 put_etcd(h, &t, is_trial);
         put_watchdog(h, &t);
         put_gossip(h, &t);
         put_service(h, &t);
-        return handover_print(h, "%s", setup_text_get(&t));
+        return host_print(h->host, "%s", setup_text_get(&t));
 }
 
 const char *configuration_port(struct handover *h)
@@ -333,21 +318,14 @@ const char *configuration_port(struct handover *h)
         setup_text_option(&t, "listen", listen);
         put_secrets(h, &t, "restapi", false);
         setup_text_line(&t, "}");
-        return handover_print(h, "%s", setup_text_get(&t));
+        return host_print(h->host, "%s", setup_text_get(&t));
 }
 
 enum ctl_exit configuration_stand_back(struct handover *h, bool stands_back)
 {
-        const char *path = h->c->options.config, *at, *changed;
-        _cleanup_(freep) char *text = NULL;
+        static const struct config_edit add = { POSTGRES_BLOCK, STANDS_BACK POSTGRES_BLOCK,
+                                                "may_be_synchronous" };
+        static const struct config_edit take_out = { STANDS_BACK, "", NULL };
 
-        if (file_read(path, &text) < 0)
-                return ctl_fail(h->c, CTL_NO, "cannot read %s", path);
-        at = strstr(text, stands_back ? POSTGRES_BLOCK : STANDS_BACK);
-        if (!at || (stands_back && strstr(text, "may_be_synchronous")))
-                return CTL_YES;
-        changed = handover_print(h, "%.*s%s%s", (int)(at - text), text,
-                                 stands_back ? STANDS_BACK : "",
-                                 at + (stands_back ? 0 : strlen(STANDS_BACK)));
-        return setup_write_file(h->c, &(struct setup_file){ path, changed, NULL, 0644 });
+        return config_edit(h->host, stands_back ? &add : &take_out);
 }

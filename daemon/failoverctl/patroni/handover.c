@@ -1,130 +1,173 @@
 /* The facts of a handover, and their file. */
-#include <stdarg.h>
-#include <string.h>
-
 #include "daemon/failoverctl/patroni/internal.h"
-#include "election/base/memory.h"
 
 #define FACTS_FILE "patroni/handover.json"
 
-void handover_init(struct handover *h, struct ctl *c)
+/* clang-format off */
+static const struct field member_fields[] = {
+        FIELD(struct patroni_member, name), FIELD(struct patroni_member, role),    FIELD(struct patroni_member, state),
+        FIELD(struct patroni_member, host), FIELD(struct patroni_member, api_url), FIELD(struct patroni_member, port),
+        FIELD(struct patroni_member, lag),  FIELD(struct patroni_member, tags),    FIELD(struct patroni_member, pending_restart),
+        { 0 },
+};
+
+static const struct field cluster_fields[] = { FIELD_OF(struct handover, members, FIELD_LIST, member_fields), { 0 } };
+
+static const struct field server_fields[] = {
+        FIELD_AS(struct server, db.user, "user"),       FIELD_AS(struct server, db.data_dir, "data_dir"),
+        FIELD_AS(struct server, db.bin_dir, "bin_dir"), FIELD_AS(struct server, db.socket, "socket_dir"),
+        FIELD_AS(struct server, db.listen, "listen"),   FIELD_AS(struct server, db.port, "port"),
+        FIELD_AS(struct server, db.version, "version"), FIELD_AS(struct server, db.config_file, "config_file"),
+        FIELD(struct server, file), FIELD(struct server, pending), FIELD(struct server, has_citus), { 0 },
+};
+
+static const struct field vip_fields[] = {
+        FIELD(struct moved_address, address),   FIELD(struct moved_address, prefix),
+        FIELD(struct moved_address, interface), FIELD(struct moved_address, label), { 0 },
+};
+
+static const struct field mover_fields[] = {
+        FIELD(struct mover, kind),
+        FIELD_IN(struct mover, process, FIELD_PART, host_process_fields),
+        FIELD_OF(struct mover, vips, FIELD_LIST, vip_fields), { 0 },
+};
+
+static const struct field voter_fields[] = {
+        FIELD(struct config_member, name), FIELD_AS(struct config_member, address, "host"),
+        FIELD(struct config_member, witness), { 0 },
+};
+
+const struct field terms_fields[] = {
+        FIELD(struct terms, service),     FIELD(struct terms, data_dir), FIELD(struct terms, port),
+        FIELD(struct terms, replication), FIELD(struct terms, count),    FIELD(struct terms, max_loss),
+        FIELD(struct terms, any),         FIELD(struct terms, etcd_prefix),
+        FIELD_OF(struct terms, members, FIELD_LIST, voter_fields),
+        FIELD_OF(struct terms, vips, FIELD_LIST, vip_fields), { 0 },
+};
+
+static const struct field fact_fields[] = {
+        FIELD(struct handover, phase),    FIELD(struct handover, local),      FIELD(struct handover, config),
+        FIELD(struct handover, cluster),  FIELD(struct handover, state),      FIELD(struct handover, name),
+        FIELD(struct handover, token),    FIELD(struct handover, lines),      FIELD(struct handover, primary),
+        FIELD(struct handover, answers),  FIELD(struct handover, is_awaited), FIELD(struct handover, step_before),
+        FIELD(struct handover, baseline), FIELD(struct handover, has_left),   FIELD(struct handover, is_sync),
+        FIELD(struct handover, changes),
+        FIELD_IN(struct handover, process, FIELD_STRUCT, host_process_fields),
+        FIELD_IN(struct handover, server, FIELD_STRUCT, server_fields),
+        FIELD_IN(struct handover, mover, FIELD_STRUCT, mover_fields),
+        FIELD_IN(struct handover, terms, FIELD_STRUCT, terms_fields), { 0 },
+};
+/* clang-format on */
+
+void handover_init(struct handover *h, struct host *host)
 {
-        *h = (struct handover){ .c = c,
-                                .facts = json_object(),
-                                .notes = json_array(),
-                                .texts = json_object(),
-                                .error = "" };
-        if (!c->options.config)
-                c->options.config = CTL_CONFIG_DEFAULT;
+        *h = (struct handover){ .c = host->c,
+                                .host = host,
+                                .server.db = *database_new(host, "postgres") };
+        fields_read(host, fact_fields, NULL, h);
+        if (!h->c->options.config)
+                h->c->options.config = CTL_CONFIG_DEFAULT;
 }
 
-void handover_done(struct handover *h)
+void handover_take_cluster(struct handover *h, json_t *cluster)
 {
-        json_decref(h->facts);
-        json_decref(h->places);
-        json_decref(h->notes);
-        json_decref(h->texts);
+        h->cluster = cluster;
+        fields_read(h->host, cluster_fields, cluster, h);
 }
 
-/* Each text is kept once, so a wait that prints the same for hours takes no memory. */
-const char *handover_print(struct handover *h, const char *format, ...)
+const struct patroni_member *handover_member(const struct handover *h, const char *name)
 {
-        _cleanup_(freep) char *text = NULL;
-        va_list args;
+        const struct patroni_member *m = h->members;
 
-        va_start(args, format);
-        text = setup_vprint(format, args);
-        va_end(args);
-        if (json_object_set_new_nocheck(h->texts, text, json_null()) < 0)
-                memory_end(0);
-        return json_object_iter_key(json_object_iter_at(h->texts, text));
+        while (m && !streq(m->name, name))
+                m = m->next;
+        return m;
+}
+
+const char *handover_name_by_role(const struct handover *h, const char *role)
+{
+        for (const struct patroni_member *m = h->members; m; m = m->next)
+                if (streq(m->role, role))
+                        return m->name;
+        return NULL;
+}
+
+size_t handover_count_members(const struct handover *h)
+{
+        const struct patroni_member *m;
+        size_t n;
+
+        LL_COUNT(h->members, m, n);
+        return n;
 }
 
 const char *handover_text(struct handover *h, const json_t *value)
 {
         if (json_is_integer(value))
-                return handover_print(h, "%lld", (long long)json_integer_value(value));
+                return host_print(h->host, "%lld", (long long)json_integer_value(value));
         if (json_is_boolean(value))
                 return json_is_true(value) ? "True" : "False"; /* as Python prints them */
         return text_at(value, "");
-}
-
-const char *handover_fact(const struct handover *h, const char *path)
-{
-        return text_at(h->facts, path);
-}
-
-void handover_set(struct handover *h, const char *key, json_t *value)
-{
-        if (value)
-                json_object_set_new(h->facts, key, value);
-        else
-                json_object_del(h->facts, key);
 }
 
 const char *handover_path(struct handover *h, const char *name)
 {
         _cleanup_(freep) char *dir = NULL;
         const char *config = h->c->options.config, *slash = strrchr(config, '/');
-        const char *written = slash ? handover_print(h, "%.*s/", (int)(slash - config), config)
+        const char *written = slash ? host_print(h->host, "%.*s/", (int)(slash - config), config)
                                     : ".";
 
         dir = realpath(written, NULL);
-        return dir ? handover_print(h, "%s/%s", dir, name)
-                   : handover_print(h, "%s%s", written, name);
+        return dir ? host_print(h->host, "%s/%s", dir, name)
+                   : host_print(h->host, "%s%s", written, name);
 }
 
 bool handover_load(struct handover *h)
 {
-        json_t *facts = json_load_file(handover_path(h, FACTS_FILE), 0, NULL);
+        json_auto_t *facts = json_load_file(handover_path(h, FACTS_FILE), 0, NULL);
 
         if (!facts)
                 return false;
-        json_decref(h->facts);
-        h->facts = facts;
+        fields_read(h->host, fact_fields, facts, h);
+        handover_take_cluster(h, h->cluster);
         return true;
 }
 
 enum ctl_exit handover_save(struct handover *h)
 {
-        _cleanup_(freep) char *text = json_dumps(h->facts, JSON_INDENT(2));
-
-        return setup_write_file(
-                h->c, &(struct setup_file){ handover_path(h, FACTS_FILE), text, NULL, 0600 });
+        return host_write_json(h->c, handover_path(h, FACTS_FILE), fields_write(fact_fields, h));
 }
 
 enum ctl_exit handover_enter(struct handover *h, const char *phase)
 {
-        handover_set(h, "phase", json_string(phase));
+        h->phase = phase;
         return handover_save(h);
 }
 
 const json_t *handover_setting(const struct handover *h, const char *path)
 {
-        const json_t *own = value_at(value_at(h->facts, "local"), path);
+        const json_t *own = value_at(h->local, path);
 
-        return own ? own : value_at(value_at(h->facts, "config"), path);
+        return own ? own : value_at(h->config, path);
 }
 
 bool handover_has_database(const struct run *r)
 {
-        const struct handover *h = r->userdata;
-
-        return has_value(h->facts, "server");
+        return handover_has_server(r->userdata);
 }
 
 bool handover_has_mover(const struct run *r)
 {
         const struct handover *h = r->userdata;
 
-        return has_value(h->facts, "mover");
+        return h->mover.kind[0];
 }
 
 bool handover_is_primary(const struct run *r)
 {
         const struct handover *h = r->userdata;
 
-        return is_at(h->facts, "primary", handover_fact(h, "name"));
+        return streq(h->primary, h->name);
 }
 
 bool handover_is_standby(const struct run *r)
@@ -137,10 +180,10 @@ enum step_state handover_retry(struct run *r)
         const struct handover *h = r->userdata;
 
         ctl_pause(USEC_PER_SEC);
-        return run_wait(r, "%s", h->error);
+        return run_wait(r, "%s", h->host->error);
 }
 
-enum ctl_exit handover_check(struct handover *h, bool has_succeeded)
+enum ctl_exit handover_reload(struct handover *h)
 {
-        return has_succeeded ? CTL_YES : ctl_fail(h->c, CTL_NO, "%s", h->error);
+        return host_check(h->host, SYSTEMCTL(h->host, "reload-or-restart", DAEMON_UNIT));
 }

@@ -4,49 +4,110 @@
 #include "daemon/failoverctl/patroni/formats.h"
 #include "daemon/failoverctl/patroni/patroni.h"
 #include "daemon/failoverctl/procedure/procedure.h"
-#include "daemon/failoverctl/setup/internal.h"
+#include "daemon/failoverctl/setup/setup.h"
 
-#define HANDOVER_PRINTF(at) __attribute__((format(printf, at, (at) + 1)))
 #define LIMITED .limit = (300 * USEC_PER_SEC) /* for a step whose wait needs no operator */
 #define PATIENT                                                                                    \
         .limit = (3600 * USEC_PER_SEC) /* for one that waits for the command on another node */
 #define ASKING_INTERVAL (250 * USEC_PER_MSEC) /* of a look that runs a program, or asks Patroni */
 
-/*
- * @facts is kept in a file for root, because Patroni cannot be asked once it is stopped. It is a format:
- *
- *   phase     "leaving", "left", "returning" or "returned"
- *   process   Patroni's: see host_find_processes(); "file" is its configuration
- *   local     its settings from files and variables
- *   config, cluster, state    its answers to /config, /cluster and /patroni
- *   server    what PostgreSQL is: user, data_dir, bin_dir, socket_dir, port, version, config_file
- *   mover     keepalived or vip-manager: kind, unit and vips; absent if there is none to replace
- *   terms     what all nodes must agree on; the leader makes them, and the others get them with --join
- *   name      of this member; token: for its certificate, unless it founds the cluster
- *   primary   the name of that node, once roles can no longer change
- *   answers   those that the stand-in repeats
- *   baseline  PostgreSQL's settings and rules just after the handover
- */
+/* An entry of Patroni's answer to /cluster. */
+struct patroni_member {
+        struct patroni_member *next;
+        const char *name, *role, *state, *host, *api_url;
+        int64_t port;
+        bool pending_restart;
+        json_t *lag; /* bytes, or a word */
+        json_t *tags;
+};
+
+/* The PostgreSQL of this node. */
+struct server {
+        struct database db; /* its config_file only if that is outside the data directory */
+        const char *file; /* postgresql.conf, wherever it is */
+        const char *pending; /* the settings that wait for a restart */
+        bool has_citus;
+};
+
+struct moved_address {
+        struct moved_address *next;
+        const char *address, *interface, *label;
+        int64_t prefix;
+};
+
+struct mover {
+        const char *kind; /* "keepalived" or "vip-manager"; "" if there is none to replace */
+        struct host_process process;
+        struct moved_address *vips;
+};
+
+/* What all nodes must agree on. The leader makes them, and the others get them with --join. */
+struct terms {
+        const char *service, *data_dir;
+        int64_t port;
+        struct config_member *members;
+        struct moved_address *vips;
+        const char *replication;
+        int64_t count, max_loss; /* the first is that of synchronous standbys */
+        bool any; /* they are a quorum */
+        const char *etcd_prefix; /* with --keep-etcd */
+};
+
 struct handover {
         struct ctl *c;
-        json_t *facts;
+        struct host *host;
+        struct patroni_member *members; /* of @cluster */
         json_t *places; /* of Patroni's local settings */
-        json_t *notes;
-        json_t *texts; /* see handover_print() */
-        const char *error; /* of the last program that has failed */
+        struct report_line *notes;
+
+        /*
+         * The facts. They are kept in a file for root, because Patroni cannot be asked once it is stopped. A new one
+         * needs a field in the tables of handover.c.
+         */
+        const char *phase; /* "leaving", "left", "returning" or "returned" */
+        struct host_process process; /* Patroni's */
+        json_t *local; /* its settings from files and variables */
+        json_t *config, *cluster, *state; /* its answers to /config, /cluster and /patroni */
+        struct server server;
+        struct mover mover;
+        struct terms terms;
+        const char *name; /* of this member */
+        const char *token; /* for its certificate, unless it founds the cluster */
+        json_t *lines; /* what follows --join, by member */
+        const char *primary; /* the name of that node, once roles can no longer change */
+        bool is_awaited; /* commits may wait for this standby */
+        int64_t step_before; /* the number of the member's last step before the adoption */
+        json_t *answers; /* those that the stand-in repeats, by path */
+        json_t *baseline; /* PostgreSQL's settings and rules just after the handover */
+        bool has_left, is_sync; /* when the way back began */
+        json_t *changes; /* since the baseline, as Patroni writes them */
 };
+
+/* The variables that tell where Patroni and its movers have their settings. */
+#define HANDOVER_VARIABLES "@(PATRONI_|VIP_|PYTHON|PATH=|SSL_CERT_)*"
+
+/* A witness has none. */
+static inline bool handover_has_server(const struct handover *h)
+{
+        return h->server.db.user[0];
+}
 
 /* --- handover.c */
 
-void handover_init(struct handover *h, struct ctl *c);
-void handover_done(struct handover *h);
-/* The text lives as long as @h. */
-const char *handover_print(struct handover *h, const char *format, ...) HANDOVER_PRINTF(2);
+extern const struct field terms_fields[];
+
+/* No fact is known yet. */
+void handover_init(struct handover *h, struct host *host);
+/* Sets @h->cluster, which the host must keep, and @h->members. */
+void handover_take_cluster(struct handover *h, json_t *cluster);
+const struct patroni_member *handover_member(const struct handover *h, const char *name);
+/* NULL if no member has that @role. */
+const char *handover_name_by_role(const struct handover *h, const char *role);
+size_t handover_count_members(const struct handover *h);
+/* Makes failoverd use its changed files. */
+enum ctl_exit handover_reload(struct handover *h);
 /* A scalar as a text, since YAML makes a number of a name such as 15. */
 const char *handover_text(struct handover *h, const json_t *value);
-const char *handover_fact(const struct handover *h, const char *path);
-/* Takes @value. */
-void handover_set(struct handover *h, const char *key, json_t *value);
 /* A path beside failoverd's configuration. */
 const char *handover_path(struct handover *h, const char *name);
 bool handover_load(struct handover *h);
@@ -60,10 +121,8 @@ bool handover_has_database(const struct run *r);
 bool handover_has_mover(const struct run *r);
 bool handover_is_primary(const struct run *r);
 bool handover_is_standby(const struct run *r);
-/* Waits, because of @h->error. */
+/* Waits, because of @h->host->error. */
 enum step_state handover_retry(struct run *r);
-/* Returns CTL_YES if @has_succeeded, and else complains with @h->error. */
-enum ctl_exit handover_check(struct handover *h, bool has_succeeded);
 
 /* --- notes.c: what the operator must know beforehand */
 
@@ -79,7 +138,7 @@ struct note {
         const char *subject, *place; /* the second may be NULL or "" */
 };
 
-void note_add(struct handover *h, struct note note, const char *format, ...) HANDOVER_PRINTF(3);
+void note_add(struct handover *h, struct note note, const char *format, ...) HOST_PRINTF(3);
 #define REFUSE(h, subject, ...)                                                                    \
         note_add(h, (struct note){ NOTE_REFUSED, subject, NULL }, __VA_ARGS__)
 #define RISK(h, subject, ...) note_add(h, (struct note){ NOTE_RISK, subject, NULL }, __VA_ARGS__)
@@ -87,49 +146,40 @@ bool notes_refuse(const struct handover *h);
 /* Prints them after the @configuration, if that is not NULL. Returns CTL_REFUSED if they forbid the handover. */
 enum ctl_exit notes_tell(struct handover *h, const char *configuration);
 
-/* --- host.c: processes, units and files. Those that return false or NULL have set @h->error. */
+/* --- server.c. Those that return false or NULL have set @h->host->error. */
 
-/*
- * A new array of the processes in our network namespace that run @program, without their children. Each has pid, user,
- * cwd, unit ("" unless it is the main process of one), program, arguments and variables.
- */
-json_t *host_find_processes(struct handover *h, const char *program);
-/* Returns the output. */
-const char *host_run(struct handover *h, const struct setup_command *command);
-#define HOST_SYSTEMCTL(h, ...)                                                                     \
-        host_run(h, &(struct setup_command){                                                       \
-                            .argv = (const char *const[]){ "systemctl", __VA_ARGS__, NULL } })
-/* Stops @unit, and keeps it from starting. With @is_abrupt, it gets no chance to clean up. */
-enum ctl_exit host_retire_unit(struct handover *h, const char *unit, bool is_abrupt);
-/* Undoes that. @process says whether it was enabled. */
-enum ctl_exit host_restore_unit(struct handover *h, const json_t *process);
-/* Makes failoverd use its changed files. */
-enum ctl_exit host_reload(struct handover *h);
 /* A file of the database's, with the rights of its user. */
-const char *host_read_theirs(struct handover *h, const char *path);
-enum ctl_exit host_write_theirs(struct handover *h, const struct source *file);
-
-/* --- database.c. Likewise. */
-
-const char *database_ask(struct handover *h, const char *format, ...) HANDOVER_PRINTF(2);
-/* Finds the fact "server", as far as it runs. */
-void database_survey(struct handover *h);
+const char *server_read_file(struct handover *h, const char *path);
+enum ctl_exit server_write_file(struct handover *h, const struct source *file);
+const char *server_ask(struct handover *h, const char *format, ...) HOST_PRINTF(2);
+/* The same for statements whose answer does not count. It complains. */
+#define SERVER_DO(h, ...) host_check((h)->host, server_ask(h, __VA_ARGS__))
+/* Finds @h->server, as far as it runs. */
+void server_survey(struct handover *h);
 /* The slots that Patroni has for its members, as an array of SQL. */
-const char *database_member_slots(struct handover *h);
+const char *server_member_slots(struct handover *h);
 /* Makes commits wait for the present synchronous standbys, whatever failoverd's engine wants. */
-enum ctl_exit database_pin_for_failoverd(struct handover *h);
+enum ctl_exit server_pin_for_failoverd(struct handover *h);
 /* The same, whatever Patroni wants. */
-enum ctl_exit database_pin_for_patroni(struct handover *h);
-enum ctl_exit database_unpin_for_failoverd(struct handover *h);
+enum ctl_exit server_pin_for_patroni(struct handover *h);
+enum ctl_exit server_unpin_for_failoverd(struct handover *h);
 /* Removes Patroni's own lines from postgresql.conf. */
-enum ctl_exit database_clean_settings(struct handover *h);
+enum ctl_exit server_clean_settings(struct handover *h);
 /* The administrator's "parameters" and "pg_hba", as Patroni writes them; a new object, or NULL. */
-json_t *database_read_settings(struct handover *h);
+json_t *server_read_settings(struct handover *h);
 
 /* --- rest.c: Patroni's port, whoever serves it */
 
 /* A new object with "status" (0 without an answer), "body", "type", "json" and "stage". No stand-in answers. */
 json_t *rest_ask_here(struct handover *h, const char *path);
+/* What such an answer says. */
+struct rest_state {
+        int64_t status; /* 0 without an answer */
+        bool is_json, is_patronis, is_paused, is_sync_standby;
+        int64_t epoch; /* only failoverd has one */
+};
+
+struct rest_state rest_ask_state(struct handover *h, const char *path);
 /* What the stand-in of the Patroni member @name announces, or "". */
 const char *rest_ask_stage(struct handover *h, const char *name);
 bool rest_find_endpoint(struct handover *h, struct endpoint *ret);
@@ -144,7 +194,7 @@ enum ctl_exit rest_edit_config(struct handover *h, json_t *patch);
 
 /* Returns 0, or why the kernel could not divert the port. */
 int stand_in_check(struct handover *h);
-/* Starts it if necessary, and lets it tell the other nodes how far this one is. Sets @h->error. */
+/* Starts it if necessary, and lets it tell the other nodes how far this one is. Sets @h->host->error. */
 bool stand_in_announce(struct handover *h, const char *stage);
 /* The look of a step that ends it, as soon as the port itself answers alike. */
 enum step_state stand_in_look_for_end(struct run *r);
@@ -152,10 +202,12 @@ enum ctl_exit stand_in_end(struct run *r);
 
 /* --- movers.c */
 
-/* Finds the fact "mover" among the processes, or in @files if there are any. */
+/* Finds @h->mover among the processes, or in @files if there are any. */
 void movers_survey(struct handover *h, const char *const *files, size_t n_files);
+void movers_append(struct handover *h, struct moved_address **list, struct moved_address vip);
+const struct moved_address *movers_find(const struct moved_address *list, const char *address);
 /* Whether the address @vip of the terms is on this machine, by whatever hand. */
-bool movers_is_here(const json_t *vip);
+bool movers_is_here(const struct moved_address *vip);
 /* Keeps the addresses in a form that their mover leaves alone, until it has added them itself. */
 enum ctl_exit movers_hold(struct run *r);
 enum step_state movers_look_for_release(struct run *r);
@@ -181,7 +233,7 @@ bool translation_is_logical_slot(struct handover *h, const json_t *value);
 enum ctl_exit terms_make(struct handover *h);
 /* What follows --join for @token. */
 const char *terms_encode(struct handover *h, const char *token);
-/* Takes the facts "terms", "token" and "name" from it. */
+/* Takes the terms, the token and the name from it. */
 bool terms_decode(struct handover *h, const char *text);
 /* Notes where this node differs from them. */
 void terms_compare(struct handover *h);

@@ -1,5 +1,4 @@
 /* from-patroni. Each node goes through the same table; they wait for one another by their stand-ins. */
-#include <string.h>
 #include <unistd.h>
 
 #include "daemon/failoverctl/patroni/internal.h"
@@ -10,21 +9,16 @@
 #define STAGE_PAUSED "paused"
 #define STAGE_RELEASED "released"
 
-static const char *service_of(const struct handover *h)
-{
-        return handover_fact(h, "terms.service");
-}
-
 static bool is_sync(const struct handover *h)
 {
-        return !is_at(h->facts, "terms.replication", "async");
+        return !streq(h->terms.replication, "async");
 }
 
 static bool is_founder(const struct run *r)
 {
         const struct handover *h = r->userdata;
 
-        return !has_value(h->facts, "token");
+        return !h->token[0];
 }
 
 static bool is_sync_primary(const struct run *r)
@@ -34,8 +28,8 @@ static bool is_sync_primary(const struct run *r)
 
 static const char *inheritance_of(struct handover *h)
 {
-        return handover_print(h, "%s/%s" CONF_INHERITS_SUFFIX, h->c->conf->node.run_dir,
-                              service_of(h));
+        return host_print(h->host, "%s/%s" CONF_INHERITS_SUFFIX, h->c->conf->node.run_dir,
+                          h->terms.service);
 }
 
 /* --- A cluster that leaves the database alone */
@@ -44,8 +38,8 @@ static enum ctl_exit configure(struct run *r)
 {
         struct handover *h = r->userdata;
 
-        SETUP_TRY(handover_enter(h, "leaving"));
-        SETUP_TRY(configuration_copy_secrets(h));
+        CTL_TRY(handover_enter(h, "leaving"));
+        CTL_TRY(configuration_copy_secrets(h));
         return setup_config_install(r->c, configuration_main(h, false));
 }
 
@@ -55,11 +49,11 @@ static enum ctl_exit certify(struct run *r)
         struct tls_invitation invitation;
 
         if (!setup_has_certificate(r->c->conf))
-                SETUP_TRY(setup_token_parse(handover_fact(h, "token"), &invitation)
-                                  ? setup_enrol(r->c, &invitation)
-                                  : setup_found(r->c));
+                CTL_TRY(setup_token_parse(h->token, &invitation) ? setup_enrol(r->c, &invitation)
+                                                                 : setup_found(r->c));
         return handover_has_database(r)
-                       ? setup_write_password(r->c, conf_service_by_name(r->c->conf, service_of(h)))
+                       ? setup_write_password(r->c,
+                                              conf_service_by_name(r->c->conf, h->terms.service))
                        : CTL_YES;
 }
 
@@ -69,37 +63,33 @@ static enum ctl_exit start_daemon(struct run *r)
         struct handover *h = r->userdata;
 
         if (handover_has_mover(r))
-                SETUP_TRY(setup_write_file(
-                        r->c, &(struct setup_file){ inheritance_of(h), "", NULL, 0644 }));
-        return setup_start_daemon(r->c);
+                CTL_TRY(host_write_file(r->c,
+                                        &(struct host_file){ inheritance_of(h), "", NULL, 0644 }));
+        return unit_start_daemon(r->c);
 }
 
 static bool needs_line(const struct handover *h, const char *name)
 {
         char serial[TLS_SERIAL_SIZE];
 
-        if (is_at(h->facts, "name", name))
+        if (streq(h->name, name))
                 return false;
-        return !json_object_get(value_at(h->facts, "lines"), name) ||
+        return !json_object_get(h->lines, name) ||
                (!tls_is_invited(h->c->conf, name) && !tls_last_serial(h->c->conf, name, serial));
 }
 
 /* A repetition replaces only a line that has expired unused, because the operator may be typing one. */
 static enum ctl_exit invite(struct handover *h)
 {
-        const json_t *member;
-        size_t i;
-
-        if (!has_value(h->facts, "lines"))
-                handover_set(h, "lines", json_object());
-        json_array_foreach(value_at(h->facts, "terms.members"), i, member) {
+        if (!h->lines)
+                h->lines = host_keep(h->host, json_object());
+        for (const struct config_member *m = h->terms.members; m; m = m->next) {
                 char token[SETUP_TOKEN_SIZE];
 
-                if (!needs_line(h, text_at(member, "name")))
+                if (!needs_line(h, m->name))
                         continue;
-                SETUP_TRY(setup_invite(h->c, text_at(member, "name"), token));
-                json_object_set_new(value_at(h->facts, "lines"), text_at(member, "name"),
-                                    json_string(terms_encode(h, token)));
+                CTL_TRY(setup_invite(h->c, m->name, token));
+                json_object_set_new(h->lines, m->name, json_string(terms_encode(h, token)));
         }
         return handover_save(h);
 }
@@ -111,8 +101,8 @@ static enum ctl_exit print_lines(struct run *r)
         const char *name;
         json_t *line;
 
-        SETUP_TRY(invite(h));
-        json_object_foreach(value_at(h->facts, "lines"), name, line)
+        CTL_TRY(invite(h));
+        json_object_foreach(h->lines, name, line)
                 fprintf(file, "\nOn %s, run:\n    failoverctl from-patroni%s --join %s\n", name,
                         r->c->options.force ? " --force" : "", text_at(line, ""));
         fputs("\n", file);
@@ -123,23 +113,20 @@ static enum ctl_exit print_lines(struct run *r)
 static enum step_state look_for_members(struct run *r)
 {
         struct handover *h = r->userdata;
-        const json_t *member;
-        size_t i;
 
         if (is_founder(r) && !r->has_acted)
                 return STEP_READY;
         ctl_pause(ASKING_INTERVAL);
         if (!run_fetch(r))
                 return run_wait(r, "failoverd does not answer here");
-        json_array_foreach(value_at(h->facts, "terms.members"), i, member) {
-                const char *name = text_at(member, "name");
-                const json_t *seen = find_by(value_at(r->status, "members"), "name", name);
+        for (const struct config_member *m = h->terms.members; m; m = m->next) {
+                const json_t *seen = find_by(value_at(r->status, "members"), "name", m->name);
 
-                if (!is_at(r->status, "node", name) && !bool_at(seen, "connected"))
+                if (!is_at(r->status, "node", m->name) && !bool_at(seen, "connected"))
                         return run_wait(
                                 r,
                                 "the command has not been run on %s yet, or ports 4001 and 7001 are closed",
-                                name);
+                                m->name);
         }
         return bool_at(r->status, "raft.current") ? STEP_DONE
                                                   : run_wait(r, "the members have no leader yet");
@@ -151,22 +138,21 @@ static enum step_state look_for_members(struct run *r)
 static enum step_state look_at_pause(struct run *r)
 {
         struct handover *h = r->userdata;
-        json_auto_t *state = rest_ask_here(h, "/patroni"), *cluster = rest_ask_here(h, "/cluster");
+        const struct rest_state state = rest_ask_state(h, "/patroni");
+        json_auto_t *cluster = rest_ask_here(h, "/cluster");
         const json_t *leader = find_by(value_at(cluster, "json.members"), "role", "leader");
 
         ctl_pause(ASKING_INTERVAL);
-        if (!has_value(state, "json") || !has_value(cluster, "json"))
+        if (!state.is_json || !has_value(cluster, "json"))
                 return handover_retry(r);
         if (!leader)
                 return run_wait(r, "Patroni has no leader");
-        if (!bool_at(state, "json.pause"))
+        if (!state.is_paused)
                 return is_founder(r) && !r->has_acted
                                ? STEP_READY
                                : run_wait(r, "Patroni is not paused here yet");
-        handover_set(h, "primary", json_string(text_at(leader, "name")));
-        handover_set(h, "is_awaited",
-                     json_boolean(bool_at(state, "json.sync_standby") ||
-                                  bool_at(h->facts, "terms.any")));
+        h->primary = host_text(h->host, text_at(leader, "name"));
+        h->is_awaited = state.is_sync_standby || h->terms.any;
         return handover_save(h) == CTL_YES ? STEP_DONE : run_end_told(r, CTL_NO);
 }
 
@@ -177,28 +163,26 @@ static enum ctl_exit pause_patroni(struct run *r)
 
 static enum ctl_exit pin(struct run *r)
 {
-        SETUP_TRY(database_pin_for_failoverd(r->userdata));
-        return database_pin_for_patroni(r->userdata);
+        CTL_TRY(server_pin_for_failoverd(r->userdata));
+        return server_pin_for_patroni(r->userdata);
 }
 
 /* A standby that stopped before the pin would make Patroni give up synchronous commits. */
 static enum step_state look_at_turn(struct run *r)
 {
         struct handover *h = r->userdata;
-        const json_t *member;
-        size_t i;
 
         if (!stand_in_announce(h, STAGE_PAUSED))
                 return handover_retry(r);
         ctl_pause(ASKING_INTERVAL);
-        json_array_foreach(value_at(h->facts, "cluster.members"), i, member) {
-                const char *name = text_at(member, "name");
+        for (const struct patroni_member *m = h->members; m; m = m->next) {
+                const char *name = m->name;
 
-                if (is_at(h->facts, "name", name))
+                if (streq(h->name, name))
                         continue;
                 if (handover_is_primary(r) && strcmp(rest_ask_stage(h, name), STAGE_RELEASED) != 0)
                         return run_wait(r, "Patroni has not been stopped on %s yet", name);
-                if (is_at(h->facts, "primary", name) && !rest_ask_stage(h, name)[0])
+                if (streq(h->primary, name) && !rest_ask_stage(h, name)[0])
                         return run_wait(r, "the command on %s has not come so far yet", name);
         }
         return STEP_DONE;
@@ -207,17 +191,15 @@ static enum step_state look_at_turn(struct run *r)
 static enum ctl_exit stop_mover(struct run *r)
 {
         struct handover *h = r->userdata;
-        const json_t *vip;
-        size_t i;
 
-        SETUP_TRY(host_retire_unit(h, handover_fact(h, "mover.unit"), true));
+        CTL_TRY(unit_retire(h->host, h->mover.process.unit, true));
         if (handover_is_primary(r))
                 return CTL_YES;
-        json_array_foreach(value_at(h->facts, "mover.vips"), i, vip)
+        for (const struct moved_address *vip = h->mover.vips; vip; vip = vip->next)
                 if (movers_is_here(vip))
                         return ctl_fail(r->c, CTL_REFUSED,
                                         "this standby has %s; remove it with \"ip address del\"",
-                                        text_at(vip, "address"));
+                                        vip->address);
         (void)file_remove(inheritance_of(h)); /* the last step tries again */
         return CTL_YES;
 }
@@ -226,11 +208,11 @@ static enum ctl_exit stop_mover(struct run *r)
 static enum ctl_exit stop_patroni(struct run *r)
 {
         struct handover *h = r->userdata;
-        json_auto_t *state = rest_ask_here(h, "/patroni");
+        const struct rest_state state = rest_ask_state(h, "/patroni");
 
-        if (has_value(state, "json") && !bool_at(state, "json.pause"))
+        if (state.is_json && !state.is_paused)
                 return ctl_fail(r->c, CTL_REFUSED, "Patroni has been resumed; pause it again");
-        return host_retire_unit(h, handover_fact(h, "process.unit"), false);
+        return unit_retire(h->host, h->process.unit, false);
 }
 
 /* failoverd would take them for a standby's own, and keep their WAL. It makes its own copies of physical slots. */
@@ -240,16 +222,14 @@ static enum ctl_exit drop_copies(struct run *r)
         const char *name, *names = "";
         json_t *slot;
 
-        json_object_foreach(value_at(h->facts, "config.slots"), name, slot)
+        json_object_foreach(value_at(h->config, "slots"), name, slot)
                 if (!strpbrk(name, "'\\"))
-                        names = handover_print(h, "%s || '%s'::text", names, name);
-        return handover_check(
+                        names = host_print(h->host, "%s || '%s'::text", names, name);
+        return SERVER_DO(
                 h,
-                database_ask(
-                        h,
-                        "SELECT count(pg_drop_replication_slot(slot_name)) FROM pg_replication_slots"
-                        " WHERE NOT active AND pg_is_in_recovery() AND slot_name::text = ANY (%s%s)",
-                        database_member_slots(h), names));
+                "SELECT count(pg_drop_replication_slot(slot_name)) FROM pg_replication_slots"
+                " WHERE NOT active AND pg_is_in_recovery() AND slot_name::text = ANY (%s%s)",
+                server_member_slots(h), names);
 }
 
 static enum ctl_exit open_port(struct run *r)
@@ -257,12 +237,12 @@ static enum ctl_exit open_port(struct run *r)
         struct handover *h = r->userdata;
 
         /* Load balancers may send readers to the synchronous standby, so it is to stay the same one. */
-        if (handover_is_standby(r) && is_sync(h) && !bool_at(h->facts, "is_awaited"))
-                SETUP_TRY(configuration_stand_back(h, true));
-        SETUP_TRY(setup_write_file(r->c,
-                                   &(struct setup_file){ handover_path(h, CONFIGURATION_PORT_FILE),
-                                                         configuration_port(h), NULL, 0644 }));
-        return host_reload(h);
+        if (handover_is_standby(r) && is_sync(h) && !h->is_awaited)
+                CTL_TRY(configuration_stand_back(h, true));
+        CTL_TRY(host_write_file(r->c,
+                                &(struct host_file){ handover_path(h, CONFIGURATION_PORT_FILE),
+                                                     configuration_port(h), NULL, 0644 }));
+        return handover_reload(h);
 }
 
 /* --- failoverd takes hold */
@@ -283,21 +263,20 @@ static enum step_state look_at_adoption(struct run *r)
                 return STEP_DONE; /* it has failed over since */
         if (!r->has_acted)
                 return has_text(r->service, "work_here") ? run_wait(r, "the adoption") : STEP_READY;
-        if (integer_at(step, "number") > integer_at(h->facts, "step_before") &&
-            is_false_at(step, "ok"))
+        if (integer_at(step, "number") > h->step_before && is_false_at(step, "ok"))
                 return run_end(r, CTL_NO, "the adoption has failed: %s", text_at(step, "text"));
         return run_wait(r, "the adoption");
 }
 
 static enum ctl_exit adopt(struct run *r)
 {
+        struct handover *h = r->userdata;
         char url[CTL_URL_SIZE];
 
         waiting_for_cluster(&r->waiting, true);
         (void)run_fetch(r); /* or the order fails */
-        handover_set(r->userdata, "step_before",
-                     json_integer(integer_at(r->service, "step_here.number")));
-        order_url(url, service_of(r->userdata), "bootstrap");
+        h->step_before = integer_at(r->service, "step_here.number");
+        order_url(url, h->terms.service, "bootstrap");
         ctl_url_add(url, "method", "adopt");
         return run_post(r, url);
 }
@@ -313,10 +292,9 @@ static enum step_state look_at_replication(struct run *r)
         if (integer_at(r->service, "epoch") == 0) {
                 if (!stand_in_announce(h, STAGE_RELEASED))
                         return handover_retry(r);
-                return run_wait(r, "%s has not adopted its database yet",
-                                handover_fact(h, "primary"));
+                return run_wait(r, "%s has not adopted its database yet", h->primary);
         }
-        slot = database_ask(
+        slot = server_ask(
                 h, "SELECT NOT pg_is_in_recovery() OR EXISTS (SELECT FROM pg_stat_wal_receiver"
                    " WHERE status = 'streaming' AND slot_name ~ '^failoverd_')");
         if (!slot)
@@ -331,16 +309,16 @@ static enum step_state look_at_replication(struct run *r)
 
 static enum ctl_exit unpin(struct run *r)
 {
-        return database_unpin_for_failoverd(r->userdata);
+        return server_unpin_for_failoverd(r->userdata);
 }
 
 /* Standbys may have copied them from the master meanwhile; those copies go with the master's. */
 static enum step_state look_at_slots(struct run *r)
 {
         struct handover *h = r->userdata;
-        const char *slots = database_member_slots(h), *left;
+        const char *slots = server_member_slots(h), *left;
 
-        left = database_ask(
+        left = server_ask(
                 h,
                 "SELECT string_agg(slot_name, ', ') FROM pg_replication_slots WHERE slot_name::text = ANY (%s)",
                 slots);
@@ -349,7 +327,7 @@ static enum step_state look_at_slots(struct run *r)
         if (!left[0])
                 return STEP_DONE;
         /* One that is taken into use at this moment fails, and is tried again. */
-        (void)database_ask(
+        (void)server_ask(
                 h,
                 "SELECT count(pg_drop_replication_slot(slot_name)) FROM pg_replication_slots"
                 " WHERE NOT active AND slot_name::text = ANY (%s)",
@@ -362,12 +340,12 @@ static enum ctl_exit clean_settings(struct run *r)
 {
         struct handover *h = r->userdata;
 
-        SETUP_TRY(database_clean_settings(h));
-        handover_set(h, "baseline", database_read_settings(h));
-        SETUP_TRY(handover_check(h, has_value(h->facts, "baseline")));
-        SETUP_TRY(handover_save(h));
-        SETUP_TRY(configuration_stand_back(h, false));
-        return host_reload(h);
+        CTL_TRY(server_clean_settings(h));
+        h->baseline = host_keep(h->host, server_read_settings(h));
+        CTL_TRY(host_check(h->host, h->baseline));
+        CTL_TRY(handover_save(h));
+        CTL_TRY(configuration_stand_back(h, false));
+        return handover_reload(h);
 }
 
 static enum ctl_exit finish(struct run *r)
@@ -375,12 +353,12 @@ static enum ctl_exit finish(struct run *r)
         struct handover *h = r->userdata;
 
         (void)file_remove(inheritance_of(h)); /* or it goes at the next boot */
-        handover_set(h, "lines", NULL);
-        handover_set(h, "answers", NULL);
+        h->lines = NULL;
+        h->answers = NULL;
         words_print(
                 r->result, sizeof(r->result),
                 "%s is a member of failoverd's cluster; the way back is \"failoverctl to-patroni\"",
-                handover_fact(h, "name"));
+                h->name);
         return handover_enter(h, "left");
 }
 
@@ -439,11 +417,11 @@ static enum ctl_exit try_configuration(struct handover *h)
 
         if (notes_refuse(h))
                 return CTL_YES;
-        SETUP_TRY(setup_config_try(c, text));
-        if (dir_is_free(handover_print(h, "%s/raft", c->conf->node.data_dir)) != 1)
+        CTL_TRY(setup_config_try(c, text));
+        if (dir_is_free(host_print(h->host, "%s/raft", c->conf->node.data_dir)) != 1)
                 REFUSE(h, c->conf->node.data_dir,
                        "it has the state of an earlier cluster; move it away first");
-        if (has_value(h->facts, "server") && ctl_adoption_needs_restart(c))
+        if (handover_has_server(h) && ctl_adoption_needs_restart(c))
                 REFUSE(h, "PostgreSQL",
                        "failoverd needs other settings, and a restart for them; see the manual's page \"What failoverd changes in PostgreSQL\"");
         if (conf_uses_etcd(c->conf))
@@ -458,7 +436,7 @@ static const char *read_join(struct handover *h)
 
         if (strcmp(h->c->options.join, "-") != 0 || getline(&line, &size, stdin) < 0)
                 return h->c->options.join; /* NOLINT(clang-analyzer-unix.Malloc): _cleanup_ */
-        return handover_print(h, "%.*s", (int)strcspn(line, "\r\n"), line);
+        return host_print(h->host, "%.*s", (int)strcspn(line, "\r\n"), line);
 }
 
 static enum ctl_exit take_line(struct handover *h)
@@ -472,56 +450,56 @@ static enum ctl_exit take_line(struct handover *h)
 /* Its token may replace one that has expired. */
 static enum ctl_exit take_line_again(struct handover *h)
 {
-        json_auto_t *before = json_deep_copy(h->facts);
+        const char *name = h->name, *token = h->token;
+        json_auto_t *before = fields_write(terms_fields, &h->terms), *after = NULL;
 
-        SETUP_TRY(take_line(h));
-        if (!is_at(before, "name", handover_fact(h, "name")) ||
-            !json_equal(value_at(before, "terms"), value_at(h->facts, "terms")))
+        CTL_TRY(take_line(h));
+        after = fields_write(terms_fields, &h->terms);
+        if (!streq(name, h->name) || !json_equal(before, after))
                 return ctl_fail(
                         h->c, CTL_REFUSED,
                         "a handover with another line has begun here; repeat it without --join, or take it back: failoverctl to-patroni");
-        return h->c->options.dry_run || json_equal(before, h->facts) ? CTL_YES : handover_save(h);
+        return h->c->options.dry_run || streq(token, h->token) ? CTL_YES : handover_save(h);
 }
 
 static enum ctl_exit prepare(struct handover *h)
 {
         const struct ctl_options *o = &h->c->options;
-        const json_t *leader;
+        const char *leader;
         bool is_witness;
 
         if (o->join)
-                SETUP_TRY(take_line(h));
-        is_witness = bool_at(
-                find_by(value_at(h->facts, "terms.members"), "name", handover_fact(h, "name")),
-                "witness");
+                CTL_TRY(take_line(h));
+        is_witness = o->join && config_find_member(h->terms.members, h->name)->witness;
         if (!is_witness) {
-                SETUP_TRY(survey_node(h));
+                CTL_TRY(survey_node(h));
                 if (o->join)
                         terms_compare(h);
                 else
-                        SETUP_TRY(terms_make(h));
+                        CTL_TRY(terms_make(h));
                 translation_note(h);
         }
-        leader = find_by(value_at(h->facts, "cluster.members"), "role", "leader");
-        handover_set(h, "primary", json_string(text_at(leader, "name")));
-        if (leader && !o->join && !o->dry_run && !is_at(h->facts, "name", text_at(leader, "name")))
+        leader = handover_name_by_role(h, "leader");
+        h->primary = leader ? leader : "";
+        if (leader && !o->join && !o->dry_run && !streq(h->name, leader))
                 return ctl_fail(h->c, CTL_USAGE,
                                 "begin on the leader, %s; it prints the command for this node",
-                                text_at(leader, "name"));
-        h->c->options.arguments[0] = service_of(h);
-        SETUP_TRY(try_configuration(h));
-        return notes_tell(h, handover_print(h, "%s%s%s", configuration_main(h, false),
-                                            is_witness ? "" : "\n",
-                                            is_witness ? "" : configuration_port(h)));
+                                leader);
+        h->c->options.arguments[0] = h->terms.service;
+        CTL_TRY(try_configuration(h));
+        return notes_tell(h, host_print(h->host, "%s%s%s", configuration_main(h, false),
+                                        is_witness ? "" : "\n",
+                                        is_witness ? "" : configuration_port(h)));
 }
 
 enum ctl_exit ctl_from_patroni(struct ctl *c)
 {
-        _cleanup_(handover_done) struct handover h;
+        _cleanup_(host_done) struct host host = { .c = c, .error = "" };
+        struct handover h;
         struct procedure p = from_patroni;
         const struct ctl_options *o = &c->options;
 
-        handover_init(&h, c);
+        handover_init(&h, &host);
         if (!o->dry_run && geteuid() != 0)
                 return ctl_fail(c, CTL_USAGE,
                                 "from-patroni changes this machine, so it needs root");
@@ -533,22 +511,22 @@ enum ctl_exit ctl_from_patroni(struct ctl *c)
                 return ctl_fail(
                         c, CTL_USAGE,
                         "only a dry run takes the files of keepalived or vip-manager; the handover finds them by their processes");
-        if (handover_load(&h) && !is_at(h.facts, "phase", "returned")) {
-                if (is_at(h.facts, "phase", "returning"))
+        if (handover_load(&h) && !streq(h.phase, "returned")) {
+                if (streq(h.phase, "returning"))
                         return ctl_fail(c, CTL_REFUSED,
                                         "the way back is unfinished; run: failoverctl to-patroni");
-                if (is_at(h.facts, "phase", "left"))
+                if (streq(h.phase, "left"))
                         p.n_steps = 0;
                 else if (o->join)
-                        SETUP_TRY(take_line_again(&h));
+                        CTL_TRY(take_line_again(&h));
         } else {
-                json_object_clear(h.facts);
-                SETUP_TRY(prepare(&h));
+                handover_init(&h, &host);
+                CTL_TRY(prepare(&h));
                 if (o->dry_run && o->json)
                         return CTL_YES;
         }
-        c->options.arguments[0] = service_of(&h);
+        c->options.arguments[0] = h.terms.service;
         c->options.n_arguments = 1;
-        SETUP_TRY(setup_config_try(c, configuration_main(&h, false)));
+        CTL_TRY(setup_config_try(c, configuration_main(&h, false)));
         return procedure_run(c, &p, &h);
 }

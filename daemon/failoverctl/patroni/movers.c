@@ -5,11 +5,9 @@
 #include <errno.h>
 #include <fnmatch.h>
 #include <limits.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "daemon/failoverctl/machine/manager.h"
 #include "daemon/failoverctl/patroni/internal.h"
 #include "election/base/try.h"
 #include "election/base/words.h"
@@ -35,9 +33,10 @@ static bool matches(const char *pattern, const char *text)
         return fnmatch(pattern, text, FNM_EXTMATCH) == 0;
 }
 
-static const char *option_of(const json_t *process, const char *pattern, const char *otherwise)
+static const char *option_of(const struct host_process *process, const char *pattern,
+                             const char *otherwise)
 {
-        const json_t *arguments = value_at(process, "arguments"), *word;
+        const json_t *arguments = process ? process->arguments : NULL, *word;
         size_t i;
 
         json_array_foreach(arguments, i, word) {
@@ -52,18 +51,33 @@ static const char *option_of(const json_t *process, const char *pattern, const c
         return otherwise;
 }
 
-static void take_mover(struct handover *h, const char *kind, const json_t *process, json_t *vips)
+void movers_append(struct handover *h, struct moved_address **list, struct moved_address vip)
 {
-        json_t *mover = process ? json_deep_copy(process) : json_object();
+        struct moved_address *copy = HOST_COPY(h->host, struct moved_address, &vip);
 
-        if (has_value(h->facts, "mover"))
+        LL_APPEND(*list, copy);
+}
+
+const struct moved_address *movers_find(const struct moved_address *list, const char *address)
+{
+        while (list && !streq(list->address, address))
+                list = list->next;
+        return list;
+}
+
+static void take_mover(struct handover *h, const char *kind, const struct host_process *process,
+                       struct moved_address *vips)
+{
+        if (h->mover.kind[0])
                 REFUSE(h, kind, "%s moves an address of this cluster too; stop one of them",
-                       handover_fact(h, "mover.kind"));
-        if (process && !has_text(process, "unit"))
+                       h->mover.kind);
+        if (process && !process->unit[0])
                 REFUSE(h, kind,
                        "it must run as a systemd unit, so that it can be stopped for good");
-        json_object_update_new(mover, json_pack("{s:s, s:O}", "kind", kind, "vips", vips));
-        handover_set(h, "mover", mover);
+        if (process)
+                h->mover.process = *process;
+        h->mover.kind = kind;
+        h->mover.vips = vips;
 }
 
 /* --- keepalived */
@@ -108,12 +122,12 @@ static const char *script_text(struct handover *h, const json_t *script)
         size_t i;
 
         json_array_foreach(words, i, word)
-                command = handover_print(h, "%s %s", command, text_at(word, ""));
+                command = host_print(h->host, "%s %s", command, text_at(word, ""));
         for (const char *path = command; (path = strstr(path, " /")); path++)
                 put_without_comments(
-                        &files, handover_print(h, "%.*s", (int)strcspn(path + 1, " "), path + 1));
+                        &files, host_print(h->host, "%.*s", (int)strcspn(path + 1, " "), path + 1));
         buffer_put_u8(&files, '\0');
-        return handover_print(h, "%s%s", command, (const char *)files.bytes);
+        return host_print(h->host, "%s%s", command, (const char *)files.bytes);
 }
 
 /* What the scripts and processes that @instance tracks have in them. */
@@ -129,17 +143,18 @@ static const char *tracked_text(struct handover *h, const json_t *file, const js
 
                 if (is_at(statement, "words.0", "vrrp_script") &&
                     find_statement(value_at(find_statement(body, "track_script"), "block"), name))
-                        text = handover_print(h, "%s\n%s", text, script_text(h, statement));
+                        text = host_print(h->host, "%s\n%s", text, script_text(h, statement));
                 if (is_at(statement, "words.0", "vrrp_track_process") &&
                     find_statement(value_at(find_statement(body, "track_process"), "block"), name))
-                        text = handover_print(h, "%s\npgrep %s", text,
-                                              text_at(find_statement(block, "process"), "words.1"));
+                        text = host_print(h->host, "%s\npgrep %s", text,
+                                          text_at(find_statement(block, "process"), "words.1"));
         }
         return text;
 }
 
 /* Returns a statement that failoverd has no equivalent for, or NULL. */
-static const json_t *add_addresses(struct handover *h, const json_t *instance, json_t *vips)
+static const json_t *add_addresses(struct handover *h, const json_t *instance,
+                                   struct moved_address **vips)
 {
         const json_t *body = value_at(instance, "block"), *statement, *line;
         size_t i, k;
@@ -151,31 +166,30 @@ static const json_t *add_addresses(struct handover *h, const json_t *instance, j
                         continue;
                 json_array_foreach(value_at(statement, "block"), k, line) {
                         const char *text = text_at(line, "words.0"), *slash = strchr(text, '/');
-                        const char *address = handover_print(h, "%.*s", (int)strcspn(text, "/"),
-                                                             text);
+                        const char *address = host_print(h->host, "%.*s", (int)strcspn(text, "/"),
+                                                         text);
                         const char *device = word_after(line, "dev");
                         struct address parsed;
 
                         if (address_parse(address, &parsed) < 0 || parsed.family != AF_INET)
                                 return line;
-                        json_array_append_new(
-                                vips,
-                                json_pack("{s:s, s:i, s:s, s:s}", "address", address, "prefix",
-                                          slash ? (int)strtol(slash + 1, NULL, 10) : 32,
-                                          "interface",
-                                          device[0] ? device
-                                                    : text_at(find_statement(body, "interface"),
-                                                              "words.1"),
-                                          "label", word_after(line, "label")));
+                        if (!device[0])
+                                device = text_at(find_statement(body, "interface"), "words.1");
+                        movers_append(h, vips,
+                                      (struct moved_address){
+                                              NULL, address, host_text(h->host, device),
+                                              host_text(h->host, word_after(line, "label")),
+                                              slash ? (int)strtol(slash + 1, NULL, 10) : 32 });
                 }
         }
         return NULL;
 }
 
-static void judge_keepalived(struct handover *h, const json_t *file, const json_t *process)
+static void judge_keepalived(struct handover *h, const json_t *file,
+                             const struct host_process *process)
 {
         const json_t *statement, *obstacle = NULL, *first = NULL, *dependent = NULL;
-        json_auto_t *vips = json_array();
+        struct moved_address *vips = NULL;
         size_t i;
 
         json_array_foreach(file, i, statement) {
@@ -187,13 +201,13 @@ static void judge_keepalived(struct handover *h, const json_t *file, const json_
                 if (matches(ASKS_FOR_PRIMARY, tracked) ||
                     matches("*patronictl*[Ll]eader*", tracked)) {
                         first = first ? first : statement;
-                        obstacle = obstacle ? obstacle : add_addresses(h, statement, vips);
+                        obstacle = obstacle ? obstacle : add_addresses(h, statement, &vips);
                 } else if (is_instance ||
                            matches("virtual_server*", text_at(statement, "words.0"))) {
                         obstacle = obstacle ? obstacle : statement;
                 }
         }
-        if (first && !obstacle && json_array_size(vips) > 0) {
+        if (first && !obstacle && vips) {
                 take_mover(h, "keepalived", process, vips);
                 note_add(
                         h, (struct note){ NOTE_CHANGED, "keepalived", text_at(first, "place") },
@@ -211,7 +225,8 @@ static void judge_keepalived(struct handover *h, const json_t *file, const json_
         }
 }
 
-static void read_keepalived(struct handover *h, const struct source *s, const json_t *process)
+static void read_keepalived(struct handover *h, const struct source *s,
+                            const struct host_process *process)
 {
         _cleanup_(document_done) struct document d = { 0 };
         char host[HOST_SIZE] = "";
@@ -226,17 +241,18 @@ static void read_keepalived(struct handover *h, const struct source *s, const js
 
 /* --- vip-manager */
 
-static void judge_vip_manager(struct handover *h, const struct document *d, const json_t *process)
+static void judge_vip_manager(struct handover *h, const struct document *d,
+                              const struct host_process *process)
 {
         const char *key = text_at(d->tree, "trigger-key"), *address = text_at(d->tree, "ip");
-        const char *scope = handover_text(h, value_at(h->facts, "local.scope"));
+        const char *scope = handover_text(h, value_at(h->local, "scope"));
         const char *type = text_at(d->tree, "manager-type");
         bool asks_port = is_at(d->tree, "dcs-type", "patroni");
         bool follows = !key[0] || (asks_port ? matches(ASKS_FOR_PRIMARY, key)
-                                             : strstr(handover_print(h, "/%s", key),
-                                                      handover_print(h, "/%s/", scope)) != NULL);
+                                             : strstr(host_print(h->host, "/%s", key),
+                                                      host_print(h->host, "/%s/", scope)) != NULL);
         struct note note = { NOTE_CHANGED, "vip-manager", text_at(d->places, "ip") };
-        json_auto_t *vips = NULL;
+        struct moved_address *vips = NULL;
         struct address parsed;
         bool is_plain = (!type[0] || strcmp(type, "basic") == 0) &&
                         address_parse(address, &parsed) == 0 && parsed.family == AF_INET;
@@ -253,20 +269,21 @@ static void judge_vip_manager(struct handover *h, const struct document *d, cons
                         address);
                 return;
         }
-        vips = json_pack("[{s:s, s:I, s:s, s:s}]", "address", address, "prefix",
-                         (json_int_t)document_number(value_at(d->tree, "netmask"), 32), "interface",
-                         text_at(d->tree, "interface"), "label", "");
+        movers_append(h, &vips,
+                      (struct moved_address){ NULL, host_text(h->host, address),
+                                              host_text(h->host, text_at(d->tree, "interface")), "",
+                                              document_number(value_at(d->tree, "netmask"), 32) });
         take_mover(h, "vip-manager", process, vips);
         note_add(h, (struct note){ NOTE_CHANGED, "vip-manager", NULL },
                  "it is stopped, and %s follows the lease", address);
 }
 
 /* @s is NULL if it has no file. */
-static void read_vip_manager(struct handover *h, const struct source *s, const json_t *process)
+static void read_vip_manager(struct handover *h, const struct source *s,
+                             const struct host_process *process)
 {
         _cleanup_(document_done) struct document d = { 0 };
-        json_auto_t *variables = process ? json_deep_copy(value_at(process, "variables"))
-                                         : json_array();
+        json_auto_t *variables = process ? json_deep_copy(process->variables) : json_array();
 
         if (s && matches("?(*\n)*([ \t])VIP_IP=*", s->text)) {
                 variables_read_file(variables, s->text);
@@ -274,56 +291,55 @@ static void read_vip_manager(struct handover *h, const struct source *s, const j
                 REFUSE(h, "vip-manager", "%s", d.error);
                 return;
         }
-        variables_read_vip_manager(&d, variables, value_at(process, "arguments"));
+        variables_read_vip_manager(&d, variables, process ? process->arguments : NULL);
         judge_vip_manager(h, &d, process);
 }
 
 /* --- Finding them */
 
-static const char *config_by_variable(const json_t *process)
+static const char *config_by_variable(const struct host_process *process)
 {
         const json_t *variable;
         size_t i;
 
-        json_array_foreach(value_at(process, "variables"), i, variable)
+        json_array_foreach(process->variables, i, variable)
                 if (matches("VIP_CONFIG=*", text_at(variable, "")))
                         return strchr(text_at(variable, ""), '=') + 1;
         return "";
 }
 
-static void read_file(struct handover *h, const char *path, const json_t *process)
+static void read_file(struct handover *h, const char *path, const struct host_process *process)
 {
         _cleanup_(freep) char *text = NULL;
         int r;
 
         if (process && path[0] != '/')
-                path = handover_print(h, "%s/%s", text_at(process, "cwd"), path);
+                path = host_print(h->host, "%s/%s", process->cwd, path);
         r = file_read_plain(path, &text);
         if (r < 0)
                 REFUSE(h, path, "%s", strerror(-r));
-        else if (process ? strstr(text_at(process, "program"), "keepalived") != NULL
+        else if (process ? strstr(process->program, "keepalived") != NULL
                          : matches("*@(vrrp_|global_defs|virtual_server)*", text))
-                read_keepalived(
-                        h,
-                        &(struct source){
-                                handover_print(h, "%s%s", strchr(path, '/') ? "" : "./", path),
-                                text },
-                        process);
+                read_keepalived(h,
+                                &(struct source){ host_print(h->host, "%s%s",
+                                                             strchr(path, '/') ? "" : "./", path),
+                                                  text },
+                                process);
         else
                 read_vip_manager(h, &(struct source){ path, text }, process);
 }
 
 void movers_survey(struct handover *h, const char *const *files, size_t n_files)
 {
-        json_auto_t *processes = n_files == 0 ? host_find_processes(h, "@(keepalived|vip-manager)")
-                                              : NULL;
-        const json_t *process;
-        size_t i;
+        const struct host_process *process =
+                n_files == 0 ? host_find_processes(h->host, "@(keepalived|vip-manager)",
+                                                   HANDOVER_VARIABLES)
+                             : NULL;
 
-        for (i = 0; i < n_files; i++)
+        for (size_t i = 0; i < n_files; i++)
                 read_file(h, files[i], NULL);
-        json_array_foreach(processes, i, process) {
-                const char *file = strstr(text_at(process, "program"), "keepalived")
+        for (; process; process = process->next) {
+                const char *file = strstr(process->program, "keepalived")
                                            ? option_of(process, "@(-f|--use-file)", KEEPALIVED_FILE)
                                            : option_of(process, "-?(-)config",
                                                        config_by_variable(process));
@@ -338,16 +354,16 @@ void movers_survey(struct handover *h, const char *const *files, size_t n_files)
 /* --- The addresses */
 
 /* Its mover removes the address with its own prefix when it starts, so this has another one. */
-static struct vip placeholder_of(const json_t *address)
+static struct vip placeholder_of(const struct moved_address *address)
 {
-        struct vip vip = { .prefix_len = integer_at(address, "prefix") == 31 ? 30 : 31 };
+        struct vip vip = { .prefix_len = address->prefix == 31 ? 30 : 31 };
 
-        (void)address_parse(text_at(address, "address"), &vip.address); /* it was checked */
-        words_print(vip.interface, sizeof(vip.interface), "%s", text_at(address, "interface"));
+        (void)address_parse(address->address, &vip.address); /* it was checked */
+        words_print(vip.interface, sizeof(vip.interface), "%s", address->interface);
         return vip;
 }
 
-static int look_at(const json_t *address, struct vip_state *ret)
+static int look_at(const struct moved_address *address, struct vip_state *ret)
 {
         _cleanup_(netlink_freep) struct netlink *nl = NULL;
         const struct vip vip = placeholder_of(address);
@@ -356,14 +372,14 @@ static int look_at(const json_t *address, struct vip_state *ret)
         return netlink_vip_get(nl, &vip, ret);
 }
 
-bool movers_is_here(const json_t *vip)
+bool movers_is_here(const struct moved_address *vip)
 {
         struct vip_state state;
 
         return look_at(vip, &state) == 0 && (state.present || state.stray || state.foreign);
 }
 
-static int hold(struct netlink *nl, const json_t *address)
+static int hold(struct netlink *nl, const struct moved_address *address)
 {
         const struct vip vip = placeholder_of(address);
 
@@ -371,7 +387,7 @@ static int hold(struct netlink *nl, const json_t *address)
 }
 
 /* vip-manager 1 takes the placeholder for its own, but could remove only what has its prefix. */
-static int release(struct netlink *nl, const json_t *address)
+static int release(struct netlink *nl, const struct moved_address *address)
 {
         const struct vip vip = placeholder_of(address);
         struct vip_state state;
@@ -381,7 +397,7 @@ static int release(struct netlink *nl, const json_t *address)
         if (!state.foreign) {
                 struct vip theirs = vip;
 
-                theirs.prefix_len = (unsigned)integer_at(address, "prefix");
+                theirs.prefix_len = (unsigned)address->prefix;
                 return netlink_vip_disown(nl, &theirs, theirs.prefix_len);
         }
         /* keepalived takes this for the loss of its own copy, and gives that up for one election. */
@@ -390,7 +406,7 @@ static int release(struct netlink *nl, const json_t *address)
         return r == -EEXIST ? 0 : r; /* the mover's stays */
 }
 
-static int end_bridge(struct netlink *nl, const json_t *address)
+static int end_bridge(struct netlink *nl, const struct moved_address *address)
 {
         const struct vip vip = placeholder_of(address);
 
@@ -398,14 +414,13 @@ static int end_bridge(struct netlink *nl, const json_t *address)
 }
 
 static enum ctl_exit change_all(struct handover *h,
-                                int (*change)(struct netlink *nl, const json_t *address))
+                                int (*change)(struct netlink *nl,
+                                              const struct moved_address *address))
 {
         _cleanup_(netlink_freep) struct netlink *nl = NULL;
         int r = netlink_new(&nl);
-        const json_t *address;
-        size_t i;
 
-        json_array_foreach(value_at(h->facts, "mover.vips"), i, address)
+        for (const struct moved_address *address = h->mover.vips; address; address = address->next)
                 r = r < 0 ? r : change(nl, address);
         return r < 0 ? ctl_fail(h->c, CTL_NO, "cannot change the virtual IP: %s", strerror(-r))
                      : CTL_YES;
@@ -424,20 +439,18 @@ enum ctl_exit movers_release(struct run *r)
 enum step_state movers_look_for_release(struct run *r)
 {
         const struct handover *h = r->userdata;
-        bool has_settled = is_at(h->facts, "mover.kind", "vip-manager") && r->waits_since != 0 &&
+        bool has_settled = streq(h->mover.kind, "vip-manager") && r->waits_since != 0 &&
                            ctl_now() - r->waits_since > VIP_MANAGER_START &&
-                           manager_is_active(handover_fact(h, "mover.unit"));
-        const json_t *address;
+                           unit_is_active(h->mover.process.unit);
         bool is_held = false;
-        size_t i;
 
-        json_array_foreach(value_at(h->facts, "mover.vips"), i, address) {
+        for (const struct moved_address *address = h->mover.vips; address;
+             address = address->next) {
                 struct vip_state state;
 
                 if (look_at(address, &state) < 0 || (!state.foreign && !has_settled))
-                        return run_wait(r, "%s has not added %s yet",
-                                        handover_fact(h, "mover.kind"),
-                                        text_at(address, "address"));
+                        return run_wait(r, "%s has not added %s yet", h->mover.kind,
+                                        address->address);
                 is_held |= state.present || !state.foreign;
         }
         return is_held ? STEP_READY : STEP_DONE;
@@ -446,16 +459,13 @@ enum step_state movers_look_for_release(struct run *r)
 enum step_state movers_look_for_calm(struct run *r)
 {
         const struct handover *h = r->userdata;
-        const json_t *address;
-        size_t i;
 
         if (r->has_acted)
                 return STEP_DONE;
-        json_array_foreach(value_at(h->facts, "mover.vips"), i, address)
+        for (const struct moved_address *address = h->mover.vips; address; address = address->next)
                 if (!movers_is_here(address))
-                        return run_wait(r, "%s has not added %s again yet",
-                                        handover_fact(h, "mover.kind"),
-                                        text_at(address, "address"));
+                        return run_wait(r, "%s has not added %s again yet", h->mover.kind,
+                                        address->address);
         return r->waits_since != 0 && ctl_now() - r->waits_since >= MOVER_REACTION ? STEP_READY
                                                                                    : STEP_WAITS;
 }

@@ -4,7 +4,6 @@
  */
 #include <curl/curl.h>
 #include <netdb.h>
-#include <string.h>
 #include <strings.h>
 #include <sys/socket.h>
 
@@ -55,12 +54,11 @@ static int bypass_stand_in(void *userdata, curl_socket_t fd, curlsocktype purpos
 
 static const char *file_of(struct handover *h, const char *section, const char *key)
 {
-        const char *path = text_at(value_at(value_at(h->facts, "local"), section), key);
+        const char *path = text_at(value_at(h->local, section), key);
 
         if (!path[0])
                 return NULL;
-        return path[0] == '/' ? path
-                              : handover_print(h, "%s/%s", handover_fact(h, "process.cwd"), path);
+        return path[0] == '/' ? path : host_print(h->host, "%s/%s", h->process.cwd, path);
 }
 
 /* The certificate is not verified: it seldom names the address, and nothing secret is sent. */
@@ -70,7 +68,7 @@ static void use_tls(struct handover *h, CURL *curl)
 
         (void)curl_easy_setopt(curl, CURLOPT_SSL_VERIFYPEER, 0L);
         (void)curl_easy_setopt(curl, CURLOPT_SSL_VERIFYHOST, 0L);
-        if (!is_at(h->facts, "local.restapi.verify_client", "required"))
+        if (!is_at(h->local, "restapi.verify_client", "required"))
                 return;
         (void)curl_easy_setopt(curl, CURLOPT_SSLCERT, file_of(h, section, "certfile"));
         (void)curl_easy_setopt(curl, CURLOPT_SSLKEY, file_of(h, section, "keyfile"));
@@ -99,7 +97,7 @@ static json_t *ask(struct handover *h, const char *url, bool is_here)
         /* Python closes a connection without telling TLS, which is an error to OpenSSL 3 after a whole answer. */
         result = curl_easy_perform(curl);
         if (result != CURLE_OK)
-                h->error = handover_print(h, "%s: %s", url, curl_easy_strerror(result));
+                h->host->error = host_print(h->host, "%s: %s", url, curl_easy_strerror(result));
         (void)curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
         (void)curl_easy_getinfo(curl, CURLINFO_CONTENT_TYPE, &type);
         buffer_put_u8(&t.body, '\0');
@@ -114,13 +112,13 @@ static json_t *ask(struct handover *h, const char *url, bool is_here)
 
 bool rest_find_endpoint(struct handover *h, struct endpoint *ret)
 {
-        const char *listen = handover_fact(h, "local.restapi.listen");
+        const char *listen = text_at(h->local, "restapi.listen");
         const struct addrinfo hints = { .ai_family = AF_INET, .ai_socktype = SOCK_STREAM };
         struct contact contact;
         struct addrinfo *found;
 
         if (listen[0] == '*' || listen[0] == ':')
-                listen = handover_print(h, "0.0.0.0%s", listen + (listen[0] == '*'));
+                listen = host_print(h->host, "0.0.0.0%s", listen + (listen[0] == '*'));
         if (contact_parse(listen, PORT_USUAL, &contact) < 0)
                 return false;
         if (contact.host[0]) {
@@ -142,46 +140,58 @@ json_t *rest_ask_here(struct handover *h, const char *path)
         struct endpoint at;
 
         if (!rest_find_endpoint(h, &at)) {
-                h->error = "restapi.listen must be ADDRESS:PORT";
+                h->host->error = "restapi.listen must be ADDRESS:PORT";
                 return json_pack("{s:i}", "status", 0);
         }
         if (at.address.family == AF_INET && at.address.v4.s_addr == htonl(INADDR_ANY))
                 at.address.v4.s_addr = htonl(INADDR_LOOPBACK);
         endpoint_print(&at, text, sizeof(text));
         return ask(h,
-                   handover_print(h, "%s://%s%s",
-                                  file_of(h, "restapi", "certfile") ? "https" : "http", text, path),
+                   host_print(h->host, "%s://%s%s",
+                              file_of(h, "restapi", "certfile") ? "https" : "http", text, path),
                    true);
+}
+
+struct rest_state rest_ask_state(struct handover *h, const char *path)
+{
+        json_auto_t *answer = rest_ask_here(h, path);
+
+        return (struct rest_state){ .status = integer_at(answer, "status"),
+                                    .is_json = has_value(answer, "json"),
+                                    .is_patronis = has_value(answer, "json.patroni.version"),
+                                    .is_paused = bool_at(answer, "json.pause"),
+                                    .is_sync_standby = bool_at(answer, "json.sync_standby"),
+                                    .epoch = integer_at(answer, "json.epoch") };
 }
 
 const char *rest_ask_stage(struct handover *h, const char *name)
 {
-        const char *url = text_at(find_by(value_at(h->facts, "cluster.members"), "name", name),
-                                  "api_url");
+        const struct patroni_member *m = handover_member(h, name);
+        const char *url = m ? m->api_url : "";
         json_auto_t *answer = strncmp(url, "http", strlen("http")) == 0 ? ask(h, url, false) : NULL;
 
-        return handover_print(h, "%s", text_at(answer, "stage"));
+        return host_print(h->host, "%s", text_at(answer, "stage"));
 }
 
 const char *rest_patronictl(struct handover *h, const char *const *words, const char *input)
 {
-        const char *program = handover_fact(h, "process.program"), *slash = strrchr(program, '/');
-        const char *beside = handover_print(h, "%.*spatronictl",
-                                            slash ? (int)(slash + 1 - program) : 0, program);
-        const char *file = handover_fact(h, "process.file");
-        const char *argv[CTL_ARGUMENTS_MAX] = { "-C", handover_fact(h, "process.cwd"), "sh", "-s" };
+        const char *program = h->process.program, *slash = strrchr(program, '/');
+        const char *beside = host_print(h->host, "%.*spatronictl",
+                                        slash ? (int)(slash + 1 - program) : 0, program);
+        const char *file = h->process.file;
+        const char *argv[CTL_ARGUMENTS_MAX] = { "-C", h->process.cwd, "sh", "-s" };
         const char *script = "";
         const json_t *variable;
         size_t i, n = 4;
 
         /* The variables may hold passwords, so they come on the input, and not on the command line. */
-        json_array_foreach(value_at(h->facts, "process.variables"), i, variable) {
-                script = handover_print(h, "%sexport '", script);
+        json_array_foreach(h->process.variables, i, variable) {
+                script = host_print(h->host, "%sexport '", script);
                 for (const char *s = text_at(variable, ""); *s;
                      s += strcspn(s, "'"), s += *s != '\0')
-                        script = handover_print(h, "%s%.*s%s", script, (int)strcspn(s, "'"), s,
-                                                strchr(s, '\'') ? "'\\''" : "");
-                script = handover_print(h, "%s'\n", script);
+                        script = host_print(h->host, "%s%.*s%s", script, (int)strcspn(s, "'"), s,
+                                            strchr(s, '\'') ? "'\\''" : "");
+                script = host_print(h->host, "%s'\n", script);
         }
         argv[n++] = file_exists(beside) ? beside : "patronictl";
         if (file[0]) {
@@ -190,10 +200,10 @@ const char *rest_patronictl(struct handover *h, const char *const *words, const 
         }
         for (; *words; words++)
                 argv[n++] = *words;
-        argv[n] = handover_text(h, value_at(h->facts, "local.scope"));
-        script = handover_print(h, "%sexec \"$@\" <<'END'\n%s\nEND\n", script, input ? input : "");
-        return host_run(h,
-                        &(struct setup_command){ argv, handover_fact(h, "process.user"), script });
+        argv[n] = handover_text(h, value_at(h->local, "scope"));
+        script = host_print(h->host, "%sexec \"$@\" <<'END'\n%s\nEND\n", script,
+                            input ? input : "");
+        return host_run(h->host, h->process.user, argv, script);
 }
 
 enum ctl_exit rest_edit_config(struct handover *h, json_t *patch)
@@ -203,5 +213,5 @@ enum ctl_exit rest_edit_config(struct handover *h, json_t *patch)
         _cleanup_(freep) char *text = json_dumps(patch, 0);
 
         json_decref(patch);
-        return handover_check(h, rest_patronictl(h, words, text));
+        return host_check(h->host, rest_patronictl(h, words, text));
 }

@@ -1,10 +1,8 @@
 /* to-patroni: the steps of leave.c, undone in the opposite order. */
 #include <errno.h>
 #include <fnmatch.h>
-#include <string.h>
 #include <unistd.h>
 
-#include "daemon/failoverctl/machine/manager.h"
 #include "daemon/failoverctl/patroni/internal.h"
 #include "election/base/words.h"
 #include "system/clock.h"
@@ -19,8 +17,7 @@
 
 static const struct conf_service *service_of(const struct handover *h)
 {
-        return h->c->conf ? conf_service_by_name(h->c->conf, handover_fact(h, "terms.service"))
-                          : NULL;
+        return h->c->conf ? conf_service_by_name(h->c->conf, h->terms.service) : NULL;
 }
 
 /* Without a finished handover, Patroni has not been touched. */
@@ -28,7 +25,7 @@ static bool has_left(const struct run *r)
 {
         const struct handover *h = r->userdata;
 
-        return bool_at(h->facts, "has_left");
+        return h->has_left;
 }
 
 static bool has_database(const struct run *r)
@@ -50,7 +47,7 @@ static bool is_sync_primary(const struct run *r)
 {
         const struct handover *h = r->userdata;
 
-        return is_primary(r) && bool_at(h->facts, "is_sync");
+        return is_primary(r) && h->is_sync;
 }
 
 static bool is_moving_primary(const struct run *r)
@@ -76,10 +73,10 @@ static enum step_state look_at_removed(struct run *r)
 
         /* The agent guards the database for as long as the executor has the file of a hold. */
         if (bool_at(r->service, "paused") ||
-            file_exists(
-                    handover_print(h, "%s/%s.hold", r->c->conf->node.run_dir, service_of(h)->name)))
+            file_exists(host_print(h->host, "%s/%s.hold", r->c->conf->node.run_dir,
+                                   service_of(h)->name)))
                 return run_wait(r, "failoverd has not let go yet");
-        handover_set(h, "primary", json_string(text_at(r->service, "last_master")));
+        h->primary = host_text(h->host, text_at(r->service, "last_master"));
         return handover_save(h) == CTL_YES ? STEP_DONE : run_end_told(r, CTL_NO);
 }
 
@@ -87,8 +84,6 @@ static enum step_state look_at_removed(struct run *r)
 static enum step_state look_at_removal(struct run *r)
 {
         struct handover *h = r->userdata;
-        const json_t *member;
-        size_t i;
 
         ctl_pause(ASKING_INTERVAL);
         if (!run_fetch(r))
@@ -99,11 +94,9 @@ static enum step_state look_at_removal(struct run *r)
                 return handover_retry(r);
         if (!is_at(r->service, "holder", r->here))
                 return run_wait(r, "the command has not been run on all nodes yet");
-        json_array_foreach(value_at(h->facts, "cluster.members"), i, member)
-                if (!is_at(member, "name", r->here) &&
-                    !rest_ask_stage(h, text_at(member, "name"))[0])
-                        return run_wait(r, "the command has not been run on %s yet",
-                                        text_at(member, "name"));
+        for (const struct patroni_member *m = h->members; m; m = m->next)
+                if (!streq(m->name, r->here) && !rest_ask_stage(h, m->name)[0])
+                        return run_wait(r, "the command has not been run on %s yet", m->name);
         return bool_at(r->service, "paused") && r->has_acted && !pause_is_kept(r->service)
                        ? run_wait(r, "the members have not confirmed the pause yet")
                        : STEP_READY;
@@ -114,8 +107,8 @@ static enum ctl_exit remove_service(struct run *r)
         struct handover *h = r->userdata;
         char url[CTL_URL_SIZE];
 
-        if (bool_at(h->facts, "is_sync"))
-                SETUP_TRY(database_pin_for_failoverd(h));
+        if (h->is_sync)
+                CTL_TRY(server_pin_for_failoverd(h));
         if (!r->has_acted || !pause_is_kept(r->service))
                 return pause_keep_master(r->c, true);
         order_url(url, service_of(h)->name, "remove");
@@ -126,19 +119,19 @@ static enum ctl_exit remove_service(struct run *r)
 static enum ctl_exit disown(struct run *r)
 {
         struct handover *h = r->userdata;
-        const char *file = handover_fact(h, "server.file");
-        const char *start = handover_print(h, "%.*s/start.conf", (int)(strrchr(file, '/') - file),
-                                           file);
+        const char *file = h->server.file;
+        const char *start = host_print(h->host, "%.*s/start.conf", (int)(strrchr(file, '/') - file),
+                                       file);
         json_auto_t *lines = json_array();
 
-        SETUP_TRY(ctl_run_agent_job(r->c, "disown", handover_is_primary(r), lines));
-        return file_exists(start) ? host_write_theirs(h, &(struct source){ start, "manual\n" })
+        CTL_TRY(ctl_run_agent_job(r->c, "disown", handover_is_primary(r), lines));
+        return file_exists(start) ? server_write_file(h, &(struct source){ start, "manual\n" })
                                   : CTL_YES;
 }
 
 static enum ctl_exit pin(struct run *r)
 {
-        return database_pin_for_patroni(r->userdata);
+        return server_pin_for_patroni(r->userdata);
 }
 
 static enum ctl_exit close_port(struct run *r)
@@ -148,14 +141,12 @@ static enum ctl_exit close_port(struct run *r)
         if (file_remove(handover_path(h, CONFIGURATION_PORT_FILE)) < 0)
                 return ctl_fail(r->c, CTL_NO, "cannot remove %s",
                                 handover_path(h, CONFIGURATION_PORT_FILE));
-        return host_reload(h);
+        return handover_reload(h);
 }
 
 static enum step_state look_at_port(struct run *r)
 {
-        json_auto_t *answer = rest_ask_here(r->userdata, "/liveness");
-
-        if (integer_at(answer, "status") == 0)
+        if (rest_ask_state(r->userdata, "/liveness").status == 0)
                 return STEP_DONE;
         return r->has_acted
                        ? run_wait(
@@ -174,7 +165,7 @@ static json_t *read_store(struct handover *h)
         const char *text = rest_patronictl(h, show, NULL);
 
         if (text && yaml_read_text(&d, &(struct source){ "patronictl show-config", text }) < 0) {
-                h->error = "Patroni's store no longer has this cluster";
+                h->host->error = "Patroni's store no longer has this cluster";
                 return NULL;
         }
         return TAKE_PTR(d.tree);
@@ -183,8 +174,8 @@ static json_t *read_store(struct handover *h)
 /* What the administrator has changed since the handover, and Patroni would write over. */
 static json_t *find_changes(struct handover *h)
 {
-        json_auto_t *now = database_read_settings(h);
-        const json_t *before = value_at(h->facts, "baseline");
+        json_auto_t *now = server_read_settings(h);
+        const json_t *before = h->baseline;
         json_t *changes = now ? json_pack("{s:{}}", "parameters") : NULL, *value;
         const char *name;
 
@@ -201,11 +192,11 @@ static json_t *find_changes(struct handover *h)
 /* Patroni drops each slot that it does not know. It would restart the standbys to copy a logical one that it does know. */
 static bool spare_slots(struct handover *h, const json_t *config, json_t *patch)
 {
-        const char *answer = database_ask(
+        const char *answer = server_ask(
                 h,
                 "SELECT json_agg(json_build_object('name', slot_name)) FROM pg_replication_slots"
                 " WHERE NOT temporary AND slot_name !~ '^failoverd_' AND slot_name::text <> ALL (%s)",
-                database_member_slots(h));
+                server_member_slots(h));
         json_auto_t *slots = answer ? json_loads(answer, 0, NULL) : NULL;
         json_auto_t *spared = has_value(config, "ignore_slots")
                                       ? json_deep_copy(value_at(config, "ignore_slots"))
@@ -240,19 +231,17 @@ static enum ctl_exit prepare_store(struct run *r)
         struct handover *h = r->userdata;
         json_auto_t *config = read_store(h);
         json_auto_t *patch = json_pack("{s:b, s:b, s:O}", "pause", true, "synchronous_mode", false,
-                                       "postgresql", value_at(h->facts, "changes"));
+                                       "postgresql", h->changes);
         const json_t *use_slots = value_at(config, "postgresql.use_slots");
 
-        SETUP_TRY(handover_check(h, config && spare_slots(h, config, patch)));
+        CTL_TRY(host_check(h->host, config && spare_slots(h, config, patch)));
         if (!use_slots || document_is_on(use_slots))
-                SETUP_TRY(handover_check(
+                CTL_TRY(SERVER_DO(
                         h,
-                        database_ask(
-                                h,
-                                "SELECT pg_create_physical_replication_slot(name, true) FROM unnest(%s) name"
-                                " WHERE name <> translate(lower('%s'), '-.', '__')"
-                                " AND name NOT IN (SELECT slot_name FROM pg_replication_slots)",
-                                database_member_slots(h), handover_fact(h, "name"))));
+                        "SELECT pg_create_physical_replication_slot(name, true) FROM unnest(%s) name"
+                        " WHERE name <> translate(lower('%s'), '-.', '__')"
+                        " AND name NOT IN (SELECT slot_name FROM pg_replication_slots)",
+                        server_member_slots(h), h->name));
         return rest_edit_config(h, TAKE_PTR(patch));
 }
 
@@ -261,8 +250,8 @@ static enum step_state look_at_turn(struct run *r)
         struct handover *h = r->userdata;
 
         ctl_pause(ASKING_INTERVAL);
-        if (strcmp(rest_ask_stage(h, handover_fact(h, "primary")), STAGE_LEADS) != 0)
-                return run_wait(r, "Patroni does not lead on %s yet", handover_fact(h, "primary"));
+        if (strcmp(rest_ask_stage(h, h->primary), STAGE_LEADS) != 0)
+                return run_wait(r, "Patroni does not lead on %s yet", h->primary);
         return STEP_DONE;
 }
 
@@ -270,7 +259,7 @@ static enum ctl_exit start_patroni(struct run *r)
 {
         struct handover *h = r->userdata;
 
-        return host_restore_unit(h, value_at(h->facts, "process"));
+        return unit_restore(h->host, &h->process);
 }
 
 /*
@@ -280,18 +269,17 @@ static enum ctl_exit start_patroni(struct run *r)
 static enum step_state look_at_start(struct run *r)
 {
         struct handover *h = r->userdata;
-        const char *unit = handover_fact(h, "process.unit");
-        json_auto_t *answer = rest_ask_here(h, "/liveness");
+        const char *unit = h->process.unit;
 
         if (!r->has_acted)
                 return STEP_READY;
-        if (integer_at(answer, "status") != 0)
+        if (rest_ask_state(h, "/liveness").status != 0)
                 return STEP_DONE;
         ctl_pause(ASKING_INTERVAL);
-        if (!manager_is_active(unit)) {
+        if (!unit_is_active(unit)) {
                 ctl_pause(RESTART_PAUSE);
-                manager_forget_failure(unit); /* or systemd would limit the starts */
-                (void)HOST_SYSTEMCTL(h, "start", unit); /* the next look tells */
+                unit_forget_failure(unit); /* or systemd would limit the starts */
+                (void)SYSTEMCTL(h->host, "start", unit); /* the next look tells */
         }
         return run_wait(r, "Patroni does not answer here yet; see \"journalctl -u %s\"", unit);
 }
@@ -299,26 +287,24 @@ static enum step_state look_at_start(struct run *r)
 static enum step_state look_at_standbys(struct run *r)
 {
         struct handover *h = r->userdata;
-        json_auto_t *leader = rest_ask_here(h, "/leader"), *cluster = rest_ask_here(h, "/cluster");
-        const json_t *member;
+        const struct rest_state leader = rest_ask_state(h, "/leader");
+        json_auto_t *cluster = rest_ask_here(h, "/cluster");
         const char *n_ours;
-        size_t i;
 
         ctl_pause(ASKING_INTERVAL);
-        if (integer_at(leader, "status") != 200)
+        if (leader.status != 200)
                 return run_wait(r, "Patroni does not lead here yet; see \"journalctl -u %s\"",
-                                handover_fact(h, "process.unit"));
+                                h->process.unit);
         if (!stand_in_announce(h, STAGE_LEADS))
                 return handover_retry(r);
-        json_array_foreach(value_at(h->facts, "cluster.members"), i, member)
-                if (!find_by(value_at(cluster, "json.members"), "name", text_at(member, "name")))
-                        return run_wait(r, "Patroni does not run on %s yet",
-                                        text_at(member, "name"));
-        n_ours = database_ask(
+        for (const struct patroni_member *m = h->members; m; m = m->next)
+                if (!find_by(value_at(cluster, "json.members"), "name", m->name))
+                        return run_wait(r, "Patroni does not run on %s yet", m->name);
+        n_ours = server_ask(
                 h,
                 "SELECT count(*) FILTER (WHERE usename = 'failoverd') = 0"
                 " AND count(*) FILTER (WHERE state = 'streaming') >= %zu FROM pg_stat_replication",
-                i - 1);
+                handover_count_members(h) - 1);
         if (!n_ours)
                 return handover_retry(r);
         return strcmp(n_ours, "t") == 0
@@ -330,7 +316,7 @@ static enum ctl_exit turn_sync_on(struct run *r)
 {
         struct handover *h = r->userdata;
         const struct conf_service *s = service_of(h);
-        bool was_quorum = bool_at(h->facts, "terms.any") && s->sync_standbys.any;
+        bool was_quorum = h->terms.any && s->sync_standbys.any;
 
         return rest_edit_config(h,
                                 json_pack("{s:o, s:b, s:i}", "synchronous_mode",
@@ -343,7 +329,7 @@ static enum ctl_exit turn_sync_on(struct run *r)
 static enum step_state look_at_sync(struct run *r)
 {
         struct handover *h = r->userdata;
-        const char *is_set = database_ask(
+        const char *is_set = server_ask(
                 h,
                 "SELECT EXISTS (SELECT FROM pg_file_settings WHERE name = 'synchronous_standby_names'"
                 " AND setting NOT IN ('', '*') AND sourcefile = current_setting('config_file'))"
@@ -361,28 +347,27 @@ static enum step_state look_at_sync(struct run *r)
 
 static enum ctl_exit unpin(struct run *r)
 {
-        return handover_check(r->userdata,
-                              database_ask(r->userdata,
-                                           "ALTER SYSTEM RESET synchronous_standby_names;\n"
-                                           "SELECT pg_reload_conf()"));
+        struct handover *h = r->userdata;
+
+        return SERVER_DO(h, "ALTER SYSTEM RESET synchronous_standby_names;\n"
+                            "SELECT pg_reload_conf()");
 }
 
 static enum ctl_exit start_mover(struct run *r)
 {
         struct handover *h = r->userdata;
 
-        return host_restore_unit(h, value_at(h->facts, "mover"));
+        return unit_restore(h->host, &h->mover.process);
 }
 
 /* Standbys take the end of the pause as the sign that the primary has its address back. */
 static enum step_state look_at_resume(struct run *r)
 {
-        json_auto_t *state = rest_ask_here(r->userdata, "/patroni");
-        json_auto_t *config = rest_ask_here(r->userdata, "/config");
+        const struct rest_state state = rest_ask_state(r->userdata, "/patroni");
+        const struct rest_state config = rest_ask_state(r->userdata, "/config");
 
         ctl_pause(ASKING_INTERVAL);
-        if (integer_at(config, "status") == 200 && !bool_at(config, "json.pause") &&
-            !bool_at(state, "json.pause"))
+        if (config.status == 200 && !config.is_paused && !state.is_paused)
                 return STEP_DONE;
         return handover_is_primary(r) && !r->has_acted ? STEP_READY
                                                        : run_wait(r, "Patroni is still paused");
@@ -397,20 +382,18 @@ static enum ctl_exit tidy_database(struct run *r)
 {
         struct handover *h = r->userdata;
 
-        return handover_check(
+        return SERVER_DO(
                 h,
-                database_ask(
-                        h,
-                        "SELECT count(pg_drop_replication_slot(slot_name)) FROM pg_replication_slots"
-                        " WHERE slot_name ~ '^failoverd_' AND NOT active;\n%s",
-                        handover_is_primary(r) ? "ALTER ROLE failoverd NOLOGIN" : ""));
+                "SELECT count(pg_drop_replication_slot(slot_name)) FROM pg_replication_slots"
+                " WHERE slot_name ~ '^failoverd_' AND NOT active;\n%s",
+                handover_is_primary(r) ? "ALTER ROLE failoverd NOLOGIN" : "");
 }
 
 static enum ctl_exit stop_daemon(struct run *r)
 {
         struct handover *h = r->userdata;
 
-        return handover_check(h, HOST_SYSTEMCTL(h, "disable", "--now", SETUP_DAEMON_UNIT));
+        return host_check(h->host, SYSTEMCTL(h->host, "disable", "--now", DAEMON_UNIT));
 }
 
 /* The state may hold the evidence of lost transactions, so nothing is deleted. The configuration goes last. */
@@ -422,13 +405,12 @@ static enum ctl_exit put_aside(struct run *r)
         long long now = (long long)(clock_wall() / USEC_PER_SEC);
 
         for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++)
-                if (rename(paths[i], handover_print(h, "%s.until-%lld", paths[i], now)) < 0 &&
+                if (rename(paths[i], host_print(h->host, "%s.until-%lld", paths[i], now)) < 0 &&
                     errno != ENOENT)
                         fprintf(stderr,
                                 "failoverctl: warning: move %s away before the next handover: %s\n",
                                 paths[i], strerror(errno));
-        words_print(r->result, sizeof(r->result), "failoverd has left %s",
-                    handover_fact(h, "name"));
+        words_print(r->result, sizeof(r->result), "failoverd has left %s", h->name);
         return handover_enter(h, "returned");
 }
 
@@ -470,18 +452,20 @@ const struct procedure to_patroni = { .name = "to-patroni",
 static void judge_cluster(struct handover *h, const json_t *service)
 {
         const struct conf_service *s = service_of(h);
+        const struct moved_address *vip;
         const json_t *node;
-        size_t i;
+        size_t i, n_vips;
 
+        LL_COUNT(h->terms.vips, vip, n_vips);
         if (h->c->conf->n_services > 1)
                 REFUSE(h, "services",
                        "failoverd will be stopped, so remove its other services first");
-        if (s->n_vips != json_array_size(value_at(h->facts, "terms.vips")) || s->n_elastic_ips > 0)
+        if (s->n_vips != n_vips || s->n_elastic_ips > 0)
                 RISK(h, "addresses",
                      "those that were added since the handover would stay on the present master");
         if (!bool_at(service, "removed") && !has_text(service, "holder"))
                 REFUSE(h, s->name, "it has no master");
-        if (s->n_members != json_array_size(value_at(h->facts, "cluster.members")))
+        if (s->n_members != handover_count_members(h))
                 REFUSE(h, "members",
                        "they have changed since the handover; Patroni must find the same nodes");
         json_array_foreach(value_at(service, "nodes"), i, node)
@@ -493,47 +477,47 @@ static void judge_cluster(struct handover *h, const json_t *service)
 
 static void judge_patroni(struct handover *h)
 {
-        const char *const units[] = { handover_fact(h, "process.unit"),
-                                      handover_fact(h, "mover.unit") };
+        const char *const units[] = { h->process.unit, h->mover.process.unit };
         json_auto_t *config = read_store(h);
         json_t *changes = find_changes(h), *value;
         const char *name;
 
         for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++)
-                if (units[i][0] && !manager_is_loaded(units[i]))
+                if (units[i][0] && !unit_is_loaded(units[i]))
                         REFUSE(h, units[i], "it is missing or masked; install it again");
         if (!config || !changes)
-                REFUSE(h, "Patroni", "%s", h->error);
-        handover_set(h, "changes", changes);
+                REFUSE(h, "Patroni", "%s", h->host->error);
+        h->changes = host_keep(h->host, changes);
         json_object_foreach(value_at(config, "slots"), name, value)
                 if (translation_is_logical_slot(h, value))
                         note_add(
                                 h, (struct note){ NOTE_CHANGED, name, NULL },
                                 "this logical slot moves to ignore_slots; put it back into slots when Patroni may restart the standbys to copy it");
         json_object_foreach(value_at(changes, "parameters"), name, value) {
-                if (json_object_get(value_at(h->facts, "local.postgresql.parameters"), name))
+                if (json_object_get(value_at(h->local, "postgresql.parameters"), name))
                         RISK(h, name,
                              "it has changed, but the old value in %s would win; copy it there",
-                             handover_fact(h, "process.file"));
+                             h->process.file);
                 else
                         note_add(h, (struct note){ NOTE_CHANGED, name, NULL },
                                  "the master's value goes into Patroni's settings");
         }
-        if (has_value(changes, "pg_hba") && has_value(h->facts, "local.postgresql.pg_hba"))
+        if (has_value(changes, "pg_hba") && has_value(h->local, "postgresql.pg_hba"))
                 RISK(h, "pg_hba",
                      "it has changed, but the old rules in %s would win; copy the new ones there",
-                     handover_fact(h, "process.file"));
+                     h->process.file);
 }
 
 static enum ctl_exit prepare(struct handover *h)
 {
-        const json_t *service = ctl_service_in(ctl_fetch_status_here(h->c),
-                                               handover_fact(h, "terms.service"));
-        json_auto_t *state = has_value(h->facts, "server") ? rest_ask_here(h, "/patroni") : NULL;
+        const json_t *service = ctl_service_in(ctl_fetch_status_here(h->c), h->terms.service);
+        bool has_server = handover_has_server(h);
 
-        if (is_at(h->facts, "phase", "leaving")) {
-                if (state &&
-                    (!has_value(state, "json.patroni.version") || bool_at(state, "json.pause")))
+        if (streq(h->phase, "leaving")) {
+                const struct rest_state state = has_server ? rest_ask_state(h, "/patroni")
+                                                           : (struct rest_state){ 0 };
+
+                if (has_server && (!state.is_patronis || state.is_paused))
                         return ctl_fail(
                                 h->c, CTL_REFUSED,
                                 "the handover has paused Patroni; finish it first: failoverctl from-patroni");
@@ -541,11 +525,11 @@ static enum ctl_exit prepare(struct handover *h)
         }
         if (!service || !service_of(h))
                 return ctl_fail(h->c, CTL_UNKNOWN, "failoverd must run here, with the service %s",
-                                handover_fact(h, "terms.service"));
-        handover_set(h, "has_left", json_boolean(state || integer_at(service, "epoch") > 0));
-        handover_set(h, "is_sync", json_boolean(service_of(h)->replication != CONF_ASYNC));
-        handover_set(h, "primary", json_string(text_at(service, "holder")));
-        if (state) {
+                                h->terms.service);
+        h->has_left = has_server || integer_at(service, "epoch") > 0;
+        h->is_sync = service_of(h)->replication != CONF_ASYNC;
+        h->primary = host_text(h->host, text_at(service, "holder"));
+        if (has_server) {
                 judge_cluster(h, service);
                 judge_patroni(h);
         }
@@ -554,10 +538,11 @@ static enum ctl_exit prepare(struct handover *h)
 
 enum ctl_exit ctl_to_patroni(struct ctl *c)
 {
-        _cleanup_(handover_done) struct handover h;
+        _cleanup_(host_done) struct host host = { .c = c, .error = "" };
+        struct handover h;
         struct procedure p = to_patroni;
 
-        handover_init(&h, c);
+        handover_init(&h, &host);
         if (geteuid() != 0 || c->options.endpoint)
                 return ctl_fail(
                         c, CTL_USAGE,
@@ -567,13 +552,13 @@ enum ctl_exit ctl_to_patroni(struct ctl *c)
                         c, CTL_NO,
                         "this node has not come from Patroni by \"failoverctl from-patroni\"");
         if (file_exists(c->options.config))
-                SETUP_TRY(ctl_find_endpoints(c));
-        c->options.arguments[0] = handover_print(&h, "%s", handover_fact(&h, "terms.service"));
+                CTL_TRY(ctl_find_endpoints(c));
+        c->options.arguments[0] = h.terms.service;
         c->options.n_arguments = 1;
-        if (is_at(h.facts, "phase", "returned")) {
+        if (streq(h.phase, "returned")) {
                 p.n_steps = 0;
-        } else if (!is_at(h.facts, "phase", "returning")) {
-                SETUP_TRY(prepare(&h));
+        } else if (!streq(h.phase, "returning")) {
+                CTL_TRY(prepare(&h));
                 if (c->options.dry_run && c->options.json)
                         return CTL_YES;
         }

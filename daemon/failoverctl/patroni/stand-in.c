@@ -10,7 +10,6 @@
 #include <ifaddrs.h>
 #include <openssl/ssl.h>
 #include <signal.h>
-#include <string.h>
 #include <sys/file.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
@@ -19,6 +18,7 @@
 #include <unistd.h>
 
 #include "daemon/failoverctl/patroni/internal.h"
+#include "daemon/tls/tls.h"
 #include "election/base/try.h"
 #include "election/base/words.h"
 #include "netlink/diversion.h"
@@ -62,9 +62,8 @@ static bool meets_tags(struct handover *h, char *query)
                 const char *key = strsep(&field, "=");
 
                 if (strncmp(key, "tag_", strlen("tag_")) == 0 && field && field[0] &&
-                    strcasecmp(field,
-                               handover_text(h, json_object_get(value_at(h->facts, "local.tags"),
-                                                                key + strlen("tag_")))) != 0)
+                    strcasecmp(field, handover_text(h, json_object_get(value_at(h->local, "tags"),
+                                                                       key + strlen("tag_")))) != 0)
                         return false;
         }
         return true;
@@ -75,18 +74,18 @@ static const char *answer_to(const struct stand_in *s, char *request)
         const char *method = strsep(&request, " ");
         char *query = request ? strsep(&request, " \r\n") : NULL, stage[NAME_SIZE] = "";
         const char *path = query ? strsep(&query, "?") : "";
-        const json_t *answer = json_object_get(value_at(s->h->facts, "answers"), path);
+        const json_t *answer = json_object_get(s->h->answers, path);
         bool is_get = strcmp(method, "GET") == 0;
         bool only_reads = is_get || strcmp(method, "HEAD") == 0 || strcmp(method, "OPTIONS") == 0;
         int status = answer && only_reads ? (int)integer_at(answer, "status") : 503;
         const char *body = is_get ? text_at(answer, "body") : "";
 
-        if (status == 200 && integer_at(s->h->facts, "answers./primary.status") != 200 &&
+        if (status == 200 && integer_at(s->h->answers, "/primary.status") != 200 &&
             !meets_tags(s->h, query))
                 status = 503;
         (void)!pread(s->stage, stage, sizeof(stage) - 1, 0); /* or it has none */
-        return handover_print(
-                s->h,
+        return host_print(
+                s->h->host,
                 "HTTP/1.0 %d %s\r\nContent-Type: %s\r\nContent-Length: %zu\r\n" STAND_IN_HEADER
                 ": %s\r\n\r\n%s",
                 status, status == 200 ? "OK" : "Service Unavailable",
@@ -165,14 +164,11 @@ static void await_end(const struct stand_in *s)
         struct stat st;
 
         while (fstat(s->stage, &st) == 0 && st.st_nlink > 0 && waitpid(-1, NULL, WNOHANG) == 0) {
-                json_auto_t *answer = rest_ask_here(s->h, "/primary");
-                int64_t epoch = integer_at(answer, "json.epoch");
-                bool is_unpaused = has_value(answer, "json.patroni.version") &&
-                                   !bool_at(answer, "json.pause");
+                const struct rest_state state = rest_ask_state(s->h, "/primary");
 
-                first_epoch = first_epoch ? first_epoch : epoch;
-                n_unpaused = is_unpaused ? n_unpaused + 1 : 0;
-                if (epoch > first_epoch || n_unpaused > LOOKS_UNPAUSED_MAX) {
+                first_epoch = first_epoch ? first_epoch : state.epoch;
+                n_unpaused = state.is_patronis && !state.is_paused ? n_unpaused + 1 : 0;
+                if (state.epoch > first_epoch || n_unpaused > LOOKS_UNPAUSED_MAX) {
                         (void)end_diversion(); /* it has no effect once we have ended */
                         break;
                 }
@@ -278,7 +274,7 @@ static int start(struct handover *h, int stage)
 
         TRY(plan_diversion(h, &d));
         TRY(listen_anywhere(listener, &d.port_substitute));
-        if (has_text(h->facts, "local.restapi.certfile")) {
+        if (has_text(h->local, "restapi.certfile")) {
                 tls = SSL_CTX_new(TLS_server_method());
                 if (!tls || SSL_CTX_use_certificate_chain_file(tls, cert) != 1 ||
                     SSL_CTX_use_PrivateKey_file(tls, handover_path(h, "patroni/api.key"),
@@ -303,9 +299,9 @@ static bool note_answers(struct handover *h)
 
                 json_object_set_new(answers, paths[i], answer);
                 if (integer_at(answer, "status") == 0)
-                        return has_value(h->facts, "answers");
+                        return h->answers;
         }
-        handover_set(h, "answers", TAKE_PTR(answers));
+        h->answers = host_keep(h->host, TAKE_PTR(answers));
         return handover_save(h) == CTL_YES;
 }
 
@@ -329,8 +325,8 @@ bool stand_in_announce(struct handover *h, const char *stage)
         if (r == 0 && pwrite(fd, text, sizeof(text), 0) < 0)
                 r = -errno;
         if (r < 0)
-                h->error = handover_print(h, "cannot stand in for Patroni's port: %s",
-                                          strerror(-r));
+                h->host->error = host_print(h->host, "cannot stand in for Patroni's port: %s",
+                                            strerror(-r));
         return r == 0;
 }
 
@@ -352,11 +348,9 @@ enum step_state stand_in_look_for_end(struct run *r)
         if (!file_exists(STAGE_FILE))
                 return STEP_DONE;
         for (size_t i = 0; is_running() && i < (is_patient ? PATHS_OF_ROLE : PATHS_VITAL); i++) {
-                json_auto_t *answer = rest_ask_here(h, paths[i]);
-                int64_t before = integer_at(
-                        json_object_get(value_at(h->facts, "answers"), paths[i]), "status");
+                int64_t before = integer_at(json_object_get(h->answers, paths[i]), "status");
 
-                if (integer_at(answer, "status") != before) {
+                if (rest_ask_state(h, paths[i]).status != before) {
                         ctl_pause(LOOK_INTERVAL);
                         return run_wait(r, "%s does not answer with %d yet", paths[i], (int)before);
                 }

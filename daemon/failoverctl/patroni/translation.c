@@ -1,6 +1,5 @@
 /* What becomes of each setting of Patroni. terms.c and configuration.c write those that are translated. */
 #include <fnmatch.h>
-#include <string.h>
 
 #include "daemon/failoverctl/patroni/internal.h"
 #include "system/files.h"
@@ -55,7 +54,7 @@ static bool is_small(struct handover *h, const json_t *value)
 static bool is_kept_store(struct handover *h, const json_t *value)
 {
         (void)value;
-        return has_value(h->facts, "terms.etcd_prefix");
+        return h->terms.etcd_prefix[0];
 }
 
 static bool is_required(struct handover *h, const json_t *value)
@@ -69,7 +68,8 @@ static bool moves_address(struct handover *h, const json_t *value)
         const char *command = handover_text(h, value);
         _cleanup_(freep) char *script = NULL;
 
-        if (file_read(handover_print(h, "%.*s", (int)strcspn(command, " "), command), &script) < 0)
+        if (file_read(host_print(h->host, "%.*s", (int)strcspn(command, " "), command), &script) <
+            0)
                 return fnmatch("*@(vip|patroni_aws)*", command, FNM_EXTMATCH) == 0;
         return fnmatch("*@(ip a?(ddr|ddress) @(add|del)|ifconfig|arping|associate-address)*",
                        script, FNM_EXTMATCH) == 0;
@@ -184,10 +184,9 @@ static const struct rule *find_rule(struct handover *h, const char *path, const 
 /* A value from the store has no line, unless a dry run takes it from bootstrap.dcs. */
 static const char *place_of(struct handover *h, const char *path)
 {
-        const char *key = value_at(value_at(h->facts, "local"), path) ? path
-                          : has_value(h->facts, "state")
-                                  ? ""
-                                  : handover_print(h, "bootstrap.dcs.%s", path);
+        const char *key = value_at(h->local, path) ? path
+                          : h->state               ? ""
+                                                   : host_print(h->host, "bootstrap.dcs.%s", path);
 
         return text_at(json_object_get(h->places, key), "");
 }
@@ -198,7 +197,7 @@ static void note_tree(struct handover *h, const char *above, json_t *tree)
         json_t *value;
 
         json_object_foreach(tree, key, value) {
-                const char *path = handover_print(h, "%s%s", above, key);
+                const char *path = host_print(h->host, "%s%s", above, key);
                 const struct rule *rule = find_rule(h, path, value);
                 bool is_section = fnmatch(SECTIONS, path, FNM_EXTMATCH) == 0;
 
@@ -209,14 +208,14 @@ static void note_tree(struct handover *h, const char *above, json_t *tree)
                         note_add(h, (struct note){ NOTE_DROPPED, path, place_of(h, path) },
                                  "failoverd has no such setting");
                 if (is_section)
-                        note_tree(h, handover_print(h, "%s.", path), value);
+                        note_tree(h, host_print(h->host, "%s.", path), value);
         }
 }
 
 void translation_note(struct handover *h)
 {
-        json_auto_t *effective = json_deep_copy(value_at(h->facts, "config"));
-        json_t *local = value_at(h->facts, "local"), *value;
+        json_auto_t *effective = json_deep_copy(h->config);
+        json_t *local = h->local, *value;
         const char *key;
         void *next;
 

@@ -3,8 +3,6 @@
  * other server gets one from the cluster's CA, which is good only for a server, and so admits no member.
  */
 #include <errno.h>
-#include <fnmatch.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "daemon/failoverctl/setup/internal.h"
@@ -30,44 +28,29 @@ struct conf_path setup_tls_path(const struct setup_kind *kind, const char *servi
 /* A clone replaces the data directory, so files in there are copied out. */
 static bool is_in_the_way(const struct setup *s)
 {
-        _cleanup_(freep) char *dir = setup_print("%s/", text_at(s->own, "database.data_dir"));
+        const char *dir = host_print(s->host, "%s/", s->own.database->data_dir);
 
-        return !setup_is_first(s) && !bool_at(s->own, "keeps_data") &&
-               strncmp(text_at(s->own, "database.certificate"), dir, strlen(dir)) == 0;
+        return setup_clones(s) && strncmp(s->own.database->certificate, dir, strlen(dir)) == 0;
 }
 
 struct conf_path setup_tls_in_use(const struct setup *s, enum setup_tls_file file)
 {
-        struct conf_path path = setup_tls_path(s->kind, text_at(s->plan, "service"), file);
+        struct conf_path path = setup_tls_path(s->kind, s->plan.service, file);
 
-        if (has_text(s->own, "database.certificate") && !is_in_the_way(s))
+        if (s->own.database->certificate[0] && !is_in_the_way(s))
                 words_print(path.s, sizeof(path.s), "%s",
-                            text_at(setup_database(s), file == SETUP_KEY ? "key" : "certificate"));
+                            file == SETUP_KEY ? s->own.database->key
+                                              : s->own.database->certificate);
         return path;
-}
-
-bool setup_certificate_is_real(const char *path)
-{
-        _cleanup_(certificates_freep) STACK_OF(X509) *chain = NULL;
-        _cleanup_(freep) char *real = realpath(path, NULL);
-        char problem[TLS_PROBLEM_SIZE], name[COMMON_NAME_SIZE];
-
-        if (!real || strcmp(basename(real), "ssl-cert-snakeoil.pem") == 0 ||
-            certificates_read(path, &chain, problem) < 0)
-                return false;
-        certificate_name(sk_X509_value(chain, 0), name);
-        return fnmatch("MySQL_Server_*_Auto_Generated_Server_Certificate", name, 0) != 0;
 }
 
 /* --- Whom the standbys trust */
 
-static void add_authority(json_t *plan, const X509 *ca)
+static const char *with_authority(struct host *h, const char *all, const X509 *ca)
 {
         _cleanup_(freep) char *pem = certificate_print(ca);
-        _cleanup_(freep) char *all = setup_print("%s%s", text_at(plan, "authorities"), pem);
 
-        if (!strstr(text_at(plan, "authorities"), pem))
-                setup_set_text(plan, "authorities", all);
+        return strstr(all, pem) ? all : host_print(h, "%s%s", all, pem);
 }
 
 enum ctl_exit setup_add_authorities(struct setup *s, const char *path)
@@ -78,7 +61,8 @@ enum ctl_exit setup_add_authorities(struct setup *s, const char *path)
         if (certificates_read(path, &cas, problem) < 0)
                 return ctl_fail(s->c, CTL_USAGE, "--database-ca: %s", problem);
         for (int i = 0; i < sk_X509_num(cas); i++)
-                add_authority(s->plan, sk_X509_value(cas, i));
+                s->plan.authorities = with_authority(s->host, s->plan.authorities,
+                                                     sk_X509_value(cas, i));
         return CTL_YES;
 }
 
@@ -93,8 +77,8 @@ static X509_STORE *store_of(const char *pem)
         return store;
 }
 
-/* Returns NULL, and adds the CAs that it has needed to @plan unless that is NULL; or why a client would refuse @chain. */
-static const char *verify(X509_STORE *store, STACK_OF(X509) * chain, json_t *plan)
+/* Why a client would refuse @chain, or NULL. In that case the plan of @s, if there is one, gets the CAs that it took. */
+static const char *verify(X509_STORE *store, STACK_OF(X509) * chain, struct setup *s)
 {
         _cleanup_(X509_STORE_CTX_freep) X509_STORE_CTX *ctx = X509_STORE_CTX_new();
         const STACK_OF(X509) * built;
@@ -104,8 +88,9 @@ static const char *verify(X509_STORE *store, STACK_OF(X509) * chain, json_t *pla
         if (X509_verify_cert(ctx) != 1)
                 return X509_verify_cert_error_string(X509_STORE_CTX_get_error(ctx));
         built = X509_STORE_CTX_get0_chain(ctx);
-        for (int i = sk_X509_num(built) > 1; plan && i < sk_X509_num(built); i++)
-                add_authority(plan, sk_X509_value(built, i));
+        for (int i = sk_X509_num(built) > 1; s && i < sk_X509_num(built); i++)
+                s->plan.authorities = with_authority(s->host, s->plan.authorities,
+                                                     sk_X509_value(built, i));
         return NULL;
 }
 
@@ -126,31 +111,30 @@ static enum ctl_exit read_own(struct setup *s, STACK_OF(X509) * *ret)
 {
         char problem[TLS_PROBLEM_SIZE];
 
-        if (certificates_read(text_at(s->own, "database.certificate"), ret, problem) < 0)
+        if (certificates_read(s->own.database->certificate, ret, problem) < 0)
                 return ctl_fail(s->c, CTL_NO, "%s", problem);
-        setup_note(s, true, "the database keeps its certificate, %s",
-                   text_at(s->own, "database.certificate"));
+        setup_note(s, true, "the database keeps its certificate, %s", s->own.database->certificate);
         return CTL_YES;
 }
 
 enum ctl_exit setup_choose_sslmode(struct setup *s)
 {
         _cleanup_(certificates_freep) STACK_OF(X509) *chain = NULL;
-        _cleanup_(X509_STORE_freep) X509_STORE *store = store_of(text_at(s->plan, "authorities"));
-        const char *path = text_at(s->own, "database.certificate"), *flaw;
+        _cleanup_(X509_STORE_freep) X509_STORE *store = store_of(s->plan.authorities);
+        const char *path = s->own.database->certificate, *flaw;
         char name[HOST_SIZE];
 
-        setup_set_text(s->plan, "sslmode", "verify-full");
+        s->plan.sslmode = "verify-full";
         if (!path[0])
                 return CTL_YES;
-        SETUP_TRY(read_own(s, &chain));
+        CTL_TRY(read_own(s, &chain));
         /* Any of these may be missing. */
         (void)X509_STORE_load_file(store, path);
-        (void)X509_STORE_load_file(store, text_at(s->own, "database.ca"));
+        (void)X509_STORE_load_file(store, s->own.database->ca);
         (void)X509_STORE_set_default_paths(store);
-        flaw = verify(store, chain, s->plan);
+        flaw = verify(store, chain, s);
         if (flaw) {
-                setup_set_text(s->plan, "sslmode", "require");
+                s->plan.sslmode = "require";
                 return setup_object(
                         s,
                         "standbys could not verify %s: %s; renew it, or name its CA with --database-ca FILE",
@@ -158,10 +142,10 @@ enum ctl_exit setup_choose_sslmode(struct setup *s)
         }
         if (names_this_node(s, sk_X509_value(chain, 0), name))
                 return CTL_YES;
-        setup_set_text(s->plan, "sslmode", setup_is_postgres(s) ? "verify-ca" : "require");
+        s->plan.sslmode = setup_is_postgres(s) ? "verify-ca" : "require";
         setup_note(
                 s, false, "%s does not name %s, so replication gets sslmode = %s%s", path, name,
-                text_at(s->plan, "sslmode"),
+                s->plan.sslmode,
                 setup_is_postgres(s)
                         ? "; for verify-full, give all members, and this one too, by their host names"
                         : "");
@@ -171,21 +155,21 @@ enum ctl_exit setup_choose_sslmode(struct setup *s)
 enum ctl_exit setup_check_certificate(struct setup *s)
 {
         _cleanup_(certificates_freep) STACK_OF(X509) *chain = NULL;
-        _cleanup_(X509_STORE_freep) X509_STORE *store = store_of(text_at(s->plan, "authorities"));
-        const char *path = text_at(s->own, "database.certificate"), *flaw;
+        _cleanup_(X509_STORE_freep) X509_STORE *store = store_of(s->plan.authorities);
+        const char *path = s->own.database->certificate, *flaw;
         char name[HOST_SIZE];
 
-        if (!path[0] || is_at(s->plan, "sslmode", "require"))
+        if (!path[0] || streq(s->plan.sslmode, "require"))
                 return CTL_YES;
-        SETUP_TRY(read_own(s, &chain));
+        CTL_TRY(read_own(s, &chain));
         flaw = verify(store, chain, NULL);
         if (flaw)
                 return ctl_fail(
                         s->c, CTL_REFUSED,
                         "the other nodes could not verify %s: %s. Run \"failoverctl setup --database-ca FILE\" with its CA on %s, "
                         "and on each database node that has joined; then repeat this line",
-                        path, flaw, text_at(s->plan, "first"));
-        if (is_at(s->plan, "sslmode", "verify-full") &&
+                        path, flaw, s->plan.first);
+        if (streq(s->plan.sslmode, "verify-full") &&
             !names_this_node(s, sk_X509_value(chain, 0), name))
                 return ctl_fail(
                         s->c, CTL_REFUSED,
@@ -200,9 +184,7 @@ enum ctl_exit setup_check_certificate(struct setup *s)
 static int issue(const struct conf *conf, void *userdata, char problem[static TLS_PROBLEM_SIZE])
 {
         struct setup_issuing *i = userdata;
-        _cleanup_(freep) char *link = setup_print("%s/" TLS_DATABASE_LINK "%s",
-                                                  conf_tls_path(conf, CONF_TLS_DIR).s,
-                                                  i->service->name);
+        char link[PATH_MAX];
         char host_name[HOST_SIZE];
         const struct tls_subject subject = {
                 .name = conf->node.name,
@@ -212,6 +194,8 @@ static int issue(const struct conf *conf, void *userdata, char problem[static TL
                 .days = TLS_LIFETIME_DAYS
         };
 
+        words_print(link, sizeof(link), "%s/" TLS_DATABASE_LINK "%s",
+                    conf_tls_path(conf, CONF_TLS_DIR).s, i->service->name);
         (void)unlink(link); /* or there is none yet */
         if (symlink(i->watched, link) < 0)
                 return problem_set(problem, -EIO, "cannot create %s: %s", link, strerror(errno));
@@ -223,71 +207,63 @@ static int issue(const struct conf *conf, void *userdata, char problem[static TL
 }
 
 /* Adds what the file lacks, and removes nothing: another node may still have a certificate of an earlier CA. */
-static enum ctl_exit write_authorities(struct ctl *c, const char *path, const char *pem)
+static enum ctl_exit write_authorities(struct host *h, const char *path, const char *pem)
 {
         _cleanup_(BIO_freep) BIO *bio = BIO_new_mem_buf(pem, -1);
-        json_auto_t *all = json_object();
         _cleanup_(freep) char *before = NULL;
+        const char *all = file_read(path, &before) == 0 ? host_text(h, before) : "";
 
-        if (file_read(path, &before) == 0)
-                setup_set_text(all, "authorities", before);
         for (X509 *ca; bio && (ca = PEM_read_bio_X509(bio, NULL, NULL, NULL)); X509_free(ca))
-                add_authority(all, ca);
-        return setup_write_file(
-                c, &(struct setup_file){ path, text_at(all, "authorities"), NULL, 0644 });
+                all = with_authority(h, all, ca);
+        return host_write_file(h->c, &(struct host_file){ path, all, NULL, 0644 });
 }
 
-static enum ctl_exit write_pair(struct ctl *c, const struct setup_kind *kind,
-                                const struct conf_service *service, const struct tls_bundle *b)
+static enum ctl_exit write_pair(struct ctl *c, const struct setup_issuing *i,
+                                const char *certificate, const char *key)
 {
-        SETUP_TRY(setup_write_file(
-                c, &(struct setup_file){ setup_tls_path(kind, service->name, SETUP_KEY).s, b->key,
-                                         service->database->user, 0600 }));
-        return setup_write_file(
-                c, &(struct setup_file){ setup_tls_path(kind, service->name, SETUP_CERTIFICATE).s,
-                                         b->certificate, NULL, 0644 });
+        const char *name = i->service->name;
+
+        CTL_TRY(host_write_file(c, &(struct host_file){ setup_tls_path(i->kind, name, SETUP_KEY).s,
+                                                        key, i->service->database->user, 0600 }));
+        return host_write_file(
+                c, &(struct host_file){ setup_tls_path(i->kind, name, SETUP_CERTIFICATE).s,
+                                        certificate, NULL, 0644 });
 }
 
-enum ctl_exit setup_provide(struct ctl *c, struct setup_issuing *i, const char *authorities)
+enum ctl_exit setup_provide(struct host *h, struct setup_issuing *i, const char *authorities)
 {
         const struct conf_path path = setup_tls_path(i->kind, i->service->name, SETUP_AUTHORITIES);
 
-        SETUP_TRY(setup_as_engine(c, issue, i));
-        SETUP_TRY(write_authorities(c, path.s, i->bundle.ca));
-        SETUP_TRY(write_authorities(c, path.s, authorities));
-        return i->issues ? write_pair(c, i->kind, i->service, &i->bundle) : CTL_YES;
+        CTL_TRY(setup_as_engine(h->c, issue, i));
+        CTL_TRY(write_authorities(h, path.s, i->bundle.ca));
+        CTL_TRY(write_authorities(h, path.s, authorities));
+        return i->issues ? write_pair(h->c, i, i->bundle.certificate, i->bundle.key) : CTL_YES;
 }
 
 /* The database's user has named these files, so they are read with its rights. */
-static enum ctl_exit copy_out(struct setup *s)
+static enum ctl_exit copy_out(struct setup *s, const struct setup_issuing *i)
 {
-        const json_t *db = setup_database(s);
-        _cleanup_(tls_bundle_done) struct tls_bundle b = { 0 };
+        const struct database *db = s->own.database;
+        const char *certificate = HOST_RUN(s->host, db->user, "cat", db->certificate);
+        const char *key = certificate ? HOST_RUN(s->host, db->user, "cat", db->key) : NULL;
 
-        if (!setup_run(&(struct setup_command){ SETUP_ARGV("cat", text_at(db, "certificate")),
-                                                text_at(db, "user"), NULL },
-                       &b.certificate) ||
-            !setup_run(&(struct setup_command){ SETUP_ARGV("cat", text_at(db, "key")),
-                                                text_at(db, "user"), NULL },
-                       &b.key))
-                return ctl_fail(s->c, CTL_NO, "%s", b.key ? b.key : b.certificate);
-        return write_pair(s->c, s->kind, setup_service(s), &b);
+        return key ? write_pair(s->c, i, certificate, key) : host_check(s->host, false);
 }
 
 /* A clone of PostgreSQL starts with the first machine's settings, and fails if they name a file that is missing. */
 static enum ctl_exit stand_in(struct setup *s, enum setup_tls_file file)
 {
-        const char *path = text_at(s->plan,
-                                   file == SETUP_KEY ? "database.key" : "database.certificate");
-        const struct conf_path usual = setup_tls_path(s->kind, text_at(s->plan, "service"), file);
-        const char *dir = text_at(s->plan, "database.data_dir");
+        const char *path = file == SETUP_KEY ? s->plan.database->key
+                                             : s->plan.database->certificate;
+        const struct conf_path usual = setup_tls_path(s->kind, s->plan.service, file);
+        const char *dir = s->plan.database->data_dir;
 
         if (!path[0])
                 path = usual.s;
-        if (!setup_is_postgres(s) || setup_is_first(s) || bool_at(s->own, "keeps_data") ||
-            file_exists(path) || strncmp(path, dir, strlen(dir)) == 0)
+        if (!setup_is_postgres(s) || !setup_clones(s) || file_exists(path) ||
+            strncmp(path, dir, strlen(dir)) == 0)
                 return CTL_YES;
-        if (setup_make_parent(path) < 0 || symlink(setup_tls_in_use(s, file).s, path) < 0)
+        if (host_make_parent(path) < 0 || symlink(setup_tls_in_use(s, file).s, path) < 0)
                 return ctl_fail(s->c, CTL_NO, "cannot create %s: %s", path, strerror(errno));
         return CTL_YES;
 }
@@ -300,9 +276,9 @@ enum ctl_exit setup_write_certificate(struct setup *s)
                                                                  .watched = path.s };
 
         if (is_in_the_way(s) && !file_exists(path.s))
-                SETUP_TRY(copy_out(s));
-        i.issues = !has_text(s->own, "database.certificate") && !file_exists(path.s);
-        SETUP_TRY(setup_provide(s->c, &i, text_at(s->plan, "authorities")));
-        SETUP_TRY(stand_in(s, SETUP_KEY));
+                CTL_TRY(copy_out(s, &i));
+        i.issues = !s->own.database->certificate[0] && !file_exists(path.s);
+        CTL_TRY(setup_provide(s->host, &i, s->plan.authorities));
+        CTL_TRY(stand_in(s, SETUP_KEY));
         return stand_in(s, SETUP_CERTIFICATE);
 }

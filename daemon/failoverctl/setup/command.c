@@ -1,26 +1,27 @@
 /* failoverctl setup: begins a machine's set-up or goes on with it, and says what comes next. */
 #include <errno.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "daemon/executor/member-list.h"
 #include "daemon/failoverctl/base/login.h"
-#include "daemon/failoverctl/machine/manager.h"
 #include "daemon/failoverctl/procedure/procedure.h"
 #include "daemon/failoverctl/setup/internal.h"
 #include "daemon/tls/authority.h"
 #include "daemon/tls/certificate.h"
 #include "election/base/memory.h"
+#include "election/base/words.h"
 #include "system/clock.h"
 #include "system/files.h"
 
 /* --- Inviting the others */
 
-static int publish(const struct conf *conf, void *plan, char problem[static TLS_PROBLEM_SIZE])
+static int publish(const struct conf *conf, void *userdata, char problem[static TLS_PROBLEM_SIZE])
 {
-        _cleanup_(freep) char *path = setup_print("%s/" TLS_PLAN_FILE,
-                                                  conf_tls_path(conf, CONF_TLS_DIR).s);
+        const struct setup *s = userdata;
+        json_auto_t *plan = fields_write(setup_plan_fields, &s->plan);
+        const char *path = host_print(s->host, "%s/" TLS_PLAN_FILE,
+                                      conf_tls_path(conf, CONF_TLS_DIR).s);
         _cleanup_(freep) char *text = json_dumps(plan, 0);
         int r = text ? file_write(path, text, 0600) : -ENOMEM;
 
@@ -31,10 +32,9 @@ static int publish(const struct conf *conf, void *plan, char problem[static TLS_
 static enum ctl_exit publish_plan(struct setup *s)
 {
         if (s->kind)
-                SETUP_TRY(setup_add_authorities(
-                        s,
-                        setup_tls_path(s->kind, text_at(s->plan, "service"), SETUP_AUTHORITIES).s));
-        return setup_as_engine(s->c, publish, s->plan);
+                CTL_TRY(setup_add_authorities(
+                        s, setup_tls_path(s->kind, s->plan.service, SETUP_AUTHORITIES).s));
+        return setup_as_engine(s->c, publish, s);
 }
 
 /* A line that was printed before stays good. A member that has been here needs none. */
@@ -45,14 +45,13 @@ static enum ctl_exit invite(struct setup *s, const char *name, const json_t *pri
         char token[SETUP_TOKEN_SIZE], serial[TLS_SERIAL_SIZE];
         struct tls_invitation i;
 
-        if (is_at(s->own, "node", name) || tls_last_serial(s->c->conf, name, serial))
+        if (streq(s->own.node, name) || tls_last_serial(s->c->conf, name, serial))
                 return CTL_YES;
-        if (earlier && setup_token_parse(earlier, &i) && tls_invitation_is_open(s->c->conf, &i)) {
-                setup_set_text(tokens, name, earlier);
-                return CTL_YES;
-        }
-        SETUP_TRY(setup_invite(s->c, name, token));
-        setup_set_text(tokens, name, token);
+        if (earlier && setup_token_parse(earlier, &i) && tls_invitation_is_open(s->c->conf, &i))
+                words_print(token, sizeof(token), "%s", earlier);
+        else
+                CTL_TRY(setup_invite(s->c, name, token));
+        (void)json_object_set_new(tokens, name, json_string(token)); /* it is ASCII */
         return CTL_YES;
 }
 
@@ -61,39 +60,33 @@ static enum ctl_exit invite_all(struct setup *s, json_t *tokens)
 {
         const struct conf_path path = setup_path(s->c, SETUP_TOKENS);
         json_auto_t *printed = json_load_file(path.s, 0, NULL);
-        _cleanup_(freep) char *text = NULL;
-        const json_t *m;
-        size_t i;
 
-        SETUP_TRY(publish_plan(s));
+        CTL_TRY(publish_plan(s));
         for (int wants_witnesses = 1; wants_witnesses >= 0; wants_witnesses--)
-                json_array_foreach(value_at(s->plan, "members"), i, m)
-                        if (bool_at(m, "witness") == wants_witnesses &&
-                            conf_member_by_name(s->c->conf, text_at(m, "name")))
-                                SETUP_TRY(invite(s, text_at(m, "name"), printed, tokens));
-        text = json_dumps(tokens, 0);
-        if (!text)
-                memory_end(0);
-        return setup_write_file(s->c, &(struct setup_file){ path.s, text, NULL, 0600 });
+                for (const struct config_member *m = s->plan.members; m; m = m->next)
+                        if (m->witness == wants_witnesses &&
+                            conf_member_by_name(s->c->conf, m->name))
+                                CTL_TRY(invite(s, m->name, printed, tokens));
+        return host_write_json(s->c, path.s, json_incref(tokens));
 }
 
 static enum ctl_exit start_background(struct setup *s)
 {
         _cleanup_(freep) char *self = realpath("/proc/self/exe", NULL);
 
-        if (has_text(s->own, "failure"))
+        if (s->own.failure[0]) {
                 setup_note(s, false, "the last attempt has failed, and is repeated now: %s",
-                           text_at(s->own, "failure"));
-        if (json_object_del(s->own, "failure") == 0)
+                           s->own.failure);
+                s->own.failure = "";
                 setup_tell_others(s);
-        SETUP_TRY(setup_mark(s, "has_invited"));
-        return setup_do(s->c, "start " SETUP_UNIT,
-                        &(struct setup_command){
-                                .argv = SETUP_ARGV(
-                                        "systemd-run", "--quiet", "--collect", "--unit", SETUP_UNIT,
-                                        "--description", "The rest of failoverd's set-up",
-                                        "--property", "Restart=on-abnormal", "--property",
-                                        "RestartSec=3s", self, "setup", "--in-background") });
+        }
+        CTL_TRY(setup_mark(s, &s->own.has_invited));
+        if (!HOST_RUN(s->host, NULL, "systemd-run", "--quiet", "--collect", "--unit", SETUP_UNIT,
+                      "--description", "The rest of failoverd's set-up", "--property",
+                      "Restart=on-abnormal", "--property", "RestartSec=3s", self, "setup",
+                      "--in-background"))
+                return ctl_fail(s->c, CTL_NO, "cannot start " SETUP_UNIT ": %s", s->host->error);
+        return CTL_YES;
 }
 
 /* --- Last words */
@@ -110,12 +103,11 @@ static json_t *what_is_left(const struct setup *s)
                   "Fencing, or a watchdog: without one, a master whose machine hangs can serve again when it recovers." },
                 { true, "Monitoring: the token is in /etc/failoverd/" SETUP_MONITORING_TOKEN
                         " on the first machine, once it has a quorum." },
-                { s->kind && !has_text(s->plan, "vip"),
+                { s->kind && !s->plan.vip[0],
                   "How clients find the master, since there is no virtual IP." },
-                { setup_is_postgres(s) && !has_text(s->plan, "clients") &&
-                          !bool_at(s->plan, "database.has_data"),
+                { setup_is_postgres(s) && !s->plan.clients[0] && !s->plan.database->has_data,
                   "Who may log in: pg_hba.conf has no new rule for clients." },
-                { s->kind && !is_at(s->plan, "sslmode", "verify-full"),
+                { s->kind && !streq(s->plan.sslmode, "verify-full"),
                   "Certificates that name the database nodes, so that replication can have sslmode = verify-full." },
                 { !s->kind, "A check, so that the address stays where your program works." },
         };
@@ -142,7 +134,7 @@ static json_t *lines_for_others(const struct setup *s, json_t *tokens)
 
 static void print_state(const struct setup *s, json_t *lines)
 {
-        const char *node = text_at(s->own, "node"), *name;
+        const char *node = s->own.node, *name;
         json_t *line;
 
         if (json_object_size(lines) > 0) {
@@ -150,15 +142,15 @@ static void print_state(const struct setup *s, json_t *lines)
                        TLS_INVITATION_HOURS);
                 json_object_foreach(lines, name, line)
                         printf("\non %s:\n    %s\n", name, json_string_value(line));
-        } else if (setup_is_first(s) && !bool_at(s->own, "is_finished")) {
+        } else if (setup_is_first(s) && !s->own.is_finished) {
                 printf("\nThe rest goes on in the background; see \"journalctl -u " SETUP_UNIT
                        "\".\n");
-        } else if (has_text(s->own, "missing")) {
+        } else if (s->missing[0]) {
                 printf("\n%s has joined. There is no failover until the printed line has been run on %s.\n",
-                       node, text_at(s->own, "missing"));
-        } else if (bool_at(s->own, "is_protected")) {
+                       node, s->missing);
+        } else if (s->is_protected) {
                 printf("\n%s has joined, and the cluster is complete: %s can fail over.\n", node,
-                       text_at(s->plan, "service"));
+                       s->plan.service);
         } else {
                 printf("\n%s is set up; \"failoverctl status\" shows how the cluster is.\n", node);
         }
@@ -167,8 +159,8 @@ static void print_state(const struct setup *s, json_t *lines)
 static enum ctl_exit conclude(const struct setup *s, json_t *tokens)
 {
         json_auto_t *lines = lines_for_others(s, tokens), *left = what_is_left(s);
-        json_auto_t *answer = json_pack("{s:b, s:s, s:O, s:O}", "ok", true, "node",
-                                        text_at(s->own, "node"), "lines", lines, "left", left);
+        json_auto_t *answer = json_pack("{s:b, s:s, s:O, s:O}", "ok", true, "node", s->own.node,
+                                        "lines", lines, "left", left);
         const json_t *item;
         size_t i;
 
@@ -202,7 +194,7 @@ static enum ctl_exit run(struct setup *s)
         struct procedure p = *procedure_of(s);
 
         p.tell_end = s->c->options.json ? tell_end_as_json : NULL;
-        s->c->options.arguments[0] = text_at(s->plan, "service");
+        s->c->options.arguments[0] = s->plan.service;
         s->c->options.n_arguments = 1;
         return procedure_run(s->c, &p, s);
 }
@@ -212,24 +204,19 @@ static enum ctl_exit run_in_background(struct setup *s)
         enum ctl_exit exit_status = run(s);
 
         if (exit_status == CTL_YES)
-                return setup_mark(s, "is_finished");
-        if (!has_text(s->own, "failure"))
-                setup_set_text(s->own, "failure", "see \"journalctl -u " SETUP_UNIT "\"");
+                return setup_mark(s, &s->own.is_finished);
+        if (!s->own.failure[0])
+                s->own.failure = "see \"journalctl -u " SETUP_UNIT "\"";
         (void)setup_save(s); /* it complains */
         setup_tell_others(s);
         return exit_status;
 }
 
-/* The result is of this moment, and the token is used up. */
 static enum ctl_exit finish_joining(struct setup *s)
 {
-        json_auto_t *result = json_deep_copy(s->own);
-
-        (void)json_object_del(s->own, "missing"); /* these may be absent */
-        (void)json_object_del(s->own, "is_protected");
-        (void)json_object_del(s->own, "token");
-        SETUP_TRY(setup_mark(s, "is_finished"));
-        return conclude(&(struct setup){ s->c, s->plan, result, s->kind }, NULL);
+        s->own.token = ""; /* it is used up */
+        CTL_TRY(setup_mark(s, &s->own.is_finished));
+        return conclude(s, NULL);
 }
 
 /* While the unit runs, only it saves the state. */
@@ -237,17 +224,17 @@ static enum ctl_exit go_on(struct setup *s)
 {
         json_auto_t *tokens = json_object();
 
-        if (!bool_at(s->own, "is_finished") && !bool_at(s->own, "has_invited"))
-                SETUP_TRY(run(s));
+        if (!s->own.is_finished && !s->own.has_invited)
+                CTL_TRY(run(s));
         else if (s->c->options.dry_run)
                 return conclude(s, NULL);
         if (s->c->options.dry_run)
                 return CTL_YES;
         if (!setup_is_first(s))
                 return finish_joining(s);
-        SETUP_TRY(invite_all(s, tokens));
-        if (!manager_is_loaded(SETUP_UNIT) && setup_load(s) && !bool_at(s->own, "is_finished"))
-                SETUP_TRY(start_background(s));
+        CTL_TRY(invite_all(s, tokens));
+        if (!unit_is_loaded(SETUP_UNIT) && setup_load(s) && !s->own.is_finished)
+                CTL_TRY(start_background(s));
         return conclude(s, tokens);
 }
 
@@ -266,12 +253,12 @@ static enum ctl_exit take_token(struct setup *s, struct tls_invitation *ret)
                 return ctl_fail(
                         s->c, CTL_USAGE,
                         "that is not a whole token; copy the line that \"failoverctl setup\" prints on the first machine");
-        if (has_text(s->own, "node") && !is_at(s->own, "node", ret->name))
+        if (s->own.node[0] && !streq(s->own.node, ret->name))
                 return ctl_fail(s->c, CTL_REFUSED,
                                 "this line is for %s, but this machine is set up as %s", ret->name,
-                                text_at(s->own, "node"));
-        setup_set_text(s->own, "token", token);
-        setup_set_text(s->own, "node", ret->name);
+                                s->own.node);
+        s->own.token = host_text(s->host, token);
+        s->own.node = host_text(s->host, ret->name);
         return CTL_YES;
 }
 
@@ -287,50 +274,41 @@ static int64_t clock_offset(int64_t before_ms, int64_t theirs_ms)
 
 static enum ctl_exit check_machine(struct setup *s)
 {
-        _cleanup_(freep) char *text = setup_configuration(s, SETUP_TRIAL);
+        const char *text = setup_configuration(s, SETUP_TRIAL);
         struct conf_complaint mistake;
 
-        SETUP_TRY(setup_config_try(s->c, text));
+        CTL_TRY(setup_config_try(s->c, text));
         if (member_is_mistaken(s->c->conf, &mistake))
                 return ctl_fail(s->c, CTL_REFUSED,
                                 "this line is for %s, but this machine is another member",
-                                text_at(s->own, "node"));
+                                s->own.node);
         return CTL_YES;
 }
 
 static enum ctl_exit fetch_plan(struct setup *s)
 {
-        json_auto_t *answer = NULL, *found = NULL;
+        json_auto_t *answer = NULL;
         char problem[TLS_PROBLEM_SIZE];
         struct tls_invitation invitation;
         int64_t before_ms;
 
-        SETUP_TRY(take_token(s, &invitation));
+        CTL_TRY(take_token(s, &invitation));
         before_ms = (int64_t)(clock_wall() / USEC_PER_MSEC);
         if (tls_preview(&invitation, &answer, problem) < 0)
                 return ctl_fail(
                         s->c, CTL_NO,
                         "%s. \"failoverctl setup\" on the first machine prints the lines that are good now",
                         problem);
-        if (!setup_plan_is_valid(value_at(answer, "plan"), invitation.name) ||
-            json_object_update(s->plan, value_at(answer, "plan")) < 0 || !setup_take_kind(s))
+        fields_read(s->host, setup_plan_fields, json_object_get(answer, "plan"), &s->plan);
+        if (!setup_plan_is_valid(&s->plan, invitation.name) || !setup_take_kind(s))
                 return ctl_fail(
                         s->c, CTL_NO,
                         "cannot use the first machine's plan; install the same version of failoverd on both");
-        SETUP_TRY(check_machine(s));
-        SETUP_TRY(setup_examine_clock(s, clock_offset(before_ms, integer_at(answer, "time_ms"))));
-        if (!s->kind ||
-            bool_at(find_by(value_at(s->plan, "members"), "name", invitation.name), "witness"))
+        CTL_TRY(check_machine(s));
+        CTL_TRY(setup_examine_clock(s, clock_offset(before_ms, integer_at(answer, "time_ms"))));
+        if (!s->kind || config_find_member(s->plan.members, invitation.name)->witness)
                 return CTL_YES;
-        found = setup_find_databases();
-        return s->kind->match(s, found);
-}
-
-static void show_configuration(const struct setup *s)
-{
-        _cleanup_(freep) char *text = setup_configuration(s, SETUP_REAL);
-
-        printf("\n%s will be:\n\n%s\n", s->c->options.config, text);
+        return s->kind->match(s, setup_find_databases(s->host));
 }
 
 static void show_steps(struct setup *s)
@@ -356,11 +334,11 @@ static enum ctl_exit begin(struct setup *s)
                         "%s exists, and is never replaced; move it away first, or go on by hand",
                         o->config);
         if (o->database_ca)
-                SETUP_TRY(setup_add_authorities(s, o->database_ca));
-        SETUP_TRY(o->join ? fetch_plan(s) : setup_ask(s));
-        SETUP_TRY(setup_examine(s));
+                CTL_TRY(setup_add_authorities(s, o->database_ca));
+        CTL_TRY(o->join ? fetch_plan(s) : setup_ask(s));
+        CTL_TRY(setup_examine(s));
         if (!o->json)
-                show_configuration(s);
+                printf("\n%s will be:\n\n%s\n", o->config, setup_configuration(s, SETUP_REAL));
         if (o->dry_run)
                 return run(s);
         if (!o->json)
@@ -374,20 +352,18 @@ static enum ctl_exit begin(struct setup *s)
 
 static bool has_member(const struct setup *s, const char *word)
 {
-        _cleanup_(freep) char *copy = setup_print("%s", word);
+        _cleanup_(freep) char *copy = must_copy(word, strlen(word));
 
         for (char *rest = copy, *one; (one = strsep(&rest, " ,\t"));)
                 if (one[0] && strcmp(one, "none") != 0 &&
-                    !find_by(value_at(s->plan, "members"), "address",
-                             strchr(one, '=') ? strchr(one, '=') + 1 : one))
+                    !setup_has_address(&s->plan, strchr(one, '=') ? strchr(one, '=') + 1 : one))
                         return false;
         return true;
 }
 
-static bool differs(const struct setup *s, const char *key, const char *given)
+static bool differs(const char *planned, const char *given)
 {
-        return given && !is_at(s->plan, key, given) &&
-               (strcmp(given, "none") != 0 || has_text(s->plan, key));
+        return given && !streq(planned, given) && (!streq(given, "none") || planned[0]);
 }
 
 /* Other answers must not be ignored in silence. */
@@ -399,23 +375,23 @@ static bool has_other_answers(const struct setup *s)
                 if (!has_member(s, i < o->members.n ? o->members.list[i]
                                                     : o->witnesses.list[i - o->members.n]))
                         return true;
-        return differs(s, "cluster", o->cluster) || differs(s, "service", o->service) ||
-               differs(s, "vip", o->vip) || differs(s, "clients", o->clients) ||
-               differs(s, "database.data_dir", o->database);
+        return differs(s->plan.cluster, o->cluster) || differs(s->plan.service, o->service) ||
+               differs(s->plan.vip, o->vip) || differs(s->plan.clients, o->clients) ||
+               differs(s->plan.database ? s->plan.database->data_dir : "", o->database);
 }
 
 static enum ctl_exit load_configuration(struct setup *s)
 {
-        _cleanup_(freep) char *text = setup_configuration(s, SETUP_REAL);
+        const char *text = setup_configuration(s, SETUP_REAL);
         bool exists = file_exists(s->c->options.config);
 
-        if (!exists && (bool_at(s->own, "is_bound") || bool_at(s->own, "is_finished")))
+        if (!exists && (s->own.is_bound || s->own.is_finished))
                 return ctl_fail(s->c, CTL_REFUSED,
                                 "this machine was set up before; to begin anew, remove %s",
                                 setup_path(s->c, SETUP_STATE).s);
-        SETUP_TRY(exists ? ctl_find_endpoints(s->c) : setup_config_try(s->c, text));
-        if (!setup_service(s) || !is_at(s->own, "node", s->c->conf->node.name) ||
-            (setup_database(s) && !setup_service(s)->database))
+        CTL_TRY(exists ? ctl_find_endpoints(s->c) : setup_config_try(s->c, text));
+        if (!setup_service(s) || !streq(s->own.node, s->c->conf->node.name) ||
+            (s->own.database && !setup_service(s)->database))
                 return ctl_fail(
                         s->c, CTL_REFUSED,
                         "%s is no longer the one that the set-up has written; go on by hand",
@@ -428,7 +404,7 @@ static enum ctl_exit resume(struct setup *s)
         const struct ctl_options *o = &s->c->options;
         struct tls_invitation invitation;
 
-        SETUP_TRY(load_configuration(s));
+        CTL_TRY(load_configuration(s));
         if (o->discard)
                 return setup_discard(s);
         if (o->in_background)
@@ -438,10 +414,10 @@ static enum ctl_exit resume(struct setup *s)
                         s->c, CTL_REFUSED,
                         "a set-up with other answers has begun here; repeat it without them, or take it back with --discard");
         if (o->join)
-                SETUP_TRY(take_token(s, &invitation));
-        if (o->database_ca && setup_database(s) && !o->dry_run) {
-                SETUP_TRY(setup_add_authorities(s, o->database_ca));
-                SETUP_TRY(setup_write_certificate(s));
+                CTL_TRY(take_token(s, &invitation));
+        if (o->database_ca && s->own.database && !o->dry_run) {
+                CTL_TRY(setup_add_authorities(s, o->database_ca));
+                CTL_TRY(setup_write_certificate(s));
         }
         return go_on(s);
 }
@@ -454,8 +430,8 @@ static bool has_answers(const struct ctl_options *o)
 
 enum ctl_exit ctl_setup(struct ctl *c)
 {
-        json_auto_t *plan = json_object(), *own = json_object();
-        struct setup s = { .c = c, .plan = plan, .own = own };
+        _cleanup_(host_done) struct host host = { .c = c, .error = "" };
+        struct setup s = setup_empty(&host);
         const struct ctl_options *o = &c->options;
 
         if (geteuid() != 0)

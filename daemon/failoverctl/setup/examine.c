@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <poll.h>
-#include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/timex.h>
@@ -12,7 +11,6 @@
 #include "daemon/base/sockaddr.h"
 #include "daemon/executor/member-list.h"
 #include "daemon/failoverctl/machine/machine.h"
-#include "daemon/failoverctl/machine/manager.h"
 #include "daemon/failoverctl/setup/internal.h"
 #include "election/base/words.h"
 #include "system/files.h"
@@ -33,7 +31,7 @@ enum {
 static enum ctl_exit examine_host(struct setup *s)
 {
         const struct conf *conf = s->c->conf;
-        _cleanup_(freep) char *log = setup_print("%s/raft", conf->node.data_dir);
+        const char *log = host_print(s->host, "%s/raft", conf->node.data_dir);
         _cleanup_(machine_done) struct machine m = { .conf = conf };
 
         if (file_exists(log) || setup_has_certificate(conf))
@@ -45,7 +43,7 @@ static enum ctl_exit examine_host(struct setup *s)
         machine_look_at_room(&m, conf->node.data_dir, STORE_ROOM);
         for (size_t i = 0; i < m.n; i++)
                 if (m.list[i].verdict == MACHINE_WRONG)
-                        SETUP_TRY(setup_object(s, "%s", m.list[i].text));
+                        CTL_TRY(setup_object(s, "%s", m.list[i].text));
         return CTL_YES;
 }
 
@@ -59,17 +57,17 @@ static enum ctl_exit examine_vip(struct setup *s)
                 return CTL_YES;
         if (member_address_is_here(&service->vips[0]->address))
                 return setup_object(s, "this machine has %s already; choose a free address",
-                                    text_at(s->plan, "vip"));
+                                    s->plan.vip);
         if (machine_finds_rival(service->vips[0], mac))
                 return setup_object(s, "another host (%s) has %s; choose a free address", mac,
-                                    text_at(s->plan, "vip"));
-        setup_note(s, true, "no other host answers for %s", text_at(s->plan, "vip"));
+                                    s->plan.vip);
+        setup_note(s, true, "no other host answers for %s", s->plan.vip);
         return CTL_YES;
 }
 
 enum ctl_exit setup_examine_clock(struct setup *s, int64_t offset_ms)
 {
-        const char *first = text_at(s->plan, "first");
+        const char *first = s->plan.first;
 
         if (imaxabs(offset_ms) > CLOCK_OFFSET_MAX_MSEC)
                 return setup_object(
@@ -125,16 +123,16 @@ static size_t list_probes(const struct setup *s, const struct conf_member *m,
                           struct probe ret[static PORTS_MAX])
 {
         const struct conf_service *service = setup_service(s);
-        bool runs = is_at(s->plan, "first", m->name);
+        bool runs = streq(s->plan.first, m->name);
         size_t n = 0;
 
         ret[n++] = (struct probe){ .member = m, .port = m->raft_port, .must_answer = runs };
         ret[n++] = (struct probe){ .member = m, .port = m->api_port, .must_answer = runs };
         ret[n++] = (struct probe){ .member = m, .port = m->gossip_port, .must_answer = runs };
-        if (!setup_database(s) || m->role != CONF_MEMBER)
+        if (!s->own.database || m->role != CONF_MEMBER)
                 return n;
         ret[n++] = (struct probe){ .member = m, .port = service->database->port };
-        if (bool_at(s->own, "database.is_mariadb"))
+        if (s->own.database->is_mariadb)
                 ret[n++] = (struct probe){
                         .member = m,
                         .port = ((const struct conf_mysql *)service->database)->copy_port
@@ -177,7 +175,7 @@ static enum ctl_exit examine_ports(struct setup *s)
 static enum ctl_exit get_consent(struct setup *s, bool is_given, const char *option,
                                  const char *what)
 {
-        _cleanup_(freep) char *question = setup_print("%s. May it?", what);
+        const char *question = host_print(s->host, "%s. May it?", what);
 
         if (s->c->options.dry_run && !is_given)
                 setup_note(s, false, "%s; that needs your consent, or %s", what, option);
@@ -189,55 +187,51 @@ static enum ctl_exit get_consent(struct setup *s, bool is_given, const char *opt
 
 static enum ctl_exit examine_data(struct setup *s)
 {
-        const json_t *db = setup_database(s);
-        _cleanup_(freep) char *aside = setup_aside(s);
-        _cleanup_(freep) char *what = setup_print(
+        const struct database *db = s->own.database;
+        const char *aside = setup_aside(s);
+        const char *what = host_print(
+                s->host,
                 "The database here has data of its own. The set-up must stop it, move it to %s, and clone that of %s",
-                aside, text_at(s->plan, "first"));
+                aside, s->plan.first);
         struct stat st;
 
-        if (setup_is_first(s) || !bool_at(db, "has_data") || bool_at(s->own, "keeps_data"))
+        if (!setup_clones(s) || !db->has_data)
                 return CTL_YES;
-        if (file_exists(aside) || dir_is_mount(text_at(db, "data_dir")) ||
-            (lstat(text_at(db, "data_dir"), &st) == 0 && S_ISLNK(st.st_mode)))
+        if (file_exists(aside) || dir_is_mount(db->data_dir) ||
+            (lstat(db->data_dir, &st) == 0 && S_ISLNK(st.st_mode)))
                 return ctl_fail(
                         s->c, CTL_REFUSED,
                         "the database here has data of its own, and cannot be moved to %s; stop it, and empty %s yourself",
-                        aside, text_at(db, "data_dir"));
-        setup_set_bool(s->own, "moves_data", true);
+                        aside, db->data_dir);
+        s->own.moves_data = true;
         return get_consent(s, s->c->options.replace_data, "--replace-data", what);
 }
 
 static enum ctl_exit examine_database(struct setup *s)
 {
-        _cleanup_(freep) char *what = setup_print(
-                "The set-up must restart %s once%s", text_at(s->own, "database.title"),
+        const char *what = host_print(
+                s->host, "The set-up must restart %s once%s", s->own.database->title,
                 setup_is_first(s) ? ", as soon as a second database node has joined" : "");
-        bool restarts = false;
 
-        SETUP_TRY(s->kind->examine(s, &restarts));
-        SETUP_TRY(examine_data(s));
-        setup_set_bool(s->own, "restarts", restarts);
-        return restarts ? get_consent(s, s->c->options.restart, "--restart", what) : CTL_YES;
+        CTL_TRY(s->kind->examine(s, &s->own.restarts));
+        CTL_TRY(examine_data(s));
+        return s->own.restarts ? get_consent(s, s->c->options.restart, "--restart", what) : CTL_YES;
 }
 
 enum ctl_exit setup_examine(struct setup *s)
 {
-        _cleanup_(freep) char *trial = setup_configuration(s, SETUP_TRIAL), *real = NULL;
-
-        SETUP_TRY(setup_config_try(s->c, trial));
-        SETUP_TRY(examine_host(s));
-        SETUP_TRY(examine_ports(s));
-        SETUP_TRY(examine_vip(s));
+        CTL_TRY(setup_config_try(s->c, setup_configuration(s, SETUP_TRIAL)));
+        CTL_TRY(examine_host(s));
+        CTL_TRY(examine_ports(s));
+        CTL_TRY(examine_vip(s));
         examine_time_service(s);
-        if (setup_database(s)) {
-                SETUP_TRY(setup_is_first(s) ? setup_choose_sslmode(s) : setup_check_certificate(s));
-                SETUP_TRY(examine_database(s));
+        if (s->own.database) {
+                CTL_TRY(setup_is_first(s) ? setup_choose_sslmode(s) : setup_check_certificate(s));
+                CTL_TRY(examine_database(s));
         }
-        if (!s->c->options.dry_run && (sd_booted() <= 0 || !manager_is_loaded(SETUP_DAEMON_UNIT)))
+        if (!s->c->options.dry_run && (sd_booted() <= 0 || !unit_is_loaded(DAEMON_UNIT)))
                 return ctl_fail(
                         s->c, CTL_REFUSED,
                         "this needs systemd, and failoverd's unit; see \"Setting up by hand\" in the manual");
-        real = setup_configuration(s, SETUP_REAL);
-        return setup_config_try(s->c, real);
+        return setup_config_try(s->c, setup_configuration(s, SETUP_REAL));
 }

@@ -2,13 +2,10 @@
 #pragma once
 
 #include <limits.h>
-#include <stdarg.h>
 
-#include "daemon/executor/privileges.h"
 #include "daemon/failoverctl/setup/setup.h"
 #include "daemon/tls/authority.h"
 
-#define SETUP_DAEMON_UNIT "failoverd.service"
 #define SETUP_UNIT                                                                                 \
         "failoverd-setup.service" /* goes on with the first machine's part when the others join */
 #define SETUP_MONITORING_TOKEN "monitoring.token"
@@ -19,64 +16,63 @@
 #define SETUP_NOT_STRICT_YET                                                                       \
         "replication = sync # the set-up makes this strict once two standbys stream"
 
-/* Like TRY(), for exit statuses. */
-#define SETUP_TRY(call)                                                                            \
-        do {                                                                                       \
-                enum ctl_exit tried_ = (call);                                                     \
-                if (tried_ != CTL_YES)                                                             \
-                        return tried_;                                                             \
-        } while (0)
+/* The same on all machines. The first one makes it, and the others fetch it. It has no secret. */
+struct setup_plan {
+        const char *cluster, *service, *first; /* names */
+        struct config_member *members;
+        const char *vip, *clients; /* or "" */
+        struct database *database; /* that of the first machine; NULL for an address alone */
+        const char *sslmode; /* how replication is verified */
+        const char *authorities; /* the CAs besides the cluster's, in PEM format */
+};
+
+/* What concerns this machine. */
+struct setup_own {
+        const char *node; /* its name */
+        struct database *database; /* NULL if it runs none */
+        const char *token; /* that by which it joins */
+        bool restarts, moves_data; /* the operator has consented to that */
+        bool keeps_data; /* its database is a standby of the first one already */
+        bool has_invited, is_released, is_bound, is_open, is_finished; /* how far it has come */
+        const char *failure;
+};
 
 /*
- * One machine's set-up. Both objects are saved before the first change, so that a repeated command goes on with the same
- * answers.
- *
- * @plan is the same on all machines. The first one makes it, and the others fetch it. It has no secret.
- *
- *   cluster, service, first   names
- *   members                   each with name, address (which may be a host name) and witness
- *   vip, clients              or ""
- *   database                  that of the first machine, as below; missing for an address alone
- *   sslmode, authorities      how replication is verified, and the CAs besides the cluster's, in PEM format
- *
- * @own has what concerns this machine.
- *
- *   node                      its name
- *   database                  missing on a witness
- *   token                     that by which it joins
- *   restarts, moves_data      the operator has consented to that
- *   keeps_data                its database is a standby of the first one already
- *   has_invited, is_released, is_bound, is_open, is_finished, failure   how far it has come
- *
- * A database has kind, title, user, data_dir, port, socket, exists, has_data and is_running. If it has a real
- * certificate, certificate, key and ca name the files. Each kind adds what it needs.
+ * One machine's set-up. @plan and @own are saved before the first change, so that a repeated command goes on with the
+ * same answers. A new member of theirs needs a field in the tables of state.c.
  */
 struct setup {
         struct ctl *c;
-        json_t *plan, *own;
+        struct host *host;
+        struct setup_plan plan;
+        struct setup_own own;
         const struct setup_kind *kind; /* of the plan's database; NULL for an address alone */
+
+        /* What a joining machine sees at its end. */
+        const char *missing; /* the members that are not up */
+        bool is_protected;
 };
 
 static inline bool setup_is_postgres(const struct setup *s)
 {
-        return is_at(s->plan, "database.kind", "postgres");
+        return s->plan.database && streq(s->plan.database->kind, "postgres");
 }
 
 static inline bool setup_is_first(const struct setup *s)
 {
-        return is_at(s->plan, "first", text_at(s->own, "node"));
+        return streq(s->plan.first, s->own.node);
 }
 
-/* NULL if this machine runs none. */
-static inline json_t *setup_database(const struct setup *s)
+/* Whether the database here, if there is one, is to be replaced by a clone. */
+static inline bool setup_clones(const struct setup *s)
 {
-        return value_at(s->own, "database");
+        return !setup_is_first(s) && !s->own.keeps_data;
 }
 
 /* Only after the configuration was tried. */
 static inline const struct conf_service *setup_service(const struct setup *s)
 {
-        return conf_service_by_name(s->c->conf, text_at(s->plan, "service"));
+        return conf_service_by_name(s->c->conf, s->plan.service);
 }
 
 /* --- postgres.c, mysql.c: what differs between the databases. */
@@ -87,10 +83,10 @@ struct setup_kind {
         const char *tls_dir; /* outlives failoverd's package, as the database does */
 
         /* Appends the databases of this machine to @list. */
-        void (*find)(json_t *list);
+        void (*find)(struct host *h, struct database **list);
         /* What a joining machine has in place of the first one's database, or will have. */
-        enum ctl_exit (*match)(struct setup *s, const json_t *found);
-        void (*describe)(const json_t *database, struct setup_text *t);
+        enum ctl_exit (*match)(struct setup *s, struct database *found);
+        void (*describe)(struct host *h, const struct database *db, struct setup_text *t);
         /* Tests it without a change. @ret_restart: failoverd cannot take it over while it runs. */
         enum ctl_exit (*examine)(struct setup *s, bool *ret_restart);
         /* On the first machine, while the operator is there; it disturbs no client. May be NULL. */
@@ -98,8 +94,8 @@ struct setup_kind {
         /* Just before bootstrap or clone, and just after. The second may be NULL. */
         enum ctl_exit (*release)(struct setup *s);
         enum ctl_exit (*complete)(struct setup *s);
-        /* Has a running server read its certificate again. @ret as in setup_run(). */
-        bool (*reload_tls)(const struct conf_service *service, char **ret);
+        /* Has a running server read its certificate again, or sets @h->error. */
+        bool (*reload_tls)(struct host *h, const struct conf_service *service);
 };
 
 extern const struct setup_kind setup_postgres, setup_mysql;
@@ -110,22 +106,14 @@ extern const struct setup_kind setup_postgres, setup_mysql;
 const struct setup_kind *setup_kind_find(const char *name);
 /* Sets @s->kind by the plan. Returns false if that names an unknown one. */
 bool setup_take_kind(struct setup *s);
-/* A new array. */
-json_t *setup_find_databases(void);
+struct database *setup_find_databases(struct host *h);
 
 /* --- databases.c: what they have in common. */
 
-/* Calls @found for each main process whose program matches @pattern, with its working directory. */
-void setup_each_server(const char *pattern,
-                       void (*found)(pid_t pid, const char *dir, void *userdata), void *userdata);
-/* The value in the argument of @pid that begins with @prefix, or "". */
-void setup_argument_of(pid_t pid, const char *prefix, char ret[static PATH_MAX]);
-/* Sets @key of @database to @path, which may be relative to its data_dir. */
-void setup_set_path(json_t *database, const char *key, const char *path);
 /* Runs the agent's preflight, and refuses what it finds missing. @config_file replaces the server's, unless NULL. */
 enum ctl_exit setup_preflight(struct setup *s, const char *config_file, bool *ret_restart);
-/* Where the data of a joining machine go. free() it. */
-char *setup_aside(const struct setup *s);
+/* Where the data of a joining machine go. */
+const char *setup_aside(const struct setup *s);
 /* The server must be down. */
 enum ctl_exit setup_move_data(struct setup *s);
 
@@ -137,8 +125,6 @@ struct conf_path setup_tls_path(const struct setup_kind *kind, const char *servi
                                 enum setup_tls_file file);
 /* The certificate or the key that this machine's server is to use. */
 struct conf_path setup_tls_in_use(const struct setup *s, enum setup_tls_file file);
-/* Whether somebody has chosen the certificate in @path. Packages and servers make some by themselves. */
-bool setup_certificate_is_real(const char *path);
 /* Adds the CAs in the file @path to the plan. */
 enum ctl_exit setup_add_authorities(struct setup *s, const char *path);
 /* On the first machine: sets sslmode and authorities of the plan. */
@@ -161,7 +147,7 @@ static inline void setup_issuing_done(struct setup_issuing *i)
 }
 
 /* Writes a database's files. Its standbys will trust the cluster's CA, and @authorities. */
-enum ctl_exit setup_provide(struct ctl *c, struct setup_issuing *i, const char *authorities);
+enum ctl_exit setup_provide(struct host *h, struct setup_issuing *i, const char *authorities);
 
 /* --- questions.c */
 
@@ -172,18 +158,21 @@ bool setup_consents(const struct setup *s, bool option, const char *question);
 
 /* --- layout.c: the plan, and the configuration that follows from it. */
 
+/* A file beside the configuration. */
+struct conf_path setup_path(const struct ctl *c, const char *name);
 /* Whether a plan that has come from elsewhere can be used. */
-bool setup_plan_is_valid(const json_t *plan, const char *node);
-size_t setup_count_candidates(const json_t *plan);
-bool setup_wants_strict(const json_t *plan);
+bool setup_plan_is_valid(const struct setup_plan *plan, const char *node);
+bool setup_has_address(const struct setup_plan *plan, const char *address);
+size_t setup_count_members(const struct setup_plan *plan);
+size_t setup_count_candidates(const struct setup_plan *plan);
+bool setup_wants_strict(const struct setup_plan *plan);
 
 enum setup_stage {
         SETUP_TRIAL, /* names no file that is yet to be written */
         SETUP_REAL,
 };
 
-/* free() it. */
-char *setup_configuration(const struct setup *s, enum setup_stage stage);
+const char *setup_configuration(const struct setup *s, enum setup_stage stage);
 
 /* --- examine.c */
 
@@ -203,11 +192,17 @@ enum ctl_exit setup_object(const struct setup *s, const char *format, ...)
 
 /* --- state.c */
 
+extern const struct field setup_plan_fields[];
+
+/* Nothing is known yet. */
+struct setup setup_empty(struct host *h);
 /* Returns false if no set-up has begun here. */
 bool setup_load(struct setup *s);
 enum ctl_exit setup_save(const struct setup *s);
 /* Sets a flag of @s->own, and saves. */
-enum ctl_exit setup_mark(struct setup *s, const char *mark);
+enum ctl_exit setup_mark(struct setup *s, bool *mark);
+/* Runs failoverctl with these @words, and the service after the first. Notes its complaint as the failure. */
+enum ctl_exit setup_order(struct setup *s, const char *const *words);
 /* Takes back a set-up that has not touched the database. */
 enum ctl_exit setup_discard(struct setup *s);
 
@@ -218,26 +213,6 @@ extern const struct procedure setup_first, setup_joining;
 
 /* Lets the machines that wait for the first one know its failure, or that it tries again. */
 void setup_tell_others(struct setup *s);
-
-/* --- host.c */
-
-/* Runs failoverctl with these @words, and the service after the first. Notes its complaint as the failure. */
-enum ctl_exit setup_order(struct setup *s, const char *const *words);
-
-#define SETUP_ARGV(...) ((const char *const[]){ __VA_ARGS__, NULL })
-
-/* Takes on the rights of @user to files, or with NULL those of root again. */
-void setup_act_as(const struct user *user);
-/* A file beside the configuration. */
-struct conf_path setup_path(const struct ctl *c, const char *name);
-int setup_make_parent(const char *path);
-/* Runs @command, and complains with its words after "cannot @what". */
-enum ctl_exit setup_do(struct ctl *c, const char *what, const struct setup_command *command);
-void setup_set_text(json_t *object, const char *key, const char *text);
-void setup_set_bool(json_t *object, const char *key, bool value);
-/* A new string; free() it. */
-char *setup_print(const char *format, ...) __attribute__((format(printf, 1, 2)));
-char *setup_vprint(const char *format, va_list args) __attribute__((format(printf, 1, 0)));
 
 /* --- trust.c */
 

@@ -1,6 +1,4 @@
 /* The kinds of databases that the set-up knows. */
-#include <string.h>
-
 #include "daemon/failoverctl/setup/internal.h"
 
 static const struct setup_kind *const kinds[] = { &setup_postgres, &setup_mysql };
@@ -17,15 +15,15 @@ const struct setup_kind *setup_kind_find(const char *name)
 
 bool setup_take_kind(struct setup *s)
 {
-        s->kind = setup_kind_find(text_at(s->plan, "database.kind"));
-        return s->kind || !has_value(s->plan, "database");
+        s->kind = s->plan.database ? setup_kind_find(s->plan.database->kind) : NULL;
+        return s->kind || !s->plan.database;
 }
 
-json_t *setup_find_databases(void)
+struct database *setup_find_databases(struct host *h)
 {
-        json_t *list = json_array();
+        struct database *list = NULL;
 
         for (size_t i = 0; i < N_KINDS; i++)
-                kinds[i]->find(list);
+                kinds[i]->find(h, &list);
         return list;
 }

@@ -1,7 +1,16 @@
 /* The plan of a cluster, and the configuration that follows from it on each machine. */
-#include <string.h>
-
 #include "daemon/failoverctl/setup/internal.h"
+#include "election/base/words.h"
+
+struct conf_path setup_path(const struct ctl *c, const char *name)
+{
+        const char *config = c->options.config, *slash = strrchr(config, '/');
+        struct conf_path path;
+
+        words_print(path.s, sizeof(path.s), "%.*s%s", slash ? (int)(slash + 1 - config) : 0, config,
+                    name);
+        return path;
+}
 
 /* These go into the configuration, or into pg_hba.conf, as they are. */
 static bool is_plain(const char *text)
@@ -12,75 +21,81 @@ static bool is_plain(const char *text)
                '\0';
 }
 
-bool setup_plan_is_valid(const json_t *plan, const char *node)
+bool setup_plan_is_valid(const struct setup_plan *plan, const char *node)
 {
-        const json_t *members = value_at(plan, "members"), *m;
-        size_t i;
-
-        json_array_foreach(members, i, m)
-                if (!name_is_valid(text_at(m, "name")) || !is_plain(text_at(m, "address")))
+        for (const struct config_member *m = plan->members; m; m = m->next)
+                if (!name_is_valid(m->name) || !is_plain(m->address))
                         return false;
-        return name_is_valid(text_at(plan, "cluster")) && name_is_valid(text_at(plan, "service")) &&
-               find_by(members, "name", node) && find_by(members, "name", text_at(plan, "first")) &&
-               is_plain(text_at(plan, "vip")) && is_plain(text_at(plan, "clients")) &&
-               is_plain(text_at(plan, "sslmode"));
+        return name_is_valid(plan->cluster) && name_is_valid(plan->service) &&
+               config_find_member(plan->members, node) &&
+               config_find_member(plan->members, plan->first) && is_plain(plan->vip) &&
+               is_plain(plan->clients) && is_plain(plan->sslmode);
 }
 
-size_t setup_count_candidates(const json_t *plan)
+bool setup_has_address(const struct setup_plan *plan, const char *address)
 {
-        const json_t *m;
-        size_t i, n = 0;
+        for (const struct config_member *m = plan->members; m; m = m->next)
+                if (streq(m->address, address))
+                        return true;
+        return false;
+}
 
-        json_array_foreach(value_at(plan, "members"), i, m)
-                n += !bool_at(m, "witness");
+size_t setup_count_members(const struct setup_plan *plan)
+{
+        const struct config_member *m;
+        size_t n;
+
+        LL_COUNT(plan->members, m, n);
         return n;
 }
 
-bool setup_wants_strict(const json_t *plan)
+size_t setup_count_candidates(const struct setup_plan *plan)
 {
-        return has_value(plan, "database") && setup_count_candidates(plan) >= 3;
+        size_t n = 0;
+
+        for (const struct config_member *m = plan->members; m; m = m->next)
+                n += !m->witness;
+        return n;
+}
+
+bool setup_wants_strict(const struct setup_plan *plan)
+{
+        return plan->database && setup_count_candidates(plan) >= 3;
 }
 
 static void put_cluster(const struct setup *s, struct setup_text *t)
 {
-        const json_t *m;
-        size_t i;
-
         setup_text_line(
                 t, "# Once the cluster runs, \"failoverctl member\" changes who belongs to it.");
-        setup_text_line(t, "cluster \"%s\" {", text_at(s->plan, "cluster"));
-        json_array_foreach(value_at(s->plan, "members"), i, m)
-                setup_text_line(t, "member \"%s\" { address = \"%s\"%s }", text_at(m, "name"),
-                                text_at(m, "address"),
-                                bool_at(m, "witness") ? "  role = witness" : "");
+        setup_text_line(t, "cluster \"%s\" {", s->plan.cluster);
+        config_put_members(t, s->plan.members);
         setup_text_line(t, "}");
 }
 
 static void put_database(const struct setup *s, enum setup_stage stage, struct setup_text *t)
 {
-        const json_t *db = setup_database(s) ? setup_database(s) : value_at(s->plan, "database");
+        const struct database *db = s->own.database ? s->own.database : s->plan.database;
         const struct setup_kind *kind = s->kind;
 
         setup_text_line(t, "%s {", kind->name);
-        setup_text_option(t, "data_dir", text_at(db, "data_dir"));
-        kind->describe(db, t);
+        setup_text_option(t, "data_dir", db->data_dir);
+        kind->describe(s->host, db, t);
         if (stage != SETUP_TRIAL) {
                 setup_text_line(
                         t, "# How a standby logs in to the master, and how it knows that server.");
                 setup_text_option(t, "passfile", setup_path(s->c, kind->passfile).s);
-                setup_text_line(t, "sslmode = %s", text_at(s->plan, "sslmode"));
+                setup_text_line(t, "sslmode = %s", s->plan.sslmode);
         }
         /* PostgreSQL would verify against that file even with "require". */
-        if (stage != SETUP_TRIAL && !is_at(s->plan, "sslmode", "require"))
-                setup_text_option(
-                        t, "sslrootcert",
-                        setup_tls_path(kind, text_at(s->plan, "service"), SETUP_AUTHORITIES).s);
+        if (stage != SETUP_TRIAL && !streq(s->plan.sslmode, "require"))
+                setup_text_option(t, "sslrootcert",
+                                  setup_tls_path(kind, s->plan.service, SETUP_AUTHORITIES).s);
         setup_text_line(t, "}");
 }
 
 static void put_replication(const struct setup *s, struct setup_text *t)
 {
-        if (!setup_wants_strict(s->plan)) {
+        if (!setup_wants_strict(&s->plan)) {
                 setup_text_line(t, "# Commits wait for the standby, as long as there is one.");
                 setup_text_line(t, "replication = sync");
                 return;
@@ -89,7 +104,7 @@ static void put_replication(const struct setup *s, struct setup_text *t)
         setup_text_line(t, "%s", setup_is_first(s) ? SETUP_NOT_STRICT_YET : "replication = strict");
 }
 
-char *setup_configuration(const struct setup *s, enum setup_stage stage)
+const char *setup_configuration(const struct setup *s, enum setup_stage stage)
 {
         _cleanup_(setup_text_done) struct setup_text t = { 0 };
 
@@ -98,21 +113,21 @@ char *setup_configuration(const struct setup *s, enum setup_stage stage)
                 "# Written by \"failoverctl setup\". It is yours now: after a change, run \"failoverctl reload\".");
         setup_text_line(&t, "# failoverd.conf.sample explains all options.\n");
         setup_text_line(&t, "# This machine's name among the members.");
-        setup_text_line(&t, "node \"%s\" { }\n", text_at(s->own, "node"));
+        setup_text_line(&t, "node \"%s\" { }\n", s->own.node);
         setup_text_line(
                 &t,
                 "# Members and clients use certificates from the cluster's own CA. Gossip makes its own key.");
         setup_text_line(&t, "tls { }\n");
         put_cluster(s, &t);
-        setup_text_line(&t, "\nservice \"%s\" {", text_at(s->plan, "service"));
+        setup_text_line(&t, "\nservice \"%s\" {", s->plan.service);
         if (s->kind) {
                 put_replication(s, &t);
                 put_database(s, stage, &t);
         }
-        if (has_text(s->plan, "vip")) {
+        if (s->plan.vip[0]) {
                 setup_text_line(&t, "# The address that moves with the master.");
-                setup_text_line(&t, "vip { address = \"%s\" }", text_at(s->plan, "vip"));
+                setup_text_line(&t, "vip { address = \"%s\" }", s->plan.vip);
         }
         setup_text_line(&t, "}");
-        return setup_print("%s", setup_text_get(&t));
+        return host_print(s->host, "%s", setup_text_get(&t));
 }

@@ -1,13 +1,13 @@
 /* What the first machine cannot find out: each answer comes from an option, or else from the terminal. */
 #include <ctype.h>
 #include <inttypes.h>
-#include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "daemon/base/sockaddr.h"
 #include "daemon/executor/member-list.h"
 #include "daemon/failoverctl/setup/internal.h"
+#include "election/base/memory.h"
 #include "election/base/units.h"
 #include "election/base/words.h"
 #include "system/io.h"
@@ -77,42 +77,38 @@ bool setup_consents(const struct setup *s, bool option, const char *question)
 static enum ctl_exit take_database(struct setup *s, const char *answer)
 {
         _cleanup_(freep) char *real = realpath(answer, NULL);
-        json_auto_t *found = NULL;
-        json_t *db;
+        struct database *found, *db;
 
         if (strcmp(answer, "none") == 0)
                 return CTL_YES;
-        found = setup_find_databases();
-        db = find_by(found, "data_dir", answer);
+        found = setup_find_databases(s->host);
+        db = DATABASE_FIND(found, data_dir, answer);
         if (!db && real)
-                db = find_by(found, "data_dir", real);
+                db = DATABASE_FIND(found, data_dir, real);
         if (!db)
                 return ctl_fail(
                         s->c, CTL_USAGE,
                         "found no database with the data directory \"%s\"; start its server, or answer \"none\" for an address alone",
                         answer);
-        (void)json_object_set(s->own, "database", db); /* these fail only without memory */
-        (void)json_object_set(s->plan, "database", db);
-        s->kind = setup_kind_find(text_at(db, "kind"));
+        s->own.database = s->plan.database = db;
+        s->kind = setup_kind_find(db->kind);
         return CTL_YES;
 }
 
 static enum ctl_exit ask_database(struct setup *s)
 {
         const char *given = s->c->options.database;
-        json_auto_t *found = given ? json_array() : setup_find_databases();
-        const json_t *db;
-        size_t i;
+        const struct database *found = given ? NULL : setup_find_databases(s->host);
 
-        json_array_foreach(found, i, db)
-                setup_note(s, true, "found %s in %s, port %" PRId64 ", %s", text_at(db, "title"),
-                           text_at(db, "data_dir"), integer_at(db, "port"),
-                           bool_at(db, "has_data") ? "with data"
-                           : bool_at(db, "exists") ? "empty"
-                                                   : "not created yet");
-        if (json_array_size(found) == 1)
-                given = text_at(found, "0.data_dir");
-        if (given || json_array_size(found) > 1)
+        for (const struct database *db = found; db; db = db->next)
+                setup_note(s, true, "found %s in %s, port %" PRId64 ", %s", db->title, db->data_dir,
+                           db->port,
+                           db->has_data ? "with data"
+                           : db->exists ? "empty"
+                                        : "not created yet");
+        if (found && !found->next)
+                given = found->data_dir;
+        if (given || found)
                 return ask(
                         s,
                         &(struct question){
@@ -144,12 +140,13 @@ static bool resolve(const char *host, struct address *ret)
 }
 
 /* NAME=ADDRESS, or a host name whose first label is the name. */
-static enum ctl_exit add_member(struct setup *s, const char *word, bool is_witness, json_t *members)
+static enum ctl_exit add_member(struct setup *s, const char *word, bool is_witness)
 {
         const char *host = strchr(word, '=') ? strchr(word, '=') + 1 : word;
-        _cleanup_(freep) char *name = setup_print(
-                "%.*s", (int)strcspn(word, host == word ? "." : "="), word);
+        const char *name = host_print(s->host, "%.*s", (int)strcspn(word, host == word ? "." : "="),
+                                      word);
         struct address address;
+        struct config_member *m;
         struct contact contact;
         bool is_here;
 
@@ -160,7 +157,7 @@ static enum ctl_exit add_member(struct setup *s, const char *word, bool is_witne
                         s->c, CTL_USAGE,
                         "write a machine as NAME=ADDRESS, such as db2=10.0.0.2, or as its host name, not \"%s\"",
                         word);
-        if (find_by(members, "name", name) || find_by(members, "address", host))
+        if (config_find_member(s->plan.members, name) || setup_has_address(&s->plan, host))
                 return ctl_fail(s->c, CTL_USAGE, "the name or the address of \"%s\" is given twice",
                                 word);
         if (!resolve(host, &address))
@@ -171,22 +168,27 @@ static enum ctl_exit add_member(struct setup *s, const char *word, bool is_witne
         if (is_here && is_witness)
                 return ctl_fail(s->c, CTL_USAGE,
                                 "%s is this machine; begin on one that is no witness", word);
-        (void)json_array_append_new(members,
-                                    json_pack("{s:s, s:s, s:b, s:b}", "name", name, "address", host,
-                                              "witness", is_witness, "is_first", is_here));
+        m = host_alloc(s->host, sizeof(*m));
+        *m = (struct config_member){ NULL, name, host_text(s->host, host), is_witness, is_here };
+        LL_APPEND(s->plan.members, m);
         return CTL_YES;
 }
 
+/* An answer is taken as a whole or not at all, because a person gets another try. */
 static enum ctl_exit take_machines(struct setup *s, const char *answer, bool are_witnesses)
 {
-        json_auto_t *members = json_deep_copy(value_at(s->plan, "members"));
-        _cleanup_(freep) char *copy = setup_print("%s", strcmp(answer, "none") == 0 ? "" : answer);
+        _cleanup_(freep) char *copy = must_copy(answer, streq(answer, "none") ? 0 : strlen(answer));
+        struct config_member **end = &s->plan.members;
+        enum ctl_exit exit_status = CTL_YES;
 
-        for (char *rest = copy, *word; (word = strsep(&rest, " ,\t"));)
+        while (*end)
+                end = &(*end)->next;
+        for (char *rest = copy, *word; exit_status == CTL_YES && (word = strsep(&rest, " ,\t"));)
                 if (word[0])
-                        SETUP_TRY(add_member(s, word, are_witnesses, members));
-        (void)json_object_set(s->plan, "members", members); /* fails only without memory */
-        return CTL_YES;
+                        exit_status = add_member(s, word, are_witnesses);
+        if (exit_status != CTL_YES)
+                *end = NULL;
+        return exit_status;
 }
 
 static enum ctl_exit take_members(struct setup *s, const char *answer)
@@ -203,7 +205,7 @@ static enum ctl_exit ask_list(struct setup *s, const struct question *q,
                               const struct ctl_strings *given)
 {
         for (size_t i = 0; i < given->n; i++)
-                SETUP_TRY(q->take(s, given->list[i]));
+                CTL_TRY(q->take(s, given->list[i]));
         return given->n > 0 ? CTL_YES : ask(s, q, NULL);
 }
 
@@ -226,30 +228,32 @@ static bool find_own_address(const char *host, char ret[static ADDRESS_SIZE])
 /* This machine is the member that has one of its addresses, or else it goes by its host name. */
 static enum ctl_exit find_self(struct setup *s)
 {
-        json_t *members = value_at(s->plan, "members"), *m;
+        struct config_member *members = s->plan.members, *m;
         char name[HOST_SIZE] = "", address[ADDRESS_SIZE];
-        size_t i;
 
-        json_array_foreach(members, i, m) {
-                if (bool_at(m, "is_first")) {
-                        setup_set_text(s->plan, "first", text_at(m, "name"));
+        LL_FOREACH(members, m) {
+                if (m->is_first) {
+                        s->plan.first = m->name;
                         return CTL_YES;
                 }
         }
         (void)gethostname(name, sizeof(name) - 1); /* or it is refused below */
         *strchrnul(name, '.') = '\0';
         if (!name_is_valid(name) || strcmp(name, "localhost") == 0 ||
-            find_by(members, "name", name))
+            config_find_member(members, name))
                 return ctl_fail(
                         s->c, CTL_USAGE,
                         "this machine cannot go by its host name, \"%s\"; name it among the members, with one of its addresses",
                         name);
-        if (!find_own_address(text_at(members, "0.address"), address))
+        if (!find_own_address(members->address, address))
                 return ctl_fail(s->c, CTL_USAGE, "this machine has no route to \"%s\"",
-                                text_at(members, "0.address"));
-        (void)json_array_insert_new(members, 0,
-                                    json_pack("{s:s, s:s}", "name", name, "address", address));
-        setup_set_text(s->plan, "first", name);
+                                members->address);
+        s->plan.first = host_text(s->host, name);
+        m = host_alloc(s->host, sizeof(*m));
+        *m = (struct config_member){ .next = members,
+                                     .name = s->plan.first,
+                                     .address = host_text(s->host, address) };
+        s->plan.members = m;
         return CTL_YES;
 }
 
@@ -266,18 +270,17 @@ static enum ctl_exit ask_machines(struct setup *s)
                 "--witness NAME=ADDRESS", NULL, NULL, take_witnesses
         };
 
-        (void)json_object_set_new(s->plan, "members", json_array()); /* fails only without memory */
-        SETUP_TRY(ask_list(s, &members, &o->members));
-        if (setup_count_candidates(s->plan) > 0)
-                SETUP_TRY(find_self(s));
-        if (setup_count_candidates(s->plan) < 2)
+        CTL_TRY(ask_list(s, &members, &o->members));
+        if (setup_count_candidates(&s->plan) > 0)
+                CTL_TRY(find_self(s));
+        if (setup_count_candidates(&s->plan) < 2)
                 return ctl_fail(
                         s->c, CTL_USAGE,
                         "a failover needs another machine; name it with --member NAME=ADDRESS");
-        setup_set_text(s->own, "node", text_at(s->plan, "first"));
-        if (o->witnesses.n > 0 || setup_count_candidates(s->plan) == 2)
-                SETUP_TRY(ask_list(s, &witness, &o->witnesses));
-        if (json_array_size(value_at(s->plan, "members")) < 3)
+        s->own.node = s->plan.first;
+        if (o->witnesses.n > 0 || setup_count_candidates(&s->plan) == 2)
+                CTL_TRY(ask_list(s, &witness, &o->witnesses));
+        if (setup_count_members(&s->plan) < 3)
                 return ctl_fail(
                         s->c, CTL_USAGE,
                         "two machines need a third vote; name a witness with --witness NAME=ADDRESS");
@@ -289,7 +292,7 @@ static enum ctl_exit ask_machines(struct setup *s)
 /* Returns whether @text is ADDRESS/BITS, or, unless @needs_bits, an address alone. */
 static bool is_network(const char *text, bool needs_bits)
 {
-        _cleanup_(freep) char *copy = setup_print("%s", text);
+        _cleanup_(freep) char *copy = must_copy(text, strlen(text));
         char *bits = copy;
         struct address address;
         uint64_t n;
@@ -307,7 +310,7 @@ static enum ctl_exit take_vip(struct setup *s, const char *answer)
                 return ctl_fail(s->c, CTL_USAGE,
                                 "a virtual IP is an address such as 10.0.0.100, not \"%s\"",
                                 answer);
-        setup_set_text(s->plan, "vip", answer);
+        s->plan.vip = host_text(s->host, answer);
         return CTL_YES;
 }
 
@@ -321,24 +324,25 @@ static enum ctl_exit take_clients(struct setup *s, const char *answer)
                 return ctl_fail(s->c, CTL_USAGE,
                                 "the clients' network has the form 10.0.0.0/24, not \"%s\"",
                                 answer);
-        setup_set_text(s->plan, "clients", answer);
+        s->plan.clients = host_text(s->host, answer);
         return CTL_YES;
 }
 
-static enum ctl_exit take_name(struct setup *s, const char *key, const char *answer)
+static enum ctl_exit take_name(struct setup *s, const char *key, const char *answer,
+                               const char **ret)
 {
         if (!name_is_valid(answer))
                 return ctl_fail(
                         s->c, CTL_USAGE,
                         "the name of a %s has letters, digits, '.', '_' and '-', unlike \"%s\"",
                         key, answer);
-        setup_set_text(s->plan, key, answer);
+        *ret = host_text(s->host, answer);
         return CTL_YES;
 }
 
 static enum ctl_exit take_service(struct setup *s, const char *answer)
 {
-        return take_name(s, "service", answer);
+        return take_name(s, "service", answer, &s->plan.service);
 }
 
 enum ctl_exit setup_ask(struct setup *s)
@@ -346,21 +350,21 @@ enum ctl_exit setup_ask(struct setup *s)
         const struct ctl_options *o = &s->c->options;
         const char *none;
 
-        SETUP_TRY(take_name(s, "cluster", o->cluster ? o->cluster : "prod"));
-        SETUP_TRY(ask_database(s));
-        SETUP_TRY(ask_machines(s));
+        CTL_TRY(take_name(s, "cluster", o->cluster ? o->cluster : "prod", &s->plan.cluster));
+        CTL_TRY(ask_database(s));
+        CTL_TRY(ask_machines(s));
         none = s->kind ? "none" : NULL;
-        SETUP_TRY(ask(s,
-                      &(struct question){ "Which free address will follow the master?",
-                                          "--vip ADDRESS", none, none, take_vip },
-                      o->vip));
-        SETUP_TRY(ask(s,
-                      &(struct question){ "What is the service called?", "--service NAME", "main",
-                                          "main", take_service },
-                      o->service));
+        CTL_TRY(ask(s,
+                    &(struct question){ "Which free address will follow the master?",
+                                        "--vip ADDRESS", none, none, take_vip },
+                    o->vip));
+        CTL_TRY(ask(s,
+                    &(struct question){ "What is the service called?", "--service NAME", "main",
+                                        "main", take_service },
+                    o->service));
         /* A database with data has its rules for clients. */
-        if (o->clients || (setup_is_postgres(s) && !bool_at(s->plan, "database.has_data")))
-                SETUP_TRY(ask(
+        if (o->clients || (setup_is_postgres(s) && !s->plan.database->has_data))
+                CTL_TRY(ask(
                         s,
                         &(struct question){
                                 "From which network may clients log in, with a password? (as in 10.0.0.0/24)",

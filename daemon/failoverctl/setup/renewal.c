@@ -1,6 +1,5 @@
 /* failoverctl tls database: issues or renews the certificates of this node's databases. */
 #include <fnmatch.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "daemon/failoverctl/setup/internal.h"
@@ -20,25 +19,25 @@ static bool is_clusters(const char *path)
         return fnmatch("failoverd CA *", issuer, 0) == 0;
 }
 
-static enum ctl_exit renew(struct ctl *c, const struct conf_service *service, json_t *results)
+static enum ctl_exit renew(struct host *h, const struct conf_service *service, json_t *results)
 {
+        struct ctl *c = h->c;
         const struct setup_kind *kind = setup_kind_find(service->database->kind);
         const struct conf_path path = setup_tls_path(kind, service->name, SETUP_CERTIFICATE);
-        _cleanup_(freep) char *link = setup_print("%s/" TLS_DATABASE_LINK "%s",
-                                                  conf_tls_path(c->conf, CONF_TLS_DIR).s,
-                                                  service->name);
-        _cleanup_(freep) char *watched = realpath(link, NULL), *said = NULL;
+        const char *link = host_print(h, "%s/" TLS_DATABASE_LINK "%s",
+                                      conf_tls_path(c->conf, CONF_TLS_DIR).s, service->name);
+        _cleanup_(freep) char *watched = realpath(link, NULL);
         _cleanup_(setup_issuing_done) struct setup_issuing i = {
                 .kind = kind, .service = service, .watched = watched ? watched : path.s
         };
         bool is_new = !file_exists(i.watched), is_read = false;
 
-        SETUP_TRY(setup_write_password(c, service));
+        CTL_TRY(setup_write_password(c, service));
         i.issues = is_new || is_clusters(i.watched);
         if (is_new || !i.issues || !c->options.if_needed)
-                SETUP_TRY(setup_provide(c, &i, ""));
+                CTL_TRY(setup_provide(h, &i, ""));
         if (i.bundle.certificate && !is_new)
-                is_read = kind->reload_tls(service, &said);
+                is_read = kind->reload_tls(h, service);
         (void)json_array_append_new(results, json_pack("{s:s, s:s, s:b}", "service", service->name,
                                                        "certificate", i.watched, "changed",
                                                        i.bundle.certificate != NULL));
@@ -54,12 +53,13 @@ static enum ctl_exit renew(struct ctl *c, const struct conf_service *service, js
                 printf("%s has a new certificate, and its server has reloaded it\n", service->name);
         else
                 printf("%s has a new certificate, which its server reads at the next start: %s\n",
-                       service->name, said);
+                       service->name, h->error);
         return CTL_YES;
 }
 
 enum ctl_exit ctl_tls_database(struct ctl *c)
 {
+        _cleanup_(host_done) struct host host = { .c = c, .error = "" };
         const char *name = c->options.n_arguments > 1 ? c->options.arguments[1] : NULL;
         json_auto_t *results = json_array(), *answer = json_pack("{s:O}", "databases", results);
 
@@ -72,7 +72,7 @@ enum ctl_exit ctl_tls_database(struct ctl *c)
                 if (s->database && setup_kind_find(s->database->kind) &&
                     conf_service_has_member(s, c->conf->self) &&
                     (!name || strcmp(name, s->name) == 0))
-                        SETUP_TRY(renew(c, s, results));
+                        CTL_TRY(renew(&host, s, results));
         }
         if (json_array_size(results) == 0)
                 return ctl_fail(c, CTL_USAGE, "this node runs no database%s%s", name ? " for " : "",

@@ -1,38 +1,84 @@
 /* The answers of a set-up, from its first change on; and taking it back. */
 #include <errno.h>
-#include <string.h>
 
-#include "daemon/failoverctl/machine/manager.h"
 #include "daemon/failoverctl/setup/internal.h"
-#include "election/base/memory.h"
 #include "election/base/words.h"
 #include "system/files.h"
+
+/* clang-format off */
+static const struct field member_fields[] = {
+        FIELD(struct config_member, name),    FIELD(struct config_member, address),
+        FIELD(struct config_member, witness), FIELD(struct config_member, is_first), { 0 },
+};
+
+const struct field setup_plan_fields[] = {
+        FIELD(struct setup_plan, cluster), FIELD(struct setup_plan, service), FIELD(struct setup_plan, first),
+        FIELD(struct setup_plan, vip),     FIELD(struct setup_plan, clients), FIELD(struct setup_plan, sslmode),
+        FIELD(struct setup_plan, authorities),
+        FIELD_OF(struct setup_plan, members, FIELD_LIST, member_fields),
+        FIELD_OF(struct setup_plan, database, FIELD_OBJECT, database_fields), { 0 },
+};
+
+static const struct field own_fields[] = {
+        FIELD(struct setup_own, node),        FIELD(struct setup_own, token),       FIELD(struct setup_own, failure),
+        FIELD(struct setup_own, restarts),    FIELD(struct setup_own, moves_data),  FIELD(struct setup_own, keeps_data),
+        FIELD(struct setup_own, has_invited), FIELD(struct setup_own, is_released), FIELD(struct setup_own, is_bound),
+        FIELD(struct setup_own, is_open),     FIELD(struct setup_own, is_finished),
+        FIELD_OF(struct setup_own, database, FIELD_OBJECT, database_fields), { 0 },
+};
+/* clang-format on */
+
+static void parse(struct setup *s, const json_t *saved)
+{
+        fields_read(s->host, setup_plan_fields, json_object_get(saved, "plan"), &s->plan);
+        fields_read(s->host, own_fields, json_object_get(saved, "own"), &s->own);
+}
+
+struct setup setup_empty(struct host *h)
+{
+        struct setup s = { .c = h->c, .host = h, .missing = "" };
+
+        parse(&s, NULL);
+        return s;
+}
 
 bool setup_load(struct setup *s)
 {
         json_auto_t *saved = json_load_file(setup_path(s->c, SETUP_STATE).s, 0, NULL);
+        struct setup loaded = *s;
 
-        if (!setup_plan_is_valid(value_at(saved, "plan"), text_at(saved, "own.node")))
+        parse(&loaded, saved);
+        if (!setup_plan_is_valid(&loaded.plan, loaded.own.node))
                 return false;
-        return json_object_update(s->plan, value_at(saved, "plan")) == 0 &&
-               json_object_update(s->own, value_at(saved, "own")) == 0;
+        *s = loaded;
+        return true;
 }
 
 enum ctl_exit setup_save(const struct setup *s)
 {
-        json_auto_t *both = json_pack("{s:O, s:O}", "plan", s->plan, "own", s->own);
-        _cleanup_(freep) char *text = json_dumps(both, JSON_INDENT(2));
-
-        if (!text)
-                memory_end(0);
-        return setup_write_file(
-                s->c, &(struct setup_file){ setup_path(s->c, SETUP_STATE).s, text, NULL, 0600 });
+        return host_write_json(s->c, setup_path(s->c, SETUP_STATE).s,
+                               json_pack("{s:o, s:o}", "plan",
+                                         fields_write(setup_plan_fields, &s->plan), "own",
+                                         fields_write(own_fields, &s->own)));
 }
 
-enum ctl_exit setup_mark(struct setup *s, const char *mark)
+enum ctl_exit setup_mark(struct setup *s, bool *mark)
 {
-        setup_set_bool(s->own, mark, true);
+        *mark = true;
         return setup_save(s);
+}
+
+enum ctl_exit setup_order(struct setup *s, const char *const *words)
+{
+        const char *argv[CTL_ARGUMENTS_MAX] = { "failoverctl", words[0], s->plan.service };
+        enum ctl_exit exit_status;
+
+        for (size_t i = 1; words[i]; i++)
+                argv[i + 2] = words[i];
+        exit_status = host_run_self(s->host, argv);
+        if (exit_status != CTL_YES)
+                s->own.failure = s->host->error;
+        return exit_status;
 }
 
 static void remove_database_files(const struct setup *s)
@@ -42,40 +88,38 @@ static void remove_database_files(const struct setup *s)
         /* What stays does no harm. */
         (void)file_remove(setup_path(s->c, kind->passfile).s);
         for (enum setup_tls_file f = SETUP_CERTIFICATE; f <= SETUP_AUTHORITIES; f++)
-                (void)file_remove(setup_tls_path(kind, text_at(s->plan, "service"), f).s);
+                (void)file_remove(setup_tls_path(kind, s->plan.service, f).s);
 }
 
 /* A witness knows only from its member whether the others rely on it. */
 static bool has_come_too_far(struct setup *s)
 {
-        const json_t *service = ctl_service_in(ctl_fetch_status_here(s->c),
-                                               text_at(s->plan, "service"));
+        const json_t *service = ctl_service_in(ctl_fetch_status_here(s->c), s->plan.service);
 
-        return !setup_load(s) || bool_at(s->own, "is_bound") ||
-               (service ? integer_at(service, "epoch") > 0 : bool_at(s->own, "is_finished"));
+        return !setup_load(s) || s->own.is_bound ||
+               (service ? integer_at(service, "epoch") > 0 : s->own.is_finished);
 }
 
 /* The background may go on until its unit has stopped. */
 static enum ctl_exit stop_units(struct setup *s)
 {
-        if (has_come_too_far(s) || (manager_is_loaded(SETUP_UNIT) && !manager_stop(SETUP_UNIT)) ||
+        if (has_come_too_far(s) || (unit_is_loaded(SETUP_UNIT) && !unit_stop(SETUP_UNIT)) ||
             has_come_too_far(s))
                 return ctl_fail(
                         s->c, CTL_REFUSED,
                         "the set-up has come too far to be discarded; repeat it to finish it, and see \"failoverctl help remove\"");
-        if (manager_is_active(SETUP_DAEMON_UNIT) && !manager_stop(SETUP_DAEMON_UNIT))
+        if (unit_is_active(DAEMON_UNIT) && !unit_stop(DAEMON_UNIT))
                 return ctl_fail(s->c, CTL_NO, "failoverd does not stop");
         return CTL_YES;
 }
 
-static int remove_cluster(const struct conf *conf, void *userdata,
+static int remove_cluster(const struct conf *conf, void *host,
                           char problem[static TLS_PROBLEM_SIZE])
 {
         static const char *const names[] = { "raft", "tls", "gossip", CONF_GOSSIP_KEYS_FILE };
 
-        (void)userdata;
         for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-                _cleanup_(freep) char *path = setup_print("%s/%s", conf->node.data_dir, names[i]);
+                const char *path = host_print(host, "%s/%s", conf->node.data_dir, names[i]);
 
                 if (dir_remove(path) < 0) {
                         words_print(problem, TLS_PROBLEM_SIZE, "cannot remove %s", path);
@@ -89,14 +133,14 @@ static int remove_cluster(const struct conf *conf, void *userdata,
 enum ctl_exit setup_discard(struct setup *s)
 {
         const char *config = s->c->options.config;
-        _cleanup_(freep) char *aside = setup_print("%s.discarded", config);
-        _cleanup_(freep) char *record = setup_print("%s.procedure", config);
+        const char *aside = host_print(s->host, "%s.discarded", config);
+        const char *record = host_print(s->host, "%s.procedure", config);
 
         if (s->c->options.dry_run)
                 return ctl_fail(s->c, CTL_USAGE, "--discard has no dry run");
-        SETUP_TRY(stop_units(s));
-        SETUP_TRY(setup_as_engine(s->c, remove_cluster, NULL));
-        if (setup_database(s))
+        CTL_TRY(stop_units(s));
+        CTL_TRY(setup_as_engine(s->c, remove_cluster, s->host));
+        if (s->own.database)
                 remove_database_files(s);
         if ((file_exists(config) && rename(config, aside) < 0) || file_remove(record) < 0 ||
             file_remove(setup_path(s->c, SETUP_MONITORING_TOKEN).s) < 0 ||

@@ -6,8 +6,6 @@
  * second database node has passed its tests. From then until it can be cloned, a key tells the others to wait, or why
  * they wait in vain.
  */
-#include <string.h>
-
 #include "daemon/failoverctl/machine/disown.h"
 #include "daemon/failoverctl/procedure/procedure.h"
 #include "daemon/failoverctl/setup/internal.h"
@@ -27,471 +25,23 @@
 #define IDLE_PAUSE (300 * USEC_PER_MSEC) /* in waits that can take hours */
 #define PROTECTION_PATIENCE MINUTES(1)
 
-static struct setup *setup_of(const struct run *r)
-{
-        return r->userdata;
-}
-
-/* --- To whom a step applies */
-
-static bool lacks_configuration(const struct run *r)
-{
-        return !file_exists(r->c->options.config);
-}
-
-static bool has_database(const struct run *r)
-{
-        return setup_database(setup_of(r));
-}
-
-static bool is_in_front(const struct run *r)
-{
-        return !r->c->options.in_background;
-}
-
-static bool prepares_database(const struct run *r)
-{
-        return is_in_front(r) && has_database(r);
-}
-
-static bool needs_accounts(const struct run *r)
-{
-        return prepares_database(r) && setup_of(r)->kind->prepare;
-}
-
-static bool adopts(const struct run *r)
-{
-        return bool_at(setup_of(r)->own, "database.exists") &&
-               !bool_at(setup_of(r)->own, "restarts");
-}
-
-static bool restarts(const struct run *r)
-{
-        return bool_at(setup_of(r)->own, "restarts");
-}
-
-static bool creates(const struct run *r)
-{
-        return has_database(r) && !bool_at(setup_of(r)->own, "database.exists");
-}
-
-static bool needs_completion(const struct run *r)
-{
-        return has_database(r) && setup_of(r)->kind->complete;
-}
-
-static bool wants_strict(const struct run *r)
-{
-        return setup_wants_strict(setup_of(r)->plan);
-}
-
-static bool lacks_certificate(const struct run *r)
-{
-        return !setup_has_certificate(r->c->conf);
-}
-
-/* Once failoverd has started here, the server and the data directory are the service's. */
-static bool is_unreleased(const struct run *r)
-{
-        return has_database(r) && !bool_at(setup_of(r)->own, "is_released");
-}
-
-static bool moves_data(const struct run *r)
-{
-        return is_unreleased(r) && bool_at(setup_of(r)->own, "moves_data");
-}
-
-static bool keeps_data(const struct run *r)
-{
-        return bool_at(setup_of(r)->own, "keeps_data");
-}
-
-static bool clones(const struct run *r)
-{
-        return has_database(r) && !keeps_data(r);
-}
-
-/* --- Preparing a machine */
-
-static enum ctl_exit write_configuration(struct run *r)
-{
-        _cleanup_(freep) char *text = setup_configuration(setup_of(r), SETUP_REAL);
-
-        SETUP_TRY(setup_save(setup_of(r)));
-        return setup_config_install(r->c, text);
-}
-
-static enum ctl_exit found(struct run *r)
-{
-        return setup_found(r->c);
-}
-
-static enum ctl_exit enrol(struct run *r)
-{
-        struct tls_invitation invitation;
-
-        if (!setup_token_parse(text_at(setup_of(r)->own, "token"), &invitation))
-                return ctl_fail(r->c, CTL_USAGE,
-                                "this needs the line that the first machine has printed");
-        return setup_enrol(r->c, &invitation);
-}
-
-static enum ctl_exit write_secrets(struct run *r)
-{
-        SETUP_TRY(setup_write_password(r->c, setup_service(setup_of(r))));
-        return setup_write_certificate(setup_of(r));
-}
-
-static enum ctl_exit make_accounts(struct run *r)
-{
-        return setup_of(r)->kind->prepare(setup_of(r));
-}
-
-static enum ctl_exit release(struct run *r)
-{
-        struct setup *s = setup_of(r);
-
-        SETUP_TRY(setup_mark(s, "is_bound"));
-        return s->kind->release(s);
-}
-
-static enum ctl_exit move_data(struct run *r)
-{
-        return setup_move_data(setup_of(r));
-}
-
-static enum ctl_exit start(struct run *r)
-{
-        if (!setup_is_first(setup_of(r)))
-                SETUP_TRY(setup_mark(setup_of(r), "is_released"));
-        return setup_start_daemon(r->c);
-}
-
-static enum ctl_exit complete(struct run *r)
-{
-        return setup_of(r)->kind->complete(setup_of(r));
-}
-
-/* --- The cluster */
-
-static bool has_quorum(struct run *r)
-{
-        return run_fetch(r) && has_value(r->status, "raft.leader") &&
-               bool_at(r->status, "raft.current");
-}
-
-static bool is_up(const struct run *r, const char *name)
-{
-        return bool_at(find_by(value_at(r->status, "members"), "name", name), "up");
-}
-
-/* Returns how many other members are up, and names the rest in @ret_missing. */
-static size_t count_up(const struct run *r, bool with_witnesses,
-                       char ret_missing[static PROBLEM_TEXT_SIZE])
-{
-        const struct setup *s = setup_of(r);
-        const json_t *m;
-        size_t i, n = 0;
-
-        ret_missing[0] = '\0';
-        json_array_foreach(value_at(s->plan, "members"), i, m) {
-                size_t at = strlen(ret_missing);
-
-                if (is_at(s->own, "node", text_at(m, "name")))
-                        continue;
-                if (is_up(r, text_at(m, "name")))
-                        n += with_witnesses || !bool_at(m, "witness");
-                else
-                        words_print(ret_missing + at, PROBLEM_TEXT_SIZE - at, "%s%s",
-                                    at ? ", " : "", text_at(m, "name"));
-        }
-        return n;
-}
-
-static enum step_state await_others(struct run *r, bool with_witnesses)
-{
-        char missing[PROBLEM_TEXT_SIZE];
-        bool is_quorate = has_quorum(r);
-
-        if (count_up(r, with_witnesses, missing) > 0 && is_quorate)
-                return STEP_DONE;
-        ctl_pause(IDLE_PAUSE);
-        return missing[0] ? run_wait(r, "the printed line has yet to be run on %s", missing)
-                          : run_wait(r, "there is no quorum yet");
-}
-
-static enum step_state look_for_quorum(struct run *r)
-{
-        return await_others(r, true);
-}
-
-static enum step_state look_for_second_database(struct run *r)
-{
-        return await_others(r, false);
-}
-
-static bool has_authentication(struct ctl *c)
-{
-        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
-
-        ctl_ask(c, &(struct ctl_question){ .path = "/v1/auth" }, &a);
-        return bool_at(a.body, "enabled");
-}
-
-/* A token is shown only once, so one that was not saved is replaced. */
-static enum ctl_exit authenticate(struct run *r)
-{
-        const struct conf_path path = setup_path(r->c, SETUP_MONITORING_TOKEN);
-        _cleanup_(ctl_answer_done) struct ctl_answer removed = { 0 }, added = { 0 },
-                                                     enabled = { 0 };
-        _cleanup_(freep) char *line = NULL;
-        const char *url = "/v1/auth/tokens/monitoring";
-
-        if (!file_exists(path.s)) {
-                ctl_ask(r->c, &(struct ctl_question){ .method = CTL_DELETE, .path = url },
-                        &removed);
-                ctl_ask(r->c,
-                        &(struct ctl_question){
-                                .method = CTL_PUT, .path = url, .json = "{\"roles\":[\"read\"]}" },
-                        &added);
-                if (!has_text(added.body, "secret"))
-                        return ctl_complain(r->c, &added);
-                line = setup_print("%s\n", text_at(added.body, "secret"));
-                SETUP_TRY(setup_write_file(r->c, &(struct setup_file){ path.s, line, NULL, 0600 }));
-        }
-        ctl_ask(r->c,
-                &(struct ctl_question){
-                        .method = CTL_PUT, .path = "/v1/auth", .json = "{\"enabled\":true}" },
-                &enabled);
-        return enabled.status == 200 ? CTL_YES : ctl_complain(r->c, &enabled);
-}
-
-/* --- The first machine */
-
-static enum step_state look_at_front(struct run *r)
-{
-        return run_end(r, CTL_YES, "this machine is ready for the others");
-}
-
-static enum ctl_exit bind_service(struct run *r)
-{
-        return setup_mark(setup_of(r), "is_bound");
-}
-
-/* NULL removes the key. */
-static enum ctl_exit tell_others(struct ctl *c, const char *text)
-{
-        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
-        char url[CTL_URL_SIZE] = KEY_URL;
-
-        if (text)
-                ctl_url_add(url, "value", text);
-        ctl_ask(c, &(struct ctl_question){ .method = text ? CTL_PUT : CTL_DELETE, .path = url },
-                &a);
-        return ctl_is_good(&a) || (!text && a.status == 404) ? CTL_YES : ctl_complain(c, &a);
-}
-
-void setup_tell_others(struct setup *s)
-{
-        _cleanup_(freep) char *text = setup_print(KEY_FAILED "%s", text_at(s->own, "failure"));
-
-        if (setup_database(s) && !bool_at(s->own, "is_open"))
-                (void)tell_others(s->c, has_text(s->own, "failure")
-                                                ? text
-                                                : KEY_WORKING); /* or they wait until their limit */
-}
-
-static enum ctl_exit ask_others_to_wait(struct run *r)
-{
-        return tell_others(r->c, KEY_WORKING);
-}
-
-static enum ctl_exit let_others_clone(struct run *r)
-{
-        SETUP_TRY(tell_others(r->c, NULL));
-        return setup_mark(setup_of(r), "is_open");
-}
-
-static bool has_master(const struct run *r)
-{
-        return is_at(ctl_node_in(r->service, text_at(r->service, "holder")), "state", "master");
-}
-
-static enum step_state look_for_master(struct run *r)
-{
-        if (!has_quorum(r))
-                return run_wait(r, "there is no quorum");
-        if (has_master(r))
-                return STEP_DONE;
-        return r->has_acted || integer_at(r->service, "epoch") > 0
-                       ? run_wait(r, "the service has no master")
-                       : STEP_READY;
-}
-
-/* Nobody watches, so a server that was taken from its unit in vain must not stay down. */
-static void give_back(struct run *r)
-{
-        char unit[CTL_URL_SIZE];
-
-        if (setup_of(r)->kind == &setup_mysql && bool_at(setup_of(r)->own, "database.is_running") &&
-            run_fetch(r) && integer_at(r->service, "epoch") == 0)
-                (void)disown_database(r->c, setup_service(setup_of(r)), true,
-                                      unit); /* it complains */
-}
-
 /*
- * Each other machine has found its database unused, or has moved it away. An unused one may still have written more
- * WAL than this one, for example with archiving, and "bootstrap" would ask about that.
+ * A row has its name in the record, its line for the operator, to whom it applies, what it waits for, and what it does:
+ * see struct step. The functions follow the tables. An act is repeated if the command is killed.
  */
-static enum ctl_exit bootstrap(struct run *r)
-{
-        struct setup *s = setup_of(r);
-        enum ctl_exit exit_status = release(r);
+typedef bool step_applies(const struct run *r);
+typedef enum step_state step_look(struct run *r);
+typedef enum ctl_exit step_act(struct run *r);
 
-        if (exit_status == CTL_YES)
-                exit_status = setup_order(s, SETUP_ARGV("bootstrap", "--if-needed", "--yes",
-                                                        creates(r) ? "--initdb" : "--adopt",
-                                                        restarts(r) ? "--restart" : NULL));
-        if (exit_status != CTL_YES)
-                give_back(r);
-        return exit_status;
-}
-
-/* With fewer, a reboot of the only standby would stop all commits. */
-static enum step_state look_for_standbys(struct run *r)
-{
-        const json_t *node;
-        size_t i, n = 0;
-
-        if (r->has_acted)
-                return STEP_DONE;
-        (void)run_fetch(r); /* or there is none */
-        json_array_foreach(value_at(r->service, "nodes"), i, node)
-                n += bool_at(node, "streaming") && bool_at(node, "healthy");
-        if (n >= 2)
-                return STEP_READY;
-        ctl_pause(IDLE_PAUSE);
-        return run_wait(r, "fewer than two standbys stream");
-}
-
-/* The file is the operator's by now. Only the line that says so is changed. */
-static enum ctl_exit become_strict(struct run *r)
-{
-        const char *path = r->c->options.config;
-        _cleanup_(freep) char *before = NULL, *after = NULL;
-        const char *line = file_read(path, &before) == 0 ? strstr(before, SETUP_NOT_STRICT_YET)
-                                                         : NULL;
-
-        if (line) {
-                after = setup_print("%.*sreplication = strict%s", (int)(line - before), before,
-                                    line + strlen(SETUP_NOT_STRICT_YET));
-                if (file_write(path, after, 0644) < 0)
-                        return ctl_fail(r->c, CTL_NO, "cannot write %s", path);
-        }
-        return setup_do(r->c, "reload failoverd",
-                        &(struct setup_command){
-                                .argv = SETUP_ARGV("systemctl", "reload", SETUP_DAEMON_UNIT) });
-}
-
-/* --- The others */
-
-/* A vote that comes too early for a quorum has nothing to wait for. */
-static enum step_state look_for_cluster(struct run *r)
-{
-        const struct setup *s = setup_of(r);
-        const char *first = text_at(s->plan, "first");
-        char missing[PROBLEM_TEXT_SIZE];
-
-        if (has_quorum(r))
-                return has_authentication(r->c)
-                               ? STEP_DONE
-                               : run_wait(
-                                         r,
-                                         "%s has yet to go on; if this lasts, run \"failoverctl setup\" there",
-                                         first);
-        if (!is_up(r, first))
-                return run_wait(r, "there is no connection to %s", first);
-        if (!has_database(r) &&
-            2 * (count_up(r, true, missing) + 1) <= json_array_size(value_at(s->plan, "members")))
-                return STEP_DONE;
-        return look_for_quorum(r) == STEP_DONE ? run_wait(r, "the quorum is new") : STEP_WAITS;
-}
-
-/* The key is written before there is a master, so it is read afterwards. */
-static enum step_state look_at_first(struct run *r)
-{
-        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
-        const char *first = text_at(setup_of(r)->plan, "first"), *text;
-        bool is_served = run_fetch(r) && has_master(r);
-
-        ctl_ask(r->c, &(struct ctl_question){ .path = KEY_URL "?quorum=true" }, &a);
-        text = text_at(a.body, "node.value");
-        if (strncmp(text, KEY_FAILED, strlen(KEY_FAILED)) == 0)
-                return run_end_told(
-                        r,
-                        ctl_fail(
-                                r->c, CTL_NO,
-                                "the set-up has failed on %s: %s\nRepeat \"failoverctl setup\" there, and then here",
-                                first, text + strlen(KEY_FAILED)));
-        if (is_served && a.status == 404)
-                return STEP_DONE;
-        return run_wait(r,
-                        "%s is taking its database over; \"journalctl -u " SETUP_UNIT
-                        "\" there shows how",
-                        first);
-}
-
-/* "clone --if-needed" cannot tell for a new MySQL, which has no account for the agent. Any clone refuses other data. */
-static enum step_state look_for_copy(struct run *r)
-{
-        const json_t *own = run_fetch(r) ? ctl_node_in(r->service, r->here) : NULL;
-        const json_t *master = ctl_node_in(r->service, text_at(r->service, "holder"));
-
-        if (r->has_acted)
-                return STEP_DONE;
-        if (!own || !master)
-                return run_wait(r, "the service has no master");
-        return !is_at(own, "system_id", "0") && has_text(own, "system_id") &&
-                               is_at(master, "system_id", text_at(own, "system_id"))
-                       ? STEP_DONE
-                       : STEP_READY;
-}
-
-static enum ctl_exit clone(struct run *r)
-{
-        return setup_order(setup_of(r), SETUP_ARGV("clone"));
-}
-
-static enum step_state look_for_stream(struct run *r)
-{
-        const json_t *own = run_fetch(r) ? ctl_node_in(r->service, r->here) : NULL;
-
-        if (bool_at(own, "streaming") || is_at(own, "state", "master"))
-                return STEP_DONE;
-        return run_wait(r, "the database here does not stream yet%s%s",
-                        has_text(own, "reason") ? ": " : "", text_at(own, "reason"));
-}
-
-/* The last machine sees the result. If that is not good, its last words point to "status". */
-static enum step_state look_for_protection(struct run *r)
-{
-        struct setup *s = setup_of(r);
-        char missing[PROBLEM_TEXT_SIZE];
-        bool is_well;
-
-        (void)run_fetch(r); /* or nothing is well */
-        (void)count_up(r, true, missing); /* the names are enough */
-        setup_set_text(s->own, "missing", missing);
-        is_well = bool_at(r->service, "can_failover.possible") &&
-                  (!s->kind || bool_at(r->service, "possible_loss.promised")) &&
-                  (!wants_strict(r) || is_at(r->service, "replication.mode", "strict"));
-        setup_set_bool(s->own, "is_protected", is_well);
-        if (is_well || missing[0] || ctl_time_until(r->deadline) < PROTECTION_PATIENCE)
-                return STEP_DONE;
-        return run_wait(r, "a failover is not possible yet");
-}
-
-/* --- The tables */
+static step_applies lacks_configuration, lacks_certificate, prepares_database, needs_accounts,
+        is_in_front, has_database, adopts, restarts, creates, needs_completion, wants_strict,
+        is_unreleased, moves_data, clones;
+static step_look look_at_front, look_for_quorum, look_for_second_database, look_for_master,
+        look_for_standbys, look_for_cluster, look_at_first, look_for_copy, look_for_stream,
+        look_for_protection;
+static step_act write_configuration, found, write_secrets, make_accounts, start, authenticate,
+        bind_service, ask_others_to_wait, bootstrap, complete, let_others_clone, become_strict,
+        enrol, release, move_data, clone;
 
 #define TAKEN_OVER "failoverd has taken the database over"
 
@@ -544,3 +94,450 @@ const struct procedure setup_first = {
 const struct procedure setup_joining = {
         .name = "setup-join", .command = "setup", STEPS(joining_steps), .is_local = true
 };
+
+static struct setup *setup_of(const struct run *r)
+{
+        return r->userdata;
+}
+
+/* --- To whom a step applies */
+
+static bool lacks_configuration(const struct run *r)
+{
+        return !file_exists(r->c->options.config);
+}
+
+static bool has_database(const struct run *r)
+{
+        return setup_of(r)->own.database;
+}
+
+static bool is_in_front(const struct run *r)
+{
+        return !r->c->options.in_background;
+}
+
+static bool prepares_database(const struct run *r)
+{
+        return is_in_front(r) && has_database(r);
+}
+
+static bool needs_accounts(const struct run *r)
+{
+        return prepares_database(r) && setup_of(r)->kind->prepare;
+}
+
+static bool adopts(const struct run *r)
+{
+        return has_database(r) && !creates(r) && !restarts(r);
+}
+
+static bool restarts(const struct run *r)
+{
+        return setup_of(r)->own.restarts;
+}
+
+static bool creates(const struct run *r)
+{
+        return has_database(r) && !setup_of(r)->own.database->exists;
+}
+
+static bool needs_completion(const struct run *r)
+{
+        return has_database(r) && setup_of(r)->kind->complete;
+}
+
+static bool wants_strict(const struct run *r)
+{
+        return setup_wants_strict(&setup_of(r)->plan);
+}
+
+static bool lacks_certificate(const struct run *r)
+{
+        return !setup_has_certificate(r->c->conf);
+}
+
+/* Once failoverd has started here, the server and the data directory are the service's. */
+static bool is_unreleased(const struct run *r)
+{
+        return has_database(r) && !setup_of(r)->own.is_released;
+}
+
+static bool moves_data(const struct run *r)
+{
+        return is_unreleased(r) && setup_of(r)->own.moves_data;
+}
+
+static bool clones(const struct run *r)
+{
+        return has_database(r) && setup_clones(setup_of(r));
+}
+
+/* --- Preparing a machine */
+
+static enum ctl_exit write_configuration(struct run *r)
+{
+        CTL_TRY(setup_save(setup_of(r)));
+        return setup_config_install(r->c, setup_configuration(setup_of(r), SETUP_REAL));
+}
+
+static enum ctl_exit found(struct run *r)
+{
+        return setup_found(r->c);
+}
+
+static enum ctl_exit enrol(struct run *r)
+{
+        struct tls_invitation invitation;
+
+        if (!setup_token_parse(setup_of(r)->own.token, &invitation))
+                return ctl_fail(r->c, CTL_USAGE,
+                                "this needs the line that the first machine has printed");
+        return setup_enrol(r->c, &invitation);
+}
+
+static enum ctl_exit write_secrets(struct run *r)
+{
+        CTL_TRY(setup_write_password(r->c, setup_service(setup_of(r))));
+        return setup_write_certificate(setup_of(r));
+}
+
+static enum ctl_exit make_accounts(struct run *r)
+{
+        return setup_of(r)->kind->prepare(setup_of(r));
+}
+
+static enum ctl_exit release(struct run *r)
+{
+        struct setup *s = setup_of(r);
+
+        CTL_TRY(setup_mark(s, &s->own.is_bound));
+        return s->kind->release(s);
+}
+
+static enum ctl_exit move_data(struct run *r)
+{
+        return setup_move_data(setup_of(r));
+}
+
+static enum ctl_exit start(struct run *r)
+{
+        if (!setup_is_first(setup_of(r)))
+                CTL_TRY(setup_mark(setup_of(r), &setup_of(r)->own.is_released));
+        return unit_start_daemon(r->c);
+}
+
+static enum ctl_exit complete(struct run *r)
+{
+        return setup_of(r)->kind->complete(setup_of(r));
+}
+
+/* --- The cluster */
+
+static bool has_quorum(struct run *r)
+{
+        return run_fetch(r) && has_value(r->status, "raft.leader") &&
+               bool_at(r->status, "raft.current");
+}
+
+static bool is_up(const struct run *r, const char *name)
+{
+        return bool_at(find_by(value_at(r->status, "members"), "name", name), "up");
+}
+
+/* Returns how many other members are up, and names the rest in @ret_missing. */
+static size_t count_up(const struct run *r, bool with_witnesses,
+                       char ret_missing[static PROBLEM_TEXT_SIZE])
+{
+        const struct setup *s = setup_of(r);
+        size_t n = 0;
+
+        ret_missing[0] = '\0';
+        for (const struct config_member *m = s->plan.members; m; m = m->next) {
+                size_t at = strlen(ret_missing);
+
+                if (streq(s->own.node, m->name))
+                        continue;
+                if (is_up(r, m->name))
+                        n += with_witnesses || !m->witness;
+                else
+                        words_print(ret_missing + at, PROBLEM_TEXT_SIZE - at, "%s%s",
+                                    at ? ", " : "", m->name);
+        }
+        return n;
+}
+
+static enum step_state await_others(struct run *r, bool with_witnesses)
+{
+        char missing[PROBLEM_TEXT_SIZE];
+        bool is_quorate = has_quorum(r);
+
+        if (count_up(r, with_witnesses, missing) > 0 && is_quorate)
+                return STEP_DONE;
+        ctl_pause(IDLE_PAUSE);
+        return missing[0] ? run_wait(r, "the printed line has yet to be run on %s", missing)
+                          : run_wait(r, "there is no quorum yet");
+}
+
+static enum step_state look_for_quorum(struct run *r)
+{
+        return await_others(r, true);
+}
+
+static enum step_state look_for_second_database(struct run *r)
+{
+        return await_others(r, false);
+}
+
+static bool has_authentication(struct ctl *c)
+{
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+
+        ctl_ask(c, &(struct ctl_question){ .path = "/v1/auth" }, &a);
+        return bool_at(a.body, "enabled");
+}
+
+/* A token is shown only once, so one that was not saved is replaced. */
+static enum ctl_exit authenticate(struct run *r)
+{
+        const struct conf_path path = setup_path(r->c, SETUP_MONITORING_TOKEN);
+        _cleanup_(ctl_answer_done) struct ctl_answer removed = { 0 }, added = { 0 },
+                                                     enabled = { 0 };
+        const char *url = "/v1/auth/tokens/monitoring", *line;
+
+        if (!file_exists(path.s)) {
+                ctl_ask(r->c, &(struct ctl_question){ .method = CTL_DELETE, .path = url },
+                        &removed);
+                ctl_ask(r->c,
+                        &(struct ctl_question){
+                                .method = CTL_PUT, .path = url, .json = "{\"roles\":[\"read\"]}" },
+                        &added);
+                if (!has_text(added.body, "secret"))
+                        return ctl_complain(r->c, &added);
+                line = host_print(setup_of(r)->host, "%s\n", text_at(added.body, "secret"));
+                CTL_TRY(host_write_file(r->c, &(struct host_file){ path.s, line, NULL, 0600 }));
+        }
+        ctl_ask(r->c,
+                &(struct ctl_question){
+                        .method = CTL_PUT, .path = "/v1/auth", .json = "{\"enabled\":true}" },
+                &enabled);
+        return enabled.status == 200 ? CTL_YES : ctl_complain(r->c, &enabled);
+}
+
+/* --- The first machine */
+
+static enum step_state look_at_front(struct run *r)
+{
+        return run_end(r, CTL_YES, "this machine is ready for the others");
+}
+
+static enum ctl_exit bind_service(struct run *r)
+{
+        return setup_mark(setup_of(r), &setup_of(r)->own.is_bound);
+}
+
+/* NULL removes the key. */
+static enum ctl_exit tell_others(struct ctl *c, const char *text)
+{
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+        char url[CTL_URL_SIZE] = KEY_URL;
+
+        if (text)
+                ctl_url_add(url, "value", text);
+        ctl_ask(c, &(struct ctl_question){ .method = text ? CTL_PUT : CTL_DELETE, .path = url },
+                &a);
+        return ctl_is_good(&a) || (!text && a.status == 404) ? CTL_YES : ctl_complain(c, &a);
+}
+
+void setup_tell_others(struct setup *s)
+{
+        const char *text = host_print(s->host, KEY_FAILED "%s", s->own.failure);
+
+        if (s->own.database && !s->own.is_open)
+                (void)tell_others(s->c, s->own.failure[0]
+                                                ? text
+                                                : KEY_WORKING); /* or they wait until their limit */
+}
+
+static enum ctl_exit ask_others_to_wait(struct run *r)
+{
+        return tell_others(r->c, KEY_WORKING);
+}
+
+static enum ctl_exit let_others_clone(struct run *r)
+{
+        CTL_TRY(tell_others(r->c, NULL));
+        return setup_mark(setup_of(r), &setup_of(r)->own.is_open);
+}
+
+static bool has_master(const struct run *r)
+{
+        return is_at(ctl_node_in(r->service, text_at(r->service, "holder")), "state", "master");
+}
+
+static enum step_state look_for_master(struct run *r)
+{
+        if (!has_quorum(r))
+                return run_wait(r, "there is no quorum");
+        if (has_master(r))
+                return STEP_DONE;
+        return r->has_acted || integer_at(r->service, "epoch") > 0
+                       ? run_wait(r, "the service has no master")
+                       : STEP_READY;
+}
+
+/* Nobody watches, so a server that was taken from its unit in vain must not stay down. */
+static void give_back(struct run *r)
+{
+        char unit[CTL_URL_SIZE];
+
+        if (setup_of(r)->kind == &setup_mysql && setup_of(r)->own.database->is_running &&
+            run_fetch(r) && integer_at(r->service, "epoch") == 0)
+                (void)disown_database(r->c, setup_service(setup_of(r)), true,
+                                      unit); /* it complains */
+}
+
+/*
+ * Each other machine has found its database unused, or has moved it away. An unused one may still have written more
+ * WAL than this one, for example with archiving, and "bootstrap" would ask about that.
+ */
+static enum ctl_exit bootstrap(struct run *r)
+{
+        struct setup *s = setup_of(r);
+        enum ctl_exit exit_status = release(r);
+
+        if (exit_status == CTL_YES)
+                exit_status = setup_order(s, ARGV("bootstrap", "--if-needed", "--yes",
+                                                  creates(r) ? "--initdb" : "--adopt",
+                                                  restarts(r) ? "--restart" : NULL));
+        if (exit_status != CTL_YES)
+                give_back(r);
+        return exit_status;
+}
+
+/* With fewer, a reboot of the only standby would stop all commits. */
+static enum step_state look_for_standbys(struct run *r)
+{
+        const json_t *node;
+        size_t i, n = 0;
+
+        if (r->has_acted)
+                return STEP_DONE;
+        (void)run_fetch(r); /* or there is none */
+        json_array_foreach(value_at(r->service, "nodes"), i, node)
+                n += bool_at(node, "streaming") && bool_at(node, "healthy");
+        if (n >= 2)
+                return STEP_READY;
+        ctl_pause(IDLE_PAUSE);
+        return run_wait(r, "fewer than two standbys stream");
+}
+
+/* The file is the operator's by now. Only the line that says so is changed. */
+static enum ctl_exit become_strict(struct run *r)
+{
+        struct host *h = setup_of(r)->host;
+
+        if (file_exists(r->c->options.config))
+                CTL_TRY(config_edit(h, &(struct config_edit){ SETUP_NOT_STRICT_YET,
+                                                              "replication = strict", NULL }));
+        return SYSTEMCTL(h, "reload", DAEMON_UNIT)
+                       ? CTL_YES
+                       : ctl_fail(r->c, CTL_NO, "cannot reload failoverd: %s", h->error);
+}
+
+/* --- The others */
+
+/* A vote that comes too early for a quorum has nothing to wait for. */
+static enum step_state look_for_cluster(struct run *r)
+{
+        const struct setup *s = setup_of(r);
+        const char *first = s->plan.first;
+        char missing[PROBLEM_TEXT_SIZE];
+
+        if (has_quorum(r))
+                return has_authentication(r->c)
+                               ? STEP_DONE
+                               : run_wait(
+                                         r,
+                                         "%s has yet to go on; if this lasts, run \"failoverctl setup\" there",
+                                         first);
+        if (!is_up(r, first))
+                return run_wait(r, "there is no connection to %s", first);
+        if (!has_database(r) &&
+            2 * (count_up(r, true, missing) + 1) <= setup_count_members(&s->plan))
+                return STEP_DONE;
+        return look_for_quorum(r) == STEP_DONE ? run_wait(r, "the quorum is new") : STEP_WAITS;
+}
+
+/* The key is written before there is a master, so it is read afterwards. */
+static enum step_state look_at_first(struct run *r)
+{
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+        const char *first = setup_of(r)->plan.first, *text;
+        bool is_served = run_fetch(r) && has_master(r);
+
+        ctl_ask(r->c, &(struct ctl_question){ .path = KEY_URL "?quorum=true" }, &a);
+        text = text_at(a.body, "node.value");
+        if (strncmp(text, KEY_FAILED, strlen(KEY_FAILED)) == 0)
+                return run_end_told(
+                        r,
+                        ctl_fail(
+                                r->c, CTL_NO,
+                                "the set-up has failed on %s: %s\nRepeat \"failoverctl setup\" there, and then here",
+                                first, text + strlen(KEY_FAILED)));
+        if (is_served && a.status == 404)
+                return STEP_DONE;
+        return run_wait(r,
+                        "%s is taking its database over; \"journalctl -u " SETUP_UNIT
+                        "\" there shows how",
+                        first);
+}
+
+/* "clone --if-needed" cannot tell for a new MySQL, which has no account for the agent. Any clone refuses other data. */
+static enum step_state look_for_copy(struct run *r)
+{
+        const json_t *own = run_fetch(r) ? ctl_node_in(r->service, r->here) : NULL;
+        const json_t *master = ctl_node_in(r->service, text_at(r->service, "holder"));
+
+        if (r->has_acted)
+                return STEP_DONE;
+        if (!own || !master)
+                return run_wait(r, "the service has no master");
+        return !is_at(own, "system_id", "0") && has_text(own, "system_id") &&
+                               is_at(master, "system_id", text_at(own, "system_id"))
+                       ? STEP_DONE
+                       : STEP_READY;
+}
+
+static enum ctl_exit clone(struct run *r)
+{
+        return setup_order(setup_of(r), ARGV("clone"));
+}
+
+static enum step_state look_for_stream(struct run *r)
+{
+        const json_t *own = run_fetch(r) ? ctl_node_in(r->service, r->here) : NULL;
+
+        if (bool_at(own, "streaming") || is_at(own, "state", "master"))
+                return STEP_DONE;
+        return run_wait(r, "the database here does not stream yet%s%s",
+                        has_text(own, "reason") ? ": " : "", text_at(own, "reason"));
+}
+
+/* The last machine sees the result. If that is not good, its last words point to "status". */
+static enum step_state look_for_protection(struct run *r)
+{
+        struct setup *s = setup_of(r);
+        char missing[PROBLEM_TEXT_SIZE];
+
+        (void)run_fetch(r); /* or nothing is well */
+        (void)count_up(r, true, missing); /* the names are enough */
+        s->missing = host_text(s->host, missing);
+        s->is_protected = bool_at(r->service, "can_failover.possible") &&
+                          (!s->kind || bool_at(r->service, "possible_loss.promised")) &&
+                          (!wants_strict(r) || is_at(r->service, "replication.mode", "strict"));
+
+        if (s->is_protected || missing[0] || ctl_time_until(r->deadline) < PROTECTION_PATIENCE)
+                return STEP_DONE;
+        return run_wait(r, "a failover is not possible yet");
+}

@@ -43,9 +43,9 @@ enum ctl_exit setup_as_engine(struct ctl *c, setup_work *work, void *userdata)
         if (r < 0)
                 return ctl_fail(c, CTL_NO, "cannot prepare %s: %s", c->conf->node.data_dir,
                                 strerror(-r));
-        setup_act_as(&user);
+        host_act_as(&user);
         r = work(c->conf, userdata, problem);
-        setup_act_as(NULL);
+        host_act_as(NULL);
         return r < 0 ? ctl_fail(c, CTL_NO, "%s", problem) : CTL_YES;
 }
 
@@ -80,7 +80,7 @@ enum ctl_exit setup_invite(struct ctl *c, const char *member, char ret[static SE
         char issuer[ADDRESS_SIZE];
 
         words_print(i.name, sizeof(i.name), "%s", member);
-        SETUP_TRY(setup_as_engine(c, invite, &i));
+        CTL_TRY(setup_as_engine(c, invite, &i));
         address_print(&i.issuer.address, issuer, sizeof(issuer));
         words_print(ret, SETUP_TOKEN_SIZE, "%s@%s/%u/%s/%s", i.name, issuer, i.issuer.port,
                     i.fingerprint, i.secret);
@@ -152,11 +152,10 @@ enum ctl_exit setup_write_password(struct ctl *c, const struct conf_service *ser
 
         if (!path[0] || file_exists(path))
                 return CTL_YES;
-        SETUP_TRY(setup_as_engine(c, derive, &d));
+        CTL_TRY(setup_as_engine(c, derive, &d));
         if (pg)
                 words_print(line, sizeof(line), "*:*:*:%s:%s\n", pg->replication_user, d.password);
         else
                 words_print(line, sizeof(line), "%s\n", d.password);
-        return setup_write_file(c,
-                                &(struct setup_file){ path, line, service->database->user, 0600 });
+        return host_write_file(c, &(struct host_file){ path, line, service->database->user, 0600 });
 }

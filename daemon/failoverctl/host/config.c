@@ -1,11 +1,9 @@
-/* Writes a configuration, tries it, and installs it. */
+/* Writes a configuration, tries it, installs it, and edits it. */
 #include <errno.h>
-#include <stdarg.h>
-#include <string.h>
 #include <sys/mman.h>
 
 #include "daemon/executor/member-list.h"
-#include "daemon/failoverctl/setup/internal.h"
+#include "daemon/failoverctl/host/host.h"
 #include "election/base/words.h"
 #include "system/files.h"
 #include "system/io.h"
@@ -22,7 +20,7 @@ void setup_text_line(struct setup_text *t, const char *format, ...)
         size_t n;
 
         va_start(args, format);
-        line = setup_vprint(format, args);
+        line = host_format(format, args);
         va_end(args);
         n = strlen(line);
         if (line[0] == '}' && t->depth > 0)
@@ -88,9 +86,41 @@ enum ctl_exit setup_config_install(struct ctl *c, const char *text)
         _cleanup_(freep) char *present = NULL;
 
         if (file_read(path, &present) == -ENOENT)
-                return setup_write_file(c, &(struct setup_file){ path, text, NULL, 0644 });
+                return host_write_file(c, &(struct host_file){ path, text, NULL, 0644 });
         if (present && strcmp(present, text) == 0)
                 return CTL_YES;
         return ctl_fail(c, CTL_REFUSED, "%s exists, and is never replaced; move it away first",
                         path);
+}
+
+const struct config_member *config_find_member(const struct config_member *list, const char *name)
+{
+        while (list && !streq(list->name, name))
+                list = list->next;
+        return list;
+}
+
+void config_put_members(struct setup_text *t, const struct config_member *list)
+{
+        for (const struct config_member *m = list; m; m = m->next)
+                setup_text_line(t, "member \"%s\" { address = \"%s\"%s }", m->name, m->address,
+                                m->witness ? "  role = witness" : "");
+}
+
+enum ctl_exit config_edit(struct host *h, const struct config_edit *edit)
+{
+        const char *path = h->c->options.config, *at;
+        _cleanup_(freep) char *text = NULL;
+        int r;
+
+        if (file_read(path, &text) < 0)
+                return ctl_fail(h->c, CTL_NO, "cannot read %s", path);
+        at = strstr(text, edit->before);
+        if (!at || (edit->unless && strstr(text, edit->unless)))
+                return CTL_YES;
+        r = file_write(path,
+                       host_print(h, "%.*s%s%s", (int)(at - text), text, edit->after,
+                                  at + strlen(edit->before)),
+                       0644);
+        return r < 0 ? ctl_fail(h->c, CTL_NO, "cannot write %s: %s", path, strerror(-r)) : CTL_YES;
 }
