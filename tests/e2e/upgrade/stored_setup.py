@@ -65,6 +65,8 @@ def answers(machine, archive):
     found["with other answers"] = machine.ctl("setup", "--yes", "--service", "other").returncode
     result = json.loads(machine.ctl("-o", "json", "setup", "--yes").stdout)
     plan = json.loads((machine.root / "lib/failoverd/tls/setup-plan").read_text())
+    # Every version reads an absent flag as false.
+    plan["members"] = [{"witness": False, "is_first": False, **member} for member in plan["members"]]
     return {**found, "node": result["node"], "invited": list(result["lines"]),
             "plan": {key: plan[key] for key in ("cluster", "service", "first", "members", "vip")},
             "configuration": (machine.root / "conf/failoverd.conf").read_text()}
