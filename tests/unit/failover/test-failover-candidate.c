@@ -369,7 +369,8 @@ static void nobody_waits_for_itself_or_for_a_node_that_cannot_have_more(void **s
         (void)state;
         sound.holder = 1;
         sound.recorded.lsn++;
-        sound.reports[2].known = sound.reports[3].known = true; /* otherwise it listens for them first */
+        sound.reports[2].known = sound.reports[3].known =
+                true; /* otherwise it listens for them first */
         assert_true(campaigns_after_a_start(&sound));
 
         /* The last master is back from an outage, with no more than this node has. */
