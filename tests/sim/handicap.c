@@ -136,8 +136,8 @@ bool handicap_bars(const struct sim *s, node_id id)
         /* An engine that starts knows no results of checks yet. */
         if (e->handicaps[id] == HANDICAP_RED)
                 return !e->has_second_fault || id != e->standby;
-        /* Without synchronous replication, max_loss decides. */
+        /* Without synchronous replication, max_loss decides, unless the standby has fetched the rest. */
         if (e->handicaps[id] == HANDICAP_FAR_BEHIND)
-                return sim_sync(s, e->service)->mode == SYNC_ASYNC;
+                return sim_sync(s, e->service)->mode == SYNC_ASYNC && !node_set_has(e->fetched, id);
         return handicaps[e->handicaps[id]].bars;
 }

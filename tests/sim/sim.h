@@ -532,7 +532,8 @@ struct encore {
         bool is_idle; /* clients write nothing */
         bool has_second_fault;
         usec_t struck_at;
-        uint64_t lsns[MEMBERS_MAX + 1]; /* at that time */
+        uint64_t lsns[MEMBERS_MAX + 1]; /* at that time, or after a transfer of the log */
+        node_set fetched; /* who has had all of that */
         uint32_t steps[MEMBERS_MAX + 1]; /* a bit for each that was started since */
         node_id best; /* of the standbys that may take over; or nobody */
         bool must_stay; /* without a gap */

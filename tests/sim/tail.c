@@ -75,5 +75,9 @@ const char *tail_fetch(struct sim *s, struct machine *m, size_t service, const s
         }
         s->tally.tails_fetched += d->lsn < from->lsn;
         d->lsn = from->lsn;
+        if (s->encore.happening && s->encore.service == service) {
+                s->encore.lsns[m->id] = d->lsn;
+                s->encore.fetched |= node_set_of(m->id);
+        }
         return NULL;
 }

@@ -62,6 +62,7 @@ void verdict_foresee(struct sim *s)
 
         e->struck_at = s->now;
         e->best = NODE_NOBODY;
+        e->fetched = 0;
         memset(e->steps, 0, sizeof(e->steps));
         for (node_id id = 1; id <= (node_id)s->plan.n_candidates; id++)
                 e->lsns[id] = s->machines[id].hands[e->service].database.lsn;
@@ -232,7 +233,8 @@ void verdict_check_history(struct sim *s)
         else if (s->plan.has_database && e->happening->kind == HANDOVER &&
                  a->certainty != CERTAINTY_HANDOVER)
                 sim_fail(s, "%s, and the history does not rule out a loss", e->happening->name);
-        else if (e->happening->kind == FORCED && a->certainty == CERTAINTY_HANDOVER)
+        else if (e->happening->kind == FORCED && a->certainty == CERTAINTY_HANDOVER &&
+                 !node_set_has(e->fetched, e->successor))
                 sim_fail(s, "the history takes a forced failover for a hand-over without loss");
         else if (a->certainty == CERTAINTY_NONE && e->happening->trigger == TRIGGER_SILENCE &&
                  !bounds_loss(e, a))
