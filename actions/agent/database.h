@@ -19,7 +19,6 @@
 #include "actions/agent/work.h"
 
 struct environment;
-struct tail_ways;
 
 enum role {
         ROLE_UNKNOWN, /* the server has not said it */
@@ -161,7 +160,11 @@ struct database {
         int (*find_streaming)(struct work *w, bool *ret);
 
         const struct password_ways *passwords; /* for passwords_task */
-        const struct tail_ways *tail; /* see tail.h; or NULL */
+        /*
+         * Sends the tail of the log (tail.h) to one standby, in a job, while no server runs here; or NULL. Returns 0,
+         * or fails the job; the standby then gets the reason.
+         */
+        int (*send_tail)(struct work *w, const struct transfer *t);
 
         /* --- The disk (report/report.h) */
 

@@ -3,15 +3,21 @@
 
 #include <errno.h>
 #include <openssl/sha.h>
+#include <poll.h>
 #include <string.h>
+#include <sys/socket.h>
 
 #include "actions/agent/agent.h"
 #include "actions/agent/passwords.h"
+#include "system/io.h"
 
 #define OFFER_IDLE (2 * USEC_PER_SEC) /* without a standby, after which the offer ends */
 #define OFFER_LIMIT (10 * USEC_PER_SEC)
 
-enum { SILENCE_SEC = 2 }; /* clients wait meanwhile */
+enum {
+        SILENCE_SEC = 2, /* clients wait meanwhile */
+        SILENT_MAX = 512, /* connections that have said nothing yet */
+};
 
 /*
  * Whoever can send a log can write anything into the database. So the key needs both the secret of
@@ -42,35 +48,64 @@ static const struct member *find_other_member(const struct settings *s)
         return &s->members[s->n_members > 1 && settings_self(s) == &s->members[0] ? 1 : 0];
 }
 
+/* Takes @fd. Returns whether it was a standby. */
+static bool serve(struct work *w, int fd, struct transfer_terms *terms)
+{
+        _cleanup_(transfer_done) struct transfer t = { .fd = -1 };
+
+        if (transfer_admit(fd, terms, &t) < 0)
+                return false;
+        if (w->database->send_tail(w, &t) < 0) {
+                work_log("warning", "cannot send the end of the log: %s", w->error);
+                (void)transfer_send(&t, TRANSFER_FAILED, w->error,
+                                    strlen(w->error)); /* it may be gone */
+        }
+        return true;
+}
+
+/*
+ * The database's clients try this port too, and those of MariaDB and MySQL wait for a greeting. So a
+ * connection gets its turn only when it has spoken, and a new one takes the place of the oldest.
+ */
 static int work_offer(struct work *w)
 {
         struct instant idle_at = instant_after(clock_now(), OFFER_IDLE);
+        struct pollfd fds[SILENT_MAX + 1], *listener = &fds[SILENT_MAX];
         struct transfer_terms terms;
+        size_t oldest = 0;
 
         TRY(make_terms(w, find_other_member(w->settings), &terms));
+        for (size_t i = 0; i <= SILENT_MAX; i++)
+                fds[i] = (struct pollfd){ .fd = -1, .events = POLLIN };
+        listener->fd = w->order.loan.fd;
         while (!instant_reached(idle_at, clock_now())) {
-                _cleanup_(transfer_done) struct transfer t = { .fd = -1 };
-
-                if (transfer_accept(w->order.loan.fd, &terms, &t) < 0)
+                if (poll(fds, SILENT_MAX + 1,
+                         (int)(instant_until(idle_at, clock_now()) / USEC_PER_MSEC) + 1) <= 0)
                         continue;
-                if (w->database->tail->send(w, &t) < 0) {
-                        work_log("warning", "cannot send the end of the log: %s", w->error);
-                        /* The standby may be gone. */
-                        (void)transfer_send(&t, TRANSFER_FAILED, w->error, strlen(w->error));
+                for (struct pollfd *p = fds; p < listener; p++) {
+                        if (p->revents == 0)
+                                continue;
+                        if (serve(w, p->fd, &terms))
+                                idle_at = instant_after(clock_now(), OFFER_IDLE);
+                        p->fd = -1;
                 }
-                idle_at = instant_after(clock_now(), OFFER_IDLE);
+                if (listener->revents != 0) {
+                        closep(&fds[oldest].fd);
+                        fds[oldest].fd = accept4(listener->fd, NULL, NULL, SOCK_CLOEXEC);
+                        oldest = (oldest + 1) % SILENT_MAX;
+                }
         }
         return 0;
 }
 
 /* Behind NAT, the address by which the members know this node is not its own. */
-static int listen_for_members(const struct member *self, uint16_t port)
+static int listen_for_members(const struct member *self)
 {
-        int fd = transfer_listen(self->address, port);
+        int fd = transfer_listen(self->address, self->port);
 
         if (fd != -EADDRNOTAVAIL)
                 return fd;
-        return transfer_listen(strchr(self->address, ':') ? "::" : "0.0.0.0", port);
+        return transfer_listen(strchr(self->address, ':') ? "::" : "0.0.0.0", self->port);
 }
 
 /* The status tells the secret only when the port is open, so that a standby connects just once. */
@@ -78,15 +113,13 @@ static enum progress begin_offer(struct agent *a, struct step *s)
 {
         const struct member *self = settings_self(&a->settings);
         enum progress progress;
-        uint16_t port;
         int fd, r;
 
         if (!self)
                 return step_fail(s, "this node is not among the members");
-        port = a->database->tail->port(&a->settings, self);
-        fd = listen_for_members(self, port);
+        fd = listen_for_members(self);
         if (fd < 0)
-                return step_fail(s, "cannot listen on port %u: %s", port, strerror(-fd));
+                return step_fail(s, "cannot listen on port %u: %s", self->port, strerror(-fd));
         s->fd_listening = s->order.loan.fd = fd;
         r = transfer_make_secret(true, s->order.secret);
         if (r < 0)
@@ -114,7 +147,7 @@ const struct step_kind step_send_tail = {
 int tail_connect(struct work *w, struct transfer *ret)
 {
         const struct member *sender = &w->order.primary;
-        uint16_t port = w->database->tail->port(w->settings, sender);
+        uint16_t port = sender->port;
         struct transfer_terms terms;
         int r;
 

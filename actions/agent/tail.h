@@ -1,7 +1,7 @@
 /*
  * The tail of the old master's log: what it has written, and a standby has not received. While the
  * lease is free, the old master's agent offers it (step send_tail), and each standby fetches it
- * (step fetch_tail). This file has what all databases share; docs/design/tail.md has the rules.
+ * (step fetch_tail). They use the database's port, which is free then, and open to the members. This file has what all databases share; docs/design/tail.md has the rules.
  */
 #pragma once
 
@@ -10,17 +10,6 @@
 
 #define TAIL_BYTES_MAX                                                                             \
         ((uint64_t)256 << 20) /* with more missing, a recovery in place is the better way */
-
-/* What the database does for it. */
-struct tail_ways {
-        /* A port on @sender that is open to the members, and free while its server is down. */
-        uint16_t (*port)(const struct settings *s, const struct member *sender);
-        /*
-         * Answers one standby, in a job, while no server runs here. Returns 0, or fails the job; the
-         * standby then gets the reason as TRANSFER_FAILED.
-         */
-        int (*send)(struct work *w, const struct transfer *t);
-};
 
 extern const struct step_kind step_send_tail;
 

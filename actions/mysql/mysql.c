@@ -216,7 +216,7 @@ const struct database mysql = {
         .inspected = inspected,
         .synchronize = work_synchronize,
 
-        .tail = &mysql_tail,
+        .send_tail = work_send_tail,
 
         .grants = work_grants,
         .passwords = &mysql_passwords,

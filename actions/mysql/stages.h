@@ -65,7 +65,6 @@ extern const struct step_kind step_promote, step_restart; /* step-promote.c */
 /* step-standby.c */
 extern const struct step_kind step_follow, step_freeze, step_unfreeze, step_position, step_slots;
 extern const struct step_kind step_offer_tail, step_fetch_tail; /* step-tail.c */
-extern const struct tail_ways mysql_tail;
 extern const struct step_kind step_rejoin, step_clone; /* step-rejoin.c */
 
 /* For the table in mysql.c. */

@@ -3,14 +3,6 @@
 
 #define FETCH_LIMIT (10 * USEC_PER_SEC)
 
-static uint16_t find_port(const struct settings *s, const struct member *sender)
-{
-        (void)sender;
-        return s->own->copy_port;
-}
-
-const struct tail_ways mysql_tail = { .port = find_port, .send = work_send_tail };
-
 static enum progress offer(struct agent *a, struct step *s)
 {
         s->notes->details.log_index = a->server->last.version > 0 ? a->server->log_index : NULL;

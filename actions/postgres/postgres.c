@@ -303,7 +303,7 @@ const struct database postgres = {
 
         .grants = work_grants,
         .passwords = &postgres_passwords,
-        .tail = &postgres_tail,
+        .send_tail = work_send_tail,
         .preflight = work_preflight,
         .name_unit = work_name_unit,
         .disown = work_disown,

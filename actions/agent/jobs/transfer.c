@@ -82,13 +82,11 @@ static int set_options(int fd, int silence_sec)
         return set_limit(fd, silence_sec > 0 ? silence_sec : HELLO_SEC);
 }
 
-/* The port may be one that clients try too. Those that say nothing must not hold up the members. */
 static int begin_to_listen(int fd, const struct addrinfo *at)
 {
-        const int on = 1, hello = HELLO_SEC;
+        const int on = 1;
 
         if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) < 0 ||
-            setsockopt(fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, &hello, sizeof(hello)) < 0 ||
             bind(fd, at->ai_addr, at->ai_addrlen) < 0 || listen(fd, SOMAXCONN) < 0)
                 return -errno;
         return 0;
@@ -233,23 +231,26 @@ static bool hears(const struct transfer *t, const char *half)
         return differs == 0;
 }
 
-int transfer_accept(int fd, struct transfer_terms *terms, struct transfer *ret)
+int transfer_admit(int fd, struct transfer_terms *terms, struct transfer *ret)
 {
-        struct pollfd p = { .fd = fd, .events = POLLIN };
-        struct transfer t = { 0 };
+        struct transfer t = { .fd = fd };
 
-        if (poll(&p, 1, WAIT_MSEC) <= 0)
-                return -EAGAIN;
-        t.fd = accept4(fd, NULL, NULL, SOCK_CLOEXEC);
-        if (t.fd >= 0 && set_options(t.fd, terms->silence_sec) == 0 &&
-            accepts_transport(&t, terms) && hears(&t, terms->secret) &&
-            send_all(&t, terms->secret + HALF_SIZE, HALF_SIZE) == 0 &&
-            set_limit(t.fd, terms->silence_sec) == 0) {
+        if (set_options(fd, terms->silence_sec) == 0 && accepts_transport(&t, terms) &&
+            hears(&t, terms->secret) && send_all(&t, terms->secret + HALF_SIZE, HALF_SIZE) == 0 &&
+            set_limit(fd, terms->silence_sec) == 0) {
                 *ret = t;
                 return 0;
         }
         transfer_done(&t);
         return -EAGAIN;
+}
+
+int transfer_accept(int fd, struct transfer_terms *terms, struct transfer *ret)
+{
+        struct pollfd p = { .fd = fd, .events = POLLIN };
+        int connection = poll(&p, 1, WAIT_MSEC) > 0 ? accept4(fd, NULL, NULL, SOCK_CLOEXEC) : -1;
+
+        return connection < 0 ? -EAGAIN : transfer_admit(connection, terms, ret);
 }
 
 int transfer_connect(const char *address, unsigned port, struct transfer_terms *terms,

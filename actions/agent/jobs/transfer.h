@@ -56,6 +56,8 @@ int transfer_test_way(const char *address, unsigned port);
 
 /* Takes a connection of somebody who knows the secret; -EAGAIN if nobody came within a second. */
 int transfer_accept(int fd, struct transfer_terms *terms, struct transfer *ret);
+/* The same for a connection that has been accepted. Takes @fd, on failure too. */
+int transfer_admit(int fd, struct transfer_terms *terms, struct transfer *ret);
 
 /*
  * Connects to whoever listens there. Returns 0, -EKEYREJECTED if that one does not know the secret,

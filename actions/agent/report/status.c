@@ -143,7 +143,7 @@ static struct status status_now(struct agent *a)
         s.facts.needs_rewind = a->needs_rewind;
         s.facts.cloning = a->step && a->step->type == FAILOVER_STEP_CLONE;
         s.facts.replacing = s.facts.cloning && a->step->is_final;
-        s.facts.transfers_tail = a->database->tail && a->disk.state != DISK_HANGS;
+        s.facts.transfers_tail = a->database->send_tail && a->disk.state != DISK_HANGS;
         if (a->step && a->step->type == FAILOVER_STEP_SEND_TAIL)
                 words_print(s.facts.tail_secret, sizeof(s.facts.tail_secret), "%s", a->step->order.secret);
         s.disk = disk_name_of_state(a->disk.state);

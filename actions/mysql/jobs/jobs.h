@@ -87,7 +87,7 @@ work_job work_explain; /* fails with the reason why the server ended */
 work_job work_apply; /* waits until all that was received is applied */
 /* For a frozen standby: starts the applier, and waits for the GTIDs @goal, or with NULL for all that was received. */
 int work_await_applier(struct work *w, MYSQL *m, const char *goal);
-int work_send_tail(struct work *w, const struct transfer *t); /* see struct tail_ways */
+int work_send_tail(struct work *w, const struct transfer *t); /* see struct database */
 work_job work_fetch_tail; /* saves what order.primary has written and this node has not received */
 work_job work_apply_with_tail; /* work_apply(), and then the saved tail */
 work_job work_fetch; /* fetches transactions that only another standby has */

@@ -216,6 +216,7 @@ int work_await_target(struct work *w, PGconn *conn, usec_t *ret_took);
 work_job work_set_spare_wal_aside; /* before a promotion; never fails */
 work_job work_delete_spare_wal; /* what that has set aside */
 work_job work_freeze; /* points it to nobody */
+int work_send_tail(struct work *w, const struct transfer *t); /* see struct database */
 work_job work_fetch_tail; /* writes the WAL that order.primary has behind details->received */
 work_job work_synchronize; /* sets whom commits wait for */
 /* For that job: acknowledges the commits after w->sync_found.lsn for a few seconds. */
@@ -260,4 +261,3 @@ work_job work_preflight; /* tells what the server lacks, and changes nothing */
 work_job work_bootstrap;
 
 extern const struct password_ways postgres_passwords;
-extern const struct tail_ways postgres_tail;

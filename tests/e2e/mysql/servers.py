@@ -43,7 +43,7 @@ class Node(agents.Node):
         super().__init__(world, name)
         self.socket = os.path.join(world.dir, name + ".sock")
         self.bin = None  # a folder of programs in the place of the world's
-        self.copy_port = world.copy_port
+        self.copy_port = agents.free_port()
         self.options = os.path.join(world.dir, name + ".cnf")
         self.address = "127.0.0.%d" % int(name[-1])  # their server_id is made of it
         with open(self.options, "w", encoding="ascii") as f:
@@ -124,7 +124,6 @@ class World(agents.World):
         """@mysql_bin is the folder of MySQL's programs, or empty for MariaDB."""
         self.bin, self.is_mysql = mysql_bin, bool(mysql_bin)
         self.seed = None  # a data directory to copy
-        self.copy_port = agents.free_port()
         self.server_program = mysql_bin + "/mysqld" if self.is_mysql else "mariadbd"
         self.read_only = "super_read_only = ON" if self.is_mysql else "read_only = ON"
         self.duplicate_error = "failed executing transaction" if self.is_mysql else "Duplicate entry"

@@ -132,7 +132,7 @@ static int send_pages(struct work *w, const struct transfer *t, const struct cur
         return send_part(w, t, TRANSFER_DATA, pages, n);
 }
 
-static int send_wal(struct work *w, const struct transfer *t)
+int work_send_tail(struct work *w, const struct transfer *t)
 {
         _cleanup_(freep) struct transfer_part *part = must_alloc(1, sizeof(*part));
         struct cursor c = { 0 };
@@ -159,15 +159,6 @@ static int send_wal(struct work *w, const struct transfer *t)
                 return work_fail(w, "it has less WAL than the standby");
         return send_part(w, t, TRANSFER_END, NULL, 0);
 }
-
-/* The server is down, and the members' firewalls are open for replication. */
-static uint16_t port_of(const struct settings *s, const struct member *sender)
-{
-        (void)s;
-        return sender->port;
-}
-
-const struct tail_ways postgres_tail = { .port = port_of, .send = send_wal };
 
 /* --- The standby */
 
