@@ -108,14 +108,14 @@ static bool take_name(MYSQL *m, const char **text, char ret[static QUOTED_SIZE])
 
         if (*s++ != '`')
                 return false;
-        for (; *s != '`' || *++s == '`'; s++) {
+        for (; s[0] != '`' || s[1] == '`'; s += *s == '`' ? 2 : 1) {
                 if (*s == '\0' || n + 1 == sizeof(name))
                         return false;
                 name[n++] = *s;
         }
         name[n] = '\0';
         sql_quote(m, name, ret, QUOTED_SIZE);
-        *text = s;
+        *text = s + 1;
         return true;
 }
 
@@ -129,8 +129,10 @@ static void find_columns(struct row_writer *r, const char *table)
                 return;
         forget_table(r);
         r->table = must_copy(table, strlen(table));
-        if (!take_name(r->catalog, &table, database) || *table++ != '.' ||
-            !take_name(r->catalog, &table, name) || *table != '\0')
+        if (!take_name(r->catalog, &table, database) || *table != '.')
+                return;
+        table++;
+        if (!take_name(r->catalog, &table, name) || *table != '\0')
                 return;
         (void)snprintf(sql, sizeof(sql), COLUMNS_SQL, database, name);
         if (sql_query(&aside, r->catalog, sql, &r->answer) < 0)

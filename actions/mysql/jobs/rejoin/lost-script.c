@@ -107,7 +107,7 @@ static void find_alterations(struct script *s)
         static const char *const verbs[] = { "ALTER", "DROP", "RENAME", "REPLACE" };
         bool is_comment;
 
-        rewind(s->from);
+        (void)fseek(s->from, 0, SEEK_SET); /* it is a plain file */
         while (read_item(s, &is_comment)) {
                 const char *text = text_of(&s->item);
                 bool alters = false;
@@ -120,7 +120,7 @@ static void find_alterations(struct script *s)
                 s->alterations[s->n_alterations++] =
                         (struct alteration){ ftell(s->from), must_copy(text, s->item.n) };
         }
-        rewind(s->from);
+        (void)fseek(s->from, 0, SEEK_SET); /* likewise */
 }
 
 static bool is_in_name(char c)
@@ -146,8 +146,8 @@ static bool is_altered_later(const struct script *s, const char *table)
                 return true;
         name += strlen("`.`");
         (void)snprintf(word, sizeof(word), "%.*s", (int)strcspn(name, "\n") - 1, name);
-        for (size_t i = s->n_alterations; i-- > 0 && s->alterations[i].at >= ftell(s->from);)
-                if (has_word(s->alterations[i].text, word))
+        for (size_t i = s->n_alterations; i > 0 && s->alterations[i - 1].at >= ftell(s->from); i--)
+                if (has_word(s->alterations[i - 1].text, word))
                         return true;
         return false;
 }
