@@ -159,6 +159,9 @@ def test_old_primary_is_left_alone_until_its_rows_are_kept(w):
         done = a1.run("rejoin", 2, ok=False, primary=two.member())
         assert done["diverged"] and '"failoverctl clone' in done["error"] and str(obstacle) in done["error"], done
         equal(one.sql("SELECT id FROM t"), "1000")
+    os.chmod(os.path.dirname(one.data), 0o500)  # like a mount point, the directory cannot be put aside
+    assert "keep_diverged = false" in a1.run("clone", 2, ok=False, primary=two.member())["error"]
+    os.chmod(os.path.dirname(one.data), 0o700)
     obstacle.unlink()
     a1.run("rejoin", 2, primary=two.member())
     assert not copies(a1) and "INSERT INTO public.t (id) VALUES (1000);" in give_back(one, two)

@@ -163,6 +163,21 @@ static int take_place(struct work *w, const struct place *p)
         return place_take(w, p, parts_settle);
 }
 
+/* A repair gets here only with the rows kept. An operator's clone keeps the old directory instead, if that can be moved. */
+static int keep_rows(struct work *w, struct source *s, const struct place *p)
+{
+        if (lost_keep(w, s) < 0) {
+                work_log("warning", "cannot save the lost rows as SQL: %s", w->error);
+                if (p->stays && w->settings->keep_diverged)
+                        return work_fail(w,
+                                         "neither the lost rows nor %.100s can be kept, because it cannot be renamed; "
+                                         "copy it elsewhere, and clone with keep_diverged = false",
+                                         p->data);
+        }
+        w->error[0] = '\0';
+        return 0;
+}
+
 int work_clone_copy(struct work *w)
 {
         _cleanup_(source_done)
@@ -199,12 +214,11 @@ int work_clone_copy(struct work *w)
                 r = work_keep_servers_out(w);
         if (r < 0)
                 return r;
-        /* A repair gets here only with the rows kept. An operator's clone keeps the old directory. */
-        if (lost_keep(w, &s) < 0)
-                work_log("warning", "cannot save the lost rows as SQL: %s", w->error);
-        w->error[0] = '\0';
-        survey_keep_drops(w);
-        r = archive_save(w, &s);
+        r = keep_rows(w, &s, &p);
+        if (r == 0) {
+                survey_keep_drops(w);
+                r = archive_save(w, &s);
+        }
         if (r == 0) {
                 w->found->from_backup = backup_restore(w, &s, &p, &parts);
                 r = make(w, &p, &parts, &s, &o);
