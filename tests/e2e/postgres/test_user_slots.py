@@ -6,7 +6,7 @@ import signal
 
 import pytest
 
-from expect import LIMIT, check, equal, kill_pids, run, wait_for
+from expect import LIMIT, check, equal, run, wait_for
 from harness.labs import shared_lab
 from lab import PORT, SERVICE, VIP, Lab
 from pairlab import Journal, firewall, fit_pair
@@ -145,9 +145,10 @@ def test_rewound_and_cloned_nodes_have_their_copies_at_once(lab):
     firewall(new, "input tcp sport %d drop" % PORT)
     old.sql("SELECT pg_logical_emit_message(true, '', 'only here')")
     journal = Journal(old)
-    kill_pids([old.postmaster()])
+    old.die()
     wait_for("the failover", new.has_address, poll=0.1)
     firewall(new)
+    old.boot()
     journal.wait("rewinding to")
     journal.wait("rejoin done")
     check(slots(old).get("archive"), "after the rewind: %s" % slots(old))
