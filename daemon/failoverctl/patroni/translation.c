@@ -131,7 +131,7 @@ static const struct rule rules[] = {
 
         /* Slots. */
         { "slots.*",                 NOTE_CHANGED, "this slot follows the master as any physical slot does, but is not made again if you drop it", NULL },
-        { "@(ignore_slots|member_slots_ttl)", NOTE_DROPPED, "failoverd drops only its own slots; it limits them all by max_slot_wal_keep_size", NULL },
+        { "@(ignore_slots|member_slots_ttl)", NOTE_DROPPED, "failoverd drops and limits only its own slots", NULL },
         { PG "use_slots",            SAME, is_set },
         { PG "use_slots",            NOTE_CHANGED, "failoverd always uses slots", NULL },
 
