@@ -40,6 +40,13 @@ static inline struct failover_report primary(uint64_t epoch, uint64_t lsn)
         return r;
 }
 
+/* The agents can transfer the end of a log, as the built-in ones do. Otherwise a crash is worth a recovery. */
+static inline void let_logs_follow(struct failover_view *v)
+{
+        for (node_id id = 1; id <= MEMBERS_MAX; id++)
+                v->reports[id].facts.transfers_tail = true;
+}
+
 static inline void look(struct world *w)
 {
         failover_step(w->f, &(struct failover_event){ .type = FAILOVER_EVENT_VIEW }, &w->view,

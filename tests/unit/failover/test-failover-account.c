@@ -444,6 +444,7 @@ static void trouble_with_closing_is_not_the_reason_for_it(void **state)
 
         (void)state;
         make_master(&w);
+        let_logs_follow(&w.view);
         w.view.reports[1].database = FAILOVER_DATABASE_DOWN;
         look(&w);
         end_step(&w, FAILOVER_STEP_ADDRESS_REMOVE, false, 0);

@@ -389,6 +389,7 @@ static void crashed_database_moves_when_another_can_take_over(void **state)
 
         (void)state;
         make_master(&w);
+        let_logs_follow(&w.view);
         w.view.reports[1].database = FAILOVER_DATABASE_CRASHED;
         look(&w);
         assert_int_equal(failover_state(w.f), FAILOVER_DEMOTING);
@@ -417,6 +418,7 @@ static void crashed_database_waits_for_a_test_of_the_store(void **state)
         for (int works = 0; works < 2; works++) {
                 make_master(&w);
                 w.view.is_store_doubted = true;
+                let_logs_follow(&w.view);
                 w.view.reports[1].database = FAILOVER_DATABASE_CRASHED;
                 look(&w);
                 assert_int_equal(failover_state(w.f), FAILOVER_MASTER);
@@ -577,6 +579,7 @@ static void database_that_was_restarted_in_a_pause_has_a_moment_to_be_seen(void 
         (void)state;
         make_master(&w);
         w.view.paused = true;
+        let_logs_follow(&w.view);
         w.view.reports[1].database = FAILOVER_DATABASE_DOWN;
         look(&w);
         w.view.now.usec += 10 * USEC_PER_SEC;
@@ -771,6 +774,7 @@ static void long_recovery_gives_way_to_one_that_has_everything(void **state)
 
         (void)state;
         make_recovering_master(&w, 5000);
+        let_logs_follow(&w.view);
         w.view.reports[1].facts.crashed_at = 1;
         look(&w);
         assert_int_equal(failover_state(w.f), FAILOVER_DEMOTING);
@@ -940,6 +944,7 @@ static void crash_ends_the_wait_for_the_target(void **state)
         w.view.order = (struct failover_order){ FAILOVER_ORDER_SWITCHOVER, 20, 2, 100, false, false };
         look(&w);
         end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 0);
+        let_logs_follow(&w.view);
         w.view.reports[1].database = FAILOVER_DATABASE_CRASHED;
         look(&w);
         assert_int_equal(failover_state(w.f), FAILOVER_DEMOTING);

@@ -102,6 +102,7 @@ static void a_crash_is_answered_at_once(void **state)
         uint64_t step = prepare(&w);
 
         (void)state;
+        let_logs_follow(&w.view);
         w.view.reports[1].database = FAILOVER_DATABASE_CRASHED;
         look(&w);
         assert_int_equal(failover_state(w.f), FAILOVER_DEMOTING);

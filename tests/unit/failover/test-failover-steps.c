@@ -204,6 +204,7 @@ static void a_database_that_has_failed_in_a_pause_gives_way_a_second_after_it(vo
                       stop_database(t->own, FAILOVER_DATABASE_CRASHED),
                       t->own->role = FAILOVER_ROLE_STANDBY),
                  5 * SEC);
+        let_logs_follow(&t->view);
         t->view.paused = false;
         assert_int_equal(idle_time(t), SEC);
         assert_state(t, FAILOVER_DEMOTING);

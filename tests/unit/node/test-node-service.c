@@ -659,8 +659,12 @@ static void database_that_fails_moves_within_its_lease(void **state)
 
         (void)state;
         start_databases(&b);
+        b.machines[1].status.facts.transfers_tail = b.machines[2].status.facts.transfers_tail = true;
+        say_status(&b, 2);
+        bench_wait(&b, BENCH_RENEW);
         b.machines[1].status.state = FAILOVER_DATABASE_CRASHED;
         b.machines[1].status.writable = false;
+        memcpy(b.machines[1].status.facts.tail_secret, "secret", sizeof("secret"));
         say_status(&b, 1);
         bench_wait(&b, BENCH_RENEW);
         assert_int_equal(bench_view(&b, 2).state, FAILOVER_MASTER);
