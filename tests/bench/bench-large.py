@@ -13,7 +13,8 @@ The columns are medians, in seconds unless they say otherwise:
   protected  from the event until the service would survive the next one; a dead machine boots when clients write again
   lost       acknowledged commits that are missing afterwards, in all rounds
 
-Below a row are the steps of the change of master that clients waited for, in the round with the median outage."""
+Below a row are "outage" and "protected" of each round, and the steps of the change of master that clients waited for,
+in the round with the median outage."""
 
 import contextlib
 import re
@@ -125,6 +126,8 @@ def report(labels, rounds):
     print(ROW % (*labels, median("dirty", "%d"), median("tps", "%d"), median("outage", "%.2f"),
                  median("vip", "%.2f"), median("history", "%.2f"), median("other", "%.2f"),
                  median("protected", "%.1f"), sum(found["lost"] for found in rounds)))
+    if len(rounds) > 1:
+        print("    rounds: " + ", ".join("%(outage).2f and %(protected).1f" % found for found in rounds))
     steps = sorted(rounds, key=lambda found: found["outage"])[len(rounds) // 2]["steps"]
     if steps:
         print("    " + ", ".join("%s %.2f" % (step["name"], step["took_ms"] / 1000) for step in steps
