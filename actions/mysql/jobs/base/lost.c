@@ -5,56 +5,12 @@
 #include "actions/mysql/jobs/base/base.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
-#include <string.h>
-#include <sys/mman.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "actions/mysql/formats/formats.h"
 #include "election/base/cleanup.h"
-#include "election/base/memory.h"
-#include "system/files.h"
-#include "system/io.h"
 
-enum {
-        MAGIC = 0xfe, /* the first byte; an encrypted file of MySQL's has another one */
-        FILES_MAX = 100000,
-};
-
-struct file {
-        char path[PATH_SIZE];
-        const uint8_t *bytes;
-        size_t n;
-};
-
-static void file_close(struct file *f)
-{
-        if (f->n > 0)
-                (void)munmap((void *)(uintptr_t)f->bytes, f->n); /* was mapped */
-        f->n = 0;
-}
-
-static int file_open(const char *path, struct file *ret)
-{
-        _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC);
-        struct stat st;
-        void *bytes;
-
-        *ret = (struct file){ 0 };
-        if (fd < 0 || fstat(fd, &st) < 0)
-                return -errno;
-        snprintf(ret->path, sizeof(ret->path), "%s", path);
-        if (st.st_size <= LOG_MAGIC_SIZE)
-                return 0;
-        bytes = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_SHARED, fd, 0);
-        if (bytes == MAP_FAILED)
-                return -errno;
-        ret->bytes = bytes;
-        ret->n = (size_t)st.st_size;
-        return 0;
-}
+enum { MAGIC = 0xfe }; /* the first byte; an encrypted file of MySQL's has another one */
 
 /* --- Transactions */
 
@@ -79,38 +35,8 @@ static bool is_in(const struct gtid_set *set, const struct gtid_range *r)
 
 /* --- Files */
 
-/* The names in the index, the last file first. Release them with free(). */
-static int read_index(const struct log_place *log, char **ret_text, char ***ret, size_t *ret_n)
-{
-        _cleanup_(freep) char *text = NULL;
-        _cleanup_(freep) char **names = must_alloc(FILES_MAX, sizeof(*names));
-        char *rest, *line;
-        size_t n = 0;
-
-        TRY(file_read(log->index, &text));
-        rest = text;
-        while ((line = strsep(&rest, "\n")) && n < FILES_MAX)
-                if (*line != '\0')
-                        names[n++] = line;
-        *ret_text = TAKE_PTR(text);
-        *ret = TAKE_PTR(names);
-        *ret_n = n;
-        return 0;
-}
-
-static int open_named(const struct log_place *log, const char *name, struct file *ret)
-{
-        char path[PATH_SIZE];
-
-        if (name[0] == '/')
-                snprintf(path, sizeof(path), "%s", name);
-        else
-                snprintf(path, sizeof(path), "%.*s/%.100s", PATH_MAX_GIVEN, log->data_dir, name);
-        return file_open(path, ret);
-}
-
 /* All transactions up to the end of @f. */
-static int read_state(const struct file *f, struct gtid_set *ret)
+static int read_state(const struct log_file *f, struct gtid_set *ret)
 {
         struct gtid_range last = { 0 }, gtid;
         enum gtid_kind family = GTID_NONE;
@@ -149,15 +75,13 @@ static int read_state(const struct file *f, struct gtid_set *ret)
 
 int lost_read_log(const struct log_place *log, struct gtid_set *ret)
 {
-        _cleanup_(freep) char *text = NULL;
-        _cleanup_(freep) char **names = NULL;
-        _cleanup_(file_close) struct file f = { 0 };
-        size_t n;
+        _cleanup_(log_files_done) struct log_files files = { 0 };
+        _cleanup_(log_file_close) struct log_file f = { 0 };
 
-        TRY(read_index(log, &text, &names, &n));
-        if (n == 0)
+        TRY(log_files_list(log, &files));
+        if (files.n == 0)
                 return -ENOENT;
-        TRY(open_named(log, names[n - 1], &f));
+        TRY(log_files_open(&files, files.n - 1, &f));
         return read_state(&f, ret);
 }
 
@@ -172,7 +96,7 @@ int lost_find(const struct log_place *log, const struct gtid_set *theirs, struct
 }
 
 /* Whether some of @lost may be in the files before @f. */
-static bool goes_back(const struct file *f, const struct gtid_set *lost)
+static bool goes_back(const struct log_file *f, const struct gtid_set *lost)
 {
         struct gtid_set before = { 0 };
         size_t at = LOG_MAGIC_SIZE;
@@ -190,7 +114,7 @@ static bool goes_back(const struct file *f, const struct gtid_set *lost)
         return before.partial;
 }
 
-static int take_runs(const struct file *f, const struct gtid_set *lost,
+static int take_runs(const struct log_file *f, const struct gtid_set *lost,
                      int (*take)(const struct lost_run *run, void *userdata), void *userdata)
 {
         struct lost_run run = { 0 };
@@ -219,34 +143,31 @@ static int take_runs(const struct file *f, const struct gtid_set *lost,
 
 bool lost_is_purged(const struct log_place *log, const struct gtid_set *lost)
 {
-        _cleanup_(freep) char *text = NULL;
-        _cleanup_(freep) char **names = NULL;
-        _cleanup_(file_close) struct file f = { 0 };
-        size_t n = 0;
+        _cleanup_(log_files_done) struct log_files files = { 0 };
+        _cleanup_(log_file_close) struct log_file f = { 0 };
 
-        return read_index(log, &text, &names, &n) < 0 || n == 0 ||
-               open_named(log, names[0], &f) < 0 || goes_back(&f, lost);
+        return log_files_list(log, &files) < 0 || files.n == 0 ||
+               log_files_open(&files, 0, &f) < 0 || goes_back(&f, lost);
 }
 
 int lost_each(const struct log_place *log, const struct gtid_set *lost,
               int (*take)(const struct lost_run *run, void *userdata), void *userdata)
 {
-        _cleanup_(freep) char *text = NULL;
-        _cleanup_(freep) char **names = NULL;
-        size_t n = 0, first;
+        _cleanup_(log_files_done) struct log_files files = { 0 };
+        size_t first;
 
-        TRY(read_index(log, &text, &names, &n));
-        for (first = n; first > 0; first--) {
-                _cleanup_(file_close) struct file f = { 0 };
+        TRY(log_files_list(log, &files));
+        for (first = files.n; first > 0; first--) {
+                _cleanup_(log_file_close) struct log_file f = { 0 };
 
-                TRY(open_named(log, names[first - 1], &f));
+                TRY(log_files_open(&files, first - 1, &f));
                 if (!goes_back(&f, lost))
                         break;
         }
-        for (size_t i = first > 0 ? first - 1 : 0; i < n; i++) {
-                _cleanup_(file_close) struct file f = { 0 };
+        for (size_t i = first > 0 ? first - 1 : 0; i < files.n; i++) {
+                _cleanup_(log_file_close) struct log_file f = { 0 };
 
-                TRY(open_named(log, names[i], &f));
+                TRY(log_files_open(&files, i, &f));
                 TRY(take_runs(&f, lost, take, userdata));
         }
         return 0;
@@ -254,21 +175,21 @@ int lost_each(const struct log_place *log, const struct gtid_set *lost,
 
 int lost_read_before(const struct lost_run *run, struct gtid_set *ret)
 {
-        _cleanup_(file_close) struct file f = { 0 };
+        _cleanup_(log_file_close) struct log_file f = { 0 };
 
-        TRY(file_open(run->path, &f));
+        TRY(log_file_open(run->path, &f));
         if (run->begin > f.n)
                 return -EBADMSG;
-        return read_state(&(struct file){ .bytes = f.bytes, .n = run->begin }, ret);
+        return read_state(&(struct log_file){ .bytes = f.bytes, .n = run->begin }, ret);
 }
 
 int lost_each_event(const struct lost_run *run, int (*take)(struct log_event *e, void *userdata),
                     void *userdata)
 {
-        _cleanup_(file_close) struct file f = { 0 };
+        _cleanup_(log_file_close) struct log_file f = { 0 };
         struct log_event e;
 
-        TRY(file_open(run->path, &f));
+        TRY(log_file_open(run->path, &f));
         for (size_t at = run->begin; at < run->end;)
                 TRY(log_event_next(f.bytes, f.n, &at, &e) ? take(&e, userdata) : -EBADMSG);
         return 0;
