@@ -40,8 +40,7 @@ static void answer(struct agent *a, const char *in_recovery, const char *lsn, ui
 static void primary_stays_one_whatever_answers_late(void **state)
 {
         struct server server = { 0 };
-        struct agent a = { .server = &server,
-                           .tasks = { { .kind = &crash_task }, { .kind = &last_commit_task } } };
+        struct agent a = { .server = &server, .tasks = { { .kind = &crash_task } } };
 
         (void)state;
         answer(&a, "t", "0/10", 100);
@@ -64,8 +63,7 @@ static void primary_stays_one_whatever_answers_late(void **state)
 static void later_question_counts(void **state)
 {
         struct server server = { 0 };
-        struct agent a = { .server = &server,
-                           .tasks = { { .kind = &crash_task }, { .kind = &last_commit_task } } };
+        struct agent a = { .server = &server, .tasks = { { .kind = &crash_task } } };
 
         (void)state;
         answer(&a, "t", "0/20", 200);
