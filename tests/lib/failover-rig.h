@@ -43,7 +43,7 @@ static inline struct failover_report primary(uint64_t epoch, uint64_t lsn)
 /* The agents can transfer the end of a log, as the built-in ones do. Otherwise a crash is worth a recovery. */
 static inline void let_logs_follow(struct failover_view *v)
 {
-        for (node_id id = 1; id <= MEMBERS_MAX; id++)
+        for (unsigned id = 1; id <= MEMBERS_MAX; id++)
                 v->reports[id].facts.transfers_tail = true;
 }
 
