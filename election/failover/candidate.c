@@ -152,6 +152,15 @@ static bool was_no_failure(const struct failover *f, const struct failover_view 
                (last->known && last->drained && last->facts.clean);
 }
 
+/* A sound master that is back may have what its log has not: unlogged tables, and logical slots. */
+static bool has_just_given_its_log(const struct failover *f, const struct failover_view *v)
+{
+        const struct failover_report *last = &v->reports[v->holder];
+
+        return f->tail.was_behind && rank_is_fresh(&f->config, v, v->holder) && !last->drained &&
+               !failover_cause_is_fault(last->yielded);
+}
+
 /*
  * Then the last master is likely to come back, with writes that are missing here: so it is waited for. One that fails
  * while its standby looks on takes a moment's writes along, and is not.
@@ -162,8 +171,8 @@ static bool last_master_may_return(struct failover *f, const struct failover_vie
 
         if (v->holder == NODE_NOBODY || v->holder == f->config.self ||
             v->reports[v->holder].database == FAILOVER_DATABASE_ABSENT ||
-            !rank_is_behind_record(v, f->config.self) || !was_no_failure(f, v) || has_returned_with_less(f, v) ||
-            instant_reached(limit, v->now))
+            (!rank_is_behind_record(v, f->config.self) && !has_just_given_its_log(f, v)) || !was_no_failure(f, v) ||
+            has_returned_with_less(f, v) || instant_reached(limit, v->now))
                 return false;
         set_waits(f, "for", v->holder, ", the last master, which has more data");
         f->wake = instant_earlier(f->wake, limit);

@@ -283,6 +283,7 @@ struct failover_tail {
         bool has_stopped, has_offered; /* as the last master */
         bool was_expected; /* as a standby: the last master was there to offer it */
         char tried[FACT_TEXT_SIZE]; /* the secret of the last offer that was taken up */
+        bool was_behind; /* the last master's recorded position, when it did that */
         bool is_taken;
 };
 

@@ -96,6 +96,7 @@ static bool fetch(struct failover *f, const struct failover_view *v)
                 care_run(f, v, FAILOVER_STEP_FREEZE, FAILOVER_FREEZE_LIMIT, NODE_NOBODY);
                 return true;
         }
+        f->tail.was_behind |= rank_is_behind_record(v, f->config.self);
         memcpy(f->tail.tried, secret, sizeof(f->tail.tried));
         care_run(f, v, FAILOVER_STEP_FETCH_TAIL, TRANSFER_LIMIT, v->holder);
         return true;

@@ -192,6 +192,19 @@ def test_a_standby_that_is_started_first_waits_for_the_master(lab):
     check_kept(lab, master)
 
 
+def test_a_standby_that_lacks_commits_waits_although_it_could_fetch_them(lab):
+    master, standby = pair_with_table(lab, "recovery_timeout = 0s")
+    power_off(standby)
+    master.sql("INSERT INTO ledger (n) SELECT coalesce(min(n), 0) - 1 FROM ledger")
+    for node in master, lab.witness:
+        power_off(node)
+    for node in lab.witness, standby:
+        node.boot()
+    wait_until_told(standby, "waits for %s, the last master, which has more data" % master.name, "status")
+    master.boot()
+    check_kept(lab, master)
+
+
 def test_a_master_that_is_not_back_in_time_is_replaced(lab):
     master, standby = pair_with_table(lab, "recovery_timeout = 2s")
     power_off(master)

@@ -175,6 +175,31 @@ static void nothing_is_awaited_where_nothing_can_come(void **state)
         }
 }
 
+/* All nodes were stopped, db2 last. It is back after 40 s, and has yet to start its database. */
+static void a_sound_master_that_returns_does_not_lose_its_place_by_its_offer(void **state)
+{
+        (void)state;
+        for (int is_leaving = 0; is_leaving < 2; is_leaving++) {
+                struct world w;
+
+                setup(&w);
+                w.view.reports[1] = standby(NODE_NOBODY, 4900);
+                free_lease(&w, 2);
+                look(&w);
+                freeze(&w);
+                w.view.reports[2] = crashed();
+                w.view.reports[2].yielded = FAILOVER_CAUSE_NONE;
+                w.view.reports[2].drained = is_leaving;
+                free_lease(&w, 2);
+                offer(&w);
+                pass(&w, 40 * USEC_PER_SEC);
+                w.view.reports[1].position.lsn = 5000;
+                end_step(&w, FAILOVER_STEP_FETCH_TAIL, true, 5000);
+                assert_int_equal(seconds_until_it_campaigns(&w), is_leaving ? 0 : 20);
+                failover_free(w.f);
+        }
+}
+
 static enum failover_certainty certainty_after(bool ok, const char *unflushed)
 {
         enum failover_certainty certainty;
@@ -272,6 +297,7 @@ int main(void)
                 cmocka_unit_test(an_offer_that_never_comes_is_a_failed_transfer),
                 cmocka_unit_test(nobody_waits_for_a_machine_that_has_gone_silent),
                 cmocka_unit_test(nothing_is_awaited_where_nothing_can_come),
+                cmocka_unit_test(a_sound_master_that_returns_does_not_lose_its_place_by_its_offer),
                 cmocka_unit_test(only_a_whole_log_of_flushed_commits_rules_out_a_loss),
                 cmocka_unit_test(the_last_master_offers_once_and_then_recovers),
                 cmocka_unit_test(the_offer_ends_when_the_lease_is_taken),
