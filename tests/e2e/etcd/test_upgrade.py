@@ -4,7 +4,7 @@ import signal
 
 from earlier import build_of
 from etcdlab import PostgresLab
-from expect import kill_pids, now, wait_for
+from expect import now, wait_for
 from observer import PATIENT, Observer, whole_again
 from pairlab import fit_pair
 from upgrade.test_mixed import replace
@@ -23,8 +23,9 @@ def test_old_and_new_members_are_one_cluster(build, sandbox):
         for _ in range(2):  # from old to new, and back
             lab.outlast_lease()
             master, other = fit_pair(lab)
-            kill_pids([master.postmaster()])
+            master.die()  # after a mere crash, a master whose log cannot follow would recover in place
             wait_for("a failover", other.is_primary, poll=0.1)
+            master.boot()
         lab.wait_whole()
         replace(lab, primary, build, signal.SIGTERM)
         assert lab.wait_whole()[0] is primary
