@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from expect import check, equal, kill_pids, wait_for
+from expect import check, equal, wait_for
 from harness.labs import shared_lab
 from lab import SERVICE, VIP
 from page import browser
@@ -208,9 +208,10 @@ def test_a_failover_opens_into_its_steps_and_losses(lab):
     page.sees(".facts .master", master.name)
     firewall(standby, "input tcp sport 5432 drop")
     master.sql("INSERT INTO ledger (n) VALUES (%d)" % time.time_ns())
-    kill_pids([master.postmaster()])
+    master.die()
     page.sees(".facts .master", standby.name)
     firewall(standby)
+    master.boot()
     page.click("#history summary", "Failover to " + standby.name, until="#history [open]")
     steps = page.sees(".steps", "Acquire lease", "Promote " + standby.name, "Address add")
     check(re.search(r"Promote \w+\s+[\d.]+ m?s", steps), steps)
