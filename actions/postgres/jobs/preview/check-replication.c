@@ -114,7 +114,7 @@ int check_archive(struct preview *p)
                 p, PREVIEW_WARNING,
                 "SELECT format('%s receives WAL, and cannot go on with the new version', application_name),"
                 " 'after the upgrade, set it up again from a new backup' FROM pg_stat_replication r"
-                " JOIN pg_stat_activity a USING (pid, application_name) WHERE datid IS NULL AND r.state <> 'backup'"
+                " JOIN pg_stat_activity a USING (pid, application_name) WHERE datid IS NULL AND r.state IN ('catchup', 'streaming')"
                 " AND pid NOT IN (SELECT active_pid FROM pg_replication_slots WHERE slot_name ~ '^failoverd_' AND active)"));
         TRY(work_ask(
                 p->work, p->old,
