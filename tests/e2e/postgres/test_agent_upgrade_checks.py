@@ -288,7 +288,8 @@ def test_what_only_some_sessions_and_others_depend_on(lab):
     command = [BIN + "/pg_receivewal", "-h", lab.dir, "-p", str(one.port), "-D", own_folder(lab.dir + "/received")]
     with subprocess.Popen(one.inside(*command), cwd="/") as receiver:
         try:
-            wait_for("the receiver", lambda: one.sql("SELECT count(*) FROM pg_stat_replication") == "2")
+            wait_for("the receiver", lambda: one.sql("SELECT count(*) FROM pg_stat_replication"
+                                                     " WHERE state = 'streaming'") == "2")
             answer = ask(one)
         finally:
             receiver.kill()
