@@ -45,6 +45,7 @@ archives = $(foreach room,$(1),$(call archive,$(room)))
 
 AGENTS := $(DATABASES:%=failoverd-%) failoverd-cloud failoverd-fence
 PROGRAMS := failoverd failoverctl $(AGENTS)
+GROUP_COMMIT := failoverd-group-commit.so
 MAIN_failoverd   := daemon
 MAIN_failoverctl := failoverctl
 LINK_failoverd   := $(LIBS_daemon) $(LIBS_netlink) $(LIBS_conf) $(LIBS_gossip)
@@ -64,7 +65,7 @@ UNIT_SOURCES := $(wildcard tests/unit/*/test-*.c)
 UNIT := $(addprefix $(BUILD)/unit/,$(basename $(notdir $(UNIT_SOURCES))))
 
 .PHONY: all everything check check-rest check-all check-changed check-release test demo demo-cloud deps clean help install unit lint
-all: $(addprefix $(BUILD)/,$(PROGRAMS))
+all: $(addprefix $(BUILD)/,$(PROGRAMS) $(GROUP_COMMIT))
 
 rooms_below = $(filter $(1)/%,$(foreach room,$(ROOMS),$(ROOM_$(room))))
 c_files_below = $(wildcard $(1)/*.c) $(foreach folder,$(wildcard $(1)/*/.),$(call c_files_below,$(folder:/.=)))
@@ -87,6 +88,13 @@ $(BUILD)/$(1): $(BUILD)/$(ROOM_$(MAIN_$(1)))/main.o $(BUILD)/commit.o $(call arc
 	$$(Q)chmod 755 $$@.new && mv $$@.new $$@
 endef
 $(foreach program,$(PROGRAMS),$(eval $(call program_rules,$(program))))
+
+# MariaDB and MySQL load this, so it is built without sanitizers.
+$(BUILD)/$(GROUP_COMMIT): $(ROOM_preload)/group-commit.c
+	@mkdir -p $(@D)
+	@echo "  LD   $@"
+	$(Q)$(CC) $(CPPFLAGS) $(filter-out -fsanitize%,$(CFLAGS) $(LDFLAGS)) -shared -fPIC -o $@.new $< -ldl -lpthread
+	$(Q)chmod 644 $@.new && mv $@.new $@
 
 $(BUILD)/%.o: %.c
 	@mkdir -p $(@D)
@@ -162,6 +170,8 @@ install: all
 	install -D -m 755 $(BUILD)/failoverctl $(DESTDIR)$(PREFIX)/bin/failoverctl
 	install -d $(DESTDIR)$(PREFIX)/libexec/failoverd
 	install -m 755 $(AGENTS:%=$(BUILD)/%) $(DESTDIR)$(PREFIX)/libexec/failoverd/
+	install -D -m 644 -t $(DESTDIR)$(PREFIX)/lib/failoverd $(BUILD)/$(GROUP_COMMIT)
+	ln -sf ../../lib/failoverd/$(GROUP_COMMIT) $(DESTDIR)$(PREFIX)/libexec/failoverd/
 	install -d $(addprefix $(DESTDIR)$(PREFIX)/share/,man/man1 man/man5 man/man8 bash-completion/completions)
 	install -m 644 $(BUILD)/manual/failoverctl.1 $(DESTDIR)$(PREFIX)/share/man/man1/
 	install -m 644 $(BUILD)/manual/failoverd.conf.5 $(DESTDIR)$(PREFIX)/share/man/man5/

@@ -408,11 +408,19 @@ static const struct block_rule *rule_for(const struct conf_section *section)
         return &rules[section->is_database ? N_RULES - 1 : 0];
 }
 
+/* No reload adds or removes a database, so none may change the replication that follows from it. */
+static bool follows_the_database(const struct conf_option *o, const void *now, const void *next)
+{
+        return o->type == &type_replication &&
+               conf_service_can_be_synchronous(now) != conf_service_can_be_synchronous(next);
+}
+
 static void compare_block(const struct pair *p)
 {
         for (const struct conf_option *o = NULL;
              p->section && (o = conf_option_next(p->section, o));)
-                compare_option(p, o, o->effect);
+                if (!follows_the_database(o, p->a, p->b))
+                        compare_option(p, o, o->effect);
         for (const struct block_rule *rule = rules; rule < rules + N_RULES; rule++) {
                 for (size_t i = 0; i < conf_n_sections; i++) {
                         const struct conf_section *inner = &conf_sections[i];
@@ -423,12 +431,19 @@ static void compare_block(const struct pair *p)
         }
 }
 
+static void take_option(const struct conf_option *o, void *now, void *next)
+{
+        memory_swap(conf_option_field(o, now), conf_option_field(o, next), o->type->size);
+        if (o->type == &type_replication)
+                ((struct conf_service *)now)->is_sync_by_default =
+                        ((const struct conf_service *)next)->is_sync_by_default;
+}
+
 static void take_block(const struct conf_section *section, void *now, void *next)
 {
         for (const struct conf_option *o = NULL; section && (o = conf_option_next(section, o));)
-                if (o->effect == BY_RELOAD)
-                        memory_swap(conf_option_field(o, now), conf_option_field(o, next),
-                                    o->type->size);
+                if (o->effect == BY_RELOAD && !follows_the_database(o, now, next))
+                        take_option(o, now, next);
         for (size_t i = 0; i < conf_n_sections; i++) {
                 const struct conf_section *inner = &conf_sections[i];
                 const struct block_rule *rule = rule_for(inner);

@@ -8,7 +8,6 @@
 
 #include "election/base/charset.h"
 #include "election/base/memory.h"
-#include "election/base/typography.h"
 
 /* Cutting is meant: both texts are for people. */
 static void fill(struct conf_complaint *c, const char *file, unsigned line, const char *format,
@@ -44,9 +43,7 @@ void conf_warn(struct conf *conf, const char *file, unsigned line, const char *f
 /* What cannot be seen is written as its number. */
 static bool is_hidden(uint32_t code)
 {
-        uint32_t plain = typography_plain(code);
-
-        return code < ' ' || code == 0x7f || (plain != code && (plain == 0 || plain == ' '));
+        return code < ' ' || code == 0x7f || character_is_invisible(code);
 }
 
 const char *quoted(const char *value, char ret[static QUOTED_SIZE])

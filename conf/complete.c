@@ -211,6 +211,10 @@ int complete_service(const struct loading *l, void *block)
                 s->renew = s->ttl / RENEW_PART_OF_TTL;
         if (s->reads_from[0] != '\0' && !places_find(l->places, s, "fencing"))
                 s->fencing = CONF_FENCING_OFF;
+        s->is_sync_by_default = !places_find(l->places, s, "replication") &&
+                                conf_service_can_be_synchronous(s);
+        if (s->is_sync_by_default)
+                s->replication = CONF_SYNC;
         complete_demotion(l, s);
         return complete_holders(l, s);
 }

@@ -135,6 +135,8 @@ struct conf_cluster {
         enum conf_profile profile;
         usec_t heartbeat;
         usec_t election_timeout; /* E: attempts begin at random between E and 2 E */
+        bool trusted_network; /* the cluster does not close itself */
+        usec_t closing_delay;
         struct conf_member *members[MEMBERS_MAX]; /* ascending by id */
         size_t n_members;
 };
@@ -324,6 +326,7 @@ struct conf_service {
         unsigned max_switchover_transactions;
         uint64_t max_switchover_lag; /* bytes */
         enum conf_replication replication;
+        bool is_sync_by_default; /* the files do not name a mode, and the database can do it */
         struct conf_standbys sync_standbys;
         enum conf_sync_site sync_site;
         unsigned priority; /* of this node for this service, higher is preferred */
@@ -358,6 +361,12 @@ struct conf_service {
         struct conf_vip *vips[CONF_VIPS_MAX];
         size_t n_vips;
 };
+
+/* Only our own agents can make commits wait for a standby. */
+static inline bool conf_service_can_be_synchronous(const struct conf_service *s)
+{
+        return s->database && conf_database_is_ours(s->database);
+}
 
 /* Whether it has something that the kernel's gate could guard. */
 static inline bool conf_service_can_be_gated(const struct conf_service *s)
@@ -402,8 +411,31 @@ enum conf_need {
         CONF_OPTIONAL,
 };
 
+/* In the order of type_tls_use's words. */
+enum conf_tls_use {
+        CONF_TLS_OFF,
+        CONF_TLS_ON,
+        CONF_TLS_AUTO, /* the stage decides */
+};
+
+/* On the way from a cluster that trusts its network to a closed one. The numbers are a format. */
+enum conf_stage {
+        CONF_OPEN, /* it has only the protection that was configured */
+        CONF_CERTIFYING, /* members get certificates, and use TLS where they can */
+        CONF_AUTHENTICATING, /* members need TLS, clients need credentials, and gossip has a key */
+        CONF_CLOSED, /* clients need TLS too */
+        CONF_STAGES,
+};
+
+extern const char *const conf_stage_names[CONF_STAGES];
+
+#define CONF_STAGE_FILE "stage" /* in data_dir */
+
 struct conf_tls {
-        bool enabled;
+        enum conf_tls_use enabled;
+        /* These two are no options: see conf_recall_stage(). */
+        enum conf_stage stage;
+        bool is_stage_new; /* there is no log yet, so the files have decided, and it is not saved */
         enum conf_need peers;
         enum conf_need clients;
         char *ca_file; /* all three "": those of the cluster's own CA, see conf_tls_path() */
@@ -456,7 +488,9 @@ struct conf_watchdog {
 
 struct conf_patroni_api {
         char *listen; /* "ADDRESS:PORT"; "": none */
-        char *cert_file, *key_file;
+        char *cert_file, *key_file, *ca_file;
+        bool require_tls;
+        char *version; /* of the Patroni whose answers it gives; "": our own */
 };
 
 /* In run_dir, after a service's name: its addresses that another program has left here are failoverd's to take. */
@@ -543,6 +577,8 @@ int conf_load_with(const char *path, const struct conf_candidate *candidate, str
  * Returns 0, or -EIO.
  */
 int conf_dump(const struct conf *conf, FILE *file);
+/* The same for our other processes, which must still know that no replication was chosen. */
+int conf_save(const struct conf *conf, FILE *file);
 
 /*
  * Puts the member list that the cluster itself has agreed on, @n of @members, in place of the one
@@ -565,9 +601,22 @@ struct conf_path {
         char s[CONF_VALUE_MAX + NAME_SIZE];
 };
 struct conf_path conf_tls_path(const struct conf *conf, enum conf_tls_file file);
+bool conf_tls_is_on(const struct conf *conf);
 /* Whether TLS is on, with certificates that failoverd makes. */
 bool conf_tls_uses_cluster_ca(const struct conf *conf);
+bool conf_tls_is_required_of_peers(const struct conf *conf);
 bool conf_tls_is_required_of_clients(const struct conf *conf);
+
+/* Whether no member can be reached from another machine. */
+bool conf_is_on_loopback(const struct conf *conf);
+/* Whether the files say so, or turn TLS off. */
+bool conf_trusts_network(const struct conf *conf);
+/* Whether the files ask for a closed cluster, as they do by saying nothing. */
+bool conf_closes_itself(const struct conf *conf);
+/* Reads the stage from the data directory. Until then it is CONF_OPEN, which the data of 1.2 have too. */
+void conf_recall_stage(struct conf *conf);
+/* Returns 0 or a negative errno. */
+int conf_save_stage(const struct conf *conf);
 
 /* Something that is another in one configuration than in the one before. */
 struct conf_change {

@@ -11,6 +11,7 @@ struct dump {
         const struct conf *conf;
         FILE *file;
         unsigned depth;
+        bool is_for_loading;
 };
 
 static void indent(const struct dump *d)
@@ -79,11 +80,18 @@ static bool follows_a_name(const struct conf_option *option, const void *object)
         return option->type == &type_address && ((const struct address *)field)->family == AF_UNSPEC;
 }
 
+/* Written out, it would no longer wait for members of 1.2. */
+static bool is_default_mode(const struct conf_option *option, const void *object)
+{
+        return option->type == &type_replication &&
+               ((const struct conf_service *)object)->is_sync_by_default;
+}
+
 static void dump_options(const struct dump *d, const struct conf_section *section,
                          const void *block)
 {
         for (const struct conf_option *o = NULL; (o = conf_option_next(section, o));) {
-                if (follows_a_name(o, block))
+                if (follows_a_name(o, block) || (d->is_for_loading && is_default_mode(o, block)))
                         continue;
                 indent(d);
                 fprintf(d->file, "%s = ", o->key);
@@ -115,10 +123,18 @@ static int dump_block(const struct conf_section *section, void *block, void *use
         return 0;
 }
 
+static int dump_all(struct dump d)
+{
+        (void)conf_each_inner(NULL, d.conf, dump_block, &d); /* as above */
+        return fflush(d.file) != 0 || ferror(d.file) ? -EIO : 0;
+}
+
 int conf_dump(const struct conf *conf, FILE *file)
 {
-        struct dump d = { .conf = conf, .file = file };
+        return dump_all((struct dump){ .conf = conf, .file = file });
+}
 
-        (void)conf_each_inner(NULL, conf, dump_block, &d); /* as above */
-        return fflush(file) != 0 || ferror(file) ? -EIO : 0;
+int conf_save(const struct conf *conf, FILE *file)
+{
+        return dump_all((struct dump){ .conf = conf, .file = file, .is_for_loading = true });
 }

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "election/base/memory.h"
-#include "election/base/typography.h"
+#include "election/base/charset.h"
 
 enum { MESSAGE_SIZE = 256 }; /* bytes for a message of libconfuse */
 
@@ -229,20 +229,17 @@ __attribute__((format(printf, 2, 0))) static void on_error(cfg_t *cfg, const cha
 }
 
 /*
- * Reads @value into the option of @object, with plain characters in the place of typographic ones if it is nothing
- * otherwise. Returns 0, or -EINVAL with a complaint about @file and @line.
+ * Reads @value into the option of @object. Returns 0, or -EINVAL with a complaint about @file and @line.
  */
 static int option_parse(const struct conf_option *option, void *object, const char *value,
                         const char *file, unsigned line, struct conf_complaint *ret_complaint)
 {
         const struct conf_type *type = option->type;
-        char found[QUOTED_SIZE], range[RANGE_SIZE], plain[CONF_VALUE_MAX + 1];
+        char found[QUOTED_SIZE], range[RANGE_SIZE];
         const char *fault;
         int r;
 
         r = type->parse(option, value, conf_option_field(option, object));
-        if (r == -EINVAL && typography_plain_text(value, plain, sizeof(plain)))
-                r = type->parse(option, plain, conf_option_field(option, object));
         if (r == 0)
                 return 0;
         if (r == -ERANGE)
@@ -365,11 +362,19 @@ static int check_value(struct file_reader *reader, const char *key, const char *
         return 0;
 }
 
+static const char *find_invisible(const char *text)
+{
+        for (const char *end = text + strlen(text); text < end; text++)
+                if (character_is_invisible(character_read(text, (size_t)(end - text)).code))
+                        return text;
+        return NULL;
+}
+
 /* In a text all characters count, also those that nobody sees and few people mean. */
 static void warn_of_hidden(const struct file_reader *reader, const struct conf_option *option,
                            char *const *field, unsigned line)
 {
-        const char *hidden = option->type->list_max > 0 ? NULL : typography_find_hidden(*field);
+        const char *hidden = option->type->list_max > 0 ? NULL : find_invisible(*field);
         char found[QUOTED_SIZE];
 
         if (hidden)
@@ -391,7 +396,6 @@ static int set_option(struct file_reader *reader, const cfg_t *cfg, const cfg_op
         void *object = reader->open[conf_section_find(cfg->name) - conf_sections];
         unsigned line = (unsigned)cfg->line, list_max = option->type->list_max;
         const struct place *first = places_find(reader->places, object, option->key);
-        char plain[CONF_VALUE_MAX + 1];
         int r;
 
         if (!option->type->parse && strcmp(value, CONF_ALL_MEMBERS) == 0)
@@ -406,8 +410,6 @@ static int set_option(struct file_reader *reader, const cfg_t *cfg, const cfg_op
         r = check_value(reader, option->key, value, line);
         if (r == 0 && option->type->parse)
                 r = option_parse(option, object, value, reader->file, line, reader->complaint);
-        else if (r == 0 && typography_plain_text(value, plain, sizeof(plain)))
-                value = plain;
         if (r == 0)
                 places_add(reader->places, object, option->key, reader->file, line, value);
         if (r == 0 && option->type->print == text_print)

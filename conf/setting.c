@@ -1,5 +1,6 @@
 /* The options of a database as its agent is told them. */
 #include <assert.h>
+#include <string.h>
 
 #include "conf/options.h"
 
@@ -40,6 +41,22 @@ static struct conf_setting trust_warning(const void *field)
                                       .text = "" };
 }
 
+/* Likewise, an agent that does not know sslmode = auto is told prefer. */
+static void tell_sslmode(struct conf_setting setting,
+                         void (*function)(const struct conf_setting *setting, void *userdata),
+                         void *userdata)
+{
+        const struct conf_setting is_auto = { .name = "sslmode_is_auto",
+                                              .form = CONF_TRUTH,
+                                              .number = strcmp(setting.text, "auto") == 0,
+                                              .text = "" };
+
+        if (is_auto.number)
+                setting.text = "prefer";
+        function(&setting, userdata);
+        function(&is_auto, userdata);
+}
+
 static void each_setting(const char *kind, const void *block,
                          void (*function)(const struct conf_setting *setting, void *userdata),
                          void *userdata)
@@ -53,7 +70,10 @@ static void each_setting(const char *kind, const void *block,
                 if (o->type->list_max > 0)
                         continue;
                 read_setting(o, field, &setting);
-                function(&setting, userdata);
+                if (o->type == &type_sslmode || o->type == &type_mysql_sslmode)
+                        tell_sslmode(setting, function, userdata);
+                else
+                        function(&setting, userdata);
                 if (o->type == &type_trust) {
                         setting = trust_warning(field);
                         function(&setting, userdata);

@@ -12,7 +12,6 @@
 
 #include "conf/options.h"
 #include "election/base/charset.h"
-#include "election/base/typography.h"
 #include "system/io.h"
 
 enum { DEPTH_MAX = 4 }; /* a list in a block in a block, and one too many */
@@ -31,7 +30,7 @@ struct scanner {
         unsigned line;
         char before; /* the last character that is neither space nor comment */
         const char *word; /* where the last word outside of quotes begins */
-        unsigned guessed; /* the first line with a character that is no UTF-8, or 0 */
+        unsigned invalid; /* the first line with a character that is no UTF-8, or 0 */
         struct brace open[DEPTH_MAX];
         unsigned depth;
         unsigned warned; /* the last line with a warning about a backslash */
@@ -51,9 +50,9 @@ static void keep(struct scanner *s)
 
         if (c.code == '\n')
                 s->line++;
-        if (c.is_guess && s->guessed == 0)
-                s->guessed = s->line;
-        character_put(s->text, c.code);
+        if (c.is_invalid && s->invalid == 0)
+                s->invalid = s->line;
+        buffer_put(s->text, s->at, c.n);
         s->at += c.n;
 }
 
@@ -94,22 +93,6 @@ static int refuse_environment(struct scanner *s)
         return complain(s->complaint, s->path, s->line,
                         "environment variables (\"${\") are not supported; write the value "
                         "itself, or \"\\${\" for these characters");
-}
-
-/* A title, which can only be a name: as it was meant. A value keeps all that is in its quotes. */
-static void clean_title(struct scanner *s, size_t begin)
-{
-        char found[CONF_VALUE_MAX + 1], plain[CONF_VALUE_MAX + 1];
-        size_t n = s->text->n - begin;
-
-        if (strchr("={,[", s->before) || n >= sizeof(found))
-                return;
-        memcpy(found, s->text->bytes + begin, n);
-        found[n] = '\0';
-        if (strlen(found) != n || !typography_plain_text(found, plain, sizeof(plain)))
-                return;
-        s->text->n = begin;
-        buffer_put(s->text, plain, strlen(plain));
 }
 
 static bool is_word(const char *word, const char *name)
@@ -169,23 +152,18 @@ static void note_pair_of_backslashes(struct scanner *s)
 }
 
 /*
- * From one quote to the next of its kind. What begins with a “typographic” one may end with any that looks like it.
+ * From one quote to the next of its kind.
  * Long strings end here: libconfuse lets them grow by 32 bytes at a time.
  */
 static int copy_string(struct scanner *s)
 {
         const char *from = s->at;
-        bool is_plain = look(s).code < 0x80;
-        char quote = (char)typography_plain(look(s).code);
-        size_t begin = s->text->n + 1;
+        char quote = *s->at;
 
         buffer_put_u8(s->text, (uint8_t)quote);
-        for (s->at += look(s).n; s->at < s->end && *s->at != '\n'; keep(s)) {
-                uint32_t c = look(s).code;
-
-                if (c == (uint32_t)quote || (!is_plain && typography_plain(c) == (uint32_t)quote)) {
-                        s->at += look(s).n;
-                        clean_title(s, begin);
+        for (s->at++; s->at < s->end && *s->at != '\n'; keep(s)) {
+                if (*s->at == quote) {
+                        s->at++;
                         buffer_put_u8(s->text, (uint8_t)quote);
                         return 0;
                 }
@@ -217,13 +195,7 @@ static int copy_number(struct scanner *s)
                 return complain(s->complaint, s->path, s->line,
                                 "a number cannot have a \",\"; write 1.5 for one and a half, and 1000000 for a "
                                 "million");
-        for (unit = s->at; unit < s->end;) {
-                struct character c = character_read(unit, (size_t)(s->end - unit));
-
-                if (typography_plain(c.code) != ' ' && c.code != '\t')
-                        break;
-                unit += c.n;
-        }
+        unit = s->at + strspn(s->at, " \t");
         for (behind = unit; behind < s->end && isalpha((unsigned char)*behind);)
                 behind++;
         if (behind == unit)
@@ -377,24 +349,17 @@ static int check_value_is_there(const struct scanner *s)
                         (int)strspn(s->word, letters), s->word);
 }
 
-/* Characters that are no ASCII, outside of quotes: a blank is a blank, and what shows nothing is nothing. */
+/* Characters that are no ASCII, outside of quotes. Word processors put some in the place of plain ones. */
 static int scan_other(struct scanner *s)
 {
         struct character c = look(s);
-        uint32_t plain = typography_plain(c.code);
 
-        if ((plain == '"' || plain == '\'') && word_begins(s)) {
-                int r = copy_string(s);
-
-                s->before = (char)plain;
-                return r;
-        }
-        if (plain == ' ')
-                buffer_put_u8(s->text, ' ');
-        if (plain == 0 || plain == ' ') {
-                s->at += c.n;
-                return 0;
-        }
+        if (character_is_invisible(c.code))
+                return complain(s->complaint, s->path, s->line,
+                                "the line has the invisible character U+%04X; type it again", (unsigned)c.code);
+        if (c.code == 0xab || c.code == 0xbb || (c.code >= 0x2018 && c.code <= 0x201f))
+                return complain(s->complaint, s->path, s->line,
+                                "%.*s is a typographic quote; write a plain \" or '", (int)c.n, s->at);
         keep(s);
         s->before = 'x'; /* any letter */
         return 0;
@@ -450,7 +415,9 @@ static int refuse_binary(struct scanner *s)
         for (const char *c = s->at; c < s->end; c++) {
                 if (*c == '\n')
                         line++;
-                else if (((unsigned char)*c < ' ' && *c != '\t' && *c != '\r') || *c == 0x7f)
+                else if (*c == '\r')
+                        return complain(s->complaint, s->path, line, "a carriage return stands alone; end lines with LF or CRLF");
+                else if (((unsigned char)*c < ' ' && *c != '\t') || *c == 0x7f)
                         return complain(s->complaint, s->path, line,
                                         "the byte 0x%02x is not text; write the file in UTF-8",
                                         (unsigned char)*c);
@@ -464,6 +431,8 @@ static int prepare(struct scanner *s)
 
         while (r == 0 && s->at < s->end)
                 r = scan_one(s);
+        if (s->invalid > 0)
+                return complain(s->complaint, s->path, s->invalid, "this line is not UTF-8; save the file as UTF-8");
         if (r < 0)
                 return r;
         if (s->depth > 0)
@@ -515,13 +484,10 @@ int source_read(const char *path, struct conf *conf, struct buffer *ret, struct 
                 (void)complain(ret_complaint, path, 0, "cannot read the file: %s", strerror(-r));
         if (r < 0)
                 return r;
-        charset_put_file(&text, bytes.bytes, bytes.n);
+        if (!charset_put_file(&text, bytes.bytes, bytes.n))
+                return complain(ret_complaint, path, 1, CHARSET_NOT_UTF8);
         buffer_put_u8(&text, '\0'); /* so that looking ahead ends */
         s.at = (const char *)text.bytes;
         s.end = s.at + text.n - 1;
-        r = prepare(&s);
-        if (s.guessed > 0)
-                conf_warn(conf, path, s.guessed,
-                          "this line is not UTF-8 and was read as Windows-1252 (Latin-1); save the file as UTF-8");
-        return r;
+        return prepare(&s);
 }

@@ -27,7 +27,7 @@ int complete_tls(const struct loading *l, void *block)
         struct conf_tls *tls = block;
 
         if (!places_find(l->places, tls, "enabled"))
-                tls->enabled = places_find(l->places, tls, NULL) != NULL;
+                tls->enabled = places_find(l->places, tls, NULL) ? CONF_TLS_ON : CONF_TLS_AUTO;
         return 0;
 }
 
@@ -47,14 +47,30 @@ int check_tls(const struct loading *l, const void *block)
         return 0;
 }
 
+static bool is_on_from(const struct conf *conf, enum conf_stage stage)
+{
+        return conf->tls.enabled == CONF_TLS_ON ||
+               (conf->tls.enabled == CONF_TLS_AUTO && conf->tls.stage >= stage);
+}
+
+bool conf_tls_is_on(const struct conf *conf)
+{
+        return is_on_from(conf, CONF_CERTIFYING);
+}
+
 bool conf_tls_uses_cluster_ca(const struct conf *conf)
 {
-        return conf->tls.enabled && !conf->tls.ca_file[0];
+        return conf_tls_is_on(conf) && !conf->tls.ca_file[0];
+}
+
+bool conf_tls_is_required_of_peers(const struct conf *conf)
+{
+        return is_on_from(conf, CONF_AUTHENTICATING) && conf->tls.peers == CONF_REQUIRED;
 }
 
 bool conf_tls_is_required_of_clients(const struct conf *conf)
 {
-        return conf->tls.enabled && conf->tls.clients == CONF_REQUIRED;
+        return is_on_from(conf, CONF_CLOSED) && conf->tls.clients == CONF_REQUIRED;
 }
 
 struct conf_path conf_tls_path(const struct conf *conf, enum conf_tls_file file)

@@ -430,9 +430,10 @@ static const char *const watchdog_modes[] = { "off", "automatic", "required", NU
 static const char *const modes[] = { "automatic", "manual", NULL };
 static const char *const replications[] = { "async", "sync", "strict", NULL };
 static const char *const trusts[] = { "false", "true", "warn", NULL };
-static const char *const sslmodes[] = { "disable", "prefer", "require", "verify-ca", "verify-full", NULL };
+static const char *const tls_uses[] = { "false", "true", "auto", NULL };
+static const char *const sslmodes[] = { "disable", "prefer", "require", "verify-ca", "verify-full", "auto", NULL };
 /* Their libraries cannot verify the CA without the address. */
-static const char *const mysql_sslmodes[] = { "disable", "prefer", "require", "verify-full", NULL };
+static const char *const mysql_sslmodes[] = { "disable", "prefer", "require", "verify-full", "auto", NULL };
 static const char *const sync_sites[] = { "any", "other", NULL };
 static const char *const on_crash[] = { "failover", "restart", NULL };
 static const char *const gossip_profiles[] = { "lan", "wan", "local", NULL };
@@ -568,12 +569,16 @@ const struct conf_type type_sync_site = {
         .noun = "a choice of sites", .accepted = "any or other",
         .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = sync_sites, .is_bare = true,
 };
+const struct conf_type type_tls_use = {
+        .noun = "a choice", .accepted = "true, false or auto",
+        .size = sizeof(unsigned), .parse = parse_trust, .print = show_choice, .words = tls_uses, .is_bare = true,
+};
 const struct conf_type type_trust = {
         .noun = "a choice", .accepted = "true, false or warn",
         .size = sizeof(unsigned), .parse = parse_trust, .print = show_choice, .words = trusts, .is_bare = true,
 };
 const struct conf_type type_sslmode = {
-        .noun = "a TLS mode", .accepted = "disable, prefer, require, verify-ca or verify-full",
+        .noun = "a TLS mode", .accepted = "auto, disable, prefer, require, verify-ca or verify-full",
         .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = sslmodes, .is_bare = true,
 };
 const struct conf_type type_standbys = {
@@ -593,7 +598,7 @@ const struct conf_type type_rejoin = {
         .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = rejoins,
 };
 const struct conf_type type_mysql_sslmode = {
-        .noun = "an sslmode", .accepted = "disable, prefer, require or verify-full",
+        .noun = "an sslmode", .accepted = "auto, disable, prefer, require or verify-full",
         .size = sizeof(unsigned), .parse = parse_choice, .print = show_choice, .words = mysql_sslmodes, .is_bare = true,
 };
 const struct conf_type type_mysql_rejoin = {

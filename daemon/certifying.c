@@ -17,7 +17,10 @@
 
 static bool uses_cluster_ca(const struct conf *conf)
 {
-        if (!conf->tls.enabled)
+        if (!conf_tls_is_on(conf) && conf_closes_itself(conf))
+                (void)log_error(0, "this cluster makes its certificates when it closes itself; "
+                                   "\"failoverctl status\" says what that waits for");
+        else if (!conf_tls_is_on(conf))
                 (void)log_error(
                         0,
                         "TLS is off here: add \"tls { }\" to the configuration; in a cluster that "
@@ -93,7 +96,7 @@ bool certifying_is_done(const struct conf *conf)
 {
         char problem[TLS_PROBLEM_SIZE];
 
-        return conf->tls.enabled && tls_examine(conf, problem) >= 0;
+        return conf_tls_is_on(conf) && tls_examine(conf, problem) >= 0;
 }
 
 int certifying_init(const struct conf *conf, const struct arguments *a)

@@ -80,14 +80,27 @@ void founding_print_json(bool has_changed, json_t *tokens)
         putchar('\n');
 }
 
+/* Before there is a log: with one, and without a stage, the data would count as those of 1.2. */
+static int save_stage(const struct conf *conf)
+{
+        int r = conf_save_stage(conf);
+
+        return r < 0 ? log_error(r, "cannot write %s/" CONF_STAGE_FILE, conf->node.data_dir) : 0;
+}
+
 /* An invitation works once: it is used when nothing else stands in the way. */
-static int join(const struct conf *conf, const char *dir, const struct joining *j, const struct arguments *a)
+static int join(struct conf *conf, const char *dir, const struct joining *j, const struct arguments *a)
 {
         char complaint[JOINING_COMPLAINT_SIZE];
         bool needs_log = j->node != NODE_NOBODY && !(a->if_needed && wal_belongs_to(dir, (struct wal_identity){ j->cluster_id, j->node }));
         bool needs_certificate = j->invitation.name[0] && (needs_log || !a->if_needed || !certifying_is_done(conf));
         int r = needs_log ? joining_check(dir, complaint) : 0;
 
+        /* If the files say nothing of TLS, the token shows whether the cluster has it. */
+        if (r == 0 && needs_log && conf->tls.enabled == CONF_TLS_AUTO)
+                conf->tls.stage = j->invitation.name[0] ? CONF_CLOSED : CONF_OPEN;
+        if (r == 0 && needs_log && save_stage(conf) < 0)
+                return EXIT_FAILURE;
         if (r == 0 && needs_certificate) {
                 int status = certifying_enrol(conf, &j->invitation);
 
@@ -139,7 +152,7 @@ static void forget_epochs(const struct conf *conf)
         }
 }
 
-int founding_join(const struct conf *conf, const struct arguments *a)
+int founding_join(struct conf *conf, const struct arguments *a)
 {
         char complaint[JOINING_COMPLAINT_SIZE], dir[PATH_MAX], line[JOINING_TOKEN_SIZE];
         const char *token = strcmp(a->join, "-") == 0 ? read_token(line) : a->join;
@@ -338,6 +351,8 @@ static int restore(const struct conf *conf, const char *backup, struct restoring
         if (!r->store)
                 return log_error(-EBADMSG, "%s is not a backup of a store", backup);
         result = enter(conf, dir);
+        if (result == 0 && conf->tls.is_stage_new)
+                result = save_stage(conf);
         return result < 0 ? result : found(conf, dir, r);
 }
 

@@ -16,5 +16,5 @@ int founding_enter(const struct conf *conf);
 void founding_print_json(bool has_changed, json_t *tokens);
 
 /* Each says on stdout what it has done, or in the journal why not, and returns an exit status. */
-int founding_join(const struct conf *conf, const struct arguments *a);
+int founding_join(struct conf *conf, const struct arguments *a);
 int founding_restore(const struct conf *conf, const char *backup);

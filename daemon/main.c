@@ -189,6 +189,7 @@ int main(int argc, char **argv)
         log_level_set(LOG_ERR + (int)conf->node.log_level);
         if (resolve(conf, &arguments) < 0)
                 return EX_CONFIG;
+        conf_recall_stage(conf);
         if (arguments.is_engine)
                 return run_engine(conf);
         if (arguments.join)

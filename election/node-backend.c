@@ -52,6 +52,16 @@ void backend_test(struct node *n)
         node_etcd_peers_test(n);
 }
 
+node_set backend_members_on_1_2(const struct node *n)
+{
+        node_set set = 0;
+
+        for (unsigned i = 0; i < n->members.n; i++)
+                if (n->presences[n->members.list[i].id].runs_1_2)
+                        set |= node_set_of(n->members.list[i].id);
+        return set;
+}
+
 bool backend_all_spare_kept(const struct node *n)
 {
         for (unsigned i = 0; i < n->members.n; i++) {
@@ -68,7 +78,7 @@ bool backend_is_lasting(const struct node *n, uint64_t version)
         return !n->config.has_etcd || node_etcd_peers_have(n, version);
 }
 
-node_set backend_possible_bystanders(const struct node *n, node_set recorded)
+node_set backend_possible_non_expiring(const struct node *n, node_set recorded)
 {
         node_set set = 0;
 

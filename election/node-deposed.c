@@ -1,7 +1,7 @@
 /*
  * A member that the cluster has gone on without: it was removed, or another one has seceded. It learns that when
  * it connects to a member of its list, which says how far its own log is committed, and that its list lacks the
- * caller. From then on it hears nobody, so it helps no quorum and gets no lease. The memo keeps that across boots.
+ * caller. From then on it hears nobody, so it helps no quorum and gets no lease. The local state keeps that across boots.
  *
  * A member that is only behind lacks new members too. But its log ends before the entry that added them, and a
  * secession leaps over all terms that the others will ever reach: see raft_on_secede().

@@ -102,14 +102,12 @@ static void judge_test(struct node *n)
         service_leases_changed(n->services);
 }
 
-/* A version that knows no tests sends neither field, and is taken at its word. */
 static void take_tests(struct node *n, struct node_presence *p, struct reader *r)
 {
-        bool knows_tests = r->n > 0;
-        uint64_t asked = knows_tests ? reader_get_u64(r) : 0;
+        uint64_t asked = reader_get_u64(r);
 
-        p->test_passed = knows_tests ? reader_get_u64(r) : n->etcd.test;
-        if (!knows_tests || p->test_passed >= p->test_missed)
+        p->test_passed = reader_get_u64(r);
+        if (p->test_passed >= p->test_missed)
                 p->test_missed = 0;
         if (asked != 0 && asked != p->test_asked) {
                 p->test_asked = asked;

@@ -565,7 +565,7 @@ static struct instant end_of_room(const struct node *n, const struct store_lease
 }
 
 /* Our own lease @l allows a pause for a third of the time from a renewal to a demotion. */
-static struct instant end_of_patience(const struct node *n, const struct store_lease *l)
+static struct instant end_of_wait(const struct node *n, const struct store_lease *l)
 {
         size_t service = service_find(n->services, l->service);
         const struct lease_chain *chain;
@@ -597,7 +597,7 @@ static struct instant leave_room(const struct node *n, struct instant due)
         for (size_t i = 0; (l = store_lease_at(n->store, i)) != NULL; i++)
                 if (l->state == STORE_LEASE_HELD && l->holder == n->config.self &&
                     !instant_reached(until, n->now))
-                        until = instant_earlier(until, end_of_patience(n, l));
+                        until = instant_earlier(until, end_of_wait(n, l));
         return instant_later(due, until);
 }
 

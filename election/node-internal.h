@@ -98,6 +98,7 @@ struct node_presence {
         struct instant started; /* when it first connected */
         bool is_told; /* it has announced itself, so it confirms direct renewals */
         bool spares_kept; /* it has done so to this process or an earlier one, so it obeys rule K1 */
+        bool runs_1_2; /* or its last process did, if this one has yet to announce itself */
         bool rests; /* it understands the pauses of an idle leader */
         bool disk_hangs;
         bool has_etcd;
@@ -270,13 +271,13 @@ struct node_contact {
 };
 
 /* See node-memo.c. */
-struct node_memo {
+struct node_local_state {
         struct buffer stored; /* with a NUL; empty: it is not known what the disk has */
         struct buffer written; /* the newest text */
         bool is_writing;
         bool has_news; /* that must not wait for the next look */
         bool has_tally; /* the disk may have one */
-        bool has_failed; /* a write has, so the memo is kept empty if it can be: that needs no space */
+        bool has_failed; /* a write has, so the local state is kept empty if it can be: that needs no space */
         struct instant look_at;
 };
 
@@ -346,7 +347,7 @@ struct node_call {
 };
 
 /* The machines behind one member. */
-struct node_twin {
+struct node_duplicate {
         struct node_sighting by[MEMBERS_MAX + 1]; /* the one that each member has admitted */
         uint32_t replaced; /* the one that we had admitted before */
         struct node_call call;
@@ -355,8 +356,8 @@ struct node_twin {
         struct instant objects_until; /* the member says that we may be a second machine */
 };
 
-struct node_twins {
-        struct node_twin members[MEMBERS_MAX + 1];
+struct node_duplicates {
+        struct node_duplicate members[MEMBERS_MAX + 1];
         struct instant out_until; /* we are a second machine for certain */
         bool is_kept_out;
         struct instant level_since; /* with the log in etcd */
@@ -421,8 +422,8 @@ struct node {
         usec_t rest_interval; /* as Raft was last told */
         struct node_writes writes;
         struct node_etcd etcd;
-        struct node_memo memo;
-        struct node_twins twins;
+        struct node_local_state memo;
+        struct node_duplicates duplicates;
         node_id deposed_by;
 
         struct buffer proposals_bytes;
@@ -496,7 +497,8 @@ enum node_extension {
         NODE_EXTENSION_ENTRIES = 9,
         NODE_EXTENSION_PLEDGE = 10,
         NODE_EXTENSION_RELEASED = 11,
-        NODE_EXTENSION_GOSSIP_KEYS = 12, /* the engine's business */
+        NODE_EXTENSION_GOSSIP_KEYS =
+                NODE_TOPIC_GOSSIP_KEYS, /* see enum node_topic, also from 32 on */
         NODE_EXTENSION_REACH = 13,
         NODE_EXTENSIONS,
 };
@@ -568,7 +570,7 @@ void node_pledge_released(struct node *n, struct reader *r);
 void node_memo_start(struct node *n, const char *text);
 void node_memo_look(struct node *n);
 void node_memo_stored(struct node *n, bool ok);
-void node_memo_done(struct node_memo *m);
+void node_memo_done(struct node_local_state *m);
 
 /* node-etcd-move.c */
 /* Whether our term is that of an entry from etcd, and so records no change of the store. */
@@ -797,15 +799,15 @@ void node_disk_told(struct node *n, node_id from, struct reader *r);
 /* What the member list should say of @m and does not; NULL: nothing. */
 const struct milestone *node_disk_news(const struct node *n, const struct member *m);
 
-/* node-twin.c */
+/* node-duplicate.c */
 void node_twin_called(struct node *n, node_id id, uint32_t boot);
 void node_twin_admitted(struct node *n, node_id id, uint32_t boot);
 void node_twin_heard(struct node *n, node_id id);
 void node_twin_hung_up(struct node *n, node_id id);
 void node_twin_judged(struct node *n, node_id from, enum twin twin);
 /* The last part of a presence. */
-void node_twin_put(const struct node *n, struct buffer *b);
-void node_twin_get(struct node *n, node_id from, struct reader *r);
+void node_duplicate_put(const struct node *n, struct buffer *b);
+void node_duplicate_get(struct node *n, node_id from, struct reader *r);
 /* Whether a lease that is over by our notes may live on what another machine confirms in our name. */
 bool node_twin_spares(const struct node *n, const char *service);
 void node_twin_look(struct node *n);

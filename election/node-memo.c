@@ -1,7 +1,7 @@
 /*
  * What a member learns outside the log, and must still know after a restart: which members obey
  * rule K1, that it is deposed, and while the log stands still its tally, the masters' last positions
- * and its pledges. The memo is text, with one fact on each line.
+ * and its pledges. The local state is text, with one fact on each line.
  */
 #include <assert.h>
 #include <inttypes.h>
@@ -12,6 +12,7 @@
 
 #define LOOK_INTERVAL USEC_PER_SEC
 #define UNLOGGED_MIN USEC_PER_SEC /* a position is normally in the log within milliseconds */
+#define RUNS_2_0 " 2.0" /* after "spares ID": 1.2 skips it, and never writes it */
 
 enum { LINE_SIZE = NAME_SIZE + 2 * STORE_POSITION_MAX + 128 };
 
@@ -44,7 +45,8 @@ static void put_sparing(const struct node *n, struct buffer *b)
         for (node_id id = 1; id <= MEMBERS_MAX && !n->memo.has_failed; id++) {
                 if (!n->presences[id].spares_kept)
                         continue;
-                (void)snprintf(text, sizeof(text), "spares %u\n", id);
+                (void)snprintf(text, sizeof(text), "spares %u%s\n", id,
+                               n->presences[id].runs_1_2 ? "" : RUNS_2_0);
                 buffer_put_text(b, text);
         }
 }
@@ -86,7 +88,7 @@ static size_t compose(const struct node *n, struct buffer *b)
 }
 
 /* Whether the disk has the first @size bytes of the new text, and at most positions behind them. */
-static bool has_binding_part(const struct node_memo *m, size_t size)
+static bool has_binding_part(const struct node_local_state *m, size_t size)
 {
         const char *stored = (const char *)m->stored.bytes;
 
@@ -98,7 +100,7 @@ static bool has_binding_part(const struct node_memo *m, size_t size)
 /* Positions change all the time, and are written once a second. */
 void node_memo_look(struct node *n)
 {
-        struct node_memo *m = &n->memo;
+        struct node_local_state *m = &n->memo;
         bool is_due = instant_reached(m->look_at, n->now);
 
         if (m->is_writing || !(is_due || m->has_news))
@@ -121,7 +123,7 @@ void node_memo_look(struct node *n)
 /* After a failure, the disk may have either text. */
 void node_memo_stored(struct node *n, bool ok)
 {
-        struct node_memo *m = &n->memo;
+        struct node_local_state *m = &n->memo;
 
         m->is_writing = false;
         buffer_clear(&m->stored);
@@ -159,7 +161,7 @@ static void recall_pledge(struct node *n, const char *name, const char *rest)
 }
 
 /*
- * Each start passes one milestone. If there are more, a version that knows no memo may have run
+ * Each start passes one milestone. If there are more, a version that knows no local state may have run
  * meanwhile, and the tally says nothing about that.
  */
 static void recall_tally(struct node *n, uint64_t tally, const char *rest)
@@ -172,6 +174,12 @@ static void recall_tally(struct node *n, uint64_t tally, const char *rest)
                 n->inquiry.tally = tally;
 }
 
+static void recall_member(struct node_presence *p, const char *rest)
+{
+        p->spares_kept = true;
+        p->runs_1_2 = rest[0] == '\0';
+}
+
 /* A later version may have other kinds of lines. */
 static void recall(struct node *n, const char *line)
 {
@@ -182,8 +190,9 @@ static void recall(struct node *n, const char *line)
         static_assert(NAME_SIZE == 64, "the width in the formats below");
         if (sscanf(line, "tally %" SCNu64 "%n", &tally, &used) == 1)
                 recall_tally(n, tally, line + used);
-        else if (sscanf(line, "spares %" SCNu64, &by) == 1 && by >= 1 && by <= MEMBERS_MAX)
-                n->presences[by].spares_kept = true;
+        else if (sscanf(line, "spares %" SCNu64 "%n", &by, &used) == 1 && by >= 1 &&
+                 by <= MEMBERS_MAX)
+                recall_member(&n->presences[by], line + used);
         else if (sscanf(line, "position %63s%n", name, &used) == 1)
                 recall_position(n, name, line + used);
         else if (sscanf(line, "pledge %63s%n", name, &used) == 1)
@@ -206,7 +215,7 @@ void node_memo_start(struct node *n, const char *text)
         }
 }
 
-void node_memo_done(struct node_memo *m)
+void node_memo_done(struct node_local_state *m)
 {
         buffer_done(&m->stored);
         buffer_done(&m->written);

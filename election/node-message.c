@@ -214,16 +214,20 @@ static bool is_heard(const struct node *n, node_id from, uint8_t type)
                from == raft_leader(n->raft);
 }
 
-static const uint8_t keys_head[] = { NODE_MESSAGE_MILESTONE, [1 + 2 * sizeof(uint64_t)] = NODE_EXTENSION_GOSSIP_KEYS };
+/* An empty milestone, which every extension follows. */
+static const uint8_t extension_head[1 + 2 * sizeof(uint64_t)] = { NODE_MESSAGE_MILESTONE };
 
-void node_message_begin_keys(struct buffer *b)
+void node_message_begin_topic(struct buffer *b, enum node_topic topic)
 {
-        buffer_put(b, keys_head, sizeof(keys_head));
+        buffer_put(b, extension_head, sizeof(extension_head));
+        buffer_put_u8(b, (uint8_t)topic);
 }
 
-size_t node_message_keys_offset(const uint8_t *bytes, size_t n)
+size_t node_message_topic_offset(const uint8_t *bytes, size_t n, enum node_topic topic)
 {
-        return n >= sizeof(keys_head) && memcmp(bytes, keys_head, sizeof(keys_head)) == 0 ? sizeof(keys_head) : 0;
+        const size_t at = sizeof(extension_head);
+
+        return n > at && bytes[at] == topic && memcmp(bytes, extension_head, at) == 0 ? at + 1 : 0;
 }
 
 bool node_message_is_for_all(const uint8_t *bytes, size_t n)

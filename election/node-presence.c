@@ -33,6 +33,7 @@ enum {
         MORE_LACKS_ADDRESS_TAGS = 1 << 0,
         MORE_REFUSED_RELOAD = 1 << 1,
         MORE_DISK_SPACE = 1 << 2, /* the size and the free bytes follow */
+        MORE_RUNS_2_0 = 1 << 3, /* or a later version */
 };
 
 void node_presence_write_begun(struct node *n, uint64_t generation)
@@ -119,7 +120,8 @@ bool node_presence_all_rest(const struct node *n)
 
 void node_presence_restarted(struct node *n, node_id id)
 {
-        n->presences[id] = (struct node_presence){ .started = n->now };
+        n->presences[id] = (struct node_presence){ .started = n->now,
+                                                   .runs_1_2 = n->presences[id].runs_1_2 };
         service_pledges_forget(n->services, id);
 }
 
@@ -127,6 +129,11 @@ bool node_ran_through(const struct node *n, node_id id, struct instant from, str
 {
         return instant_reached(n->presences[id].started, from) &&
                instant_reached(until, n->contact.heard[id]);
+}
+
+bool node_runs_1_2(const struct node *n, node_id id)
+{
+        return id <= MEMBERS_MAX && n->presences[id].runs_1_2;
 }
 
 static uint8_t count_devices(const struct node_faults *faults)
@@ -198,21 +205,21 @@ static void get_watchdog(struct reader *r, struct node_watchdog *w)
 
 static void put_more(struct buffer *b, const struct node_faults *faults)
 {
-        uint8_t flags = (uint8_t)((faults->lacks_address_tags ? MORE_LACKS_ADDRESS_TAGS : 0) |
+        uint8_t flags = (uint8_t)(MORE_RUNS_2_0 |
+                                  (faults->lacks_address_tags ? MORE_LACKS_ADDRESS_TAGS : 0) |
                                   (faults->has_refused_reload ? MORE_REFUSED_RELOAD : 0) |
                                   (faults->disk_size > 0 ? MORE_DISK_SPACE : 0));
 
-        if (faults->address_conflict[0] || flags)
-                buffer_put_string(b, faults->address_conflict);
-        if (flags)
-                buffer_put_u8(b, flags);
+        buffer_put_string(b, faults->address_conflict);
+        buffer_put_u8(b, flags);
         if (flags & MORE_DISK_SPACE) {
                 buffer_put_u64(b, faults->disk_size);
                 buffer_put_u64(b, faults->disk_free);
         }
 }
 
-static void get_more(struct reader *r, struct node_faults *faults)
+/* Returns the flags. */
+static uint8_t get_more(struct reader *r, struct node_faults *faults)
 {
         uint8_t flags;
 
@@ -225,6 +232,7 @@ static void get_more(struct reader *r, struct node_faults *faults)
                 faults->disk_size = reader_get_u64(r);
                 faults->disk_free = reader_get_u64(r);
         }
+        return flags;
 }
 
 void node_presence_tell(struct node *n, node_id to)
@@ -256,7 +264,7 @@ void node_presence_tell(struct node *n, node_id to)
         if (n->watchdog.is_on)
                 put_watchdog(b, &n->watchdog);
         node_link_put(n, to, b);
-        node_twin_put(n, b);
+        node_duplicate_put(n, b);
         put_more(b, faults);
         node_send_end(n);
 }
@@ -282,6 +290,7 @@ void node_presence_told(struct node *n, node_id from, struct reader *r)
         struct node_faults faults = { .is_config_invalid = flags & PRESENCE_CONFIG_INVALID,
                                       .do_members_differ = flags & PRESENCE_MEMBERS_DIFFER };
         struct node_watchdog watchdog = { 0 };
+        uint8_t more;
 
         if (flags & PRESENCE_STRAY_VIPS)
                 get_strays(n, r, &faults);
@@ -292,11 +301,12 @@ void node_presence_told(struct node *n, node_id from, struct reader *r)
         if (r->n > 0)
                 node_link_get(n, from, r);
         if (r->n > 0)
-                node_twin_get(n, from, r);
-        get_more(r, &faults);
+                node_duplicate_get(n, from, r);
+        more = get_more(r, &faults);
         if (r->failed)
                 return;
         n->presences[from].is_told = n->presences[from].spares_kept = true;
+        n->presences[from].runs_1_2 = !(more & MORE_RUNS_2_0);
         n->presences[from].rests = flags & PRESENCE_RESTS;
         n->presences[from].has_etcd = flags & PRESENCE_ETCD;
         n->presences[from].faults = faults;

@@ -9,14 +9,14 @@
 #include "election/node-internal.h"
 
 /* Rule E7: the other members that can expire a lease in etcd. */
-static node_set rivals(const struct node *n, node_set bystanders)
+static node_set rivals(const struct node *n, node_set non_expiring)
 {
         node_set set = 0;
 
         for (unsigned i = 0; i < n->members.n; i++)
                 if (n->members.list[i].kind == MEMBER_FULL)
                         set |= node_set_of(n->members.list[i].id);
-        return set & (node_set) ~(bystanders | node_set_of(n->config.self));
+        return set & (node_set) ~(non_expiring | node_set_of(n->config.self));
 }
 
 static struct instant confirmed_by_all(const struct node *n, const struct instant *stamps,
@@ -50,21 +50,21 @@ static struct instant confirmed_by_majority(const struct node *n, const struct i
 
 /* The newest stamp that enough members have reached, or INSTANT_NEVER. @stamps is by id. */
 static struct instant reached_by_enough(const struct node *n, const struct instant *stamps,
-                                        node_set bystanders)
+                                        node_set non_expiring)
 {
-        return n->config.has_etcd ? confirmed_by_all(n, stamps, rivals(n, bystanders))
+        return n->config.has_etcd ? confirmed_by_all(n, stamps, rivals(n, non_expiring))
                                   : confirmed_by_majority(n, stamps);
 }
 
-static struct instant newest_confirmed(const struct node *n, size_t service, node_set bystanders)
+static struct instant newest_confirmed(const struct node *n, size_t service, node_set non_expiring)
 {
-        return reached_by_enough(n, n->renewals.services[service].confirmed, bystanders);
+        return reached_by_enough(n, n->renewals.services[service].confirmed, non_expiring);
 }
 
 bool node_renewal_is_confirmed(const struct node *n, size_t service, struct instant since)
 {
         return instant_reached(
-                since, newest_confirmed(n, service, service_bystanders(n->services, service)));
+                since, newest_confirmed(n, service, service_non_expiring(n->services, service)));
 }
 
 struct confirmation {
@@ -94,7 +94,7 @@ static struct instant newest_vouched(const struct node *n, size_t service)
         if (!node_may_continue(n, service))
                 return INSTANT_NEVER;
         return reached_by_enough(n, n->renewals.services[service].vouched,
-                                 service_bystanders(n->services, service));
+                                 service_non_expiring(n->services, service));
 }
 
 /* A suspended master that too few members can vouch for would only hold its successor back. */
@@ -107,7 +107,7 @@ static bool is_answered_by_enough(const struct node *n, size_t service)
                     !node_set_has(n->renewals.services[service].doubters, (node_id)id))
                         answers[id] = n->now;
         return instant_reached(
-                n->now, reached_by_enough(n, answers, service_bystanders(n->services, service)));
+                n->now, reached_by_enough(n, answers, service_non_expiring(n->services, service)));
 }
 
 /*
@@ -130,7 +130,8 @@ static void count(struct node *n, size_t service, struct confirmation c)
         if (node_promise_make(n, &renewal))
                 take(h, own, is_valid);
         if (is_valid)
-                confirmed = newest_confirmed(n, service, service_bystanders(n->services, service));
+                confirmed = newest_confirmed(n, service,
+                                             service_non_expiring(n->services, service));
         else
                 confirmed = newest_vouched(n, service);
         if (confirmed.usec != INSTANT_NEVER.usec)
@@ -147,7 +148,7 @@ static void add_direct(struct node *n, const struct service_renewal *r)
                 buffer_put_u64(&n->renewals.adopted, n->config.incarnation);
         node_promise_put(r->old_incarnation ? &n->renewals.adopted : &n->renewals.direct, &renewal);
         node_rest_travel_along(n, r->service);
-        if (n->config.has_etcd ? rivals(n, service_bystanders(n->services, r->service)) == 0
+        if (n->config.has_etcd ? rivals(n, service_non_expiring(n->services, r->service)) == 0
                                : node_quorum(n) == 1)
                 count(n, r->service,
                       (struct confirmation){ .from = n->config.self, .stamp = n->now });
@@ -178,7 +179,7 @@ bool node_renewal_is_position_logged(const struct node *n, const struct store_re
                 memcmp(l->position, renewal->position, l->n_position) == 0);
 }
 
-/* Whether the previous direct renewal has found no majority, or has missed a bystander. */
+/* Whether the previous direct renewal has found no majority, or has missed a non-expiring member. */
 static bool is_unconfirmed(const struct node *n, const struct service_renewal *r)
 {
         struct instant confirmed = newest_confirmed(n, r->service, 0);

@@ -543,6 +543,7 @@ static void take_event(struct node *n, const struct node_event *event)
         case NODE_HANDS_CLOSED:
         case NODE_HANDS_ADDRESSES:
         case NODE_KNOCKED:
+        case NODE_CLIENTS_ARRIVED:
         case NODE_HANDS_GATE:
                 service_take(n->services, event);
                 break;

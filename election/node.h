@@ -123,9 +123,18 @@ const struct members *node_contacts(const struct node *n);
  */
 bool node_message_is_for_all(const uint8_t *bytes, size_t n);
 
-/* A message about gossip keys, which the core ignores. The offset of its content is 0 for other messages. */
-void node_message_begin_keys(struct buffer *b);
-size_t node_message_keys_offset(const uint8_t *bytes, size_t n);
+/* What engines tell each other, and the core ignores. The numbers are those of extensions, and a format. */
+enum node_topic {
+        NODE_TOPIC_GOSSIP_KEYS = 12,
+        NODE_TOPIC_CLOSING = 32,
+        NODE_TOPIC_TERMS = 40,
+};
+
+void node_message_begin_topic(struct buffer *b, enum node_topic topic);
+/* Where the content of such a message begins; 0 for any other message. */
+size_t node_message_topic_offset(const uint8_t *bytes, size_t n, enum node_topic topic);
+/* Whether the member @id did so when it was last heard. */
+bool node_runs_1_2(const struct node *n, node_id id);
 
 /*
  * Whether the log of the member @id is what was heard of it earlier, and no older copy of that: it is on the
@@ -137,7 +146,7 @@ bool node_recognises(const struct node *n, node_id id, uint64_t incarnation,
 /* Whether the member @id lives on another machine than @boot. If so, @boot must be refused. */
 enum twin node_twin_of(const struct node *n, node_id id, uint32_t boot);
 /* Whether two machines have lately run as the member @id, by any member's word. */
-bool node_has_twin(const struct node *n, node_id id);
+bool node_has_duplicate(const struct node *n, node_id id);
 /* Whether this machine takes no part, because another one runs as this member, or may do so. */
 bool node_is_kept_out(const struct node *n);
 bool node_service_is_removed(const struct node *n, size_t service);

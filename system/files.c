@@ -54,10 +54,16 @@ int file_read_plain(const char *path, char **ret)
 
         if (r < 0)
                 return r;
-        charset_put_file(&text, b.bytes, b.n);
+        if (!charset_put_file(&text, b.bytes, b.n))
+                return -EILSEQ;
         buffer_put_u8(&text, '\0');
         *ret = (char *)TAKE_PTR(text.bytes);
         return 0;
+}
+
+const char *file_strerror(int r)
+{
+        return r == -EILSEQ ? "line 1: " CHARSET_NOT_UTF8 : strerror(-r);
 }
 
 int file_sync_parent(const char *path)

@@ -14,8 +14,10 @@ enum {
 /* The content with a NUL behind it; free() it. Returns 0, -EFBIG, or the error of a call. */
 int file_read(const char *path, char **ret);
 
-/* The same for a text that a person has written, whatever editor has saved it: see charset_put_file(). */
+/* The same for a text that a person has written, or -EILSEQ: see charset_put_file(). */
 int file_read_plain(const char *path, char **ret);
+/* The words for its error. */
+const char *file_strerror(int r);
 
 /* Replaces @path by @text with @mode, keeping the mode of a file that exists. */
 int file_write(const char *path, const char *text, unsigned mode);

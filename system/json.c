@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "election/base/charset.h"
+
 enum { SHORT_KEY_SIZE = 128 };
 
 json_t *value_of_key(const json_t *object, const char *key, size_t n)
@@ -95,4 +97,15 @@ json_t *find_by(const json_t *list, const char *path, const char *text)
                 if (is_at(element, path, text))
                         return element;
         return NULL;
+}
+
+json_t *string_of_bytes(const void *bytes, size_t n)
+{
+        struct buffer b = { 0 };
+        json_t *string;
+
+        charset_put_text(&b, bytes, n, CHARSET_KEEP_ALL);
+        string = json_stringn(b.n > 0 ? (const char *)b.bytes : "", b.n);
+        buffer_done(&b);
+        return string;
 }

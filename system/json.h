@@ -18,6 +18,9 @@ bool bool_at(const json_t *tree, const char *path);
 /* By the first @n bytes of @key, which is no path. jansson can do this only from 2.14 on. */
 json_t *value_of_key(const json_t *object, const char *key, size_t n);
 
+/* A new string from foreign bytes; see charset_put_text(). */
+json_t *string_of_bytes(const void *bytes, size_t n);
+
 bool has_value(const json_t *tree, const char *path); /* other than null */
 bool has_text(const json_t *tree, const char *path); /* other than "" */
 bool is_false_at(const json_t *tree, const char *path); /* and not just missing or null */

@@ -85,10 +85,10 @@ struct lookup *lookup_new(const char *host)
         return l;
 }
 
-bool lookup_wait(struct lookup *l, usec_t patience, struct lookup_answer *ret)
+bool lookup_wait(struct lookup *l, usec_t timeout, struct lookup_answer *ret)
 {
         for (usec_t waited = 0; !l->has_one_left; waited += LOOK_MSEC * USEC_PER_MSEC) {
-                if (waited >= patience) {
+                if (waited >= timeout) {
                         *ret = (struct lookup_answer){ .error = "the name server does not answer" };
                         return false;
                 }

@@ -21,8 +21,8 @@ struct lookup;
 
 struct lookup *lookup_new(const char *host);
 
-/* Returns whether it has ended within @patience. If not, @ret says that. */
-bool lookup_wait(struct lookup *l, usec_t patience, struct lookup_answer *ret);
+/* Returns whether it has ended within @timeout. If not, @ret says that. */
+bool lookup_wait(struct lookup *l, usec_t timeout, struct lookup_answer *ret);
 
 /* Never waits. Accepts NULL. */
 void lookup_free(struct lookup *l);

@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
+#include <spawn.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
 
@@ -34,7 +35,10 @@ int program_start(const struct program *p, const int fds[static 3], pid_t *ret)
         if (pid < 0)
                 return -errno;
         if (pid == 0) {
-                p->complain(p, execute(p, fds));
+                int r = execute(p, fds);
+
+                if (p->complain)
+                        p->complain(p, r);
                 _exit(127);
         }
         *ret = pid;
@@ -49,6 +53,15 @@ static int reap(pid_t pid)
                 if (errno != EINTR)
                         return -errno;
         return status;
+}
+
+int program_call(char *const *argv, char *const *environment)
+{
+        pid_t pid;
+        int error = posix_spawnp(&pid, argv[0], NULL, NULL, argv,
+                                 environment ? environment : environ);
+
+        return error != 0 ? -error : reap(pid);
 }
 
 static int reap_within(pid_t pid, usec_t timeout)

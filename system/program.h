@@ -19,7 +19,7 @@ struct program {
 
         /* Both run in the child, which has its standard streams by then. */
         int (*prepare)(const struct program *p); /* returns 0 or a negative errno; may be NULL */
-        /* Prints why it cannot run. The child then exits with 127. */
+        /* Prints why it cannot run, and may be NULL. The child then exits with 127. */
         void (*complain)(const struct program *p, int r);
         void *userdata;
 };
@@ -46,6 +46,12 @@ struct program_io {
  * SIGCHLD to its default action.
  */
 int program_run(const struct program *p, const struct program_io *io);
+
+/*
+ * Runs @argv, which is searched in PATH, with our standard streams. @environment may be NULL for ours.
+ * Returns the status as of waitpid(), or a negative errno if it cannot start.
+ */
+int program_call(char *const *argv, char *const *environment);
 
 /* Only starts it, with @fds as its standard streams. Returns 0 or a negative errno. */
 int program_start(const struct program *p, const int fds[static 3], pid_t *ret);

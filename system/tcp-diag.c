@@ -16,6 +16,9 @@
 #include "system/io.h"
 
 enum { PART_SIZE = 8192 }; /* netlink(7): enough for a part of a dump */
+enum {
+        CLOSED_MAX = 4096
+}; /* more than a socket's buffer holds, so a reader ends however busy the machine is */
 
 static int read_answer(int netlink, tcp_diag_visitor *visit, void *userdata)
 {
@@ -86,6 +89,31 @@ int tcp_diag_list_connections(tcp_diag_visitor *visit, void *userdata)
         };
 
         return send_question(&question.head, visit, userdata);
+}
+
+int tcp_diag_watch_closed(int *ret_fd)
+{
+        const struct sockaddr_nl groups = { .nl_family = AF_NETLINK,
+                                            .nl_groups = 1U << (SKNLGRP_INET_TCP_DESTROY - 1) |
+                                                         1U << (SKNLGRP_INET6_TCP_DESTROY - 1) };
+        _cleanup_(closep) int netlink = socket(
+                AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_SOCK_DIAG);
+
+        if (netlink < 0 || bind(netlink, (const struct sockaddr *)&groups, sizeof(groups)) < 0)
+                return -errno;
+        *ret_fd = netlink;
+        netlink = -1; /* NOLINT(clang-analyzer-deadcode.DeadStores): _cleanup_ reads it */
+        return 0;
+}
+
+void tcp_diag_read_closed(int fd, tcp_diag_visitor *visit, void *userdata)
+{
+        for (unsigned i = 0; i < CLOSED_MAX; i++) {
+                int r = read_answer(fd, visit, userdata);
+
+                if (r < 0 && r != -ENOBUFS)
+                        return;
+        }
 }
 
 static struct endpoint endpoint_of(uint8_t family, const uint32_t words[static 4], uint16_t port)

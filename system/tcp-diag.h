@@ -14,6 +14,11 @@ int tcp_diag_list_listeners(uint8_t family, tcp_diag_visitor *visit, void *userd
 /* The same for each connection of either family whose other end may still be waiting for data. */
 int tcp_diag_list_connections(tcp_diag_visitor *visit, void *userdata);
 
+/* Subscribes to the news of each TCP socket that ends. The caller closes @ret_fd. */
+int tcp_diag_watch_closed(int *ret_fd);
+/* Calls @visit for each that has ended since the last call. Beyond a few hundred, the rest is lost. */
+void tcp_diag_read_closed(int fd, tcp_diag_visitor *visit, void *userdata);
+
 /* Of both families. They are much cheaper than a list, and stay the same while no connection comes or goes. */
 struct tcp_counters {
         uint64_t n_connected, n_accepted, n_established;

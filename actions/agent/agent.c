@@ -59,6 +59,7 @@ static void on_locked(struct agent *a)
                                            AGENT_PROTOCOL, "agent", a->database->name, "pid",
                                            (int)getpid(), "suspends", 1));
         watch_look(a);
+        protection_begin(a);
         a->database->begin(a);
         loss_tell_again(a);
         status_send(a, false);
@@ -107,6 +108,7 @@ static int begin(struct agent *a)
         start_ticks(a);
         closing_init(a);
         commits_init(a);
+        stall_init(a);
         TRY(hold_init(a));
         TRY(epoch_load(a));
         watch_init(a, on_server_gone);
@@ -131,6 +133,7 @@ static void take_later_hello(struct agent *a, const json_t *message)
         settings_done(&next);
         if (a->database->follow)
                 a->database->follow(a);
+        protection_follow(a);
         tasks_hurry(a);
         start_ticks(a);
 }
@@ -219,7 +222,8 @@ static const struct {
         { "release", hold_release, true }, { "run", take_run, true },
         { "retire", take_retire, false },  { "sync", take_sync, true },
         { "settings", take_settings, true }, { "cancel", take_cancel, true },
-        { "upgrade", take_upgrade, true },
+        { "upgrade", take_upgrade, true }, { "protect", protection_take_order, true },
+        { "terms", protection_take_terms, true },
 };
 
 static void on_message(struct link *l, const char *type, json_t *message, void *userdata)
@@ -297,6 +301,7 @@ void agent_free(struct agent *a)
         loop_timer_done(&a->watch.reaper);
         loop_timer_done(&a->closing.timer);
         loop_timer_done(&a->commits.timer);
+        loop_timer_done(&a->stall.timer);
         loop_timer_done(&a->lock.timer);
         timer_free(a->hold.timer);
         timer_free(a->suspension.timer);

@@ -10,9 +10,10 @@
 
 #include "actions/agent/attempts.h"
 #include "actions/agent/database.h"
-#include "actions/agent/headway.h"
 #include "actions/agent/hold/hold.h"
 #include "actions/agent/lending.h"
+#include "actions/agent/progress.h"
+#include "actions/agent/protection.h"
 #include "actions/agent/report/mastership.h"
 #include "actions/agent/report/report.h"
 #include "actions/agent/report/unflushed.h"
@@ -56,7 +57,7 @@ struct agent {
         bool needs_rewind;
         char password_warning[TEXT_SIZE]; /* why a new password is not in force; or empty */
         struct instant moved; /* long work was last seen to advance */
-        struct headway headway;
+        struct progress_sample last_sample;
         pid_t inherited_job; /* a job that the previous agent left in lasting_run(); or 0 */
         struct lock lock;
         struct epoch epoch;
@@ -66,8 +67,10 @@ struct agent {
         struct closing closing;
         struct health health;
         struct test_commits commits;
+        struct stall stall;
         struct crash_report crash;
         struct unflushed unflushed;
+        struct protection protection;
         struct progress_line progress;
         struct disk disk;
         struct upgrade upgrade;

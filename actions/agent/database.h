@@ -160,6 +160,7 @@ struct database {
         int (*find_streaming)(struct work *w, bool *ret);
 
         const struct password_ways *passwords; /* for passwords_task */
+        const struct protection_ways *protection;
         /*
          * Sends the tail of the log (tail.h) to one standby, in a job, while no server runs here; or NULL. Returns 0,
          * or fails the job; the standby then gets the reason.

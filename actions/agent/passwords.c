@@ -3,17 +3,17 @@
 
 #include <errno.h>
 #include <openssl/evp.h>
+#include <openssl/hmac.h>
+#include <openssl/sha.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/random.h>
 
 #include "actions/agent/agent.h"
 #include "election/base/buffer.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
-
-/* Copies in the state directory. */
-#define ACCEPTED "passfile.accepted" /* the last one that a member has accepted */
-#define PREVIOUS "passfile.previous" /* the one before, until no member needs it */
 
 enum {
         HOLD_SECONDS = 15, /* several runs of the master's task */
@@ -41,15 +41,21 @@ static int log_in(const struct work *w, const struct member *m, const char *path
 
 int passwords_find(const struct work *w, const struct member *m, char ret[static PATH_SIZE])
 {
-        char earlier[2][PATH_SIZE];
+        char earlier[3][PATH_SIZE];
         size_t n = 0;
         int r;
 
         snprintf(ret, PATH_SIZE, "%s", w->passfile ? w->passfile : w->settings->passfile);
         if (w->passfile)
                 return 0;
-        n += differs(w, ACCEPTED, earlier[n]);
-        n += differs(w, PREVIOUS, earlier[n]);
+        if (w->settings->has_automatic_password && m->is_upstream) {
+                ret[0] = '\0'; /* it is no stranger's business */
+                return 0;
+        }
+        n += differs(w, TERMS_ACCEPTED, earlier[n]);
+        n += differs(w, TERMS_PREVIOUS, earlier[n]);
+        if (w->settings->has_automatic_password && !terms_demand_password(w->settings))
+                earlier[n++][0] = '\0'; /* the account may have none yet */
         r = n > 0 ? log_in(w, m, ret) : 0;
         for (size_t i = 0; i < n && r == -EKEYREJECTED; i++) {
                 r = log_in(w, m, earlier[i]);
@@ -59,6 +65,44 @@ int passwords_find(const struct work *w, const struct member *m, char ret[static
                 }
         }
         return r;
+}
+
+/* cracklib calls a password systematic if it has a few pairs like "ab" or "43". These characters form none. */
+int passwords_invent(char *ret, size_t size)
+{
+        static const char alphabet[] = "bdfhjlnprtvxzBDFHJLNPRTVXZ02468";
+        char *end = stpcpy(ret, "AMZamz059+-.");
+        size_t n = size - 1 - (size_t)(end - ret);
+
+        if (getrandom(end, n, 0) != (ssize_t)n)
+                return -EIO;
+        for (; n > 0; n--, end++)
+                *end = alphabet[(unsigned char)*end % strlen(alphabet)];
+        *end = '\0';
+        return 0;
+}
+
+/* RFC 5802, section 3, in the format of RFC 5803. */
+bool passwords_match_scram(const char *password, const char *verifier)
+{
+        unsigned char salt[96], salted[SHA256_DIGEST_LENGTH], key[SHA256_DIGEST_LENGTH];
+        char rounds[8], salt_text[129], stored[45], expected[45];
+        int n_salt;
+
+        if (sscanf(verifier, "SCRAM-SHA-256$%7[0-9]:%128[^$]$%44[^:]", rounds, salt_text, stored) !=
+            3)
+                return false;
+        n_salt = EVP_DecodeBlock(salt, (const unsigned char *)salt_text, (int)strlen(salt_text));
+        n_salt -= (int)(strlen(salt_text) - strcspn(salt_text, "="));
+        if (n_salt <= 0 ||
+            !PKCS5_PBKDF2_HMAC(password, -1, salt, n_salt, (int)strtol(rounds, NULL, 10),
+                               EVP_sha256(), sizeof(salted), salted) ||
+            !HMAC(EVP_sha256(), salted, sizeof(salted), (const unsigned char *)"Client Key",
+                  strlen("Client Key"), key, NULL) ||
+            !SHA256(key, sizeof(key), salted))
+                return false;
+        EVP_EncodeBlock((unsigned char *)expected, salted, sizeof(salted));
+        return strcmp(stored, expected) == 0;
 }
 
 /* --- The job */
@@ -130,10 +174,10 @@ static int accept_new(struct work *w)
 {
         char accepted[PATH_SIZE];
 
-        if (!differs(w, ACCEPTED, accepted))
+        if (!differs(w, TERMS_ACCEPTED, accepted))
                 return 0;
-        TRY(copy(w, accepted, PREVIOUS));
-        return copy(w, w->settings->passfile, ACCEPTED);
+        TRY(copy(w, accepted, TERMS_PREVIOUS));
+        return copy(w, w->settings->passfile, TERMS_ACCEPTED);
 }
 
 /*
@@ -158,7 +202,7 @@ static int advance(struct work *w, bool is_new)
         if (is_accepted)
                 TRY(accept_new(w));
         if (!is_new && !is_old_needed)
-                return work_remove(w, work_state_file(w, PREVIOUS));
+                return work_remove(w, work_state_file(w, TERMS_PREVIOUS));
         if (strcmp(w->order.primary.name, s->node) != 0)
                 return at_primary > 0 ? announce(w) : 0;
         if (at_primary == 0 || (at_primary < 0 && (is_accepted || !is_new)))
@@ -170,11 +214,13 @@ static int advance(struct work *w, bool is_new)
 static int look(struct work *w)
 {
         char accepted[PATH_SIZE], previous[PATH_SIZE];
-        bool is_new = differs(w, ACCEPTED, accepted);
+        bool is_new = differs(w, TERMS_ACCEPTED, accepted);
 
+        if (w->settings->has_automatic_password)
+                return 0;
         if (!file_exists(accepted))
-                return copy(w, w->settings->passfile, ACCEPTED);
-        return w->order.has_primary && (is_new || differs(w, PREVIOUS, previous))
+                return copy(w, w->settings->passfile, TERMS_ACCEPTED);
+        return w->order.has_primary && (is_new || differs(w, TERMS_PREVIOUS, previous))
                        ? advance(w, is_new)
                        : 0;
 }

@@ -26,4 +26,10 @@ struct password_ways {
  */
 int passwords_find(const struct work *w, const struct member *m, char ret[static PATH_SIZE]);
 
+/* Fills @ret of @size bytes, at least 33, with one that the usual policies accept. Returns 0 or a negative errno. */
+int passwords_invent(char *ret, size_t size);
+
+/* Whether PostgreSQL's @verifier is that of @password, which is ASCII. */
+bool passwords_match_scram(const char *password, const char *verifier);
+
 extern const struct task_kind passwords_task;

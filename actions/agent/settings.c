@@ -42,6 +42,7 @@ static const struct setting table[] = {
         { "passfile",             FORM_PATH,     FIELD(passfile),         .reloads = true },
         { "service",              FORM_TEXT,     FIELD(service),          .is_outer = true },
         { "node",                 FORM_TEXT,     FIELD(node),             .is_outer = true },
+        { "service_addresses",    FORM_TEXT,     FIELD(service_addresses), .is_outer = true, .reloads = true },
         { "user",                 FORM_TEXT,     FIELD(user) },
         { "replication_user",     FORM_TEXT,     FIELD(replication_user) },
         { "port",                 FORM_SHORT,    FIELD(port) },
@@ -279,6 +280,10 @@ int settings_parse(const json_t *hello, const struct settings_kind *kind, struct
 
         for (const struct setting *row = table; row->name; row++)
                 TRY(read_setting(row->is_outer ? hello : config, row, (char *)&s + row->offset, why));
+        s.trusts_members = json_is_true(json_object_get(config, "trust_members")) &&
+                           !json_is_true(json_object_get(config, "trust_members_warns"));
+        s.has_automatic_tls = json_is_true(json_object_get(config, "sslmode_is_auto")) &&
+                              !json_is_string(json_object_get(config, "sslrootcert"));
         TRY(take_rejoin(config, &s, why));
         TRY(check(&s, why));
         TRY(kind->read_own(config, &s, why));
@@ -293,6 +298,8 @@ void settings_follow(struct settings *s, struct settings *next)
         for (const struct setting *row = table; row->name; row++)
                 if (row->reloads)
                         memory_swap((char *)s + row->offset, (char *)next + row->offset, row->size);
+        s->trusts_members = next->trusts_members;
+        s->has_automatic_tls = next->has_automatic_tls;
         s->may_rewind = next->may_rewind;
         s->may_clone = next->may_clone;
         s->may_flash_back = next->may_flash_back;
@@ -308,6 +315,11 @@ void settings_done(struct settings *s)
                 free(s->stop_command.args[i]);
         free(s->own);
         *s = (struct settings){ 0 };
+}
+
+bool settings_leave_password_open(const struct settings *s)
+{
+        return s->passfile[0] == '\0' && !s->trusts_members;
 }
 
 const struct member *settings_self(const struct settings *s)

@@ -45,6 +45,12 @@ struct settings {
         char user[NAME_SIZE];
         char replication_user[NAME_SIZE];
         char passfile[PATH_SIZE]; /* empty: no password */
+        bool trusts_members; /* the administrator wants no password */
+        bool has_automatic_tls; /* the configuration has neither sslmode nor sslrootcert */
+        /* Only in a job; see terms_apply(). */
+        bool is_protected, has_automatic_password;
+        char service_addresses
+                [2 * SETTING_SIZE]; /* virtual and elastic IPs, with commas between them */
         uint16_t port;
         struct command start_command;
         struct command stop_command;
@@ -90,6 +96,9 @@ void settings_done(struct settings *s);
 
 /* The one among the members that is this node, or NULL. */
 const struct member *settings_self(const struct settings *s);
+
+/* Whether the configuration says nothing about the password. Not after terms_apply() has given one. */
+bool settings_leave_password_open(const struct settings *s);
 
 /* Reads {"name","address","port"}. Returns 0, or -EINVAL. */
 int settings_parse_member(const json_t *object, const struct settings_kind *kind,

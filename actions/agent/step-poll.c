@@ -203,7 +203,7 @@ static bool may_begin(struct agent *a, struct step *s)
 {
         if (s->type == FAILOVER_STEP_DEMOTE)
                 return true;
-        s->has_looked = s->has_looked || is_look_over(a, s);
+        s->has_looked = s->has_looked || (is_look_over(a, s) && !protection_holds_up(a, s));
         /*
          * The epoch is on disk first, so that a later agent never obeys an older one. A shutdown must be
          * over, because it ends by writing files (standby.signal) that a step may write too.
@@ -240,7 +240,7 @@ void step_poll(struct agent *a)
                 return;
         s->polling = true;
         if (s->kind->is_patient)
-                headway_look(a);
+                progress_look(a);
         do {
                 if (instant_reached(step_deadline(a, s), clock_now())) {
                         progress = fail_late(a, s);

@@ -77,7 +77,7 @@ struct step_kind {
         /* Runs instead once the operator has cancelled the step, and takes its work back; or NULL. */
         step_stage *undo;
         usec_t limit; /* for a step without a deadline */
-        /* the limit is for the time without progress instead (headway.h) */
+        /* the limit is for the time without progress instead (progress.h) */
         bool is_patient;
 };
 

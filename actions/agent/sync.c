@@ -13,10 +13,10 @@
 #include "election/base/words.h"
 
 #define LOOK_INTERVAL (5 * USEC_PER_SEC)
-#define STRANGER_INTERVAL USEC_PER_SEC
+#define UNKNOWN_CLIENT_INTERVAL USEC_PER_SEC
 #define RETRY (500 * USEC_PER_MSEC)
 #define JOB_LIMIT (10 * USEC_PER_SEC)
-/* A stranger counts as present for this long after it has left: such programs reconnect after 5 s. */
+/* An unknown client counts as present for this long after it has left: such programs reconnect after 5 s. */
 #define QUARANTINE (12 * USEC_PER_SEC)
 
 bool sync_names(const struct sync_wanted *wanted, const char *name)
@@ -53,20 +53,22 @@ void sync_take(struct agent *a, const json_t *order)
             (a->sync.found.is_unfinished || (wanted.number == 0 && a->sync.wanted.number > 0)))
                 sync_yield(a);
         a->sync.wanted = wanted;
+        if (json_is_true(json_object_get(order, "measure_stall")))
+                stall_measure(a);
 }
 
-void sync_see_stranger(struct agent *a, const char *text)
+void sync_see_unknown_client(struct agent *a, const char *text)
 {
-        struct sync_stranger *x = &a->sync.stranger;
+        struct sync_unknown_client *x = &a->sync.stranger;
         struct instant now = clock_now();
         bool is_new = x->text[0] == '\0';
 
         if (sync_is_unmanaged(&a->sync.wanted)) {
-                *x = (struct sync_stranger){ 0 };
+                *x = (struct sync_unknown_client){ 0 };
         } else if (text[0] == '\0') {
                 x->is_gone = !is_new && instant_reached(instant_after(x->seen, QUARANTINE), now);
         } else {
-                *x = (struct sync_stranger){ .seen = now };
+                *x = (struct sync_unknown_client){ .seen = now };
                 words_print(x->text, sizeof(x->text), "%s", text);
                 if (is_new && a->sync.wanted.id != 0) {
                         agent_log(a, "warning", "%s", text);
@@ -77,20 +79,20 @@ void sync_see_stranger(struct agent *a, const char *text)
 
 /*
  * Keeps the position of the first answer to an order, because the standbys need a fixed goal to reach.
- * Commits that a stranger has acknowledged lie beyond it, so it is read anew once the stranger is gone.
+ * Commits that an unknown client has acknowledged lie beyond it, so it is read anew once the unknown client is gone.
  */
 static void take_answer(struct agent *a, const struct sync_found *found)
 {
         struct sync *s = &a->sync;
 
-        if (found->knows_strangers)
-                sync_see_stranger(a, found->stranger);
-        s->found.memo = found->memo;
+        if (found->knows_unknown_clients)
+                sync_see_unknown_client(a, found->unknown_client);
+        s->found.local_state = found->local_state;
         if (s->found.id != s->id_begun || s->found.lsn == 0 || found->lsn == 0 ||
             s->stranger.is_outlived)
                 s->found.lsn = found->lsn;
         if (s->stranger.is_outlived)
-                s->stranger = (struct sync_stranger){ 0 };
+                s->stranger = (struct sync_unknown_client){ 0 };
         s->found.id = s->id_begun;
         s->found.number = found->number;
         s->found.is_unfinished = found->is_unfinished;
@@ -118,7 +120,8 @@ static void on_done(struct agent *a, const struct work_result *result)
         if (result->ok && s->found.is_unfinished)
                 s->is_hurried = true;
         if (s->stranger.text[0] != '\0')
-                s->again = instant_earlier(s->again, instant_after(clock_now(), STRANGER_INTERVAL));
+                s->again = instant_earlier(s->again,
+                                           instant_after(clock_now(), UNKNOWN_CLIENT_INTERVAL));
         agent_warn(a, s->trouble, trouble);
         status_send(a, true);
         sync_look(a);
@@ -184,6 +187,7 @@ void sync_forget(struct agent *a)
         struct sync fresh = { .wanted = a->sync.wanted };
 
         sync_yield(a);
+        stall_see(a, false, 0);
         memcpy(fresh.found.escape, a->sync.found.escape, sizeof(fresh.found.escape));
         a->sync = fresh;
 }

@@ -28,11 +28,11 @@ struct sync_wanted {
 };
 
 /* What a job of MariaDB or MySQL leaves for the next one. */
-struct sync_memo {
-        uint64_t member_ids, n_acknowledging; /* when there last was no stranger */
+struct sync_local_state {
+        uint64_t member_ids, n_acknowledging; /* when there last was no unknown client */
         uint64_t n_times_off, n_unacknowledged;
         uint64_t quiet_place,
-                n_quiet; /* on a standby: a log position, and the runs at it that found no commit stuck */
+                n_quiet; /* on a standby: a log position, or 0 to look at the master at once; the runs at it */
         bool was_spare; /* a replicating standby was not needed at the last run */
 };
 
@@ -44,23 +44,23 @@ struct sync_found {
         char escape[TEXT_SIZE]; /* how commits can be acknowledged all the same, or empty */
         char delay[TEXT_SIZE]; /* why commits wait though standbys have them, or empty */
         bool is_unfinished; /* commits wait although they should not, so the job goes on at once */
-        bool knows_strangers; /* the job has searched, so @stranger is valid */
-        char stranger[TEXT_SIZE];
-        struct sync_memo memo;
+        bool knows_unknown_clients; /* the job has searched, so @unknown_client is valid */
+        char unknown_client[TEXT_SIZE];
+        struct sync_local_state local_state;
 };
 
 /* Something that is no member's standby, and can acknowledge commits or could a moment ago. */
-struct sync_stranger {
+struct sync_unknown_client {
         char text[TEXT_SIZE]; /* who it is; empty if there is none */
         struct instant seen;
         bool is_gone; /* it has stayed away for the whole quarantine */
-        bool is_outlived; /* the last job began after that, so its position covers the stranger */
+        bool is_outlived; /* the last job began after that, so its position covers the unknown client */
 };
 
 struct sync {
         struct sync_wanted wanted;
         struct sync_found found;
-        struct sync_stranger stranger;
+        struct sync_unknown_client stranger;
         uint64_t id_begun; /* the order that the last job was for, */
         bool was_primary; /* and the role of the server then */
         struct instant again;
@@ -78,9 +78,9 @@ bool sync_is_unmanaged(const struct sync_wanted *wanted);
 void sync_take(struct agent *a, const json_t *order);
 /*
  * After each look at who can acknowledge commits: @text names one that is no member's standby, or is
- * empty. The answer promises no copy from then on, until the stranger has stayed away for a while.
+ * empty. The answer promises no copy from then on, until the unknown client has stayed away for a while.
  */
-void sync_see_stranger(struct agent *a, const char *text);
+void sync_see_unknown_client(struct agent *a, const char *text);
 /* Begins the job if it is due, and no step is in the way. */
 void sync_look(struct agent *a);
 /* Makes it due, also if it is running: what it looks at has changed. */

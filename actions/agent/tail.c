@@ -9,10 +9,12 @@
 
 #include "actions/agent/agent.h"
 #include "actions/agent/passwords.h"
+#include "system/binding.h"
 #include "system/io.h"
 
 #define OFFER_IDLE (2 * USEC_PER_SEC) /* without a standby, after which the offer ends */
 #define OFFER_LIMIT (10 * USEC_PER_SEC)
+#define PORT_WAIT (2 * USEC_PER_SEC) /* a killed server has its port until its last thread ends */
 
 enum {
         SILENCE_SEC = 2, /* clients wait meanwhile */
@@ -29,7 +31,8 @@ static int make_terms(struct work *w, const struct member *sender, struct transf
         unsigned char key[SHA256_DIGEST_LENGTH];
         const char *text;
 
-        if (w->settings->passfile[0] != '\0' &&
+        /* The automatic one may be on its way to a standby, and the secret has come through TLS anyway. */
+        if (w->settings->passfile[0] != '\0' && !w->settings->has_automatic_password &&
             w->database->passwords->read(w, sender, &password) < 0)
                 w->error[0] = '\0'; /* the members log in by other means */
         text = work_text("%s%s", w->order.secret, password ? password : "");
@@ -101,10 +104,10 @@ static int work_offer(struct work *w)
 /* Behind NAT, the address by which the members know this node is not its own. */
 static int listen_for_members(const struct member *self)
 {
-        int fd = transfer_listen(self->address, self->port);
+        struct address a;
 
-        if (fd != -EADDRNOTAVAIL)
-                return fd;
+        if (address_parse(self->address, &a) == 0 && binding_is_local(&a))
+                return transfer_listen(self->address, self->port);
         return transfer_listen(strchr(self->address, ':') ? "::" : "0.0.0.0", self->port);
 }
 
@@ -118,6 +121,8 @@ static enum progress begin_offer(struct agent *a, struct step *s)
         if (!self)
                 return step_fail(s, "this node is not among the members");
         fd = listen_for_members(self);
+        if (fd == -EADDRINUSE && !instant_reached(instant_after(s->begun, PORT_WAIT), clock_now()))
+                return STEP_AGAIN;
         if (fd < 0)
                 return step_fail(s, "cannot listen on port %u: %s", self->port, strerror(-fd));
         s->fd_listening = s->order.loan.fd = fd;

@@ -20,7 +20,7 @@
 
 #include "actions/agent/work.h"
 
-enum { TASKS_MAX = 40 };
+enum { TASKS_MAX = 48 };
 
 /* The states of the server, as bits. */
 enum task_server {

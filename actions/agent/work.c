@@ -63,6 +63,7 @@ static int run_job(void *arg)
         struct work_result *result = &j->report->result;
         int r;
 
+        terms_apply(&settings);
         if (a->database->prepare)
                 a->database->prepare(&w, &settings);
         r = j->function(&w);
@@ -70,6 +71,7 @@ static int run_job(void *arg)
         snprintf(result->error, sizeof(result->error), "%s", r < 0 && w.error[0] == '\0' ? strerror(-r) : w.error);
         memcpy(result->proofs, proofs, sizeof(proofs));
         result->stamp = w.stamp;
+        result->protection = w.protection;
         memcpy(result->unflushed, w.unflushed, sizeof(w.unflushed));
         j->report->is_whole = true;
         return 0;
@@ -203,6 +205,7 @@ void work_prove(struct work *w, enum proof_kind kind, int r, const char *text)
 
         p->state = r < 0 ? PROOF_FAILED : PROOF_PASSED;
         p->is_server_full = r < 0 && w->is_server_full;
+        p->is_unanswered = r < 0 && w->is_unanswered;
         proof_set_text(p, r < 0 ? w->error : text);
 }
 
@@ -229,6 +232,11 @@ static void print_json(json_t *object)
         }
         free(text);
         json_decref(object);
+}
+
+void work_tell_executor(json_t *message)
+{
+        print_json(message);
 }
 
 void work_log(const char *level, const char *format, ...)

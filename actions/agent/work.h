@@ -13,6 +13,7 @@
 #include "actions/agent/jobs/transfer.h"
 #include "actions/agent/settings.h"
 #include "actions/agent/sync.h"
+#include "actions/agent/terms.h"
 #include "election/base/status/proofs.h"
 #include "election/base/time.h"
 #include "election/base/try.h"
@@ -22,6 +23,7 @@ struct agent;
 struct database;
 struct details; /* the database's own part of an order, and of a result */
 struct findings;
+struct protection;
 struct task;
 
 /* An idle connection of the agent, which a job may use in place of its first local login. */
@@ -40,6 +42,8 @@ struct work_order {
         bool has_primary;
         struct member primary;
         char secret[SECRET_SIZE]; /* of an offer of the log's tail; or empty */
+        const struct protection *protection; /* for its tasks, and so are the next two */
+        bool is_master, may_set_password;
         pid_t server; /* for environment_task */
         const struct details *details; /* or NULL */
         struct loan loan;
@@ -57,6 +61,7 @@ struct work_result {
         struct proof proofs[PROOF_KINDS]; /* of a probe */
         uint32_t stamp;
         char unflushed[TEXT_SIZE];
+        struct protection_found protection;
         struct task *task; /* as in the order */
 };
 
@@ -66,6 +71,7 @@ struct work {
         const struct settings *settings; /* as they are here and now */
         /* variables of the programs that it runs, NULL at the end; or NULL */
         const char *const *environment;
+        const char *preload; /* a library for the server of work_launch(); or NULL */
         const char *passfile; /* the only one to log in with; NULL: see passwords_find() */
         bool runs_command; /* during work_run_command() */
         struct work_order order;
@@ -75,8 +81,10 @@ struct work {
         char error[TEXT_SIZE];
         struct findings *found;
         bool is_server_full; /* the last login failed for lack of a free connection */
+        bool is_unanswered; /* or because no server answered */
         uint32_t stamp; /* see work_stamp() */
         char unflushed[TEXT_SIZE]; /* see report/unflushed.h */
+        struct protection_found protection;
         struct proof *proofs; /* PROOF_KINDS of them */
         void (*on_output)(const char *bytes); /* what a program says, as it comes; or NULL */
 };
@@ -110,6 +118,9 @@ void work_stamp_file(struct work *w, const char *path);
 
 /* Tells the operator. @level is info, warning, error, or progress for what is true for a moment only. */
 void work_log(const char *level, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* Sends a @message of the agent protocol, and releases it. */
+void work_tell_executor(json_t *message);
 
 /* Name and path of a file in the data directory, or in the agent's own. */
 void work_path(const struct work *w, const char *name, char ret[static PATH_SIZE]);

@@ -13,7 +13,8 @@ static void on_request(struct evhttp_request *request, void *userdata)
         const struct cloud *c = userdata;
 
         evhttp_send_reply(request,
-                          mandate_epoch(&c->mandate, clock_now()) ? HTTP_OK : HTTP_SERVUNAVAIL,
+                          lease_state_epoch(&c->lease_state, clock_now()) ? HTTP_OK
+                                                                          : HTTP_SERVUNAVAIL,
                           NULL, NULL);
 }
 

@@ -64,7 +64,7 @@ void cloud_begin_round(struct cloud *c)
         struct instant now = clock_now();
 
         (void)json_array_clear(c->kept); /* it is an array */
-        c->epoch = mandate_epoch(&c->mandate, now);
+        c->epoch = lease_state_epoch(&c->lease_state, now);
         c->round_ends_at = instant_after(now, c->pace.budget);
         c->has_written = c->is_proving = false;
         c->is_turned_down = c->has_put_back = false;
@@ -77,10 +77,10 @@ void cloud_begin_round(struct cloud *c)
 struct instant cloud_deadline(const struct cloud *c)
 {
         /* A hand-over waits for a change that is under way, but not for a question. */
-        if (c->mandate.is_leaving && !c->has_written && (c->is_proving || !c->settings.release))
+        if (c->lease_state.is_leaving && !c->has_written && (c->is_proving || !c->settings.release))
                 return INSTANT_NEVER;
         return instant_earlier(c->round_ends_at,
-                               mandate_deadline(&c->mandate, c->epoch, clock_now()));
+                               lease_state_deadline(&c->lease_state, c->epoch, clock_now()));
 }
 
 int cloud_check(struct cloud *c, bool writes)
@@ -91,7 +91,7 @@ int cloud_check(struct cloud *c, bool writes)
                 return cloud_say(c, -EAGAIN, "the cloud did not finish within the budget");
         if (instant_reached(cloud_deadline(c), now))
                 return cloud_say(c, -ECANCELED, "the lease has changed");
-        if (writes && !mandate_allows_write(&c->mandate, c->epoch, now))
+        if (writes && !lease_state_allows_write(&c->lease_state, c->epoch, now))
                 return cloud_say(c, -ECANCELED, "the lease expires too soon to move the address");
         c->has_written |= writes;
         return 0;
@@ -101,7 +101,7 @@ void cloud_turn(struct cloud *c, struct instant until)
 {
         timer_arm(c->wake, until);
         if (event_base_loop(c->base, EVLOOP_ONCE) < 0)
-                c->mandate.is_orphan = true; /* nobody can be heard any more */
+                c->lease_state.is_orphan = true; /* nobody can be heard any more */
 }
 
 int cloud_pause(struct cloud *c, unsigned attempt)

@@ -16,7 +16,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "actions/cloud/mandate.h"
+#include "actions/cloud/lease-state.h"
 #include "actions/cloud/pace.h"
 #include "election/base/endpoint.h"
 #include "election/base/try.h"
@@ -54,7 +54,7 @@ struct cloud {
         json_t *hello; /* owns the settings */
         struct settings settings;
         const struct provider *provider;
-        struct mandate mandate;
+        struct lease_state lease_state;
         struct pace pace;
 
         /* From round to round. */

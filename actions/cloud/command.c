@@ -1,5 +1,4 @@
 /* Any other cloud, by an executable that is run for status, claim, release and preflight (docs/integrate/clouds.md). */
-#include <spawn.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -7,6 +6,7 @@
 #include "election/base/memory.h"
 #include "system/clock.h"
 #include "system/process.h"
+#include "system/program.h"
 
 enum { EXIT_THROTTLED = 75, EXIT_REFUSED = 77, EXIT_NOT_RUN = 127, EXIT_SIGNAL = 128 };
 
@@ -70,16 +70,13 @@ static char **environment_of(struct cloud *c, struct instant deadline)
 static int spawn_and_wait(void *userdata)
 {
         const struct run *run = userdata;
-        int status, error;
-        pid_t pid;
+        int status = program_call(run->argv, run->environment);
 
-        error = posix_spawn(&pid, run->argv[0], NULL, NULL, run->argv, run->environment);
-        if (error) {
-                (void)dprintf(STDOUT_FILENO, "cannot run %s: %s\n", run->argv[0], strerror(error));
+        if (status < 0) {
+                (void)dprintf(STDOUT_FILENO, "cannot run %s: %s\n", run->argv[0],
+                              strerror(-status));
                 return EXIT_NOT_RUN;
         }
-        if (waitpid(pid, &status, 0) < 0)
-                return EXIT_FAILURE;
         return WIFEXITED(status) ? WEXITSTATUS(status) : EXIT_SIGNAL + WTERMSIG(status);
 }
 

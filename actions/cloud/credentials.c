@@ -94,7 +94,7 @@ static int read_file(struct cloud *c, const char *path, json_t *values)
         unsigned line;
 
         if (r < 0)
-                return cloud_say(c, -EACCES, "cannot read %s: %s", path, strerror(-r));
+                return cloud_say(c, -EACCES, "cannot read %s: %s", path, file_strerror(r));
         line = credentials_parse(text, values);
         if (line > 0)
                 return cloud_say(

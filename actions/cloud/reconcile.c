@@ -26,7 +26,7 @@ struct reconciler {
 static void tell(struct reconciler *x, json_t *message)
 {
         if (link_send(x->link, message) < 0)
-                x->cloud->mandate.is_orphan = true;
+                x->cloud->lease_state.is_orphan = true;
 }
 
 static void tell_status(void *userdata)
@@ -168,15 +168,15 @@ static void leave(struct reconciler *x)
 {
         struct cloud *c = x->cloud;
 
-        c->mandate.is_releasing = true;
+        c->lease_state.is_releasing = true;
         if (c->settings.release && c->provider->release && provider_look_anew(c) == HELD &&
             c->provider->release(c) < 0)
                 report(x, UNKNOWN, cloud_text(c, "cannot release it: %s", c->why));
-        c->mandate.is_releasing = false;
+        c->lease_state.is_releasing = false;
         change_epoch(x, 0);
-        if (!c->mandate.is_leaving)
+        if (!c->lease_state.is_leaving)
                 return; /* a hold has come meanwhile */
-        mandate_end(&c->mandate);
+        lease_state_end(&c->lease_state);
         tell(x, json_pack("{s:s, s:I}", "type", "released", "id", (json_int_t)x->release_id));
 }
 
@@ -184,11 +184,11 @@ static void step(struct reconciler *x)
 {
         struct cloud *c = x->cloud;
         struct instant now = clock_now();
-        uint64_t epoch = mandate_epoch(&c->mandate, now);
+        uint64_t epoch = lease_state_epoch(&c->lease_state, now);
 
         if (!c->provider)
                 cloud_turn(c, INSTANT_FOREVER);
-        else if (c->mandate.is_leaving)
+        else if (c->lease_state.is_leaving)
                 leave(x);
         else if (epoch != c->pace.epoch)
                 change_epoch(x, epoch);
@@ -196,7 +196,7 @@ static void step(struct reconciler *x)
                 run_round(x);
         else
                 cloud_turn(c, instant_earlier(c->pace.next,
-                                              mandate_deadline(&c->mandate, epoch, now)));
+                                              lease_state_deadline(&c->lease_state, epoch, now)));
 }
 
 static void on_message(struct link *l, const char *type, json_t *message, void *userdata)
@@ -209,7 +209,7 @@ static void on_message(struct link *l, const char *type, json_t *message, void *
                 report(x, UNKNOWN,
                        cloud_configure(c, message) < 0 ? c->why : "the cloud has not answered yet");
         } else if (strcmp(type, "hold") == 0) {
-                const struct mandate_term term = {
+                const struct lease_term term = {
                         .epoch = number_at(message, "epoch"),
                         .demote_at = { number_at(message, "demote_at") },
                         .close_by = { number_at(message, "close_by") },
@@ -217,17 +217,17 @@ static void on_message(struct link *l, const char *type, json_t *message, void *
                                                        : number_at(c->hello, "ttl_usec"),
                 };
 
-                mandate_hold(&c->mandate, &term);
+                lease_state_hold(&c->lease_state, &term);
         } else if (strcmp(type, "release") == 0) {
                 x->release_id = number_at(message, "id");
-                mandate_leave(&c->mandate, (struct instant){ number_at(message, "by") });
+                lease_state_leave(&c->lease_state, (struct instant){ number_at(message, "by") });
         }
 }
 
 static void on_closed(struct link *l, int r, void *userdata)
 {
         (void)l, (void)r;
-        ((struct reconciler *)userdata)->cloud->mandate.is_orphan = true;
+        ((struct reconciler *)userdata)->cloud->lease_state.is_orphan = true;
 }
 
 int reconcile(struct cloud *c)
@@ -240,7 +240,7 @@ int reconcile(struct cloud *c)
         r = timer_new(c->base, tell_status, &x, &x.pulse);
         if (r == 0)
                 r = link_new_between(c->base, STDIN_FILENO, STDOUT_FILENO, &events, &x, &x.link);
-        while (r == 0 && !c->mandate.is_orphan)
+        while (r == 0 && !c->lease_state.is_orphan)
                 step(&x);
         link_free(x.link);
         timer_free(x.pulse);

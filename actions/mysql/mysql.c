@@ -220,6 +220,7 @@ const struct database mysql = {
 
         .grants = work_grants,
         .passwords = &mysql_passwords,
+        .protection = &mysql_protection,
         .preflight = work_preflight,
         .verify = work_verify,
         .disconnect_standbys = work_disconnect_standbys,

@@ -28,7 +28,7 @@ struct server {
         struct probe probe;
         struct links links;
         struct veto veto;
-        struct jam jam;
+        struct blocked_commits blocked_commits;
         struct log_filter log_filter;
         struct filtered filtered;
         struct errant errant;

@@ -14,7 +14,7 @@ enum {
 /* for a source to refuse a connected receiver, because it has purged the log that is needed */
 #define REFUSAL_LIMIT (500 * USEC_PER_MSEC)
 #define REFUSAL_LIMIT_FAR (5 * USEC_PER_SEC)
-#define PATIENCE (10 * USEC_PER_SEC) /* for a running server to report its role */
+#define TIMEOUT (10 * USEC_PER_SEC) /* for a running server to report its role */
 
 static enum progress refuse_primary(struct agent *a, struct step *s)
 {
@@ -75,7 +75,7 @@ static enum progress clone_check(struct agent *a, struct step *s)
         if (s->fresh)
                 view_hurry(a);
         if (a->watch.state == WATCH_ALIVE && !a->watch.foreign && !a->server->view.known &&
-            !instant_reached(instant_after(s->begun, PATIENCE), clock_now()))
+            !instant_reached(instant_after(s->begun, TIMEOUT), clock_now()))
                 return STEP_WAIT;
         return refuse_primary(a, s);
 }

@@ -228,8 +228,7 @@ void server_describe(const struct agent *a, struct status *ret)
                 describe_alive(a, ret);
         describe_upgrade(a, ret);
         unlogged_describe(a, ret);
-        ret->facts.passwordless = a->settings.passfile[0] == '\0' &&
-                                  !a->settings.own->trusts_members;
+        ret->facts.passwordless = a->settings.passfile[0] == '\0' && !a->settings.trusts_members;
 }
 
 void server_position(const struct agent *a, struct position *ret)

@@ -162,8 +162,6 @@ static int read_own(const json_t *config, struct settings *s, char *why)
                           why) < 0 ||
             take_installation(config, s, why) < 0)
                 return -EINVAL;
-        own->trusts_members = json_is_true(json_object_get(config, "trust_members")) &&
-                              !json_is_true(json_object_get(config, "trust_members_warns"));
         own->demands_password = json_is_false(json_object_get(config, "trust_members"));
         own->takes_service_settings = !json_is_false(json_object_get(config, "service_settings"));
         if (own->socket_dir[0] == '\0')
@@ -176,7 +174,6 @@ static void follow_own(struct own_settings *own, const struct own_settings *next
 {
         own->tls = next->tls;
         own->ignores_commands = next->ignores_commands;
-        own->trusts_members = next->trusts_members;
         own->demands_password = next->demands_password;
         own->takes_service_settings = next->takes_service_settings;
         memcpy(own->initdb_options, next->initdb_options, sizeof(own->initdb_options));

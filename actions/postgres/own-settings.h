@@ -23,7 +23,7 @@ struct own_settings {
         struct tls_settings tls;
         char clone_command[4 * PATH_SIZE]; /* for the shell; or empty */
         char initdb_options[SETTING_SIZE]; /* quoted as in a shell */
-        bool trusts_members, demands_password; /* neither: a missing password is a warning */
+        bool demands_password; /* otherwise a missing one is a warning, unless the members are trusted */
         bool takes_service_settings;
         const struct service_files *service_files; /* that have passed their trial here; or NULL */
         char upstream[SETTING_SIZE]; /* of a standby cluster, for libpq; empty: only the archive */
@@ -37,7 +37,7 @@ struct own_settings {
         char config_file[PATH_SIZE]; /* empty: in the data directory */
         bool config_is_found; /* config_file was detected, not configured: see outside_find() */
         char socket_dir[PATH_SIZE];
-        char listen[SETTING_SIZE]; /* empty: as configured in the server */
+        char listen[SETTING_SIZE]; /* empty: see work_listen_find() */
         char dbname[DBNAME_SIZE]; /* that our own connections use: see WORK_DATABASE_SQL */
         char primary_dbname[DBNAME_SIZE]; /* in a job: that those to order.primary use */
 };

@@ -99,6 +99,7 @@ static void done(struct agent *a)
         if (!s)
                 return;
         unit_leave(a);
+        cancels_done(a);
         latch_done(a);
         guard_end(a);
         service_done(a);
@@ -126,8 +127,8 @@ static void begin(struct agent *a)
         /* A service that has had a master is ours to start, whichever agent has set it up. */
         if (a->epoch.highest > 0)
                 task_start(a, &starters_task);
-        if (a->epoch.highest > 0 && a->settings.passfile[0] == '\0' &&
-            !a->settings.own->trusts_members)
+        if (a->epoch.highest > 0 && settings_leave_password_open(&a->settings) &&
+            !a->protection.is_active)
                 agent_log(a, "warning",
                           PASSFILE_MISSING
                           " as in databases/replication.md, or trust_members = true",
@@ -303,6 +304,7 @@ const struct database postgres = {
 
         .grants = work_grants,
         .passwords = &postgres_passwords,
+        .protection = &postgres_protection,
         .send_tail = work_send_tail,
         .preflight = work_preflight,
         .name_unit = work_name_unit,

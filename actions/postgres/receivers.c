@@ -15,7 +15,7 @@
 #include "election/base/words.h"
 
 /* How long such a receiver may hold up each stage. One that keeps up needs a few milliseconds. */
-static const usec_t patience[] = {
+static const usec_t timeout[] = {
         [SHUTDOWN_ENDS_CLIENTS] = USEC_PER_SEC, /* refused clients can hide the end of this stage */
         [SHUTDOWN_DRAINS_SENDERS] = 100 * USEC_PER_MSEC,
         [SHUTDOWN_WRITES_CHECKPOINT] = USEC_INFINITY,
@@ -23,10 +23,10 @@ static const usec_t patience[] = {
 };
 
 /* A member gets longer in a restart, because it must take over if the server does not start. */
-#define PATIENCE_IN_RESTART USEC_PER_SEC
+#define TIMEOUT_IN_RESTART USEC_PER_SEC
 
 /* After an upgrade, a member that was sent away must be cloned, and a logical consumer has lost its last changes. */
-#define PATIENCE_IN_UPGRADE (10 * USEC_PER_SEC)
+#define TIMEOUT_IN_UPGRADE (10 * USEC_PER_SEC)
 
 /* For the server's answer: a part of the time that the shutdown has, within these limits. */
 #define ASK_PART 10
@@ -90,7 +90,7 @@ void receivers_ask(struct agent *a, const struct step *s)
                 put_name(&sql, ",", s->target);
         for (size_t i = 0; !*s->target && i < settings->n_members; i++)
                 put_name(&sql, ",", settings->members[i].name);
-        /* A stranger or a dead connection can have a member's name too, but not its slot. */
+        /* An unknown client or a dead connection can have a member's name too, but not its slot. */
         buffer_put_text(&sql, ") AND rank() OVER (PARTITION BY application_name ORDER BY pid IN"
                               " (SELECT active_pid FROM pg_replication_slots"
                               " WHERE active AND starts_with(slot_name, 'failoverd_')) DESC) = 1"
@@ -127,11 +127,11 @@ static bool is_awaited(const struct receivers *r, const struct receiver *one, st
 {
         /* Only logical senders hold up the stages before the checkpoint for long. */
         if (r->is_upgrade && (one->may_take_over || r->stage < SHUTDOWN_WRITES_CHECKPOINT))
-                return instant_until(now, r->stage_since) < PATIENCE_IN_UPGRADE;
+                return instant_until(now, r->stage_since) < TIMEOUT_IN_UPGRADE;
         if (!one->may_take_over)
                 return false;
         return !r->is_restart || r->stage == SHUTDOWN_ENDS_CLIENTS ||
-               instant_until(now, r->stage_since) < PATIENCE_IN_RESTART;
+               instant_until(now, r->stage_since) < TIMEOUT_IN_RESTART;
 }
 
 /* Repeat this in each round: a sender with full buffers blocks again on its last message. */
@@ -159,7 +159,7 @@ void receivers_hurry(struct agent *a, const pid_t *pids, int n, enum shutdown_st
         for (int i = 0; i < n && r->stage == SHUTDOWN_SENDS_CHECKPOINT; i++)
                 if ((one = find(a, pids[i])) && is_awaited(r, one, now))
                         r->awaited_at = now;
-        if (instant_until(now, instant_later(r->stage_since, r->awaited_at)) < patience[r->stage])
+        if (instant_until(now, instant_later(r->stage_since, r->awaited_at)) < timeout[r->stage])
                 return;
         for (int i = 0; i < n; i++)
                 if ((one = find(a, pids[i])) && !is_awaited(r, one, now))

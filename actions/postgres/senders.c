@@ -1,5 +1,5 @@
 /*
- * Detects a "stranger": a client that acknowledges commits under a member's name. PostgreSQL goes only by
+ * Detects an unknown client: one that acknowledges commits under a member's name. PostgreSQL goes only by
  * application_name, so pg_receivewal or a restored backup can satisfy a synchronous commit that no member
  * has. A failover would then lose that commit.
  */
@@ -71,7 +71,7 @@ static bool is_standby_of(const struct member *m, struct senders_of_member *know
         if (strcmp(s->replays, "t") != 0)
                 return false;
         text_slot_name(m->name, slot);
-        /* A standby never reconnects without its slot, so a newer sender with its name is a stranger. */
+        /* A standby never reconnects without its slot, so a newer sender with its name is an unknown client. */
         if (strcmp(s->slot, slot) == 0)
                 return holder_is_the_same(known, s) && !is_replaced;
         if (strcmp(s->address, m->address) != 0 && strcmp(s->address, known->address) != 0)
@@ -86,7 +86,8 @@ static bool is_our_stand_in(const struct sender *s)
 }
 
 /* @is_taken says for each member whether a newer sender has its name. */
-static bool is_stranger(struct agent *a, const struct sender *s, bool is_taken[static MEMBERS_MAX])
+static bool is_unknown_client(struct agent *a, const struct sender *s,
+                              bool is_taken[static MEMBERS_MAX])
 {
         for (size_t i = 0; i < a->settings.n_members; i++) {
                 bool is_replaced = is_taken[i];
@@ -104,14 +105,14 @@ static bool is_stranger(struct agent *a, const struct sender *s, bool is_taken[s
 void senders_look(struct agent *a, const char *text)
 {
         _cleanup_(freep) char *copy = must_copy(text, strlen(text));
-        char stranger[TEXT_SIZE] = "", *rest = copy;
+        char unknown_client[TEXT_SIZE] = "", *rest = copy;
         bool is_taken[MEMBERS_MAX] = { false };
         struct sender s;
 
         while (read_sender(&rest, &s))
-                if (is_stranger(a, &s, is_taken) && stranger[0] == '\0')
-                        words_print(stranger, sizeof(stranger),
+                if (is_unknown_client(a, &s, is_taken) && unknown_client[0] == '\0')
+                        words_print(unknown_client, sizeof(unknown_client),
                                     "another program at %s acknowledges commits as %s",
                                     s.address[0] ? s.address : "this machine", s.name);
-        sync_see_stranger(a, stranger);
+        sync_see_unknown_client(a, unknown_client);
 }

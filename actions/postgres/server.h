@@ -213,7 +213,7 @@ struct senders {
         struct senders_of_member members[MEMBERS_MAX];
 };
 
-/* Judges @text, the answer to SENDERS_SQL or empty, and tells the result to sync_see_stranger(). */
+/* Judges @text, the answer to SENDERS_SQL or empty, and tells the result to sync_see_unknown_client(). */
 void senders_look(struct agent *a, const char *text);
 
 /* --- shutdown.c: What a fast shutdown still waits for. */
@@ -251,6 +251,7 @@ struct server {
         struct senders senders;
         struct recovery recovery;
         struct readers readers;
+        struct cancels cancels;
         struct crash crash;
         struct fitness fitness;
         struct logical logical;

@@ -12,10 +12,10 @@
 #include "actions/postgres/server.h"
 #include "actions/postgres/titles.h"
 
-#define ARCHIVER_PATIENCE (200 * USEC_PER_MSEC) /* when nobody else is waited for */
-#define QUIT_PATIENCE                                                                              \
+#define ARCHIVER_TIMEOUT (200 * USEC_PER_MSEC) /* when nobody else is waited for */
+#define QUIT_TIMEOUT                                                                               \
         USEC_PER_SEC /* with an archive_command that ignores SIGQUIT; the server has 5 s */
-#define UNHELD_PATIENCE (300 * USEC_PER_MSEC) /* for clients of a primary without a hold to exit */
+#define UNHELD_TIMEOUT (300 * USEC_PER_MSEC) /* for clients of a primary without a hold to exit */
 
 /* The first values of PostgreSQL's enum DBState. */
 enum {
@@ -111,7 +111,7 @@ static bool look_at_the_rest(struct agent *a)
         if (s->archiver_alone_since.usec == INSTANT_NEVER.usec)
                 s->archiver_alone_since = clock_now();
         /* Its command may take for ever. The data are final: an immediate shutdown loses nothing. */
-        return instant_reached(instant_after(s->archiver_alone_since, ARCHIVER_PATIENCE),
+        return instant_reached(instant_after(s->archiver_alone_since, ARCHIVER_TIMEOUT),
                                clock_now());
 }
 
@@ -123,7 +123,7 @@ bool shutdown_is_rest_needless(struct agent *a)
         if (s->begun.usec != c->begun.usec)
                 *s = (struct shutdown){ .begun = c->begun };
         if (c->is_unheld && !s->has_sent_away &&
-            instant_reached(instant_after(c->begun, UNHELD_PATIENCE), clock_now())) {
+            instant_reached(instant_after(c->begun, UNHELD_TIMEOUT), clock_now())) {
                 pid_t pids[CLUSTER_PROCESSES_MAX];
                 int n = cluster_processes(&postgres_signs, a->watch.data_dir, pids);
 
@@ -144,7 +144,7 @@ void shutdown_kill_archiver(struct agent *a)
         if (!a->closing.active || a->closing.mode != CLOSE_IMMEDIATE ||
             s->begun.usec != a->closing.begun.usec ||
             s->archiver_alone_since.usec == INSTANT_NEVER.usec ||
-            instant_until(clock_now(), s->archiver_alone_since) < QUIT_PATIENCE)
+            instant_until(clock_now(), s->archiver_alone_since) < QUIT_TIMEOUT)
                 return;
         n = cluster_processes(&postgres_signs, a->watch.data_dir, pids);
         for (int i = 0; i < n; i++)

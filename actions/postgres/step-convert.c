@@ -16,6 +16,7 @@ enum progress phase_ready(struct agent *a, struct step *s)
                 RUN(s, need_primary(a, s));
                 RUN(s, stage_work(a, s, work_upgrade_ready));
                 RUN(s, stage_work(a, s, work_upgrade_await_standbys));
+                RUN(s, stage_work(a, s, work_upgrade_last_look));
         }
         return STEP_NEXT;
 }
@@ -43,6 +44,7 @@ enum progress phase_stop(struct agent *a, struct step *s)
         STAGES(s) {
                 if (a->watch.state == WATCH_ALIVE) {
                         RUN(s, need_primary(a, s));
+                        RUN(s, stage_work(a, s, work_upgrade_last_look));
                         RUN(s, list_receivers(a, s));
                 }
                 /* A repetition must not kill the servers of pg_upgrade. */

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/listening.h"
 #include "actions/postgres/stages.h"
 #include "system/files.h"
 
@@ -157,6 +158,11 @@ static enum progress promote_compare(struct agent *a, struct step *s)
 {
         enum progress progress;
 
+        if (s->fresh && listening_lacks_address(a)) {
+                agent_log(a, "warning", "the server does not listen on all its addresses: restarting it for its promotion");
+                s->notes->needs_restart = true;
+                return STEP_NEXT;
+        }
         if (s->fresh && (a->watch.state != WATCH_ALIVE || !a->server->view.paused))
                 return STEP_NEXT;
         progress = stage_work(a, s, work_limits);

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "actions/postgres/jobs/base/base.h"
+#include "actions/postgres/jobs/upgrade/upgrade.h"
 #include "actions/postgres/stages.h"
 
 enum {
@@ -385,6 +386,13 @@ const struct step_kind step_rejoin = {
 
 /* --- clone */
 
+static int make_room_and_check(struct work *w)
+{
+        if (w->settings->own->former != 0 && !w->order.details->only_looks)
+                TRY(work_make_room(w));
+        return work_check_clone(w);
+}
+
 /* While the server that is here still runs: what is missing costs nothing then. */
 static enum progress clone_check(struct agent *a, struct step *s)
 {
@@ -392,7 +400,7 @@ static enum progress clone_check(struct agent *a, struct step *s)
                 s->notes->was_running = a->watch.state == WATCH_ALIVE;
                 s->notes->details.was_streaming = s->notes->was_running && a->server->view.streaming;
         }
-        return stage_work(a, s, work_check_clone);
+        return stage_work(a, s, make_room_and_check);
 }
 
 static enum progress clone_copy_and_take(struct agent *a, struct step *s)

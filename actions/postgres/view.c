@@ -72,6 +72,12 @@ __extension__ const char view_sql[] =
         " CASE WHEN NOT pg_is_in_recovery() AND current_setting('synchronous_standby_names') <> '' THEN"
          " (" SENDERS_SQL ")"
         " END AS senders,"
+        " CASE WHEN NOT pg_is_in_recovery() AND current_setting('synchronous_standby_names') <> '' THEN"
+         " (SELECT true FROM pg_stat_get_activity(NULL) WHERE wait_event = 'SyncRep'"
+          " AND application_name <> '" WORK_PROBE_NAME "' LIMIT 1)"
+        " END AS clients_wait,"
+        " (SELECT string_agg(flush_lsn::text, ' ' ORDER BY flush_lsn DESC) FROM pg_stat_get_wal_senders()"
+         " WHERE sync_priority > 0) AS acknowledged,"
         " current_setting('session_preload_libraries') AS preloads,"
         " concat(pg_conf_load_time(), (SELECT sum(xmin::text::int8) FROM pg_db_role_setting),"
          " (SELECT sum(pid) FROM pg_stat_get_wal_senders() WHERE state = 'streaming')) AS news,"
@@ -183,6 +189,22 @@ static void take_primary(struct agent *a, const PGresult *result)
         a->needs_rewind = false;
 }
 
+/* Commits that wait for N standbys are released up to the Nth highest of their positions. */
+static void look_for_stall(struct agent *a, const PGresult *result)
+{
+        const char *rest = text_of(result, "acknowledged");
+        char text[LSN_SIZE];
+        uint64_t lsn = 0;
+
+        for (unsigned i = 1; i < a->sync.wanted.number && *rest; i++) {
+                rest += strcspn(rest, " ");
+                rest += strspn(rest, " ");
+        }
+        snprintf(text, sizeof(text), "%.*s", (int)strcspn(rest, " "), rest);
+        (void)lsn_parse(text, &lsn); /* with too few standbys it stays 0 */
+        stall_see(a, is_true(result, "clients_wait"), lsn);
+}
+
 /*
  * Two sessions ask the same, and the order of their answers says nothing. A primary is believed to be a standby
  * again, as after the crash of a backend, only if that was asked after it had said that it is the primary.
@@ -211,6 +233,7 @@ bool view_take(struct agent *a, const PGresult *result, struct instant asked)
         else
                 take_primary(a, result);
         senders_look(a, text_of(result, "senders"));
+        look_for_stall(a, result);
         user_slots_take(a, text_of(result, "physical_slots"), is_true(result, "has_user_slots"),
                         text_of(result, "local_slots"));
         if (v->in_recovery)

@@ -46,8 +46,8 @@ static void warn_of_open_rpc(const struct loading *l)
         if (gossip->rpc_key[0] == '\0' && endpoint_parse(gossip->rpc_listen, 0, &e) == 0 &&
             !address_is_loopback(&e.address))
                 WARN(l, gossip, "rpc_listen",
-                     "rpc_listen: anyone who can reach %s can send commands to the pool; set an "
-                     "rpc_key, or listen on this machine only, as in 127.0.0.1:7373",
+                     "rpc_listen: without an rpc_key, %s refuses other hosts in a closed cluster, and "
+                     "obeys anyone in an open one; set one, or listen only on 127.0.0.1:7373",
                      gossip->rpc_listen);
 }
 

@@ -38,13 +38,14 @@ int check_replication(const struct loading *l, const struct conf_service *s)
                              s->name);
                 return 0;
         }
-        if (!s->database || strcmp(s->database->kind, "agent") == 0)
+        if (!conf_service_can_be_synchronous(s))
                 return REFUSE(
                         l, s, "replication",
                         "replication: service \"%s\" has neither a postgres nor a mysql block; write async",
                         s->name);
-        /* Members may have been added that the files do not name. */
-        if (s->sync_standbys.number >= s->n_members)
+        /* Members may have been added that the files do not name. A first one asks for nothing. */
+        if (s->sync_standbys.number >= s->n_members &&
+            !(s->is_sync_by_default && s->sync_standbys.number == 1))
                 WARN(l, s, "sync_standbys",
                      "sync_standbys: %u plus the master exceeds the %zu members of service "
                      "\"%s\": %s",

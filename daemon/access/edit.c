@@ -444,6 +444,11 @@ bool edit_remove(struct edit *e)
 
 bool edit_enable(struct edit *e)
 {
+        /* A script for a new etcd must neither fail here, nor open the keys to guests. */
+        if (policy_is_closed(e->policy)) {
+                set(e->policy, "enabled", json_true());
+                return answer(e, 200, NULL);
+        }
         if (policy_is_enabled(e->policy))
                 return edit_refuse(e, 409, "already enabled");
         if (!find(e, "users", "root"))

@@ -23,7 +23,8 @@ edit_action edit_show; /* the entry */
 edit_action edit_put_account;
 edit_action edit_put_role;
 edit_action edit_remove;
-edit_action edit_enable; /* as etcd does: it needs the user root, and leaves all keys to guests */
+edit_action
+        edit_enable; /* in an open cluster as etcd does: it needs the user root, and leaves all keys to guests */
 edit_action edit_disable;
 edit_action edit_settings; /* "enabled" and "anonymous" */
 

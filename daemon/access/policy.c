@@ -141,6 +141,33 @@ bool policy_is_enabled(const json_t *policy)
         return !json_is_false(json_object_get(policy, "enabled"));
 }
 
+static bool has_open_guest(const json_t *policy)
+{
+        json_auto_t *all = role_patterns("keys");
+
+        return json_equal(json_object_get(json_object_get(policy, "roles"), "guest"), all);
+}
+
+bool policy_opens_keys(const json_t *policy)
+{
+        return !policy_is_enabled(policy) || has_open_guest(policy);
+}
+
+bool policy_is_closed(const json_t *policy)
+{
+        return json_is_true(json_object_get(policy, "closed"));
+}
+
+void policy_close(json_t *policy)
+{
+        if (policy_is_closed(policy))
+                return;
+        if (has_open_guest(policy))
+                (void)json_object_del(json_object_get(policy, "roles"), "guest"); /* it is there */
+        (void)json_object_set_new(policy, "enabled", json_true()); /* these need no memory */
+        (void)json_object_set_new(policy, "closed", json_true());
+}
+
 const json_t *policy_account(const json_t *policy, const struct caller *c)
 {
         const char *table = kinds[c->kind].table;
@@ -192,18 +219,42 @@ enum right policy_right(const json_t *policy, const struct caller *c)
         return right;
 }
 
-bool policy_allows_key(const json_t *policy, const struct caller *c, const struct key_use *use)
+static bool account_covers(const json_t *policy, const json_t *account, const struct key_use *use)
 {
-        const json_t *account = policy_account(policy, c), *role;
+        const json_t *role;
         size_t i;
 
-        if (c->is_trusted || !policy_is_enabled(policy))
-                return true;
-        if (!account)
-                return role_covers(policy, "guest", use);
         json_array_foreach(json_object_get(account, "roles"), i, role) {
                 if (role_covers(policy, text_of(role), use))
                         return true;
         }
         return false;
+}
+
+bool policy_allows_key(const json_t *policy, const struct caller *c, const struct key_use *use)
+{
+        const json_t *account = policy_account(policy, c);
+
+        if (c->is_trusted || !policy_is_enabled(policy))
+                return true;
+        return account ? account_covers(policy, account, use) : role_covers(policy, "guest", use);
+}
+
+bool policy_has_reader(const json_t *policy, const struct key_use *use)
+{
+        const json_t *account;
+        const char *name;
+
+        for (enum caller_kind kind = CALLER_USER; kind <= CALLER_CERTIFICATE; kind++)
+                json_object_foreach(json_object_get(policy, kinds[kind].table), name, account)
+                        if (account_covers(policy, account, use))
+                                return true;
+        return role_covers(policy, "guest", use);
+}
+
+bool policy_allows_members(const json_t *policy, const struct caller *c)
+{
+        return !policy_is_closed(policy) || policy_account(policy, c) ||
+               policy_right(policy, c) >= RIGHT_READ ||
+               json_object_get(json_object_get(policy, "roles"), "guest");
 }

@@ -1,7 +1,7 @@
 /*
  * The policy: who is known and what they may do. It is one JSON document, so that every change is atomic:
  *
- *   { "enabled": true, "anonymous": "health",
+ *   { "enabled": true, "anonymous": "health", "closed": true,
  *     "users":        { NAME: { "roles": [ROLE], "hash": HASH } },
  *     "tokens":       { NAME: { "roles": [ROLE], "hash": HASH, "expires": SECONDS } },
  *     "certificates": { NAME: { "roles": [ROLE] } },
@@ -51,7 +51,18 @@ struct key_use {
 /* Never NULL. Without @text it is that of a new cluster; one that cannot be read lets nobody in. */
 json_t *policy_parse(const char *text);
 
+/*
+ * What closing the cluster does to it, once: authentication is enabled, and a role "guest" goes if it has
+ * all keys, as etcdctl makes it. The next change stores that.
+ */
+void policy_close(json_t *policy);
+bool policy_is_closed(const json_t *policy);
+
 bool policy_is_enabled(const json_t *policy);
+/* Whether anybody may use all keys. */
+bool policy_opens_keys(const json_t *policy);
+/* Whether a guest or some account may do that. */
+bool policy_has_reader(const json_t *policy, const struct key_use *use);
 /* The entry of a user, a token or a certificate, or NULL. */
 const json_t *policy_account(const json_t *policy, const struct caller *c);
 /* The hash in it, or "". */
@@ -62,6 +73,8 @@ const char *policy_doubt(const json_t *policy, const struct caller *c, uint64_t 
 /* For a caller that is believed. */
 enum right policy_right(const json_t *policy, const struct caller *c);
 bool policy_allows_key(const json_t *policy, const struct caller *c, const struct key_use *use);
+/* Whoever may use any key must be able to find the members. */
+bool policy_allows_members(const json_t *policy, const struct caller *c);
 
 /* root, admin, operate, read, keys, keys:/DIRECTORY and read:/DIRECTORY. */
 bool role_is_built_in(const char *role);

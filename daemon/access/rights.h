@@ -20,6 +20,7 @@ enum demand_kind {
         DEMAND_UNKNOWN_PATH,
         DEMAND_UNKNOWN_METHOD,
         DEMAND_OPEN, /* credentials are not even looked at */
+        DEMAND_MEMBERS, /* the same in an open cluster; in a closed one, any credentials will do */
         DEMAND_QUESTION,
         DEMAND_ORDER, /* it is audited */
         DEMAND_KEYS, /* the key decides */

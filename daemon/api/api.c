@@ -87,8 +87,10 @@ static void api_close(struct api *a)
                 json_decref(a->sayings[i].lines);
                 json_decref(a->histories[i].json);
                 json_decref(a->histories[i].summary);
+                json_decref(a->histories[i].events);
         }
         json_decref(a->cluster_history.json);
+        json_decref(a->cluster_history.events);
         free(a);
 }
 

@@ -22,6 +22,29 @@ static const char *drain_name(enum failover_drain drain)
         return "unknown";
 }
 
+/* A master's report does not say to whom it hands over. */
+static bool may_arrive(const struct api *a, const struct conf_service *conf,
+                       const struct node_service_view *v, struct instant now)
+{
+        const struct failover_report *master = &v->reports[v->holder];
+        bool is_ordered = v->order.type != FAILOVER_ORDER_NONE && v->order.epoch == v->epoch;
+        node_id self = a->conf->self;
+
+        if (v->state == FAILOVER_CAMPAIGNING || v->state == FAILOVER_PROMOTING)
+                return true;
+        if (v->lease == FAILOVER_LEASE_FREE)
+                return v->reserved_for == self || (is_ordered && v->order.target == self);
+        if (v->lease != FAILOVER_LEASE_THEIRS || !conf_service_has_member(conf, self))
+                return false;
+        if (is_ordered && v->order.target != NODE_NOBODY)
+                return v->order.target == self;
+        if (!master->known || instant_until(now, master->heard) >= conf->ttl)
+                return false;
+        return is_ordered || master->reach.is_on_trial || master->state == FAILOVER_SWITCHING ||
+               master->state == FAILOVER_RELEASING ||
+               (master->drained && !(master->conditions & CONDITION_ADDRESS));
+}
+
 static json_t *service_json(const struct api *a, size_t service, struct instant now)
 {
         const struct conf_service *conf = a->conf->services[service];
@@ -35,9 +58,10 @@ static json_t *service_json(const struct api *a, size_t service, struct instant 
         holder = v.lease == FAILOVER_LEASE_FREE || v.lease == FAILOVER_LEASE_UNUSED
                          ? NULL
                          : api_member_name(a, v.holder);
-        return json_pack("{s:s, s:s, s:o, s:o, s:o, s:o, s:b, s:o*, s:b, s:o*}", "service",
-                         conf->name, "state", failover_state_name(v.state), "holder",
-                         api_json_string(holder), "holder_state",
+        return json_pack("{s:s, s:o, s:s, s:o, s:o, s:o, s:o, s:b, s:o*, s:b, s:b, s:o*}",
+                         "service", conf->name, "epoch", api_json_u64(v.epoch), "state",
+                         failover_state_name(v.state), "holder", api_json_string(holder),
+                         "holder_state",
                          holder && master->known ? json_string(failover_state_name(master->state))
                                                  : json_null(),
                          "stays", v.stays[0] ? api_json_string(v.stays) : json_null(), "database",
@@ -45,7 +69,8 @@ static json_t *service_json(const struct api *a, size_t service, struct instant 
                                         : json_null(),
                          "streaming", own->streaming, "progress",
                          own->facts.progress[0] ? api_json_string(own->facts.progress) : NULL,
-                         "on_trial", api_is_on_trial(a, &v, conf->ttl, now), "unreachable",
+                         "may_arrive", may_arrive(a, conf, &v, now), "on_trial",
+                         api_is_on_trial(a, &v, conf->ttl, now), "unreachable",
                          v.reach.master == REACH_FAILED ? api_json_string(v.reach.text) : NULL);
 }
 

@@ -10,12 +10,14 @@
 #include <string.h>
 
 #include "daemon/api/handlers.h"
+#include "daemon/api/procedures/procedures.h"
 #include "daemon/base/journal.h"
 #include "election/base/charset.h"
 #include "election/base/cleanup.h"
 #include "system/clock.h"
 
 #define KEY_FORMAT STORE_SYSTEM_DIRECTORY "/drills/%s/%s"
+#define LOCK_KEY "/_drill" /* which failoverctl holds until its fault is over */
 
 /* NULL if there is none. Its "index" tells which of two is the later one, whatever the clocks say. */
 static json_t *last_drill(struct api *a, const char *service, const char *outcome)
@@ -38,6 +40,13 @@ json_t *api_drills_json(struct api *a, const char *service)
 {
         return json_pack("{s:o*, s:o*}", "passed", last_drill(a, service, "passed"), "failed",
                          last_drill(a, service, "failed"));
+}
+
+bool api_drill_is_locked(struct api *a)
+{
+        const struct store_node *lock;
+
+        return store_get(api_store(a), LOCK_KEY, &lock) == STORE_OK;
 }
 
 struct report {
@@ -89,6 +98,8 @@ void api_drill(struct api *a, struct http_request *r, const struct api_target *t
                         "send application/json with the strings \"fault\", \"outcome\" and \"text\"");
                 return;
         }
+        if (strcmp(report.outcome, "began") == 0)
+                (void)json_object_set_new(body, "by", records_author(a, r));
         add_event(a, &report, body);
         /* A blip does not show that the service recovers from anything. */
         if (strcmp(report.fault, "blip") != 0 &&

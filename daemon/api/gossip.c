@@ -11,6 +11,7 @@
 #include "daemon/gossip/gossip.h"
 #include "election/base/memory.h"
 #include "system/clock.h"
+#include "system/json.h"
 
 #define LINES "application/x-ndjson"
 
@@ -30,23 +31,9 @@ struct errand {
         size_t n_failed;
 };
 
-/* Text of others. What is no UTF-8 is shown as if each byte were a character (ISO 8859-1). */
 static json_t *text_json(struct raw text)
 {
-        json_t *json = json_stringn(text.n > 0 ? (const char *)text.bytes : "", text.n);
-        struct buffer b = { 0 };
-
-        if (json)
-                return json;
-        for (size_t i = 0; i < text.n; i++) {
-                if (text.bytes[i] >= 0x80)
-                        buffer_put_u8(&b, (uint8_t)(0xc0 | text.bytes[i] >> 6));
-                buffer_put_u8(&b, text.bytes[i] >= 0x80 ? (uint8_t)(0x80 | (text.bytes[i] & 0x3f))
-                                                        : text.bytes[i]);
-        }
-        json = json_stringn((const char *)b.bytes, b.n);
-        buffer_done(&b);
-        return json;
+        return string_of_bytes(text.bytes, text.n);
 }
 
 static json_t *tags_json(const struct gossip_tag *tags, size_t n)

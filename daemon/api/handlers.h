@@ -32,7 +32,18 @@ plain_handler api_machines, api_members_v1, api_members_v2;
 member_handler api_member_token, api_member_promote;
 
 /* monitoring/ */
-plain_handler api_metrics;
+plain_handler api_metrics, api_patroni_metrics;
+/* A question, and what it points to. */
+struct health_facts {
+        struct health_question question;
+        struct instant now;
+        struct node_service_view view;
+        char texts[GOSSIP_TAGS_BYTES_MAX];
+        struct gossip_tag tags[GOSSIP_TAGS_BYTES_MAX / 4];
+};
+/* Finds them, and gives the answer to @r the header with the epoch. */
+void api_health_find(struct api *a, struct http_request *r, const struct api_target *t,
+                     struct health_facts *ret);
 void api_health(struct api *a, struct http_request *r, health_answer *answer,
                 const struct api_target *t, const struct form *form);
 /* Answers for a node that has no service. @answer may be NULL. */
@@ -41,6 +52,9 @@ void api_health_without_service(struct api *a, struct http_request *r, health_an
 /* status/ */
 form_handler api_status, api_cluster_history;
 service_handler api_cluster, api_history, api_lag_series;
+/* The body of api_cluster(), with the members in the order of the service's. */
+json_t *api_cluster_json(struct api *a, const struct api_target *t,
+                         const struct node_service_view *v);
 
 /* live/, page/ */
 form_handler api_live;

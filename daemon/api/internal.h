@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 #include "daemon/api/base/form.h"
-#include "daemon/api/monitoring/tally.h"
+#include "daemon/api/monitoring/counters.h"
 #include "daemon/api/status/lag-series.h"
 #include "daemon/api/status/steps.h"
 #include "daemon/engine/engine.h"
@@ -58,6 +58,7 @@ struct api_past_members {
 struct recent_history {
         json_t *json; /* its newest entries: { "history", "events", "more" } */
         json_t *summary; /* see problems_recent() */
+        json_t *events; /* those entries, and the earlier ones that the status needs */
         uint64_t n_keys, newest; /* of the keys from which they were made */
         uint64_t store_index; /* at which that was last checked */
 };
@@ -77,7 +78,7 @@ struct api {
         struct api_stats stats;
         struct api_past_members past;
         struct api_step steps[SERVICES_MAX];
-        struct tally tallies[SERVICES_MAX];
+        struct counters tallies[SERVICES_MAX];
         struct api_sayings sayings[SERVICES_MAX];
         struct live *live; /* NULL until the first client watches /v1/live */
         struct recent_history histories[SERVICES_MAX], cluster_history;
@@ -177,7 +178,9 @@ bool api_is_recent(const struct failover_report *r, usec_t ttl, struct instant n
 /* Whether the lease has run out and its holder is not known to serve, but etcd refuses the write that would end it. */
 bool api_is_lease_stuck(const struct api *a, const struct node_service_view *v, struct instant now);
 
-/* How far @node is behind the last known master in bytes, or transactions; false if it cannot be said. */
+/* What @node lacks of the master's last known position, in bytes or transactions; false if it cannot be said. */
+bool api_last_lag(const struct node_service_view *v, node_id node, uint64_t *ret);
+/* The same, but also false if the master may have gone far beyond that position. */
 bool api_lag(const struct node_service_view *v, node_id node, uint64_t *ret);
 
 void api_keys_woken(struct api *a, const uint64_t *watchers, size_t n);
@@ -211,6 +214,7 @@ void api_put_settings(const struct api *a, const struct api_target *t, node_id i
 
 /* The last drill of @service that passed, and the last that failed. drill.c */
 json_t *api_drills_json(struct api *a, const char *service);
+bool api_drill_is_locked(struct api *a);
 
 /* Add "elastic_ip" to what is said of a node, and "elastic_ips" to a service. elastic.c */
 void api_put_elastic(json_t *node, const struct failover_report *r, const struct conf_service *s);

@@ -37,11 +37,14 @@ void api_maintenance_begin(struct api *a, struct http_request *r, const struct f
 
 void api_maintenance_restart(struct api *a, struct http_request *r, const struct form *form)
 {
-        const char *respite = form_value(form, "respite");
+        const char *respite = form_value(form, "respite"),
+                   *returning = form_value(form, "returning");
         char value[SERVICE_KEY_VALUE_SIZE] = "1";
 
         if (respite && strcmp(respite, "true") == 0)
                 words_print(value, sizeof(value), "%" PRIu64, clock_now().usec);
+        else if (returning && strcmp(returning, "true") == 0)
+                words_print(value, sizeof(value), "%s", SERVICE_RESTARTING_RETURN);
         announce(a, r, SERVICE_KEY_RESTARTING, value, NULL);
 }
 

@@ -39,6 +39,7 @@ static void no_v3(struct api *a, struct http_request *r)
 #define GET_PUT_DEL { BIT(GET) | BIT(PUT) | BIT(DELETE), "GET,PUT,DELETE" }
 
 #define OPEN       { DEMAND_OPEN, RIGHT_NONE }
+#define MEMBERS    { DEMAND_MEMBERS, RIGHT_NONE }
 #define KEYS       { DEMAND_KEYS, RIGHT_NONE }
 #define ASK(who)   { DEMAND_QUESTION, RIGHT_##who }
 #define ORDER(who) { DEMAND_ORDER, RIGHT_##who }
@@ -150,11 +151,10 @@ const struct route routes[] = {
         { "/v1/tls/revoke",         POST,        ASK(READ),    ORDER(ADMIN),   .form = api_tls_revoke },
         { "/v1/tls/certificate",    POST,        ASK(READ),    ORDER(NONE),    .form = api_tls_certificate },
 
-        /* Clients of etcd find the members before they say who they are. */
         { "/version",               GET,         OPEN,         CLOSED,         .plain = api_version },
-        { "/v2/machines",           GET_HEAD,    OPEN,         CLOSED,         .plain = api_machines },
-        { "/v2/members/",           ANY,         OPEN,         ORDER(ADMIN),   .plain = api_members_v2 },
-        { "/v2/members/?/",         ANY,         OPEN,         ORDER(ADMIN),   .plain = api_members_v2 },
+        { "/v2/machines",           GET_HEAD,    MEMBERS,      CLOSED,         .plain = api_machines },
+        { "/v2/members/",           ANY,         MEMBERS,      ORDER(ADMIN),   .plain = api_members_v2 },
+        { "/v2/members/?/",         ANY,         MEMBERS,      ORDER(ADMIN),   .plain = api_members_v2 },
         { "/v2/members+",           ANY,         UNKNOWN,      ORDER(ADMIN),   .plain = api_members_v2 },
         { "/v2/stats/self",         GET,         ASK(READ),    CLOSED,         .plain = api_stats_self },
         { "/v2/stats/leader",       GET,         ASK(READ),    CLOSED,         .plain = api_stats_leader },

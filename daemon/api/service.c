@@ -242,6 +242,33 @@ static void reply_store_error(struct call *c, enum store_error error)
                 api_reply_error(c->request, HTTP_INTERNAL, "%s", store_error_message(error));
 }
 
+static bool is_pause(enum node_order_type type)
+{
+        return type == NODE_ORDER_PAUSE || type == NODE_ORDER_KEEP_MASTER || type == NODE_ORDER_KEEP_ALONE;
+}
+
+/* The store has not taken a pause, because it has another one than this member knew, or one that is as strong. */
+static void reply_pause_not_stored(struct call *c, const struct judged_order *j)
+{
+        const char *wanted = service_pause_value(j->order.type), *stored = NULL;
+        char path[SERVICE_KEY_PATH_SIZE];
+        const struct store_node *node;
+        struct node_service_view v;
+
+        node_service_view(engine_node(c->api->engine), c->target.service, clock_now(), &v);
+        service_key_path(SERVICE_KEY_PAUSED, c->target.conf->name, path);
+        if (store_get(api_store(c->api), path, &node) == STORE_OK)
+                stored = store_node_view(node).value;
+        if (!service_pause_includes(stored, wanted))
+                api_reply_outcome(c->request, &(struct node_effect){ .outcome = NODE_REFUSED, .text = "somebody has just paused or resumed the service; try again" });
+        else
+                api_reply_json(c->request, 202,
+                               json_pack("{s:b, s:b, s:o, s:s, s:O}", "ok", 1, "changed", 0, "epoch", api_json_u64(v.epoch), "text",
+                                         service_pause_includes(stored, SERVICE_PAUSE_KEEPS)
+                                                 ? "it was paused already, and its master stays kept"
+                                                 : "it was paused already", "hazards", j->hazards));
+}
+
 static void on_ordered(struct call *c, const struct node_effect *answer)
 {
         const struct judged_order *j = c->data;
@@ -250,6 +277,8 @@ static void on_ordered(struct call *c, const struct node_effect *answer)
                 api_reply_outcome(c->request, answer);
         else if (j->is_refused)
                 api_reply_hazardous(c->request, j->hazards);
+        else if (answer->result && answer->result->error != STORE_OK && is_pause(j->order.type))
+                reply_pause_not_stored(c, j);
         else if (answer->result && answer->result->error != STORE_OK)
                 reply_store_error(c, answer->result->error);
         else

@@ -137,16 +137,6 @@ int tcp_connect(const struct address *from, const struct endpoint *to, usec_t si
         return fd;
 }
 
-bool tcp_has_address(const struct address *from)
-{
-        int fd = tcp_socket(from);
-        bool has = fd >= 0 && bind_address(fd, from) == 0;
-
-        if (fd >= 0)
-                (void)close(fd); /* never used */
-        return has;
-}
-
 int tcp_accept(int listen_fd, usec_t silence_max, struct address *ret_from)
 {
         struct sockaddr_storage from = { 0 };

@@ -21,8 +21,5 @@ int tcp_set_silence_max(int fd, usec_t silence_max);
 /* As the kernel has measured it; 0 unless @fd is connected. */
 usec_t tcp_round_trip(int fd);
 
-/* Whether connections can begin at @from, which this machine has then. */
-bool tcp_has_address(const struct address *from);
-
 /* The next connection of @listen_fd with the address of who made it, or a negative errno. */
 int tcp_accept(int listen_fd, usec_t silence_max, struct address *ret_from);

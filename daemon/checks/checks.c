@@ -22,7 +22,7 @@
 
 struct check {
         struct checks *all;
-        struct tally tally;
+        struct counter counter;
         struct perfdata perfdata; /* of the last result */
         struct loop_timer timer;
         uint64_t look; /* the id of the one under way; 0: none */
@@ -40,7 +40,7 @@ struct checks {
         struct check *list[CONF_CHECKS_MAX];
         size_t n;
         uint64_t last_look;
-        struct loop_timer sum; /* comes when a tally has changed */
+        struct loop_timer sum; /* comes when a counter has changed */
         struct failover_findings told;
         char hook_problem[FAILOVER_REASON_SIZE]; /* of one that is being retried */
         char hook_failures[CONF_HOOKS_MAX][FAILOVER_REASON_SIZE]; /* of those that are not */
@@ -51,9 +51,9 @@ struct checks {
 
 static bool applies(const struct check *c, enum failover_state state)
 {
-        if (c->tally.conf->when == CONF_WHEN_MASTER)
+        if (c->counter.conf->when == CONF_WHEN_MASTER)
                 return state == FAILOVER_MASTER;
-        return c->tally.conf->when == CONF_WHEN_ALWAYS || failover_stands_by(state);
+        return c->counter.conf->when == CONF_WHEN_ALWAYS || failover_stands_by(state);
 }
 
 /*
@@ -64,7 +64,7 @@ static bool may_be_masters_fault(const struct check *c)
 {
         const struct checks_config *config = &c->all->config;
 
-        return !c->tally.is_red && c->tally.n_bad + 1 >= c->tally.conf->fall &&
+        return !c->counter.is_red && c->counter.n_bad + 1 >= c->counter.conf->fall &&
                !instant_reached(c->failing_since,
                                 config->master_seen(config->service, config->userdata));
 }
@@ -77,7 +77,7 @@ static bool is_excused(const struct check *c)
 {
         enum failover_state state = c->all->state;
 
-        if (c->tally.conf->when == CONF_WHEN_STANDBY)
+        if (c->counter.conf->when == CONF_WHEN_STANDBY)
                 return state != FAILOVER_STANDBY || may_be_masters_fault(c);
         return state != FAILOVER_MASTER && !failover_stands_by(state);
 }
@@ -96,20 +96,19 @@ static const char *first_hook_problem(const struct checks *all)
 
 static struct failover_checks sum_in(const struct checks *all, enum failover_state state)
 {
-        const struct tally *list[CONF_CHECKS_MAX] = { 0 };
+        const struct counter *list[CONF_CHECKS_MAX] = { 0 };
         const char *hook_problem = first_hook_problem(all);
         struct failover_checks sum;
         size_t n = 0;
 
         for (size_t i = 0; i < all->n; i++)
                 if (applies(all->list[i], state))
-                        list[n++] = &all->list[i]->tally;
-        sum = tally_sum(list, n);
+                        list[n++] = &all->list[i]->counter;
+        sum = counter_sum(list, n);
         if (sum.color == FAILOVER_RED) {
                 /* A failed check says more than a failed hook. */
         } else if (all->hook_programs.status != RESULT_OK) {
                 (void)snprintf(sum.problem, sizeof(sum.problem), "%s", all->hook_programs.text);
-                /* Members of earlier versions know only the first. */
                 sum.conditions = CONDITION_HOOK_FAILED | CONDITION_HOOK_UNUSABLE;
                 if (all->hook_programs.status == RESULT_CRITICAL)
                         sum.conditions |= CONDITION_PROMOTION_WOULD_FAIL;
@@ -142,7 +141,7 @@ static void on_sum(void *userdata)
 
 static void tell(const struct check *c, int priority, const char *what)
 {
-        const struct tally *t = &c->tally;
+        const struct counter *t = &c->counter;
 
         log_event(&(struct log_fields){ .priority = priority, .service = c->all->service->name },
                   "check %s %s%s%s", t->conf->name, what, t->last.text[0] ? ": " : "",
@@ -151,9 +150,9 @@ static void tell(const struct check *c, int priority, const char *what)
 
 static void record_turn(const struct check *c)
 {
-        const struct tally *t = &c->tally;
+        const struct counter *t = &c->counter;
         const struct result words = result_of(t->last.status, "%s is %s%s%s", t->conf->name,
-                                              failover_color_name(tally_color(t)),
+                                              failover_color_name(counter_color(t)),
                                               t->last.text[0] ? ": " : "", t->last.text);
 
         c->all->config.turned(c->all->service->name, words.text, c->all->config.userdata);
@@ -161,23 +160,23 @@ static void record_turn(const struct check *c)
 
 static void count(struct check *c, struct result result)
 {
-        enum failover_color before = tally_color(&c->tally);
+        enum failover_color before = counter_color(&c->counter);
 
         if (c->is_void)
                 return;
         c->perfdata.n = 0;
-        if ((result.status == RESULT_UNKNOWN && c->tally.conf->unknown_is_bad) ||
-            (result.status != RESULT_OK && c->tally.conf->script[0]))
+        if ((result.status == RESULT_UNKNOWN && c->counter.conf->unknown_is_bad) ||
+            (result.status != RESULT_OK && c->counter.conf->script[0]))
                 result.status = RESULT_CRITICAL;
-        if (tally_is_bad(&c->tally, &result) && c->failing_since.usec == INSTANT_NEVER.usec)
+        if (counter_is_bad(&c->counter, &result) && c->failing_since.usec == INSTANT_NEVER.usec)
                 c->failing_since = clock_now();
-        else if (!tally_is_bad(&c->tally, &result) && result.status != RESULT_UNKNOWN)
+        else if (!counter_is_bad(&c->counter, &result) && result.status != RESULT_UNKNOWN)
                 c->failing_since = INSTANT_NEVER;
-        tally_add(&c->tally, &result, is_excused(c));
-        if (tally_color(&c->tally) != before)
-                tell(c, c->tally.is_red ? LOG_WARNING : LOG_INFO,
-                     c->tally.is_red ? "is red" : "is green");
-        if (c->tally.is_red != (before == FAILOVER_RED))
+        counter_add(&c->counter, &result, is_excused(c));
+        if (counter_color(&c->counter) != before)
+                tell(c, c->counter.is_red ? LOG_WARNING : LOG_INFO,
+                     c->counter.is_red ? "is red" : "is green");
+        if (c->counter.is_red != (before == FAILOVER_RED))
                 record_turn(c);
         if (result.status == RESULT_UNKNOWN && instant_reached(c->quiet_until, c->began)) {
                 tell(c, LOG_WARNING, "gave no usable result");
@@ -190,8 +189,9 @@ static void end_look(struct check *c, struct result result)
 {
         count(c, result);
         c->look = 0;
-        loop_timer_start(&c->timer, instant_until(instant_after(c->began, c->tally.conf->interval),
-                                                  clock_now()));
+        loop_timer_start(
+                &c->timer,
+                instant_until(instant_after(c->began, c->counter.conf->interval), clock_now()));
 }
 
 /* Looks. */
@@ -221,7 +221,7 @@ static void on_probed(evutil_socket_t fd, short what, void *userdata)
 
 static int start_probe(struct check *c)
 {
-        int fd = probe_start(c->tally.conf);
+        int fd = probe_start(c->counter.conf);
 
         if (fd < 0)
                 return fd;
@@ -241,7 +241,7 @@ static int start_plugin(const struct check *c)
 
         return link_send(all->config.executor,
                          json_pack("{s:s, s:s, s:s, s:I, s:o}", "type", "check", "service",
-                                   all->service->name, "check", c->tally.conf->name, "id",
+                                   all->service->name, "check", c->counter.conf->name, "id",
                                    (json_int_t)c->look, "environment", variables));
 }
 
@@ -260,7 +260,7 @@ static void end_plugin(struct check *c, const json_t *message)
         end.n_output = output.n;
         end_look(c, result_of_plugin(&end));
         buffer_put_u8(&output, '\0');
-        if (c->tally.conf->plugin[0] && !c->is_void && end.status >= 0 && !end.has_only_errors)
+        if (c->counter.conf->plugin[0] && !c->is_void && end.status >= 0 && !end.has_only_errors)
                 perfdata_parse((const char *)output.bytes, &c->perfdata);
         buffer_done(&output);
 }
@@ -338,11 +338,11 @@ static void begin_look(struct check *c)
         c->look = ++c->all->last_look;
         c->began = clock_now();
         c->is_void = false;
-        r = conf_check_command(c->tally.conf)[0] ? start_plugin(c) : start_probe(c);
+        r = conf_check_command(c->counter.conf)[0] ? start_plugin(c) : start_probe(c);
         if (r < 0)
                 end_look(c, result_of(RESULT_UNKNOWN, "cannot start it: %s", strerror(-r)));
         else
-                loop_timer_start(&c->timer, c->tally.conf->timeout + STUCK_AFTER);
+                loop_timer_start(&c->timer, c->counter.conf->timeout + STUCK_AFTER);
 }
 
 static void on_timer(void *userdata)
@@ -351,7 +351,7 @@ static void on_timer(void *userdata)
 
         if (c->look != 0) {
                 count(c, result_of(RESULT_UNKNOWN, "it hangs and cannot be killed"));
-                loop_timer_start(&c->timer, c->tally.conf->interval);
+                loop_timer_start(&c->timer, c->counter.conf->interval);
         } else if (applies(c, c->all->state)) {
                 begin_look(c);
         }
@@ -364,7 +364,7 @@ void checks_moved(struct checks *all, enum failover_state state)
 
                 if (applies(c, state) == applies(c, all->state))
                         continue;
-                c->tally = (struct tally){ .conf = c->tally.conf };
+                c->counter = (struct counter){ .conf = c->counter.conf };
                 c->perfdata.n = 0;
                 c->failing_since = INSTANT_NEVER;
                 c->is_void = true;
@@ -391,8 +391,8 @@ json_t *checks_json(const struct checks *all)
         json_t *list = json_array();
 
         for (size_t i = 0; i < all->n; i++) {
-                const struct tally *t = &all->list[i]->tally;
-                enum failover_color color = applies(all->list[i], all->state) ? tally_color(t)
+                const struct counter *t = &all->list[i]->counter;
+                enum failover_color color = applies(all->list[i], all->state) ? counter_color(t)
                                                                               : FAILOVER_UNCHECKED;
                 const char *result = t->has_result ? result_status_name(t->last.status) : NULL;
 
@@ -422,7 +422,7 @@ static struct check *take_check(struct checks *all, const struct conf_check *con
         struct check *c;
 
         for (size_t i = 0; i < all->n; i++)
-                if (all->list[i] && same_subject(all->list[i]->tally.conf, conf))
+                if (all->list[i] && same_subject(all->list[i]->counter.conf, conf))
                         return TAKE_PTR(all->list[i]);
         c = must_alloc(1, sizeof(*c));
         c->all = all;
@@ -463,7 +463,7 @@ void checks_configure(struct checks *all)
 
         for (size_t i = 0; i < n; i++) {
                 list[i] = take_check(all, s->checks[i]);
-                list[i]->tally.conf = s->checks[i];
+                list[i]->counter.conf = s->checks[i];
                 if (list[i]->look == 0)
                         loop_timer_start(&list[i]->timer, 0);
         }

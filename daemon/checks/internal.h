@@ -96,12 +96,12 @@ struct result probe_process(const struct probe *p); /* probe-host.c */
 struct result probe_interface(const struct probe *p);
 
 /*
- * --- tally.c: From results to a colour, by rise and fall; and from colours to the verdict on a
+ * --- counter.c: From results to a colour, by rise and fall; and from colours to the verdict on a
  * node. Pure.
  */
 
 /* All zero but @conf before the first result. */
-struct tally {
+struct counter {
         const struct conf_check *conf;
         bool has_result;
         struct result last;
@@ -111,9 +111,9 @@ struct tally {
 };
 
 /* With @is_excused a bad result does not vote. */
-void tally_add(struct tally *t, const struct result *result, bool is_excused);
-bool tally_is_bad(const struct tally *t, const struct result *result);
-enum failover_color tally_color(const struct tally *t);
+void counter_add(struct counter *t, const struct result *result, bool is_excused);
+bool counter_is_bad(const struct counter *t, const struct result *result);
+enum failover_color counter_color(const struct counter *t);
 
 /* What @n checks say together. */
-struct failover_checks tally_sum(const struct tally *const *list, size_t n);
+struct failover_checks counter_sum(const struct counter *const *list, size_t n);

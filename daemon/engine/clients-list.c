@@ -47,6 +47,7 @@ static void take_socket(const struct inet_diag_msg *found, void *userdata)
         if (address_equal(&entry.vip.address, &entry.client.address))
                 return;
         for (struct listed_service *s = l->listed; s < l->listed + l->n_listed; s++) {
+                client_arrivals_see(s->arrivals, found);
                 if (is_vip_of(s, &entry.vip.address) && s->n_found++ < CLIENT_LIST_MAX)
                         client_list_put(&s->list.entries, &entry);
                 if (s->has_arrived && is_vip_of(s, &outgoing.vip.address))
@@ -60,6 +61,8 @@ static void run_listing(struct job *job)
         struct instant begun = clock_now();
 
         j->result = tcp_diag_list_connections(take_socket, j->listing);
+        for (size_t i = 0; i < j->listing->n_listed; i++)
+                client_arrivals_end_listing(j->listing->listed[i].arrivals);
         j->took = instant_until(clock_now(), begun);
 }
 
@@ -181,6 +184,7 @@ static void on_listed(struct job *job, void *userdata)
                         clients_reset_local(e, s->service, reader_of(s->local.bytes, s->local.n));
                 buffer_done(&s->list.entries);
                 buffer_done(&s->local);
+                client_arrivals_tell(e, s->service, j->result == 0);
         }
         clients_list_send(e);
         if (has_changed && affordable + j->took < INTERVAL)
@@ -195,13 +199,15 @@ static void add_service(struct engine *e, size_t service)
 {
         const struct conf_service *conf = e->conf->services[service];
         struct listed_service *s = &e->client_listing.listed[e->client_listing.n_listed++];
-        const struct own_clients *own = &e->client_listing.services[service];
+        struct own_clients *own = &e->client_listing.services[service];
         struct node_service_view view;
 
         node_service_view(e->node, service, clock_now(), &view);
         *s = (struct listed_service){ .service = service,
                                       .list.epoch = view.epoch,
-                                      .has_arrived = own->is_served && own->is_due };
+                                      .has_arrived = own->is_served && own->is_due,
+                                      .arrivals = &own->arrivals };
+        client_arrivals_prepare(e, service, clock_now());
         for (; s->n_vips < conf->n_vips; s->n_vips++)
                 s->vips[s->n_vips] = conf->vips[s->n_vips]->address;
 }
@@ -275,6 +281,7 @@ void clients_list_done(struct client_listing *l)
         loop_timer_done(&l->timer);
         for (size_t i = 0; i < SERVICES_MAX; i++) {
                 buffer_done(&l->services[i].list.entries);
+                client_arrivals_done(&l->services[i].arrivals);
                 buffer_done(&l->listed[i].list.entries);
                 buffer_done(&l->listed[i].local);
         }

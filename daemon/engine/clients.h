@@ -10,6 +10,7 @@
 #include "conf/conf.h"
 #include "daemon/base/client-list.h"
 #include "election/base/names.h"
+#include "election/node.h"
 #include "system/loop.h"
 #include "system/tcp-diag.h"
 
@@ -24,6 +25,30 @@ struct client_list {
         uint64_t epoch;
 };
 
+/* clients-arrivals.c: which of the master's connections are new. */
+
+/* While a listing runs, this belongs to its thread. */
+struct client_arrivals {
+        struct node_doors doors;
+        struct address self;
+        struct buffer known,
+                seen; /* checksums of connections: the last listing's, sorted, and this one's */
+        bool has_gap; /* the last listing has failed, so an old connection may seem new */
+        bool has_news;
+        int news; /* of closed sockets */
+        struct instant listed_at;
+        struct node_arrivals found;
+};
+
+/* Before each listing, and in place of one that would show nothing new. */
+void client_arrivals_prepare(struct engine *e, size_t service, struct instant listed_at);
+/* On the thread: for each connection, and after the last. */
+void client_arrivals_see(struct client_arrivals *a, const struct inet_diag_msg *found);
+void client_arrivals_end_listing(struct client_arrivals *a);
+/* Tells the core what the listing has found. */
+void client_arrivals_tell(struct engine *e, size_t service, bool is_complete);
+void client_arrivals_done(struct client_arrivals *a);
+
 /* clients-list.c: the side of the master that has the connections. */
 
 struct own_clients {
@@ -32,6 +57,7 @@ struct own_clients {
         bool has_warned;
         struct client_list list; /* its epoch is 0 until there is one */
         uint64_t sent_on[MEMBERS_MAX + 1]; /* the bulk connection to each member; 0: not sent */
+        struct client_arrivals arrivals;
 };
 
 /* What the thread looks for, and what it finds. */
@@ -43,6 +69,7 @@ struct listed_service {
         size_t n_found; /* also those that the list has no room for */
         bool has_arrived; /* the virtual IPs have just come here */
         struct buffer local; /* if so, the connections to them from this machine */
+        struct client_arrivals *arrivals;
 };
 
 struct client_listing {

@@ -422,6 +422,8 @@ static void on_disk(evutil_socket_t fd, short what, void *userdata)
 static void on_received(void *userdata, node_id from, const uint8_t *bytes, size_t n)
 {
         engine_gossip_keys_heard(userdata, from, bytes, n);
+        engine_closing_heard(userdata, from, bytes, n);
+        engine_terms_heard(userdata, from, bytes, n);
         engine_feed(userdata,
                     &(struct node_event){
                             .type = NODE_RECEIVED, .from = from, .bytes = bytes, .n = n });
@@ -646,9 +648,11 @@ static void on_alive(void *userdata)
         engine_marks_second(e);
         engine_members_second(e);
         engine_gossip_keys_second(e);
+        engine_closing_second(e);
         engine_vitals_second(e);
         engine_handlers_second(e);
         engine_settings_second(e);
+        engine_terms_second(e);
         engine_survey_second(e);
         engine_hosts_second(e);
         engine_etcd_second(e);
@@ -735,8 +739,10 @@ static void on_hello(struct engine *e, json_t *message)
                 stop(e, EXIT_FAILURE);
                 return;
         }
+        e->closing.is_newcomer = is_new;
         engine_gossip_start(e, is_new);
         (void)link_send(e->link, json_pack("{s:s}", "type", "ready"));
+        engine_terms_second(e);
         cadence_start(&e->alive, USEC_PER_SEC);
         engine_feed(e, &(struct node_event){ .type = NODE_TIMEOUT });
 }
@@ -782,6 +788,8 @@ static void on_message(struct link *l, const char *type, json_t *message, void *
                 lost_record(e, message);
         else if (strcmp(type, "settings") == 0)
                 engine_settings_heard(e, message);
+        else if (strcmp(type, "terms") == 0)
+                engine_terms_send(e, message);
         else if (strcmp(type, "upgrade") == 0)
                 engine_survey_heard(e, message);
         else if (strcmp(type, "files") == 0)
@@ -892,6 +900,7 @@ static void done(struct engine *e)
         engine_requests_done(e);
         e->calls->close(e->api);
         engine_gossip_done(e);
+        engine_closing_done(e);
         engine_checks_done(e);
         clients_list_done(&e->client_listing);
         clients_reset_done(&e->client_resets);

@@ -74,6 +74,20 @@ json_t *engine_hosts_json(const struct engine *e);
 /* The same on all members, however each of them is configured. */
 uint64_t engine_cluster_id(const struct engine *e);
 
+/*
+ * Whether TLS is required between the members, and the cluster protects everything else by itself. A new cluster
+ * is closed from the start. One that was open becomes so at the earliest after the option closing_delay.
+ */
+bool engine_is_closed(const struct engine *e);
+/* Whether the cluster may yet close itself, so that it matters who would be cut off. */
+bool engine_watches_clients(const struct engine *e);
+/* Takes { anonymous: [TEXT], plaintext: [TEXT], complete }: those of this member's API. */
+void engine_closing_set_clients(struct engine *e, json_t *clients);
+/* A new object for the status. */
+json_t *engine_closing_json(const struct engine *e);
+/* The version of failoverd on the member @id when it was last heard, or NULL. */
+const char *engine_release(const struct engine *e, node_id id);
+
 struct tls *engine_tls(const struct engine *e);
 bool engine_do_tls_files_hang(const struct engine *e);
 /* With the member @id, or NULL; and why a new one could not take its place, or "". */

@@ -2,11 +2,7 @@
 #include "daemon/engine/internal.h"
 #include "daemon/gossip/gossip.h"
 
-enum {
-        GREETING_SECONDS = 15,
-        IGNORED_MAX =
-                10, /* greetings; a member that talks but never replies has an earlier version */
-};
+enum { GREETING_SECONDS = 15 };
 
 static void send_keys(struct engine *e, node_id to, const struct buffer *talk)
 {
@@ -14,7 +10,7 @@ static void send_keys(struct engine *e, node_id to, const struct buffer *talk)
 
         if (talk->n == 0)
                 return;
-        node_message_begin_keys(&b);
+        node_message_begin_topic(&b, NODE_TOPIC_GOSSIP_KEYS);
         buffer_put(&b, talk->bytes, talk->n);
         (void)peers_send(e->peers, to, b.bytes, b.n); /* greetings are repeated */
 }
@@ -22,21 +18,17 @@ static void send_keys(struct engine *e, node_id to, const struct buffer *talk)
 void engine_gossip_keys_heard(struct engine *e, node_id from, const uint8_t *bytes, size_t n)
 {
         _cleanup_(buffer_done) struct buffer reply = { 0 };
-        size_t head = node_message_keys_offset(bytes, n);
+        size_t head = node_message_topic_offset(bytes, n, NODE_TOPIC_GOSSIP_KEYS);
         struct engine_key_peer *p;
 
-        if (!members_by_id(node_members(e->node), from))
+        if (head == 0 || !members_by_id(node_members(e->node), from))
                 return;
         p = &e->key_peers[from];
-        p->has_spoken = true;
-        if (head == 0)
-                return;
-        if (!e->gossip) { /* an empty reply, so that we do not pass for an earlier version */
+        if (!e->gossip) { /* an empty reply, so that nobody waits for us */
                 if (n > head)
                         (void)peers_send(e->peers, from, bytes, head);
                 return;
         }
-        p->n_ignored = 0;
         p->has_no_gossip = n == head;
         p->is_undecided = gossiper_hear_keys(e->gossip, peers_session(e->peers, from),
                                              (struct raw){ bytes + head, n - head }, &reply);
@@ -54,12 +46,6 @@ static void decide(struct engine *e)
                 struct engine_key_peer *p = &e->key_peers[m->id];
                 bool is_up = peers_session(e->peers, m->id);
 
-                p->n_ignored += p->has_spoken;
-                p->has_spoken = false;
-                if (p->n_ignored > IGNORED_MAX) {
-                        gossiper_decide_keys(e->gossip, false);
-                        return;
-                }
                 if (is_up && !p->has_no_gossip && (!p->is_undecided || m->id < e->conf->self))
                         may_make = false;
                 if (!member_votes(m) || p->has_no_gossip)
@@ -68,7 +54,7 @@ static void decide(struct engine *e)
                 n_new += is_up || m->id == e->conf->self;
         }
         if (may_make && 2 * n_new > n_voters)
-                gossiper_decide_keys(e->gossip, true);
+                gossiper_decide_keys(e->gossip);
 }
 
 void engine_gossip_keys_second(struct engine *e)
@@ -76,6 +62,8 @@ void engine_gossip_keys_second(struct engine *e)
         const struct members *list = node_members(e->node);
         bool is_urgent;
 
+        if (e->gossip)
+                gossiper_follow_stage(e->gossip, closing_majority_has(e, CONF_AUTHENTICATING));
         if (!e->gossip || !gossiper_is_sealed(e->gossip))
                 return;
         is_urgent = gossiper_is_undecided(e->gossip);

@@ -13,6 +13,7 @@
 #include "daemon/engine/handlers-coalesce.h"
 #include "election/base/memory.h"
 #include "system/clock.h"
+#include "system/json.h"
 #include "system/loop.h"
 
 enum {
@@ -71,22 +72,9 @@ static struct raw raw_of(const char *text)
 
 /* Environment. */
 
-/* A value that came from anywhere: what is no UTF-8 is told with question marks. */
 static json_t *value_of(struct raw text)
 {
-        json_t *value = json_stringn(text.n > 0 ? (const char *)text.bytes : "", text.n);
-        char *copy;
-
-        if (value)
-                return value;
-        copy = must_copy(text.bytes, text.n);
-        for (size_t i = 0; i < text.n; i++) {
-                if ((unsigned char)copy[i] >= 0x80)
-                        copy[i] = '?';
-        }
-        value = json_stringn(copy, text.n);
-        free(copy);
-        return value;
+        return string_of_bytes(text.bytes, text.n);
 }
 
 static void set(json_t *environment, const char *name, struct raw value)

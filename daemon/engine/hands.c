@@ -53,8 +53,9 @@ static json_t *sync_object(const struct conf *conf, const struct sync_order *ord
         for (node_id id = 1; id <= MEMBERS_MAX; id++)
                 if (node_set_has(order->standbys, id) && name_of(conf, id))
                         (void)json_array_append_new(standbys, json_string(name_of(conf, id))); /* or commits wait */
-        return json_pack("{s:I, s:i, s:o, s:o*}", "id", integer(order->id), "number", (int)order->number, "standbys", standbys,
-                         "spare", order->is_spare ? json_true() : NULL);
+        return json_pack("{s:I, s:i, s:o, s:o*, s:o*}", "id", integer(order->id), "number", (int)order->number, "standbys", standbys,
+                         "spare", order->is_spare ? json_true() : NULL,
+                         "measure_stall", order->measures_stall ? json_true() : NULL);
 }
 
 /* A new agent must know it before it opens the database, or lets it follow. */

@@ -45,14 +45,7 @@ static const char *read_output(const json_t *message, struct buffer *ret)
         (void)message_get_bytes(message, "output", &raw); /* or it is empty */
         while (raw.n > 0 && raw.bytes[raw.n - 1] <= ' ')
                 raw.n--;
-        for (size_t i = 0; i < raw.n;) {
-                struct character c = character_read(raw.bytes + i, raw.n - i);
-                bool is_control = (c.code < ' ' && c.code != '\n') ||
-                                  (c.code >= 0x7f && c.code < 0xa0);
-
-                character_put(ret, is_control ? ' ' : c.code);
-                i += c.n;
-        }
+        charset_put_text(ret, raw.bytes, raw.n, CHARSET_KEEP_NEWLINES);
         buffer_put_u8(ret, 0);
         buffer_done(&raw);
         return (const char *)ret->bytes;

@@ -8,6 +8,7 @@
 #include "daemon/disk/snapshots.h"
 #include "daemon/disk/wal.h"
 #include "daemon/engine/clients.h"
+#include "daemon/engine/closing.h"
 #include "daemon/engine/engine.h"
 #include "daemon/peers/peers.h"
 #include "election/describe.h"
@@ -124,6 +125,7 @@ struct engine {
                 bool is_for_reload; /* the look has begun with the new options */
                 unsigned n_missed; /* looks, because this one lasts */
         } tls_files;
+        struct engine_closing closing;
         bool is_reloading; /* the executor waits for the answer */
         struct instant expiry_warning_due; /* of our certificate */
         struct marks marks; /* when our log was received */
@@ -141,8 +143,7 @@ struct engine {
         } gossip_gaps[MEMBERS_MAX + 1]; /* by id */
         struct engine_key_peer {
                 unsigned n_seconds; /* for which it is connected */
-                unsigned n_ignored; /* of our greetings, while it has spoken of other things */
-                bool has_spoken, has_no_gossip, is_undecided;
+                bool has_no_gossip, is_undecided;
         } key_peers[MEMBERS_MAX + 1];
         struct gossip_rpc *gossip_rpc; /* NULL: it is off */
         struct node *node;
@@ -162,6 +163,7 @@ struct engine {
         struct {
                 bool is_told, has_diverged;
         } divergences[SERVICES_MAX]; /* as the executor knows them */
+        bool is_protected[SERVICES_MAX]; /* its agent was told that the cluster is closed */
         node_id last_masters[SERVICES_MAX]; /* while this node takes over from them; see slots.c */
         struct engine_settings settings[SERVICES_MAX];
         struct engine_survey surveys[SERVICES_MAX];
@@ -252,7 +254,7 @@ void engine_checks_answered(struct engine *e, const json_t *message);
 void engine_checks_retrying(struct engine *e, const json_t *message);
 void engine_checks_done(struct engine *e);
 
-/* knocks.c */
+/* syn-probes.c */
 
 void engine_knocks_configure(const struct conf_service *s, struct node_doors *ret);
 void engine_knocks_ask(struct engine *e, const struct node_effect *effect);
@@ -264,9 +266,9 @@ void engine_knocks_answered(struct engine *e, const json_t *message);
 void engine_default_service_read(struct engine *e);
 void engine_default_service_look(struct engine *e);
 
-/* memo.c */
+/* local-state.c */
 
-/* Leaves @ret alone if there is no memo. Logs an error. */
+/* Leaves @ret alone if there is no local state. Logs an error. */
 int engine_memo_read(struct engine *e, char **ret);
 void engine_memo_write(struct engine *e, const char *text);
 void engine_memo_later(struct engine *e);
@@ -402,6 +404,14 @@ bool engine_gossip_says_failed(const struct engine *e, node_id id);
 /* Gets every message of a member, before the core does. */
 void engine_gossip_keys_heard(struct engine *e, node_id from, const uint8_t *bytes, size_t n);
 void engine_gossip_keys_second(struct engine *e);
+
+/* terms.c */
+
+/* Passes a "terms" message of an agent on to the other members. */
+void engine_terms_send(struct engine *e, const json_t *message);
+/* Gets every message of a member, before the core does. */
+void engine_terms_heard(struct engine *e, node_id from, const uint8_t *bytes, size_t n);
+void engine_terms_second(struct engine *e);
 
 /* snapshots.c */
 

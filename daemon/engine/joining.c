@@ -14,7 +14,6 @@
 #include "daemon/disk/wal.h"
 #include "election/base/charset.h"
 #include "election/base/crc32c.h"
-#include "election/base/typography.h"
 #include "election/base/words.h"
 #include "system/files.h"
 #include "system/io.h"
@@ -119,29 +118,19 @@ void joining_print(const struct joining *j, char *ret)
         buffer_done(&b);
 }
 
-/* A token goes through mails and terminals: what stands between its digits and shows nothing is no matter. */
-static bool is_between(uint32_t plain)
-{
-        return plain == 0 || (plain < 0x80 && strchr(" \t\r\n\"'", (int)plain));
-}
-
 static int unprint(const char *token, uint8_t ret[static BYTES_MAX], size_t *ret_n)
 {
-        size_t n = strlen(token);
-        struct character c;
         uint32_t group = 0;
         unsigned n_bits = 0;
 
         *ret_n = 0;
-        for (const char *s = token; *s; s += c.n) {
-                const char *digit;
-                uint32_t plain;
+        if (strncmp(token, CHARSET_BOM, strlen(CHARSET_BOM)) == 0)
+                token += strlen(CHARSET_BOM);
+        for (const char *s = token; *s; s++) {
+                const char *digit = strchr(digits, *s);
 
-                c = character_read(s, n - (size_t)(s - token));
-                plain = typography_plain(c.code);
-                if (is_between(plain))
+                if (strchr(" \t\r\n\"'", *s)) /* a token goes through mails and terminals */
                         continue;
-                digit = plain < 0x80 ? strchr(digits, (int)plain) : NULL;
                 if (!digit || *ret_n == BYTES_MAX)
                         return -EINVAL;
                 group = group << 6 | (uint32_t)(digit - digits);

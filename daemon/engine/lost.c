@@ -17,7 +17,7 @@ struct lost {
         const char *service;
         json_int_t n, time, first, last, n_more_tables, mastership;
         json_t *tables;
-        const char *list, *evidence, *read_with, *incomplete;
+        const char *list, *evidence, *read_with, *incomplete, *bypass, *unwatched;
 };
 
 static bool read_message(json_t *message, struct lost *ret)
@@ -27,12 +27,12 @@ static bool read_message(json_t *message, struct lost *ret)
         json_error_t error;
 
         if (json_unpack_ex(message, &error, 0,
-                           "{s:s, s:I, s?I, s?I, s?I, s?o, s?I, s?s, s?s, s?s, s?s, s?I}",
+                           "{s:s, s:I, s?I, s?I, s?I, s?o, s?I, s?s, s?s, s?s, s?s, s?I, s?s, s?s}",
                            "service", &l.service, "transactions", &l.n, "time", &l.time, "first",
                            &l.first, "last", &l.last, "tables", &l.tables, "more_tables",
                            &l.n_more_tables, "list", &l.list, "evidence", &l.evidence, "read_with",
-                           &l.read_with, "incomplete", &l.incomplete, "mastership",
-                           &l.mastership) < 0)
+                           &l.read_with, "incomplete", &l.incomplete, "mastership", &l.mastership,
+                           "bypass", &l.bypass, "unwatched", &l.unwatched) < 0)
                 complaint = error.text;
         else if (l.n < 0 || l.time < 0 || l.first < 0 || l.last < l.first || l.n_more_tables < 0)
                 complaint = "a number is negative, or \"last\" is before \"first\"";
@@ -98,12 +98,14 @@ static char *print_details(const struct lost *l)
 {
         char first[WALL_TEXT_SIZE], last[WALL_TEXT_SIZE];
         json_t *details = json_pack(
-                "{s:I, s:s*, s:s*, s:O*, s:I, s:s*, s:s*, s:s*, s:s*, s:o*}", "transactions", l->n,
-                "first", l->first ? clock_print_wall((uint64_t)l->first, first) : NULL, "last",
+                "{s:I, s:s*, s:s*, s:O*, s:I, s:s*, s:s*, s:s*, s:s*, s:o*, s:s*, s:s*}",
+                "transactions", l->n, "first",
+                l->first ? clock_print_wall((uint64_t)l->first, first) : NULL, "last",
                 l->last ? clock_print_wall((uint64_t)l->last, last) : NULL, "tables", l->tables,
                 "more_tables", l->n_more_tables, "list", l->list, "evidence", l->evidence,
                 "read_with", l->read_with, "incomplete", l->incomplete, "mastership",
-                l->mastership > 0 ? json_integer(l->mastership) : NULL);
+                l->mastership > 0 ? json_integer(l->mastership) : NULL, "bypass", l->bypass,
+                "unwatched", l->unwatched);
         char *text = json_dumps(details, JSON_COMPACT);
 
         json_decref(details);

@@ -29,6 +29,7 @@ static void record_replication(struct engine *e, const struct conf *next)
                 const struct conf_service *new = conf_service_by_name(next, old->name);
 
                 if (!new || new->replication == old->replication ||
+                    conf_service_can_be_synchronous(new) != conf_service_can_be_synchronous(old) ||
                     !conf_service_has_member(old, e->conf->self))
                         continue;
                 words_print(text, sizeof(text),

@@ -51,6 +51,10 @@ int engine_log_open(struct engine *e)
         (void)snprintf(e->dir, sizeof(e->dir), "%s/raft", e->conf->node.data_dir);
         if (mkdir(e->dir, 0700) < 0 && errno != EEXIST)
                 return log_error(-errno, "cannot create %s", e->dir);
+        /* With a log, and without a stage, the data would count as those of 1.2. */
+        r = e->conf->tls.is_stage_new ? conf_save_stage(e->conf) : 0;
+        if (r < 0)
+                return log_error(r, "cannot write %s/" CONF_STAGE_FILE, e->conf->node.data_dir);
         r = open_wal(e, &w);
         if (r < 0)
                 return r;
@@ -78,6 +82,7 @@ static struct sync_policy sync_policy_of(const struct conf_service *s)
                                                 [CONF_STRICT] = SYNC_STRICT };
 
         return (struct sync_policy){ .mode = modes[s->replication],
+                                     .is_default = s->is_sync_by_default,
                                      .number = s->sync_standbys.number,
                                      .any = s->sync_standbys.any,
                                      .spans_sites = s->sync_site == CONF_OTHER_SITE,

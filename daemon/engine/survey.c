@@ -1,8 +1,10 @@
 /* Tells the agent here of a survey in the store, and writes its answer back. */
 #include "daemon/engine/survey.h"
 
+#include <inttypes.h>
 #include <string.h>
 
+#include "daemon/base/journal.h"
 #include "daemon/engine/internal.h"
 #include "election/base/cleanup.h"
 #include "election/base/words.h"
@@ -111,11 +113,30 @@ void engine_survey_second(struct engine *e)
                 look(e, i);
 }
 
+static void record_warning(struct engine *e, size_t service, const char *text)
+{
+        const char *name = e->conf->services[service]->name;
+        char details[HISTORY_TEXT_SIZE];
+        struct node_service_view v;
+
+        node_service_view(e->node, service, clock_now(), &v);
+        words_print(details, sizeof(details), "{\"upgrade\":%" PRIu64 "}", v.upgrade.id);
+        log_event(&(struct log_fields){ .priority = LOG_WARNING, .service = name }, "%s", text);
+        engine_history_add(e, &(struct history_event){ .service = name,
+                                                       .kind = "upgrade_warning",
+                                                       .text = text,
+                                                       .details = details });
+}
+
 void engine_survey_heard(struct engine *e, const json_t *message)
 {
         for (size_t i = 0; i < e->conf->n_services; i++) {
                 if (!is_at(message, "service", e->conf->services[i]->name))
                         continue;
+                if (has_text(message, "warning")) {
+                        record_warning(e, i, text_at(message, "warning"));
+                        continue;
+                }
                 json_decref(e->surveys[i].answer);
                 e->surveys[i].answer = json_incref(value_at(message, "answer"));
                 look(e, i);

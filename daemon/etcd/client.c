@@ -116,7 +116,7 @@ static json_t *credentials_of(const struct conf_etcd *conf, struct etcd_trouble 
                                  "write the password on its first line, and let failoverd's user "
                                  "read it",
                                  "cannot read %s: %s", conf->passfile,
-                                 r < 0 ? strerror(-r) : "it is not UTF-8");
+                                 r < 0 ? file_strerror(r) : "it is not UTF-8");
         return o;
 }
 

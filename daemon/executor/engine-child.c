@@ -11,9 +11,9 @@
 /* From when it is ready on, the engine says each second that it lives; after such a silence it is replaced. */
 #define ENGINE_SILENCE_MAX (10 * USEC_PER_SEC)
 
-/* When it has failed so often in a row, it is tried with patience. */
+/* When it has failed so often in a row, it is started after a longer pause. */
 #define ENGINE_FAILURES_MAX 10
-#define ENGINE_PATIENCE (10 * USEC_PER_SEC)
+#define ENGINE_BACKOFF (10 * USEC_PER_SEC)
 
 static void engine_kill(struct executor *x, const char *why)
 {
@@ -95,7 +95,7 @@ static usec_t pause_of(struct executor *x)
                 systemd_notify("READY=1"); /* whoever waits for that would wait for ever */
         }
         return e->n_failed_starts < ENGINE_FAILURES_MAX ? child_backoff(&e->supervisor.child)
-                                                        : ENGINE_PATIENCE;
+                                                        : ENGINE_BACKOFF;
 }
 
 static void on_ended(void *userdata, const char *how)

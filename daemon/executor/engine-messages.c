@@ -116,10 +116,10 @@ static void on_tickle(struct executor *x, struct service *s, json_t *message)
         addresses_tickle(s, message);
 }
 
-static void on_knock(struct executor *x, struct service *s, json_t *message)
+static void on_syn_probe(struct executor *x, struct service *s, json_t *message)
 {
         (void)s; /* a witness holds none */
-        knocks_take(x, message);
+        syn_probes_take(x, message);
 }
 
 static void on_diverged(struct executor *x, struct service *s, json_t *message)
@@ -128,7 +128,7 @@ static void on_diverged(struct executor *x, struct service *s, json_t *message)
         service_gate_note_divergence(s, message_is_true(message, "diverged"));
 }
 
-static void on_sync(struct executor *x, struct service *s, json_t *message)
+static void on_news_for_agent(struct executor *x, struct service *s, json_t *message)
 {
         (void)x;
         if (s->conf->database)
@@ -139,6 +139,13 @@ static void on_standing(struct executor *x, struct service *s, json_t *message)
 {
         (void)x;
         if (conf_service_postgres(s->conf))
+                agent_tell_standing(service_database(s), message);
+}
+
+static void on_protect(struct executor *x, struct service *s, json_t *message)
+{
+        (void)x;
+        if (service_database(s))
                 agent_tell_standing(service_database(s), message);
 }
 
@@ -229,16 +236,27 @@ static const struct {
         bool of_service;
         void (*take)(struct executor *x, struct service *s, json_t *message);
 } messages[] = {
-        { "hold", true, on_hold },         { "run", true, on_run },
-        { "sync", true, on_sync },         { "release", true, on_release },
-        { "cancel", true, on_cancel },     { "state", true, on_state },
-        { "ready", false, on_ready },      { "handler", false, on_handler },
-        { "alive", false, on_alive },      { "reloaded", false, on_reloaded },
-        { "members", false, on_members },  { "received", false, on_received },
-        { "remove", true, on_remove },     { "check", true, on_check },
-        { "settings", true, on_standing }, { "tickle", true, on_tickle },
-        { "diverged", true, on_diverged }, { "knock", false, on_knock },
+        { "hold", true, on_hold },
+        { "run", true, on_run },
+        { "sync", true, on_news_for_agent },
+        { "release", true, on_release },
+        { "cancel", true, on_cancel },
+        { "state", true, on_state },
+        { "ready", false, on_ready },
+        { "handler", false, on_handler },
+        { "alive", false, on_alive },
+        { "reloaded", false, on_reloaded },
+        { "members", false, on_members },
+        { "received", false, on_received },
+        { "remove", true, on_remove },
+        { "check", true, on_check },
+        { "settings", true, on_standing },
+        { "tickle", true, on_tickle },
+        { "diverged", true, on_diverged },
+        { "knock", false, on_syn_probe },
         { "upgrade", true, on_upgrade },
+        { "protect", true, on_protect },
+        { "terms", true, on_news_for_agent },
 };
 
 void engine_said(struct executor *x, const char *type, json_t *message)

@@ -181,7 +181,7 @@ static int write_conf(struct executor *x)
 
         if (!file)
                 return -errno;
-        r = conf_dump(x->conf, file);
+        r = conf_save(x->conf, file);
         if (fclose(file) != 0 && r == 0)
                 r = -errno;
         return r < 0 ? r : exchange_conf(x);

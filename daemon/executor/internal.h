@@ -153,7 +153,7 @@ struct executor {
         struct runner *runner; /* of the handlers */
         struct plugins plugins;
         struct fences fences;
-        struct knocks *knocks[SERVICES_MAX]; /* as in the configuration; NULL: none yet */
+        struct syn_probes *syn_probes[SERVICES_MAX]; /* as in the configuration; NULL: none yet */
         struct watchdog watchdog;
         struct service *services;
         size_t n_services;

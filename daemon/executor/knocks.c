@@ -1,10 +1,10 @@
-/* Begins the knocks of a service together, and looks for their answers ever more rarely. */
+/* Begins the SYN probes of a service together, and looks for their answers ever more rarely. */
 #include "daemon/executor/knocks.h"
 
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "daemon/base/knock.h"
+#include "daemon/base/syn-probe.h"
 #include "daemon/executor/internal.h"
 #include "election/base/memory.h"
 #include "system/clock.h"
@@ -12,16 +12,16 @@
 
 #define PAUSE_MIN USEC_PER_MSEC /* a switchover waits for the answer */
 
-enum { KNOCKS_MAX = 48 }; /* each has a bit in an integer of JSON */
+enum { SYN_PROBES_MAX = 48 }; /* each has a bit in an integer of JSON */
 
 /* Those of one service. */
-struct knocks {
+struct syn_probes {
         struct executor *executor;
         const struct conf_service *service;
         struct loop_timer timer;
         uint64_t id;
         uint64_t awaited; /* a bit for each of @fds that is open */
-        int fds[KNOCKS_MAX];
+        int fds[SYN_PROBES_MAX];
         struct instant limit;
         usec_t pause; /* until the next look */
 };
@@ -30,34 +30,34 @@ struct answers {
         uint64_t ended, open, closed;
 };
 
-static void note(struct answers *a, size_t i, enum knock_result result)
+static void note(struct answers *a, size_t i, enum syn_probe_result result)
 {
         uint64_t bit = UINT64_C(1) << i;
 
-        a->ended |= result != KNOCK_SILENT ? bit : 0;
-        a->open |= result == KNOCK_OPEN ? bit : 0;
-        a->closed |= result == KNOCK_CLOSED ? bit : 0;
+        a->ended |= result != SYN_PROBE_SILENT ? bit : 0;
+        a->open |= result == SYN_PROBE_OPEN ? bit : 0;
+        a->closed |= result == SYN_PROBE_CLOSED ? bit : 0;
 }
 
-static void close_some(struct knocks *k, uint64_t which)
+static void close_some(struct syn_probes *k, uint64_t which)
 {
-        for (size_t i = 0; i < KNOCKS_MAX; i++)
+        for (size_t i = 0; i < SYN_PROBES_MAX; i++)
                 if (k->awaited & which & UINT64_C(1) << i)
                         (void)close(k->fds[i]); /* it has carried no data */
         k->awaited &= ~which;
 }
 
-static void look(struct knocks *k, struct answers a)
+static void look(struct syn_probes *k, struct answers a)
 {
         usec_t left = instant_until(k->limit, clock_now());
 
-        for (size_t i = 0; i < KNOCKS_MAX; i++) {
-                enum knock_result result;
+        for (size_t i = 0; i < SYN_PROBES_MAX; i++) {
+                enum syn_probe_result result;
 
                 if (!(k->awaited & UINT64_C(1) << i))
                         continue;
-                result = knock_look(k->fds[i]);
-                note(&a, i, result == KNOCK_SILENT && left == 0 ? KNOCK_CLOSED : result);
+                result = syn_probe_look(k->fds[i]);
+                note(&a, i, result == SYN_PROBE_SILENT && left == 0 ? SYN_PROBE_CLOSED : result);
         }
         close_some(k, a.ended);
         if (a.ended != 0)
@@ -77,26 +77,27 @@ static void on_timer(void *userdata)
 }
 
 /* NULL if there is no such service. */
-static struct knocks *knocks_of(struct executor *x, const json_t *message)
+static struct syn_probes *syn_probes_of(struct executor *x, const json_t *message)
 {
         for (size_t i = 0; i < x->conf->n_services; i++) {
                 if (!is_at(message, "service", x->conf->services[i]->name))
                         continue;
-                if (!x->knocks[i]) {
-                        x->knocks[i] = must_alloc(1, sizeof(*x->knocks[i]));
-                        x->knocks[i]->executor = x;
-                        x->knocks[i]->service = x->conf->services[i];
-                        loop_timer_init(&x->knocks[i]->timer, x->base, on_timer, x->knocks[i]);
+                if (!x->syn_probes[i]) {
+                        x->syn_probes[i] = must_alloc(1, sizeof(*x->syn_probes[i]));
+                        x->syn_probes[i]->executor = x;
+                        x->syn_probes[i]->service = x->conf->services[i];
+                        loop_timer_init(&x->syn_probes[i]->timer, x->base, on_timer,
+                                        x->syn_probes[i]);
                 }
-                return x->knocks[i];
+                return x->syn_probes[i];
         }
         return NULL;
 }
 
-void knocks_take(struct executor *x, const json_t *message)
+void syn_probes_take(struct executor *x, const json_t *message)
 {
         const json_t *list = json_object_get(message, "endpoints");
-        struct knocks *k = knocks_of(x, message);
+        struct syn_probes *k = syn_probes_of(x, message);
         struct answers a = { 0 };
         uint64_t limit;
 
@@ -104,16 +105,16 @@ void knocks_take(struct executor *x, const json_t *message)
             !message_get_u64(message, "limit", &limit))
                 return;
         close_some(k, UINT64_MAX);
-        for (size_t i = 0; i < json_array_size(list) && i < KNOCKS_MAX; i++) {
+        for (size_t i = 0; i < json_array_size(list) && i < SYN_PROBES_MAX; i++) {
                 const char *text = json_string_value(json_array_get(list, i));
-                enum knock_result result = KNOCK_UNTRIED;
+                enum syn_probe_result result = SYN_PROBE_UNTRIED;
                 struct endpoint at;
 
                 if (!text)
                         continue;
                 if (endpoint_parse(text, 0, &at) == 0)
-                        result = knock_begin(&at, &k->fds[i]);
-                if (result == KNOCK_SILENT)
+                        result = syn_probe_begin(&at, &k->fds[i]);
+                if (result == SYN_PROBE_SILENT)
                         k->awaited |= UINT64_C(1) << i;
                 note(&a, i, result);
         }
@@ -125,10 +126,10 @@ void knocks_take(struct executor *x, const json_t *message)
 void knocks_done(struct executor *x)
 {
         for (size_t i = 0; i < SERVICES_MAX; i++) {
-                if (!x->knocks[i])
+                if (!x->syn_probes[i])
                         continue;
-                close_some(x->knocks[i], UINT64_MAX);
-                loop_timer_done(&x->knocks[i]->timer);
-                free(x->knocks[i]);
+                close_some(x->syn_probes[i], UINT64_MAX);
+                loop_timer_done(&x->syn_probes[i]->timer);
+                free(x->syn_probes[i]);
         }
 }

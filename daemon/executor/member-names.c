@@ -19,7 +19,7 @@
 #include "system/lookup.h"
 
 /* Where the listed address is there to fall back on. */
-#define MOVE_PATIENCE (2 * USEC_PER_SEC)
+#define MOVE_TIMEOUT (2 * USEC_PER_SEC)
 
 bool member_names_are_used(const struct conf *conf)
 {
@@ -201,7 +201,7 @@ static const char *look_up(const struct conf *conf, struct conf_member *m)
         bool is_self = m->id == conf->self, was_loopback;
         struct lookup_answer a;
 
-        (void)lookup_wait(l, is_open(m) ? LOOKUP_PATIENCE : MOVE_PATIENCE, &a); /* @a tells */
+        (void)lookup_wait(l, is_open(m) ? LOOKUP_PATIENCE : MOVE_TIMEOUT, &a); /* @a tells */
         was_loopback = lookup_drop_loopback(&a);
         if (is_self && is_open(m))
                 correct_own(conf, was_loopback, &a);

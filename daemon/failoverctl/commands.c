@@ -30,18 +30,18 @@ static const struct ctl_command daily[] = {
           "the master switches over at that time, unless \"failoverctl cancel\" is run before. With --force, it waits "
           "neither for clients' work nor for the target's replay, but still loses no commit. If it would empty "
           "unlogged tables or lose logical slots, it names them and asks; --yes agrees.\n"
-          "Exit status: 0 done, 1 failed and undone, 4 refused for safety, 5 timed out." },
+          "Exit status: 0 done without loss, 1 undone, failed or replaced by a failover that may have lost commits, 4 refused for safety, 5 timed out." },
         { "why-not", "[SERVICE] [NODE]", "show which nodes could take over, and why others could not",
           1, 2, 0, false, true, ctl_why_not, "why-not orders",
           "Exit status with NODE: 0 it could take over, 1 it could not." },
-        { "history", "[SERVICE]", "list past changes of master and other events",
-          0, 1, CTL_OPTION_AUDIT, false, true, ctl_history, "history orders",
+        { "history", "[SERVICE] [--since TIME]", "list past changes of master and other events",
+          0, 1, CTL_OPTION_AUDIT | CTL_OPTION_SINCE, false, true, ctl_history, "history orders --since 2h",
           "OUTAGE is the time from the last known commit on the old master to the first test commit on the new one. With -o json, --audit is implied." },
         { "maintenance", "begin|end [NODE]", "keep all services away from this node, or end that",
           1, 2, CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE | CTL_OPTION_YES, false, true, ctl_maintenance, "maintenance begin",
           "begin drains this node, and keeps it from taking over, even after a reboot. It is refused if the cluster "
           "cannot do without the node. end first waits up to 5 min until the node is ready.\n"
-          "Exit status: 0 done, 1 a service has stayed, 4 refused, 5 timed out." },
+          "Exit status: 0 done, 1 a service has stayed or may have lost commits, 4 refused, 5 timed out." },
         { "restart", "[SERVICE] [--all]", "restart this node's database without a failover",
           1, 1, CTL_OPTION_ALL | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE | CTL_OPTION_YES, false, true, ctl_restart,
           "restart orders --all",
@@ -67,7 +67,8 @@ static const struct ctl_command moving[] = {
           1, 1, CTL_OPTION_KEEP_MASTER | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_pause_service, "pause orders",
           "With --keep-master, waits until the master has confirmed it. No other node can then take over until the "
           "master has also confirmed the end of the pause. The master serves even while failoverd is stopped. Its "
-          "commits wait for no standby; with replication = strict, that needs --force." },
+          "commits wait for no standby; with replication = strict, that needs --force. A second pause never weakens the first. "
+          "A switchover or drain that is under way is called off, unless its master has begun to shut down." },
         { "resume", "[SERVICE]", "end a pause",
           1, 1, CTL_OPTION_MASTER_OFF | CTL_OPTION_YES | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_resume_service,
           "resume orders",
@@ -173,7 +174,7 @@ static const struct ctl_command setup[] = {
           0, CTL_STRINGS_MAX, CTL_OPTION_JOIN | CTL_OPTION_KEEP_ETCD | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, false, ctl_from_patroni,
           "from-patroni --witness witness=10.0.0.3 --dry-run",
           "Run it as root on Patroni's leader. It prints the line to run on each other machine, and waits for them. No "
-          "database restarts, and commits stay synchronous. Repeat it after an interruption. --dry-run prints the "
+          "database restarts, and commits stay synchronous. If a node fails, or the final test, it goes on or back by itself. --dry-run prints the "
           "configuration, and each setting that is dropped or changes its meaning. The first FILE is Patroni's, which "
           "is needed only if it runs several times here, or not at all. A dry run also takes the files of keepalived "
           "or vip-manager.\n"
@@ -205,7 +206,7 @@ static const struct ctl_command setup[] = {
           "Upgrades all nodes in one pause, without a clone. Install the new version on each of them first. The dry "
           "run checks every node, rehearses the restore of the schema, and estimates the pause. Once ordered, the "
           "upgrade ends by itself, forward or back, even if the command dies. --force gives up logical slots that "
-          "cannot be carried over or, with --remove-old, WAL that was never archived. On a terminal, it asks for confirmation.\n"
+          "cannot be carried over or, with --remove-old, what exists only in the old files. On a terminal, it asks for confirmation.\n"
           "Exit status: 0 the service runs that version, 1 failed and undone, 4 refused, nothing has changed, 5 timed out." },
         { "remove", "[SERVICE]", "remove a service, and leave its database running by itself",
           1, 1, CTL_OPTION_YES | CTL_OPTION_DRY_RUN | CTL_OPTION_FORCE, false, true, ctl_remove_service,

@@ -6,6 +6,8 @@
 
 #include "daemon/failoverctl/ctl.h"
 #include "election/base/units.h"
+#include "election/base/words.h"
+#include "system/clock.h"
 
 enum {
         LONG_FIRST = 256, /* what getopt returns for row 0 of the table */
@@ -28,12 +30,12 @@ static int take_config(struct ctl_options *o, const char *s)
 
 static int take_output(struct ctl_options *o, const char *format)
 {
-        static const char *const formats[] = { "table", "simple", "extended", "json" };
+        static const char *const formats[] = { "table", "extended", "json" };
 
         for (size_t i = 0; i < sizeof(formats) / sizeof(formats[0]); i++) {
                 if (strcmp(format, formats[i]) == 0) {
-                        o->extended = i == 2;
-                        o->json = i == 3;
+                        o->extended = i == 1;
+                        o->json = i == 2;
                         return 0;
                 }
         }
@@ -110,31 +112,69 @@ static int take_to(struct ctl_options *o, const char *s)
         return 0;
 }
 
-/* A date and a time of day, with an optional zone; without one, in this machine's. */
-static bool parse_time(const char *s, time_t *ret)
+/* Returns what follows the fraction of a second, if @s begins with one. */
+static const char *take_fraction(const char *s, usec_t *ret)
+{
+        *ret = 0;
+        if (s[0] != '.' || s[1] < '0' || s[1] > '9')
+                return s;
+        s++;
+        for (usec_t unit = USEC_PER_SEC / 10; *s >= '0' && *s <= '9'; unit /= 10)
+                *ret += (usec_t)(*s++ - '0') * unit;
+        return s;
+}
+
+/* A date and a time of day, with an optional zone; without one, in this machine's. Gives microseconds since 1970. */
+static bool parse_time(const char *s, uint64_t *ret)
 {
         static const char *const formats[] = { "%Y-%m-%d %H:%M:%S", "%Y-%m-%dT%H:%M:%S", "%Y-%m-%d %H:%M", "%Y-%m-%dT%H:%M" };
 
         for (size_t i = 0; i < sizeof(formats) / sizeof(formats[0]); i++) {
                 struct tm tm = { .tm_isdst = -1 }, zone = { 0 };
-                const char *rest = strptime(s, formats[i], &tm), *end = rest && *rest ? strptime(rest, " %z", &zone) : rest;
+                const char *rest = strptime(s, formats[i], &tm), *end;
                 int day = tm.tm_mday;
+                usec_t fraction = 0;
+                time_t at;
 
+                if (rest && strstr(formats[i], "%S"))
+                        rest = take_fraction(rest, &fraction);
+                end = rest && *rest ? strptime(rest, " %z", &zone) : rest;
                 if (!end || *end)
                         continue;
-                *ret = *rest ? timegm(&tm) - zone.tm_gmtoff : mktime(&tm);
-                return *ret > 0 && tm.tm_mday == day; /* both turn 30 February into March */
+                at = *rest ? timegm(&tm) - zone.tm_gmtoff : mktime(&tm);
+                if (at <= 0 || tm.tm_mday != day) /* both turn 30 February into March */
+                        return false;
+                *ret = (uint64_t)at * USEC_PER_SEC + fraction;
+                return true;
         }
         return false;
 }
 
 static int take_at(struct ctl_options *o, const char *s)
 {
-        time_t at;
+        uint64_t at;
 
         if (!parse_time(s, &at))
                 return complain("--at takes a time such as \"2026-03-01 02:00\" or 2026-03-01T02:00:00+01:00, not \"%s\"", s);
-        o->at = (uint64_t)at;
+        o->at = at / USEC_PER_SEC;
+        return 0;
+}
+
+/* A time, a day from its midnight on, or how long ago. */
+static int take_since(struct ctl_options *o, const char *s)
+{
+        uint64_t now = clock_wall();
+        char midnight[32];
+        uint64_t at;
+        usec_t ago;
+
+        words_print(midnight, sizeof(midnight), "%s 00:00", s);
+        if (parse_time(s, &at) || parse_time(midnight, &at))
+                o->since = at;
+        else if (duration_parse(s, 0, &ago) >= 0)
+                o->since = ago < now ? now - ago : 0;
+        else
+                return complain("--since takes a duration such as 2h, a day, or a time such as \"2026-03-01 02:00\", not \"%s\"", s);
         return 0;
 }
 
@@ -365,6 +405,7 @@ static const struct ctl_option_row rows[] = {
         { "port",            0,   CTL_OPTION_PLUGIN,    TAKE(take_port),     "PORT",           "or -p: the member's port for clients" },
         { "timeout-result",  0,   CTL_OPTION_PLUGIN,    TAKE(take_timeout_result), "STATE",          "the state after a timeout: ok, warning, critical or unknown (the default)" },
         { "audit",           0,   CTL_OPTION_AUDIT,     FLAG(audit),         NULL,             "also list each request, each refusal, and the events that other lines sum up" },
+        { "since",           0,   CTL_OPTION_SINCE,     TAKE(take_since),    "TIME",           "only what happened since then, as in 2h, 2026-03-01 or \"2026-03-01 02:00\"; a zone may follow a time" },
         { "acknowledge",     0,   CTL_OPTION_ACKNOWLEDGE, FLAG(acknowledge), NULL,             "take known and possible losses out of the headline and the alerts" },
         { "sql",             0,   CTL_OPTION_ACKNOWLEDGE, FLAG(sql),         NULL,             "print the lost rows as SQL, without applying them; run it as root on the old master" },
         { "verbose",         0,   CTL_OPTION_VERBOSE,   FLAG(verbose),       NULL,             "also print what the answer rests on" },

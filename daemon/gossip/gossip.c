@@ -159,7 +159,7 @@ static void carry_out_key_order(struct gossiper *g, const struct key_order *o)
 
 static void warn_if_unencrypted(const struct gossiper *g)
 {
-        if (g->conf->tls.enabled && !gossiper_is_sealed(g))
+        if (conf_tls_is_on(g->conf) && !conf_closes_itself(g->conf) && !gossiper_is_sealed(g))
                 (void)log_warning(0, CONF_GOSSIP_UNENCRYPTED);
 }
 
@@ -201,12 +201,23 @@ bool gossiper_is_undecided(const struct gossiper *g)
         return g->keyring.is_undecided;
 }
 
-void gossiper_decide_keys(struct gossiper *g, bool encrypts)
+void gossiper_decide_keys(struct gossiper *g)
 {
         g->keyring.is_undecided = false;
-        if (!encrypts)
-                g->keyring.keys.n = 0;
         use_keys_of_cluster(g);
+}
+
+/* Several members may make a key at once. Their greetings leave all with the same one. */
+void gossiper_follow_stage(struct gossiper *g, bool is_closed)
+{
+        const bool is_wanted = keyring_is_wanted(g->conf);
+        struct keyring k = { 0 };
+
+        if (g->keyring.is_undecided ? !is_wanted
+                                    : is_closed && is_wanted && !gossiper_is_sealed(g) && keyring_make(&k) == 0) {
+                g->keyring = k;
+                use_keys_of_cluster(g);
+        }
 }
 
 /* Effects. */

@@ -70,7 +70,9 @@ void gossiper_greet(const struct gossiper *g, bool has_tls, struct buffer *b);
 bool gossiper_hear_keys(struct gossiper *g, bool has_tls, struct raw message, struct buffer *reply);
 /* A new member with TLS stays alone until it hears of the cluster's key, or decides. */
 bool gossiper_is_undecided(const struct gossiper *g);
-void gossiper_decide_keys(struct gossiper *g, bool encrypts);
+void gossiper_decide_keys(struct gossiper *g);
+/* Makes the first key of a cluster that @is_closed by now, or stops waiting for one that will not come. */
+void gossiper_follow_stage(struct gossiper *g, bool is_closed);
 
 /* Hears what @all hears, and the log, until it is removed. */
 void gossiper_listen(struct gossiper *g, gossip_listener *listener, void *userdata);

@@ -81,11 +81,18 @@ static int read_configured(const struct conf_gossip *c, struct seal_keyring *key
         return c->keyring_file[0] ? seal_write_file(c->keyring_file, keys) : 0;
 }
 
-/* The hosts in "join" would not get the key. */
-static bool wants_own_key(const struct conf *conf)
+/* The hosts in "join" would not get the key, so a trusted network has none then. */
+bool keyring_is_wanted(const struct conf *conf)
 {
-        return conf->tls.enabled && conf->tls.peers == CONF_REQUIRED &&
-               keyring_is_automatic(conf) && !conf->gossip.join[0];
+        return conf_tls_is_required_of_peers(conf) &&
+               (conf->tls.stage >= CONF_AUTHENTICATING ||
+                (keyring_is_automatic(conf) && !conf->gossip.join[0]));
+}
+
+int keyring_make(struct keyring *ret)
+{
+        *ret = (struct keyring){ .keys = { .keys[0].n = GOSSIP_KEY_MAX, .n = 1 } };
+        return RAND_bytes(ret->keys.keys[0].bytes, GOSSIP_KEY_MAX) == 1 ? 0 : -EIO;
 }
 
 /* @k has the configured keys. */
@@ -101,7 +108,7 @@ static int prefer_saved(const struct conf *conf, const char *path, struct keyrin
                 return log_error(-EINVAL, "cannot read the gossip keys in %s; remove the file",
                                  path);
         if (saved.is_undecided)
-                counts = wants_own_key(conf);
+                counts = keyring_is_wanted(conf);
         else if (c->keyring_file[0] && k->keys.n > 0)
                 counts = are_equal(&saved.keys, &k->keys);
         else
@@ -127,11 +134,10 @@ int keyring_load(const struct conf *conf, bool is_new, struct keyring *ret)
                         0,
                         "gossip: using the keys in %s; the one in the configuration is not among them",
                         c->keyring_file[0] ? c->keyring_file : path);
-        if (k.keys.n == 0 && is_new && wants_own_key(conf)) {
-                k = (struct keyring){ .keys = { .keys[0].n = GOSSIP_KEY_MAX, .n = 1 },
-                                      .is_undecided = true };
-                if (RAND_bytes(k.keys.keys[0].bytes, GOSSIP_KEY_MAX) != 1)
-                        return -EIO;
+        if (k.keys.n == 0 && (is_new || conf->tls.stage >= CONF_AUTHENTICATING) &&
+            keyring_is_wanted(conf)) {
+                TRY(keyring_make(&k));
+                k.is_undecided = true;
                 TRY(keyring_save(conf, &k));
         }
         *ret = k;

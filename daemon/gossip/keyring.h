@@ -1,6 +1,6 @@
 /*
  * The gossip keys over time. Changes are saved in DATA_DIR/gossip-keys, and the members of the cluster
- * pass them on to one that has missed them. A new cluster with TLS makes its first key itself.
+ * pass them on to one that has missed them. A closed cluster makes its first key itself.
  */
 #pragma once
 
@@ -24,6 +24,10 @@ static inline bool keyring_is_automatic(const struct conf *conf)
 
 /* keyring.c */
 
+/* Whether a cluster without a key should make one. */
+bool keyring_is_wanted(const struct conf *conf);
+/* With one random key. Returns 0 or -EIO. */
+int keyring_make(struct keyring *ret);
 /* @is_new: this member has never been part of a cluster. Logs an error. */
 int keyring_load(const struct conf *conf, bool is_new, struct keyring *ret);
 /* Waits for the disk, and reads only options that no reload changes. */

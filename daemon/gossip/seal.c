@@ -268,8 +268,7 @@ static int read_file(const char *path, struct buffer *ret)
         (void)close(fd); /* only read from */
         if (n < 0)
                 return -errno;
-        charset_put_file(ret, bytes, (size_t)n);
-        return 0;
+        return charset_put_file(ret, bytes, (size_t)n) ? 0 : -EINVAL;
 }
 
 int seal_read_file(const char *path, struct seal_keyring *ret)

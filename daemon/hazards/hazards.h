@@ -2,8 +2,8 @@
  * What an order would put at stake, judged from one member's status. These are the only such rules:
  * the member applies them to orders and dry runs, and failoverctl and the page show its answer.
  *
- * Pure: JSON in, JSON out. failoverctl applies them itself for a member that is too old to do so. Any
- * key of the status may therefore be missing.
+ * Pure: JSON in, JSON out. failoverctl applies them itself if the member does not answer in time. Any
+ * key of the status may be missing.
  */
 #pragma once
 

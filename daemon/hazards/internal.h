@@ -39,6 +39,9 @@ hazard_rule hazards_of_clone, hazards_of_restart, hazards_of_restart_all;
 
 /* Adds what @service would lose in a change of master to the node @to. */
 void hazard_add_costs(const struct hazard_case *c, const json_t *service, const char *to);
+/* Says what becomes of a scheduled switchover of @service, if it has one. */
+void hazard_add_schedule(const struct hazard_case *c, const json_t *service, const char *fate);
+#define HAZARD_VOIDS_SCHEDULE "is dropped if the master changes now"
 hazard_rule hazards_of_switchover, hazards_of_failover, hazards_of_bootstrap, hazards_of_pause;
 hazard_rule hazards_of_resume, hazards_of_promote, hazards_of_secede, hazards_of_remove;
 

@@ -50,15 +50,49 @@ void hazard_add_costs(const struct hazard_case *c, const json_t *service, const 
                         name, to));
 }
 
+void hazard_add_schedule(const struct hazard_case *c, const json_t *service, const char *fate)
+{
+        if (has_value(service, "scheduled_switchover"))
+                hazard_add(c, HAZARD_NOTE, "earlier_order",
+                           "the switchover of %s that is scheduled for %s %s",
+                           text_at(service, "name"), text_at(service, "scheduled_switchover.at"),
+                           fate);
+}
+
+/* A standby that commits no longer wait for is no successor, but a pair has no other target. */
+static const char *likely_target(const json_t *service)
+{
+        const json_t *nodes = value_at(service, "nodes");
+        bool is_first_master = is_at(json_array_get(nodes, 0), "node", text_at(service, "holder"));
+
+        if (has_text(service, "can_failover.successor") || json_array_size(nodes) != 2)
+                return text_at(service, "can_failover.successor");
+        return text_at(json_array_get(nodes, is_first_master ? 1 : 0), "node");
+}
+
 void hazards_of_switchover(const struct hazard_case *c)
 {
-        const char *to = c->order->node ? c->order->node
-                                        : text_at(c->service, "can_failover.successor");
+        const char *to = c->order->node ? c->order->node : likely_target(c->service);
         const char *unfit = problems_switchover_hazard(c->status, c->order->service, to);
 
         if (unfit && !c->order->is_scheduled)
                 hazard_add(c, HAZARD_OUTAGE, "target_unfit", "%s", unfit);
         hazard_add_costs(c, c->service, to);
+        if (c->order->is_scheduled)
+                return;
+        hazard_add_schedule(c, c->service, HAZARD_VOIDS_SCHEDULE);
+        if (!bool_at(c->service, "paused"))
+                return;
+        /* Whoever has kept the master may take down all other nodes. */
+        if (bool_at(c->service, "master_kept"))
+                hazard_add(
+                        c, HAZARD_REFUSED, "earlier_order",
+                        "\"pause --keep-master\" keeps %s on %s until the resume, and the other nodes may be taken down meanwhile",
+                        c->order->service, text_at(c->service, "holder"));
+        if (bool_at(c->service, "database"))
+                hazard_add(c, HAZARD_NOTE, "no_standby",
+                           "%s is paused, so the database on %s stays down until the resume",
+                           c->order->service, text_at(c->service, "holder"));
 }
 
 /* A failover to a node that waits for a fence device states that the old master is off (F6). */
@@ -72,6 +106,7 @@ void hazards_of_failover(const struct hazard_case *c)
         else
                 hazard_add(c, HAZARD_LOSS, "data_loss", LOSS);
         hazard_add_costs(c, c->service, c->node);
+        hazard_add_schedule(c, c->service, HAZARD_VOIDS_SCHEDULE);
 }
 
 void hazards_of_promote(const struct hazard_case *c)
@@ -149,7 +184,16 @@ void hazards_of_bootstrap(const struct hazard_case *c)
 void hazards_of_pause(const struct hazard_case *c)
 {
         bool is_strict = is_at(c->service, "replication.mode", "strict");
+        bool is_kept = bool_at(c->service, "paused") && bool_at(c->service, "master_kept");
 
+        if (is_kept && !is(c->order->master, "alone"))
+                return; /* the earlier pause stays as it is */
+        if (is_at(c->service, "order.type", "switchover") &&
+            (c->order->master || !bool_at(c->service, "paused")))
+                hazard_add(
+                        c, HAZARD_NOTE, "earlier_order",
+                        "this calls off the switchover that is under way, unless the master has begun to shut down");
+        hazard_add_schedule(c, c->service, "is dropped if the service is still paused then");
         if (!c->order->master)
                 hazard_add(
                         c, HAZARD_NOTE, "master_needs_quorum",

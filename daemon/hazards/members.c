@@ -29,6 +29,13 @@ static bool failover_needs(const json_t *service, const char *name)
                (is_at(service, "holder", name) || is_at(service, "can_failover.successor", name));
 }
 
+static bool is_scheduled_target(const json_t *service, const char *name)
+{
+        if (has_text(service, "scheduled_switchover.to"))
+                return is_at(service, "scheduled_switchover.to", name);
+        return failover_needs(service, name);
+}
+
 /* --- Maintenance. A member in it may go down at any moment, but the order itself stops nothing. */
 
 static bool is_vote_needed(const json_t *status, const char *name)
@@ -90,6 +97,11 @@ void hazards_of_maintenance(const struct hazard_case *c)
                                    name, hazards_drain_obstacle(service));
                 else if (is_at(service, "holder", c->node))
                         hazard_add_costs(c, service, text_at(service, "can_failover.successor"));
+                if (is_at(service, "holder", c->node))
+                        hazard_add_schedule(c, service, HAZARD_VOIDS_SCHEDULE);
+                else if (is_scheduled_target(service, c->node))
+                        hazard_add_schedule(c, service,
+                                            "is refused if this node is still in maintenance then");
                 if (failover_needs(service, c->node))
                         hazard_add(c, HAZARD_WEAKER, "last_standby",
                                    "service %s cannot fail over while %s is in maintenance", name,
@@ -104,12 +116,17 @@ void hazards_of_drain(const struct hazard_case *c)
         const json_t *service;
         size_t i;
 
-        json_array_foreach(value_at(c->status, "services"), i, service)
-                if (is_at(service, "holder", c->node) && hazards_drain_obstacle(service))
+        json_array_foreach(value_at(c->status, "services"), i, service) {
+                if (!is_at(service, "holder", c->node))
+                        continue;
+                if (hazards_drain_obstacle(service)) {
                         hazard_add(c, HAZARD_NOTE, "cannot_move", "service %s cannot move: %s",
                                    text_at(service, "name"), hazards_drain_obstacle(service));
-                else if (is_at(service, "holder", c->node))
-                        hazard_add_costs(c, service, text_at(service, "can_failover.successor"));
+                        continue;
+                }
+                hazard_add_costs(c, service, text_at(service, "can_failover.successor"));
+                hazard_add_schedule(c, service, HAZARD_VOIDS_SCHEDULE);
+        }
 }
 
 /* An external etcd has the quorum then. */

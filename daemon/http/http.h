@@ -76,7 +76,7 @@ struct http_request {
         bool turn_when_taken;
         /* Called once, if set: with the answer, or with @status 0 if the client has gone before. */
         void (*ended)(struct http_request *r, int status, const void *body, size_t n);
-        void *visit; /* of whoever has set that */
+        void *gate_request; /* of whoever has set that */
 
         /* Of the server. */
         struct buffer headers; /* of the answer */

@@ -15,13 +15,13 @@
 #define OUTPUT_ENOUGH (HTTP_OUTPUT_MAX / 2)
 
 enum {
-        PATIENCE_USEC = 5000, /* until it is looked again whether clients have taken some */
+        RETRY_USEC = 5000, /* until it is looked again whether clients have taken some */
 };
 
 static void arm(struct http *h, bool at_once)
 {
         if (!loop_timer_is_pending(&h->turns))
-                loop_timer_start(&h->turns, at_once ? 0 : PATIENCE_USEC);
+                loop_timer_start(&h->turns, at_once ? 0 : RETRY_USEC);
 }
 
 void turn_wait(struct connection *c)

@@ -96,8 +96,7 @@ uint64_t peers_open_bulk(struct peers *p, node_id to)
 {
         struct peer *peer = peers_find(p, to);
 
-        /* An earlier version would take the second connection for a new first one. */
-        if (peer && !peer->bulk_out && peer->status.is_up && peer->out->takes_bulk)
+        if (peer && !peer->bulk_out && peer->status.is_up)
                 begin(peer);
         return is_open(peer) ? peer->bulk_number : 0;
 }

@@ -130,6 +130,18 @@ static bool fits(const struct peer *peer, const struct peers_greeting *greeting,
 }
 
 /*
+ * Versions before 1.1 offer no bulk connection. The greeting of 1.1 equals that of 1.2, so the core
+ * recognizes it by its reports: see service_keeps_out().
+ */
+static bool is_supported(const struct peers *p, const struct peers_greeting *greeting, char *ret)
+{
+        if (greeting->takes_bulk || !p->callbacks.receive_bulk)
+                return true;
+        return refuse(ret, "member %u runs a failoverd older than 1.2; upgrade all members to 1.2 first",
+                      greeting->from);
+}
+
+/*
  * Whether the log of @peer is no older copy. That is asked here only, before the first message that it
  * sends to us: whoever has forgotten promises must not make new ones.
  */
@@ -264,7 +276,7 @@ static void hear_greeting(struct conn *conn, const struct peers_greeting *greeti
                 address_print(&conn->from, address, sizeof(address));
                 (void)refuse(reason, "member %u does not have the address %s", greeting->from, address);
                 conn_refuse(conn, greeting, reason);
-        } else if (!fits(peer, greeting, reason)) {
+        } else if (!fits(peer, greeting, reason) || !is_supported(conn->p, greeting, reason)) {
                 conn_refuse(conn, greeting, reason);
         } else if (is_one_kept_out(conn, greeting)) {
                 conn->is_verdict = true;
@@ -340,7 +352,7 @@ static void hear_answer(struct conn *conn, const struct peers_greeting *greeting
         else if (greeting->from != peer->member.node)
                 (void)refuse(reason, "member %u answers at the address of member %u",
                              greeting->from, peer->member.node);
-        else if (fits(peer, greeting, reason))
+        else if (fits(peer, greeting, reason) && is_supported(conn->p, greeting, reason))
                 reason[0] = '\0';
         if (reason[0]) {
                 peers_tell_refusal(peer, type, reason);
@@ -353,7 +365,6 @@ static void hear_answer(struct conn *conn, const struct peers_greeting *greeting
         }
         if (conn == peer->successor)
                 succession_complete(peer);
-        conn->takes_bulk = greeting->takes_bulk;
         peer->succession_problem[0] = '\0';
         peer->incarnation = greeting->incarnation;
         peer->backoff = BACKOFF_MIN_USEC;

@@ -35,7 +35,6 @@ struct conn {
         struct peer *peer; /* NULL: it has not introduced itself */
         bool is_ours; /* we connected */
         bool is_bulk; /* see bulk.c */
-        bool takes_bulk; /* the other side does */
         enum conn_state state;
         /* what the other side has on its disk is an older copy, so it is refused */
         bool is_outdated;
@@ -139,7 +138,7 @@ void peers_tell_stranger(struct peers *p, const struct address *from, const char
 /* Begins a connection for what we send. NULL, and why, if it cannot. */
 struct conn *peer_connect(struct peer *peer, const struct endpoint *to, bool is_bulk,
                           char reason[static PEERS_REASON_SIZE]);
-/* Lets the patience of both connections follow the round trip of ours. */
+/* Lets the timeouts of both connections follow the round trip of ours. */
 void peer_follow_round_trip(struct peer *peer);
 /* Ends the connection that we send on, and plans the next. */
 void peer_lose_out(struct peer *peer, const char *reason);

@@ -19,6 +19,7 @@
 #include "election/base/backoff.h"
 #include "election/base/memory.h"
 #include "election/base/random.h"
+#include "system/binding.h"
 #include "system/clock.h"
 
 enum {
@@ -727,7 +728,7 @@ static void on_settle(void *userdata)
 {
         struct peers *p = userdata;
 
-        if (!tcp_has_address(&p->own)) {
+        if (!binding_is_local(&p->own)) {
                 loop_timer_start(&p->settle, SETTLE_USEC);
                 return;
         }

@@ -52,6 +52,9 @@ bool absence_costs_redundancy(const struct absence *a, const json_t *problem, co
             integer_at(service, "can_failover.candidates") > 0) /* so it lacks votes */
                 return is_false_at(service, "can_failover.possible") &&
                        !has_other_cause(a, service, true);
+        if (problem_is(problem, PROBLEM_UNPROTECTED) && bool_at(service, "paused") &&
+            bool_at(service, "master_kept"))
+                return false; /* the pause has caused that */
         return is_about_redundancy(problem) && is_the_missing_standby(a, service);
 }
 
@@ -137,6 +140,8 @@ json_t *problems_by_cause(const json_t *list, const char *service)
                                         : NULL;
 
                 if (service && has_text(problem, "service") && !is_at(problem, "service", service))
+                        continue;
+                if (problem_is(problem, PROBLEM_PROCEDURE_RUNNING) && has_text(problem, "service"))
                         continue;
                 if (cause)
                         add_effect(cause, problem);

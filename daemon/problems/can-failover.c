@@ -96,16 +96,13 @@ static json_t *describe_rejoin(const json_t *service, const json_t *problem)
 
 json_t *problems_can_failover(const json_t *list, const json_t *service)
 {
-        const json_t *prospect = json_object_get(service, "can_failover");
+        const json_t *readiness = json_object_get(service, "can_failover");
         const json_t *problem = problems_blinding(list, service);
         json_t *possible = problem ? json_null() : json_false(), *answer;
 
-        if (!prospect)
-                return json_pack("{s:n, s:s}", "possible", "reason",
-                                 "the member runs an older version");
         if (!problem)
-                problem = find_obstacle(list, service, integer_at(prospect, "candidates") == 0);
-        answer = json_deep_copy(prospect);
+                problem = find_obstacle(list, service, integer_at(readiness, "candidates") == 0);
+        answer = json_deep_copy(readiness);
         if (problems_local_slots(list, service))
                 (void)json_object_set(answer, "notice",
                                       json_object_get(problems_local_slots(list, service), "text"));
@@ -117,7 +114,7 @@ json_t *problems_can_failover(const json_t *list, const json_t *service)
                 (void)json_object_set_new(answer, "planned", json_true());
         if (problem_is(problem, PROBLEM_REJOINING))
                 (void)json_object_set_new(answer, "reason", describe_rejoin(service, problem));
-        else if (!is_false_at(prospect, "possible") || json_is_null(possible))
+        else if (!is_false_at(readiness, "possible") || json_is_null(possible))
                 /* If it said no already, its reason has the details of each standby. */
                 (void)json_object_set(answer, "reason", json_object_get(problem, "text"));
         (void)json_object_update_new(answer,

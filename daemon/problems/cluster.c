@@ -254,7 +254,7 @@ static void add_no_quorum(const struct subject *s, const json_t *status)
 }
 
 /* First in the list, because it explains why the second machine reaches nobody. */
-static void judge_twins(json_t *list, const json_t *status)
+static void judge_duplicates(json_t *list, const json_t *status)
 {
         const json_t *member;
         size_t i;
@@ -288,7 +288,7 @@ void problems_of_cluster(json_t *list, const json_t *status)
                             text_at(status, "cluster"));
                 return;
         }
-        judge_twins(list, status);
+        judge_duplicates(list, status);
         json_array_foreach(json_object_get(raft, "former_members"), i, member)
                 problem_add(
                         &s, PROBLEM_FORMER_MEMBER,

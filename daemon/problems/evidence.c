@@ -139,7 +139,9 @@ static void add_elastic(const struct subject *s, const json_t *problems, const j
 /* If no member can test it, as behind a firewall, there is no such piece. */
 static void add_reach(const struct subject *s, const json_t *reach)
 {
-        const char *state = is_at(reach, "state", "disputed") ? "failed" : text_at(reach, "state");
+        const char *state = is_at(reach, "state", "disputed") || is_at(reach, "state", "unknown")
+                                    ? "failed"
+                                    : text_at(reach, "state");
 
         if (reach)
                 add(s, &(struct entry){ "reach", state, text_at(reach, "text"), -1 });

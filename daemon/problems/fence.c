@@ -69,7 +69,7 @@ static void judge_successors(const struct subject *s, const json_t *service, con
                     !find_by(tests, "by", n.node))
                         problem_add(&n, PROBLEM_EVIDENCE_UNPROVED,
                                     "it is not proved that %s would power off %s: it may lack the "
-                                    "fence block, or run an earlier version",
+                                    "fence block",
                                     n.node, master);
         }
         if (is_at(service, "fencing.on_failure", "wait") &&

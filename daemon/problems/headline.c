@@ -19,7 +19,8 @@ struct headline {
         const json_t *status, *problems;
         const json_t *service; /* NULL: all of them */
         enum serving serving;
-        bool lacks_history;
+        bool is_only_unproved; /* UNKNOWN, but an idle service behind a firewall looks the same */
+        bool has_work; /* that is under way */
         json_int_t n_losses, n_lost_transactions, n_doubts; /* that nobody has acknowledged */
         char title[PART_SIZE], text[PART_SIZE], loss[PART_SIZE];
 };
@@ -131,6 +132,19 @@ static const struct obstacle *find_obstacle(const struct headline *h)
         return NULL;
 }
 
+static void withhold(struct headline *h)
+{
+        h->serving = UNKNOWN;
+        h->is_only_unproved = true;
+        say(h->title, "It is not known whether clients reach %s on %s.",
+            text_at(h->service, "name"), text_at(h->service, "holder"));
+}
+
+static bool seems_served(const struct headline *h)
+{
+        return h->serving == SERVED || h->is_only_unproved;
+}
+
 static void judge_master(struct headline *h)
 {
         const char *name = text_at(h->service, "name"), *holder = text_at(h->service, "holder");
@@ -154,6 +168,10 @@ static void judge_master(struct headline *h)
                 deny(h, obstacle->serving, obstacle->before, obstacle->after);
         else if (bool_at(master, "awaits_commit"))
                 deny(h, NOT_SERVED, "", " has not committed anything yet");
+        else if (is_at(master, "reach.state", "unknown"))
+                deny(h, UNKNOWN, "it is not known whether clients reach ", "");
+        else if (is_at(master, "reach.state", "unproved"))
+                withhold(h);
         else
                 say(h->title, "%s is served%s by %s.", name,
                     bool_at(h->service, "standby_cluster") ? " read-only" : "", holder);
@@ -171,6 +189,7 @@ static void admit_blindness(struct headline *h, const json_t *blinding)
             (is_kept_here || !problem_on(h, PROBLEM_NOT_CURRENT, here)))
                 return;
         h->serving = UNKNOWN;
+        h->is_only_unproved = false;
         h->title[0] = '\0';
         say(h->title, "%s cannot tell whether %s is served.", here, text_at(h->service, "name"));
         say(h->text, "It %s; ask another member.",
@@ -191,7 +210,7 @@ static bool tell_crash(struct headline *h)
         if (!is_of_today(h, crash))
                 return false;
         if (has_value(crash, "followed_by") &&
-            (!has_recovered || h->serving != SERVED ||
+            (!has_recovered || !seems_served(h) ||
              integer_at(crash, "time_ms") < integer_at(h->service, "recent.change.time_ms")))
                 return false;
         say(h->text, " The database on %s crashed", text_at(crash, "node"));
@@ -243,9 +262,6 @@ static void tell_change(struct headline *h)
                     h->loss[0] && !has_value(change, "loss.discarded")
                             ? "That change lost nothing."
                             : text_at(change, "loss.text"));
-        if (has_failed && bool_at(h->service, "database") && !has_value(change, "loss") &&
-            !bool_at(h->service, "standby_cluster"))
-                h->lacks_history = true;
 }
 
 static bool misses_standby(const json_t *service)
@@ -361,10 +377,9 @@ static void judge_service(struct headline *h)
         else
                 tell_takeover(h);
         tell_losses(h);
-        h->lacks_history = bool_at(h->service, "database") && !has_value(h->service, "recent");
-        if (!tell_crash(h) && h->serving == SERVED)
+        if (!tell_crash(h) && seems_served(h))
                 tell_change(h);
-        if (h->serving == SERVED && misses_standby(h->service))
+        if (seems_served(h) && misses_standby(h->service))
                 say(h->text, " There is no standby now.");
 }
 
@@ -430,10 +445,12 @@ static void say_verdict(const struct headline *h, char *part)
                 n_unproved += problem_is(p, PROBLEM_EVIDENCE_UNPROVED);
                 n++;
         }
-        if (n == n_unproved && (h->loss[0] || h->serving != SERVED))
+        if (n == n_unproved && (h->loss[0] || !seems_served(h)))
                 say(part, "No other fault is known");
+        else if (n == n_unproved && h->has_work)
+                say(part, "Work is under way");
         else if (n == n_unproved)
-                say(part, "%s", n > 0 || h->lacks_history ? "No fault is known" : "All is well");
+                say(part, "%s", n > 0 || h->is_only_unproved ? "No fault is known" : "All is well");
         for (i = PROBLEM_SEVERITIES; n > n_unproved && i-- > 0;)
                 if (counts[i] > 0)
                         say(part, "%s%zu %s%s", part[0] ? ", " : "", counts[i], nouns[i],
@@ -452,7 +469,7 @@ static const char *level_of(const struct headline *h, const char *if_critical)
         json_array_foreach(h->problems, i, p)
                 if (concerns(h, p) && problem_severity(p) == PROBLEM_CRITICAL)
                         return if_critical;
-        return h->serving == SERVED && !h->loss[0] && !problem_on(h, PROBLEM_REPEATED_CRASHES, "")
+        return seems_served(h) && !h->loss[0] && !problem_on(h, PROBLEM_REPEATED_CRASHES, "")
                        ? "ok"
                        : "warning";
 }
@@ -461,8 +478,6 @@ static void attach(struct headline *h, json_t *object)
 {
         char verdict[PART_SIZE] = "";
 
-        if (h->lacks_history)
-                say(h->text, " This member's older version cannot rule out a loss.");
         say_verdict(h, verdict);
         (void)json_object_set_new(
                 object, "headline",
@@ -487,6 +502,13 @@ static void mark_unreachable(const json_t *status, const json_t *service)
         }
 }
 
+/* Returns whether one of them is running. */
+static bool add_activities(const json_t *status, json_t *service)
+{
+        (void)json_object_set_new(service, "activities", problems_activities(status, service));
+        return find_by(value_at(service, "activities"), "state", "running") != NULL;
+}
+
 void problems_add_headlines(json_t *status, const json_t *problems)
 {
         json_t *services = json_object_get(status, "services"), *service;
@@ -498,8 +520,11 @@ void problems_add_headlines(json_t *status, const json_t *problems)
 
                 mark_unreachable(status, service);
                 judge_service(&h);
+                h.has_work = add_activities(status, service);
+                all.has_work |= h.has_work;
+                all.is_only_unproved = seems_served(&all) && seems_served(&h) &&
+                                       (all.is_only_unproved || h.is_only_unproved);
                 all.serving = MAX(all.serving, h.serving);
-                all.lacks_history |= h.lacks_history;
                 if (json_array_size(services) == 1)
                         all = h;
                 attach(&h, service);
@@ -509,6 +534,8 @@ void problems_add_headlines(json_t *status, const json_t *problems)
                                                             "transactions", h.n_lost_transactions,
                                                             "doubts", h.n_doubts));
         }
+        json_array_foreach(json_object_get(status, "removed_services"), i, service)
+                all.has_work |= add_activities(status, service);
         all.service = NULL;
         if (json_array_size(services) > 1) {
                 sum_up(&all, services);

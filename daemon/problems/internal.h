@@ -23,6 +23,7 @@ void problem_advise(json_t *problem, const char *format, ...) __attribute__((for
 void problem_escalate(json_t *problem);
 
 void problems_of_cluster(json_t *list, const json_t *status);
+void problems_of_closing(json_t *list, const json_t *status);
 void problems_of_links(json_t *list, const json_t *status);
 /* Whether a link between two members other than @name is broken. */
 bool problems_link_is_broken_without(const json_t *status, const char *name);
@@ -84,6 +85,16 @@ bool absence_costs_redundancy(const struct absence *a, const json_t *problem,
 /* Sets "caused_by" in each problem that follows from the absence of a member. */
 void problems_name_causes(json_t *list, const json_t *status);
 
+/* authors.c */
+/* Of the commands of one name. Either can be NULL. */
+struct last_commands {
+        json_t *immediate, *scheduled;
+};
+
+void last_commands_note(struct last_commands *last, json_t *command);
+/* The one whose order the master was carrying out at @time_msec, or NULL. */
+json_t *command_in_force(const json_t *events, struct last_commands last, json_int_t time_msec);
+
 /* entries.c */
 enum { LENGTH_SIZE = 32 };
 /* Milliseconds since 1970, or 0. */
@@ -101,6 +112,8 @@ static inline bool is_earlier(const json_t *entry, const json_t *other)
 /* loss.c */
 /* Gives the @changes their "loss", and marks the @events that report on it. */
 void loss_explain(const json_t *changes, const json_t *events);
+/* The event that acknowledges @entry, or NULL. */
+const json_t *loss_find_acknowledgement(const json_t *events, const json_t *entry);
 bool loss_is_exact(const json_t *report);
 
 /* What goes between a sentence and its reason, which may be empty. */

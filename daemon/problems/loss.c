@@ -37,7 +37,7 @@ bool loss_is_exact(const json_t *report)
         return has_value(report, "details") && !has_value(report, "details.incomplete");
 }
 
-bool loss_is_acknowledged(const json_t *events, const json_t *entry)
+const json_t *loss_find_acknowledgement(const json_t *events, const json_t *entry)
 {
         json_int_t time = wall_msec_at(entry, "at");
         const json_t *event, *named;
@@ -47,8 +47,13 @@ bool loss_is_acknowledged(const json_t *events, const json_t *entry)
                 if (is_at(event, "kind", PROBLEMS_ACKNOWLEDGED_KIND))
                         json_array_foreach(value_at(event, "details.losses"), k, named)
                                 if (json_integer_value(named) == time)
-                                        return true;
-        return false;
+                                        return event;
+        return NULL;
+}
+
+bool loss_is_acknowledged(const json_t *events, const json_t *entry)
+{
+        return loss_find_acknowledgement(events, entry) != NULL;
 }
 
 /* Later commits were made by a server that somebody had started by hand, and no promise covers them. */
@@ -110,19 +115,27 @@ static bool repeats(const json_t *event, const json_t *report)
                        integer_at(report, "details.transactions");
 }
 
+/* Why the old master cannot rule out that clients saw the commits of its @report succeed; or empty. */
+static const char *doubt_of(const json_t *report)
+{
+        return text_at(report, has_value(report, "details.bypass") ? "details.bypass"
+                                                                   : "details.unwatched");
+}
+
 static void mark_report(const struct inquiry *q, json_t *report, bool is_harmless)
 {
         json_int_t n = integer_at(report, "details.transactions");
+        const char *kind = doubt_of(report)[0] ? "" : "unacknowledged ";
 
         (void)json_object_set(report, "change", value_at(q->change, "epoch"));
         if (!is_harmless || !is_at(report, "kind", "lost"))
                 return;
         set_text(report, "label", "discarded");
         if (n == 0)
-                set_text(report, "summary", "unacknowledged transactions may have been discarded");
+                set_text(report, "summary", "%stransactions may have been discarded", kind);
         else
-                set_text(report, "summary", "%s%lld unacknowledged transaction%s discarded",
-                         loss_is_exact(report) ? "" : "about ", n, n == 1 ? "" : "s");
+                set_text(report, "summary", "%s%lld %stransaction%s discarded",
+                         loss_is_exact(report) ? "" : "about ", n, kind, n == 1 ? "" : "s");
 }
 
 static void mark_reports(const struct inquiry *q, json_t *report, bool is_harmless)
@@ -149,7 +162,7 @@ static const char *certainty_of(const struct inquiry *q)
         return text_at(q->change, "account.certainty");
 }
 
-static void answer_none(json_t *loss, const char *basis, const char *node)
+static void answer_none(json_t *loss, const char *basis, const char *node, const json_t *report)
 {
         /* clang-format off */
         static const struct {
@@ -162,20 +175,28 @@ static void answer_none(json_t *loss, const char *basis, const char *node)
         };
         /* clang-format on */
         json_int_t n = integer_at(loss, "discarded");
-        char discarded[TEXT_SIZE] = "";
+        char caveat[TEXT_SIZE] = "";
 
         /* No log shows whether a session has opted out, and only the reader knows the clients. */
         if (n > 0)
                 words_print(
-                        discarded, sizeof(discarded),
+                        caveat, sizeof(caveat),
                         " %lld that no standby had confirmed %s discarded, which is a loss only if a client skipped or cancelled that wait.",
                         n, n == 1 ? "was" : "were");
+        /* A master that is cut off cannot report a cancel, and looks like one that has died. */
+        if (!report && strcmp(basis, "sync") == 0) {
+                words_print(
+                        caveat, sizeof(caveat),
+                        " If a client cancelled that wait at the last moment, it will show when %s rejoins.",
+                        node);
+                (void)json_object_set(loss, "provisional", json_true());
+        }
         set_text(loss, "answer", "none");
         set_text(loss, "basis", "%s", basis);
         for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]); i++)
                 if (strcmp(basis, reasons[i].basis) == 0)
                         set_text(loss, "text", "No acknowledged commit was lost: %s%s%s.%s",
-                                 reasons[i].before, node, reasons[i].after, discarded);
+                                 reasons[i].before, node, reasons[i].after, caveat);
 }
 
 /* The last moment of which the new master knew. */
@@ -219,7 +240,8 @@ static void answer_unknown(const struct inquiry *q, json_t *loss, const char *no
         char bound[TEXT_SIZE] = "";
 
         if (report)
-                cause = text_at(report, "details.incomplete");
+                cause = is_at(report, "label", "discarded") ? doubt_of(report)
+                                                            : text_at(report, "details.incomplete");
         /* A database that has lost the end of its log cannot tell how much that was. */
         if (is_at(q->change, "account.certainty", "none") && !(has_stayed && cause[0]))
                 print_bound(q, bound);
@@ -239,7 +261,9 @@ static json_t *answer_for(const struct inquiry *q, const char *node)
         json_t *report = report_of(q, node), *loss = json_object();
         json_int_t n = integer_at(report, "details.transactions");
         const char *certainty = certainty_of(q);
-        bool is_harmless = strcmp(certainty, "sync") == 0 && ends_before(report, q->change);
+        bool is_harmless = strcmp(certainty, "sync") == 0 && ends_before(report, q->change) &&
+                           !(n > 0 && has_value(report, "details.bypass"));
+        bool is_in_doubt = is_harmless && doubt_of(report)[0];
 
         if (report)
                 mark_reports(q, report, is_harmless);
@@ -248,12 +272,14 @@ static json_t *answer_for(const struct inquiry *q, const char *node)
                                           json_integer(n));
         if (n > 0 && !is_harmless) {
                 set_text(loss, "answer", "lost");
-                set_text(loss, "text", "%s%lld transaction%s LOST.",
-                         loss_is_exact(report) ? "" : "About ", n, n == 1 ? " was" : "s were");
-        } else if (certainty[0]) {
-                answer_none(loss, certainty, node);
-        } else if (loss_is_exact(report)) {
-                answer_none(loss, "comparison", node);
+                set_text(loss, "text", "%s%lld transaction%s LOST%s%s.",
+                         loss_is_exact(report) ? "" : "About ", n, n == 1 ? " was" : "s were",
+                         has_value(report, "details.bypass") ? ": " : "",
+                         text_at(report, "details.bypass"));
+        } else if (certainty[0] && !is_in_doubt) {
+                answer_none(loss, certainty, node, report);
+        } else if (loss_is_exact(report) && !is_in_doubt) {
+                answer_none(loss, "comparison", node, report);
         } else {
                 answer_unknown(q, loss, node, report);
         }
@@ -289,6 +315,22 @@ static void judge(const struct inquiry *q)
         add_costs(q->change);
 }
 
+/* After a restore, no old master reports what was given up, but each standby does. */
+static void mark_repeats_among_standbys(const json_t *events)
+{
+        for (size_t i = json_array_size(events); i-- > 0;) {
+                json_t *event = json_array_get(events, i), *other;
+                size_t k;
+
+                if (!is_at(event, "kind", "lost") || has_value(event, "change"))
+                        continue;
+                json_array_foreach(events, k, other)
+                        if (is_at(other, "kind", "lost") && !has_value(other, "change") &&
+                            !bool_at(other, "repeated") && repeats(event, other))
+                                (void)json_object_set(event, "repeated", json_true());
+        }
+}
+
 void loss_explain(const json_t *changes, const json_t *events)
 {
         struct inquiry q = { .changes = changes, .events = events };
@@ -305,4 +347,5 @@ void loss_explain(const json_t *changes, const json_t *events)
                                 : strcmp(problems_change_kind(q.change), "failover") == 0)
                         judge(&q);
         }
+        mark_repeats_among_standbys(events);
 }

@@ -90,6 +90,13 @@ static bool judge_maintenance(json_t *list, const struct absence *a)
         return is_on;
 }
 
+static const char *short_absence_of(const json_t *member)
+{
+        if (bool_at(member, "returning"))
+                return "the return from maintenance of";
+        return bool_at(member, "restarting") ? "a restart of failoverd on" : NULL;
+}
+
 void problems_of_maintenance(json_t *list, const json_t *status)
 {
         struct absence a = { .list = list, .status = status };
@@ -101,7 +108,7 @@ void problems_of_maintenance(json_t *list, const json_t *status)
 
                 a.name = text_at(a.member, "name");
                 if (!judge_maintenance(list, &a))
-                        work = bool_at(a.member, "restarting") ? "a restart of failoverd on" : NULL;
+                        work = short_absence_of(a.member);
                 json_array_foreach(list, k, problem)
                         if (work && problem_severity(problem) != PROBLEM_NOTICE &&
                             is_expected(&a, problem))

@@ -13,11 +13,8 @@ enum {
 bool problems_node_has(const json_t *node, enum condition condition)
 {
         const json_t *names = json_object_get(node, "conditions"), *name;
-        const char *checks_problem = text_at(node, "checks.problem");
         size_t i;
 
-        if (!names)
-                return conditions_from_texts(text_at(node, "reason"), checks_problem) & condition;
         json_array_foreach(names, i, name)
                 if (json_is_string(name) &&
                     strcmp(json_string_value(name), condition_name(condition)) == 0)
@@ -179,8 +176,8 @@ static void add_lag(const struct subject *s, const json_t *service, const json_t
                  !bool_at(node, "forgetful"))
                 problem_advise(
                         problem,
-                        "check the network and the standby's disk, which syncs for each event of the "
-                        "relay log; see the option sync_relay_log");
+                        "check the network and the standby's disk; \"failoverctl preflight\" there tells "
+                        "whether its server lacks group commit");
 }
 
 static void judge_standby(const struct subject *s, const json_t *service, const json_t *node)

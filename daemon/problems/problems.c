@@ -54,6 +54,8 @@ const struct problem_kind problem_kinds[PROBLEM_CODES] = {
                                           "The named member's fence device has failed its test, or reports a running machine as off." },
         [PROBLEM_WATCHDOG]            = { "watchdog",            WARNING,  "correct the watchdog block or the device, and restart failoverd there",
                                           "The named member's watchdog is unusable; with \"mode = required\", it cannot become master." },
+        [PROBLEM_NOT_CLOSED]          = { "not_closed",          NOTICE,   "wait, or give the clients that it names what they lack",
+                                          "A cluster that was open has not closed itself yet. This is a warning if it has stopped for clients without credentials." },
         [PROBLEM_ETCD]                = { "etcd",                WARNING,  "check etcd",
                                           "Something is wrong with the external etcd, or with how the members use it." },
 
@@ -131,7 +133,7 @@ const struct problem_kind problem_kinds[PROBLEM_CODES] = {
         [PROBLEM_ADDRESS]             = { "address",             BY_ROLE,  "check the network interface on that node",
                                           "The master lacks its virtual IPs, or a standby could not add them." },
         [PROBLEM_MASTER_UNREACHABLE]  = { "master_unreachable",  WARNING,  "check the firewall, the routes and the database's listen address on that node",
-                                          "The master runs, but a member that could reach the service no longer can. This is critical if no other member can either." },
+                                          "The master runs, but a member that could reach the service no longer can. This is critical if nobody can, unless the address may only have been reserved for clients." },
         [PROBLEM_ADDRESS_STRAY]       = { "address_stray",       CRITICAL, "if this lasts, disconnect that machine from its clients",
                                           "The node has the virtual IPs without the lease." },
         [PROBLEM_ADDRESS_CONFLICT]    = { "address_conflict",    WARNING,  "remove the address from the host with that hardware address",
@@ -295,6 +297,7 @@ json_t *problems_find(const json_t *status)
         size_t i;
 
         problems_of_cluster(list, status);
+        problems_of_closing(list, status);
         json_array_foreach(json_object_get(status, "services"), i, service)
                 problems_of_service(list, status, service);
         problems_excuse_kept(list, status);

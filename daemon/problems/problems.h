@@ -2,8 +2,7 @@
  * What is wrong with a cluster, judged from one member's status. These are the only such rules:
  * failoverctl, the monitoring plugin and the metrics select from the list and print it.
  *
- * Pure: JSON in, JSON out. The daemon serves the list, and failoverctl computes it for a daemon
- * that is too old to do so. Any key of the status may therefore be missing.
+ * Pure: JSON in, JSON out. Any key of the status may be missing.
  */
 #pragma once
 
@@ -35,6 +34,7 @@ enum problem_code {
         PROBLEM_CLOCK_OFFSET,
         PROBLEM_FENCE_DEVICE,
         PROBLEM_WATCHDOG,
+        PROBLEM_NOT_CLOSED,
         PROBLEM_ETCD,
 
         PROBLEM_TWO_MASTERS,
@@ -139,12 +139,16 @@ json_t *problems_of_etcd_space(const json_t *etcd);
 /* Only those of synchronous replication, from any object with the key "replication". */
 json_t *problems_find_in_replication(const json_t *object, const char *service);
 
+/* A new array of phrases that say in what the cluster is open. */
+json_t *problems_open_parts(const json_t *status);
+
 /* Appends that the configuration of @node does not load, because of an error at @place. */
 void problems_add_invalid_config(json_t *list, const char *node, const char *place);
 
 /*
  * For people: a new array in which a member's absence is one problem, with its consequences as
  * "effects", and as severe as the worst of them. Unless @service is NULL, other services are left out.
+ * So is a service's running procedure, which is among its activities.
  */
 json_t *problems_by_cause(const json_t *list, const char *service);
 /* The advice of @problem if it was made for this case, and is not just that of its code; or NULL. */
@@ -168,11 +172,12 @@ enum problem_severity problem_severity(const json_t *problem);
  * clients are not served, "critical". The severity, which chooses a color, is also "critical" with
  * a critical problem. The others are sentences, and text and loss can be empty.
  * Also sets "unreachable" in each node whose last report no longer proves anything.
+ * Each service gets "activities": see problems_activities().
  * Each service with a history gets "unacknowledged", which counts the losses that its headline tells.
  */
 void problems_add_headlines(json_t *status, const json_t *problems);
 
-/* The details of such an event are a format: { "losses": [ the time_ms of each loss or doubt ] }. */
+/* The details of such an event are a format: { "losses": [ the time_ms of each loss or doubt ], "by": WHO }. */
 #define PROBLEMS_ACKNOWLEDGED_KIND "acknowledged"
 /* A former master has found nothing that its successor lacks: { "mastership": EPOCH }. */
 #define PROBLEMS_COMPARED_KIND "compared"
@@ -227,6 +232,32 @@ const char *problems_switchover_hazard(const json_t *status, const char *service
 
 /* The service of that @name, removed or not; or NULL. */
 const json_t *problems_service_named(const json_t *status, const char *name);
+
+/* activities.c */
+
+/*
+ * What is under way or scheduled in @service, as a new array of { kind, state, node, text, ordered_by,
+ * ordered_ms, due, progress, waits_for, disturbed_by }; see openapi.json.
+ */
+json_t *problems_activities(const json_t *status, const json_t *service);
+/* The entry of the service's "activities" that the order @verb would disturb, or NULL. */
+const json_t *problems_disturbed_activity(const json_t *service, const char *verb);
+
+/* authors.c */
+
+struct problem_commands {
+        const json_t *of_service, *of_cluster; /* explained events */
+        json_int_t now_msec;
+        bool master_gives_way; /* by its report */
+};
+
+/* Adds "ordered_by" and "ordered_ms" to the orders in @service, where the history has their commands. */
+void problems_name_authors(json_t *service, const struct problem_commands *c);
+
+/* resume.c */
+
+/* Sentences, as a new string. @service has its headline, and @verdicts are those of why-not. */
+json_t *problems_foresee_resume(const json_t *service, const json_t *verdicts);
 
 /* procedures.c */
 

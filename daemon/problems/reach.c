@@ -15,4 +15,12 @@ void problems_of_reach(const struct subject *s, const json_t *node)
                                s->node);
         else if (is_at(node, "reach.state", "disputed"))
                 problem_add(s, PROBLEM_MASTER_UNREACHABLE, "%s, though another member can", text);
+        else if (is_at(node, "reach.state", "unknown"))
+                problem_add(s, PROBLEM_MASTER_UNREACHABLE,
+                            "%s any more, and no client has connected there since", text);
+        else if (is_at(node, "reach.state", "unproved"))
+                problem_advise(problem_add(s, PROBLEM_EVIDENCE_UNPROVED, "%s", text),
+                               "connect to that address from an application's host; if that "
+                               "fails, check the firewall on %s",
+                               s->node);
 }

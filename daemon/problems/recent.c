@@ -144,12 +144,29 @@ static json_t *doubts_in(const json_t *changes)
         return doubts;
 }
 
+/* The last drill, if it has recorded no end; or NULL. */
+static json_t *open_drill(const json_t *events)
+{
+        const json_t *event, *last = NULL;
+        size_t i;
+
+        json_array_foreach(events, i, event)
+                if (is_at(event, "kind", "drill"))
+                        last = event;
+        if (!is_at(last, "details.outcome", "began"))
+                return NULL;
+        return json_pack("{s:s, s:s, s:O*, s:I}", "node", text_at(last, "node"), "fault",
+                         text_at(last, "details.fault"), "ordered_by", value_at(last, "details.by"),
+                         "ordered_ms", wall_msec_at(last, "at"));
+}
+
 json_t *problems_recent(const json_t *history)
 {
         const json_t *changes = json_object_get(history, "history");
 
-        return json_pack("{s:o*, s:o, s:o, s:o, s:o}", "change", last_move(history), "deposed",
-                         deposed_nodes(changes), "losses",
+        return json_pack("{s:o*, s:o, s:o, s:o, s:o, s:o*}", "change", last_move(history),
+                         "deposed", deposed_nodes(changes), "losses",
                          losses_in(json_object_get(history, "events")), "doubts",
-                         doubts_in(changes), "crashes", crashes_in(history));
+                         doubts_in(changes), "crashes", crashes_in(history), "drill",
+                         open_drill(json_object_get(history, "events")));
 }

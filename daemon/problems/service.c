@@ -94,10 +94,13 @@ static void judge_lease(const struct subject *s, const json_t *service)
                         "\"failoverctl why-not %s\" shows the reasons", s->service);
         }
         if (bool_at(service, "paused"))
-                problem_advise(problem_add(s, PROBLEM_PAUSED,
-                                           "service %s is paused: there is no automatic failover",
-                                           s->service),
-                               "run \"failoverctl resume %s\" when you are done", s->service);
+                problem_advise(
+                        problem_add(s, PROBLEM_PAUSED,
+                                    "service %s is paused: there is no automatic failover%s%s",
+                                    s->service,
+                                    has_text(service, "paused_by") ? "; ordered by " : "",
+                                    text_at(service, "paused_by")),
+                        "run \"failoverctl resume %s\" when you are done", s->service);
         else if (bool_at(service, "master_kept"))
                 problem_advise(
                         problem_add(
@@ -186,11 +189,11 @@ static bool has_etcd_fault(const json_t *list)
 static void judge_failover(const struct subject *s, const json_t *status, const json_t *service,
                            bool is_explained)
 {
-        const json_t *prospect = json_object_get(service, "can_failover");
-        bool lacks_standby = integer_at(prospect, "candidates") == 0;
+        const json_t *readiness = json_object_get(service, "can_failover");
+        bool lacks_standby = integer_at(readiness, "candidates") == 0;
         json_t *problem;
 
-        if (!is_false_at(prospect, "possible") || !should_fail_over(status, service))
+        if (!is_false_at(readiness, "possible") || !should_fail_over(status, service))
                 return;
         if (lacks_standby && has_rejoining_node(service))
                 return;
@@ -198,7 +201,7 @@ static void judge_failover(const struct subject *s, const json_t *status, const 
                               s->service,
                               lacks_standby && is_explained && !has_etcd_fault(s->list)
                                       ? "no standby is ready"
-                                      : text_at(prospect, "reason"));
+                                      : text_at(readiness, "reason"));
         if (has_etcd_fault(s->list))
                 problem_advise(problem, "solve the problem with etcd first");
 }
@@ -221,7 +224,7 @@ static void judge_settings(const struct subject *s, const json_t *service, const
             !is_at(node, "database", "running"))
                 return;
         if (is_at(settings, "state", "unknown"))
-                why = "its failoverd may be of an earlier version";
+                why = "it has not reported on them";
         problem_add(s, PROBLEM_SETTINGS_NOT_APPLIED,
                     "%s has not applied the settings of service %s%s%s", s->node, s->service,
                     colon_before(why), why);

@@ -8,6 +8,7 @@
 
 enum {
         TEXT_SIZE = 512,
+        COMMANDS_MAX = 3,
         /* A master that goes on without a standby within this time does so because of the event. */
         FOLD_MSEC = 15 * 1000,
         CLOCKS_MSEC = 1000, /* by which the effect may seem to come first */
@@ -19,7 +20,7 @@ enum {
 static const struct explanation {
         const char *trigger;
         const char *before, *after; /* the old master's name; NULL: the change's own text will do */
-        const char *commands[2]; /* that can have ordered it */
+        const char *commands[COMMANDS_MAX]; /* that can have ordered it */
 } explanations[] = {
         { "switchover",      "an operator moved it from ", "",               { "switchover" } },
         { "failover",        "an operator forced it away from ", "",         { "failover" } },
@@ -36,9 +37,10 @@ static const struct explanation {
         { "lease",           "", " could not renew its lease in time",       { 0 } },
         { "silence",         "", " stopped answering, and its lease expired", { 0 } },
         { "step",            "a change of role failed on ", "",              { 0 } },
+        { "planned_work",    "it left ", " because of planned work",         { 0 } },
         /* When all members were down, only the log remembers why. */
         { "unknown",         NULL, NULL,                                     { "stop", "shutdown" } },
-        { "first",           NULL, NULL,                                     { "bootstrap", "promote" } },
+        { "first",           NULL, NULL,                                     { "bootstrap", "promote", "restore" } },
 };
 /* clang-format on */
 
@@ -120,18 +122,18 @@ static bool leads_to(const json_t *command, const json_t *before, const json_t *
 static json_t *command_behind(const json_t *changes, size_t at, const struct explanation *x,
                               const json_t *events)
 {
-        json_t *event, *found = NULL;
+        const json_t *change = json_array_get(changes, at);
+        struct last_commands last = { 0 };
+        json_t *event;
         size_t i;
 
-        for (size_t k = 0; k < 2 && x->commands[k]; k++)
+        for (size_t k = 0; k < COMMANDS_MAX && x->commands[k]; k++)
                 json_array_foreach(events, i, event)
                         if (is_at(event, "label", x->commands[k]) && !bool_at(event, "folded") &&
                             leads_to(event, at > 0 ? json_array_get(changes, at - 1) : NULL,
-                                     json_array_get(changes, at)) &&
-                            integer_at(event, "details.index") >=
-                                    integer_at(found, "details.index"))
-                                found = event;
-        return found;
+                                     change))
+                                last_commands_note(&last, event);
+        return command_in_force(events, last, wall_msec_at(change, "at"));
 }
 
 /*
@@ -176,6 +178,10 @@ static void explain_change(const json_t *changes, size_t at, const json_t *event
         if (!command)
                 return;
         fold(command);
+        if (is_at(command, "label", "restore")) {
+                set_text(change, "label", "restore");
+                set_text(change, "summary", "%s", text_at(command, "summary"));
+        }
         if (has_text(command, "ordered_by"))
                 set_author(change, command);
         else
@@ -276,6 +282,15 @@ static void fold_span(const json_t *changes, const json_t *events, size_t at)
 
 /* --- The lines */
 
+static void name_acknowledger(const json_t *events, json_t *entry)
+{
+        const json_t *acknowledgement = loss_find_acknowledgement(events, entry);
+
+        if (has_text(acknowledgement, "details.by"))
+                (void)json_object_set(entry, "acknowledged_by",
+                                      value_at(acknowledgement, "details.by"));
+}
+
 static void finish_summary(json_t *entry)
 {
         char span[TEXT_SIZE] = "", length[LENGTH_SIZE];
@@ -301,6 +316,8 @@ void problems_explain_history(const json_t *changes, const json_t *events, bool 
         json_array_foreach(events, i, entry) {
                 if (is_at(entry, "kind", "order") && has_text(entry, "details.command"))
                         explain_command(entry);
+                if (is_at(entry, "kind", "drill") && has_text(entry, "details.by"))
+                        set_text(entry, "ordered_by", "%s", text_at(entry, "details.by"));
                 if (is_at(entry, "kind", PROBLEMS_COMPARED_KIND))
                         fold(entry); /* the change tells the result */
         }
@@ -314,6 +331,12 @@ void problems_explain_history(const json_t *changes, const json_t *events, bool 
         json_array_foreach(events, i, entry)
                 if (is_at(entry, "kind", "unprotected"))
                         fold_span(changes, events, i);
+        json_array_foreach(changes, i, entry)
+                if (bool_at(entry, "loss.acknowledged"))
+                        name_acknowledger(events, entry);
+        json_array_foreach(events, i, entry)
+                if (is_at(entry, "kind", "lost"))
+                        name_acknowledger(events, entry);
         json_array_foreach(changes, i, entry)
                 finish_summary(entry);
         json_array_foreach(events, i, entry)

@@ -67,7 +67,7 @@ static int bio_read(const char *path, BIO **ret, char problem[static TLS_PROBLEM
                 return problem_set(problem, -EINVAL, "%s is not a file", path);
         r = file_read_plain(path, &text);
         if (r < 0)
-                return problem_set(problem, r, "cannot read %s: %s", path, strerror(-r));
+                return problem_set(problem, r, "cannot read %s: %s", path, file_strerror(r));
         *ret = bio_new(text);
         ERR_clear_error();
         return 0;

@@ -26,16 +26,21 @@ static SSL_CTX *context_new(void)
         return c;
 }
 
-static int load_trust(SSL_CTX *c, const struct conf *conf, char problem[static TLS_PROBLEM_SIZE])
+static int load_cas(SSL_CTX *c, const char *path, char problem[static TLS_PROBLEM_SIZE])
 {
         _cleanup_(certificates_freep) STACK_OF(X509) *cas = NULL;
-        X509_STORE *store = SSL_CTX_get_cert_store(c);
-        int r = certificates_read(conf_tls_path(conf, CONF_TLS_CA).s, &cas, problem);
 
-        if (r < 0)
-                return r;
+        TRY(certificates_read(path, &cas, problem));
         for (int i = 0; i < sk_X509_num(cas); i++)
-                must_succeed(X509_STORE_add_cert(store, sk_X509_value(cas, i)));
+                must_succeed(X509_STORE_add_cert(SSL_CTX_get_cert_store(c), sk_X509_value(cas, i)));
+        return 0;
+}
+
+static int load_trust(SSL_CTX *c, const struct conf *conf, char problem[static TLS_PROBLEM_SIZE])
+{
+        X509_STORE *store = SSL_CTX_get_cert_store(c);
+
+        TRY(load_cas(c, conf_tls_path(conf, CONF_TLS_CA).s, problem));
         return conf->tls.crl_file[0] ? revocations_read(conf->tls.crl_file, store, problem) : 0;
 }
 
@@ -146,6 +151,10 @@ int tls_show(struct tls *t, const struct tls_files *files, char problem[static T
         if (SSL_CTX_use_cert_and_key(c, own, key, chain, 1) != 1)
                 return problem_set(problem, -EINVAL, "cannot use %s: %s", files->cert,
                                    problem_of_openssl());
+        if (files->ca[0]) {
+                TRY(load_cas(c, files->ca, problem));
+                SSL_CTX_set_verify(c, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
+        }
         SSL_CTX_free(t->context);
         t->context = TAKE_PTR(c);
         return 0;

@@ -21,7 +21,7 @@
 #define CLAIM_FILE "claim" /* in the directory for TLS, while a request is unfinished */
 #define SILENCE_MAX (10 * USEC_PER_SEC)
 /* The issuer may only just have got its own certificate, which it reads within a second. */
-#define PATIENCE (4 * USEC_PER_SEC)
+#define TIMEOUT (4 * USEC_PER_SEC)
 
 enum {
         RETRY_USEC = 200000,
@@ -149,7 +149,7 @@ static int ask(SSL *ssl, const struct tls_invitation *i, const struct applicant 
 static int reach_patiently(const struct tls_invitation *i, SSL **ret,
                            char problem[static TLS_PROBLEM_SIZE])
 {
-        const struct instant end = instant_after(clock_now(), PATIENCE);
+        const struct instant end = instant_after(clock_now(), TIMEOUT);
         int r;
 
         (void)signal(SIGPIPE, SIG_IGN); /* cannot fail for this signal */

@@ -18,6 +18,7 @@ struct tls_look {
         int result;
         SSL_CTX *context;
         struct tls_dates dates;
+        char ca_fingerprint[DIGEST_TEXT_SIZE];
         char problem[TLS_PROBLEM_SIZE];
 };
 

@@ -290,7 +290,8 @@ struct tls_session *tls_session_new(struct tls *t, enum tls_side side, const str
         BIO_set_data(bio, s);
         SSL_set_bio(s->ssl, bio, bio);
         if (side == TLS_FROM_CLIENT) {
-                SSL_set_verify(s->ssl, t->is_public ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, NULL);
+                if (!t->is_public) /* or tls_show() has decided */
+                        SSL_set_verify(s->ssl, SSL_VERIFY_PEER, NULL);
                 SSL_set_msg_callback(s->ssl, on_message);
                 SSL_set_mode(s->ssl, SSL_MODE_RELEASE_BUFFERS); /* thousands only wait */
         } else {

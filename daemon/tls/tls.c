@@ -68,7 +68,7 @@ bool tls_is_ready(const struct tls *t)
 
 bool tls_is_required_of_peers(const struct tls *t)
 {
-        return t && t->conf->tls.enabled && t->conf->tls.peers == CONF_REQUIRED;
+        return t && conf_tls_is_required_of_peers(t->conf);
 }
 
 uint64_t tls_generation(const struct tls *t)
@@ -102,8 +102,8 @@ static bool restamp(struct tls *t)
         const struct conf *conf = &t->look.conf;
 
         t->stamp = (struct buffer){ 0 };
-        buffer_put_u8(&t->stamp, conf->tls.enabled && conf->tls.peers == CONF_REQUIRED);
-        if (conf->tls.enabled) {
+        buffer_put_u8(&t->stamp, conf_tls_is_required_of_peers(conf));
+        if (conf_tls_is_on(conf)) {
                 stamp_file(&t->stamp, conf_tls_path(conf, CONF_TLS_CA).s);
                 stamp_file(&t->stamp, conf_tls_path(conf, CONF_TLS_CERT).s);
                 stamp_file(&t->stamp, conf_tls_path(conf, CONF_TLS_KEY).s);
@@ -177,7 +177,7 @@ static struct tls_dates look_at_databases(const struct conf *conf)
 
         words_print(pattern, sizeof(pattern), "%s/" TLS_DATABASE_LINK "*",
                     conf_tls_path(conf, CONF_TLS_DIR).s);
-        if (conf->tls.enabled)
+        if (conf_tls_is_on(conf))
                 (void)glob(pattern, 0, NULL, &found); /* or the list is empty */
         for (size_t i = 0; i < found.gl_pathc; i++) {
                 _cleanup_(certificates_freep) STACK_OF(X509) *chain = NULL;
@@ -190,18 +190,29 @@ static struct tls_dates look_at_databases(const struct conf *conf)
         return first;
 }
 
+static void look_at_ca(struct tls_look *l)
+{
+        _cleanup_(certificates_freep) STACK_OF(X509) *cas = NULL;
+        char problem[TLS_PROBLEM_SIZE];
+
+        if (certificates_read(conf_tls_path(&l->conf, CONF_TLS_CA).s, &cas, problem) == 0)
+                certificate_fingerprint(sk_X509_value(cas, 0), l->ca_fingerprint);
+}
+
 void tls_look(struct tls *t)
 {
         struct tls_look *l = &t->look;
 
         l->database_dates = look_at_databases(&l->conf);
         l->has_changed = restamp(t);
-        if (!l->has_changed || !l->conf.tls.enabled)
+        if (!l->has_changed || !conf_tls_is_on(&l->conf))
                 return;
         /* For the rolls, which tell if they cannot be written. */
         (void)mkdir(conf_tls_path(&l->conf, CONF_TLS_DIR).s, 0755);
         l->result = context_load(&(struct tls){ .conf = &l->conf, .context = t->context },
                                  &l->context, &l->dates, l->problem);
+        if (l->result == 0)
+                look_at_ca(l);
 }
 
 void tls_look_end(struct tls *t)
@@ -216,9 +227,13 @@ void tls_look_end(struct tls *t)
         t->has_failed = r < 0;
         if (r == 0) {
                 t->status.dates = t->look.dates;
+                words_print(t->status.ca_fingerprint, sizeof(t->status.ca_fingerprint), "%s",
+                            t->look.ca_fingerprint);
                 use(t, TAKE_PTR(t->look.context));
                 return;
         }
+        if (r == -ENOENT && t->conf->tls.stage == CONF_CERTIFYING)
+                return; /* the certificate is on its way */
         /* A renewal writes key and certificate one after the other: look again before an alarm. */
         if (t->context && is_first_failure) {
                 buffer_clear(&t->stamp);

@@ -29,11 +29,12 @@ struct tls_session;
 struct tls *tls_new(const struct conf *conf);
 void tls_free(struct tls *t);
 
-/* For a port that is no member's: it trusts nobody, and asks for no certificate. Ready after tls_show(). */
+/* For a port that is no member's: it does not trust the cluster's CA. Ready after tls_show(). */
 struct tls *tls_new_public(const struct conf *conf);
 
 struct tls_files {
         const char *cert, *key;
+        const char *ca; /* from which each client needs a certificate; "": none is asked for */
 };
 
 /* Makes such a @t show this certificate. After a failure, it goes on as before. */
@@ -131,6 +132,7 @@ struct tls_status {
         struct tls_dates dates;
         char expiry[TLS_PROBLEM_SIZE]; /* see tls_expiry_is_near(); or "" */
         int64_t expiry_at; /* the date in it; that may be of a database's certificate */
+        char ca_fingerprint[TLS_SERIAL_SIZE]; /* of the first CA in the file, or "" */
         char problem[TLS_PROBLEM_SIZE]; /* why the files are not used, or "" */
         bool is_revoked;
         uint64_t n_handshakes; /* that succeeded */

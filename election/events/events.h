@@ -127,15 +127,23 @@ struct node_doors {
         uint16_t port;
         struct address addresses[REACH_ADDRESSES_MAX];
         unsigned n_addresses;
+        unsigned
+                n_elastic; /* the last so many are no virtual IPs, so the master sees no client there */
 };
 
 /* A test of whether the database's port is open. The sets have a bit for each way. */
-struct node_knock {
+struct node_syn_probe {
         uint64_t id;
         uint64_t ways; /* to be tried; in an answer, those that have ended */
         uint64_t open, closed; /* of these; the rest could not be tried */
         node_id master;
         usec_t limit; /* a way that is silent for so long is closed */
+};
+
+/* New connections from other hosts to the database. */
+struct node_arrivals {
+        uint64_t ways; /* a bit for each of the service's addresses that has had one */
+        struct instant since; /* they are no older; NEVER: they are as old as the address is here */
 };
 
 /* A snapshot, or a part of one. */
@@ -197,6 +205,7 @@ enum node_event_type {
         NODE_HANDS_ADDRESSES,
         NODE_HANDS_GATE, /* the kernel's gate for @service is in the state @gate */
         NODE_KNOCKED, /* some ways of the @knock for @service have ended */
+        NODE_CLIENTS_ARRIVED, /* @arrivals at the addresses of @service */
         NODE_ETCD_ANSWERED, /* @answer to the last NODE_ETCD */
         NODE_MEMO_STORED, /* the last NODE_MEMO is durable, if @ok */
 };
@@ -234,7 +243,8 @@ struct node_event {
         const struct failover_elastic *elastic;
         struct instant close_by; /* NODE_HANDS_ACK */
         enum gate_state gate; /* NODE_HANDS_GATE */
-        struct node_knock knock;
+        struct node_syn_probe knock;
+        struct node_arrivals arrivals;
         const struct etcd_answer *answer;
 };
 
@@ -270,7 +280,7 @@ enum node_effect_type {
          */
         NODE_SNAPSHOT_WRITE,
         NODE_ETCD, /* run @transaction; exactly one NODE_ETCD_ANSWERED follows */
-        NODE_MEMO, /* replace the memo on disk by @text, all or nothing; NODE_MEMO_STORED follows */
+        NODE_MEMO, /* replace the local state on disk by @text, all or nothing; NODE_MEMO_STORED follows */
         NODE_NOTE, /* something worth a line in the journal; describe.h words it */
 };
 
@@ -347,7 +357,7 @@ struct node_effect {
         uint64_t id;
         struct node_hold hold;
         struct node_run run;
-        struct node_knock knock;
+        struct node_syn_probe knock;
         struct sync_order sync;
         const uint64_t *watchers;
         size_t n_watchers;

@@ -56,6 +56,8 @@ static enum failover_trigger trigger_of(const struct failover *f, const struct f
         if ((event == MASTER_ORDERED || event == MASTER_TARGET_READY) &&
             order_forces(v, f->handover.target))
                 return TRIGGER_FAILOVER;
+        if (event == MASTER_UNHEALTHY && f->handover.reason == HANDOVER_MAKE_WAY)
+                return TRIGGER_PLANNED_WORK;
         return event == MASTER_DRAINED ? trigger_of_drain(f, v) : triggers[event];
 }
 
@@ -209,6 +211,12 @@ static uint64_t missing_of_record(const struct failover *f, const struct failove
         return v->has_recorded ? position_missing(&own_report(f, v)->position, &v->recorded) : 0;
 }
 
+/* A clean shutdown writes the commits that had not waited for the disk. A crash does not. */
+static const char *unflushed_at_end(const struct failover_report *r)
+{
+        return r->database == FAILOVER_DATABASE_DOWN && !r->facts.clean ? r->facts.unflushed : "";
+}
+
 /* Also sets the doubt of @a. */
 static enum failover_certainty certainty_of(const struct failover *f, const struct failover_view *v,
                                             struct failover_account *a)
@@ -217,7 +225,7 @@ static enum failover_certainty certainty_of(const struct failover *f, const stru
                 return CERTAINTY_NO_COMMITS;
         if (v->reserved_for == f->config.self && a->departure.trigger != TRIGGER_FAILOVER &&
             missing_of_record(f, v) == 0)
-                return CERTAINTY_HANDOVER;
+                return unless(unflushed_at_end(&v->reports[v->holder]), CERTAINTY_HANDOVER, a);
         if (v->holder == f->config.self && !rank_is_behind_record(v, f->config.self))
                 return unless(f->change.unflushed, CERTAINTY_SAME_NODE, a);
         if (v->reports[v->holder].facts.unflushed[0])

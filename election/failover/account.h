@@ -30,6 +30,7 @@ enum failover_trigger {
         TRIGGER_LEASE, /* the master could not renew it */
         TRIGGER_SILENCE, /* its lease has expired, and it has not said why */
         TRIGGER_STEP, /* one of a role change has failed */
+        TRIGGER_PLANNED_WORK, /* on the database behind an address for readers */
         TRIGGERS,
 };
 

@@ -122,7 +122,7 @@ static void look_at_elastic(struct failover *f, const struct failover_view *v)
                 f->wake = instant_earlier(f->wake, limit);
 }
 
-/* The old master has failed during the switchover, so the promise of no loss is void. */
+/* The old master has failed during the switchover. service_order_judge() decides whether that has lost anything. */
 static bool was_failover(const struct failover *f, const struct failover_view *v)
 {
         return v->order.type == FAILOVER_ORDER_SWITCHOVER && f->config.has_database &&
@@ -130,10 +130,19 @@ static bool was_failover(const struct failover *f, const struct failover_view *v
                 f->change.cause_code == FAILOVER_CAUSE_RELEASED);
 }
 
-void arrival_look(struct failover *f, const struct failover_view *v)
+static void end_as_done(struct failover *f, const struct failover_view *v)
 {
+        const char *doubt = trial_doubt(f, v);
         char outage[FAILOVER_REASON_SIZE];
 
+        (void)outage_describe(f, outage); /* it returns its argument */
+        end_order(f, &v->order, OUTCOME_DONE, "%s%s%s%s",
+                  was_failover(f, v) ? "but by a failover; " : "", doubt ? doubt : "",
+                  doubt && outage[0] ? "; " : "", outage);
+}
+
+void arrival_look(struct failover *f, const struct failover_view *v)
+{
         if (f->state != FAILOVER_MASTER)
                 return;
         if (!f->orders.has_arrived && arrival_is_awaited(f, v))
@@ -143,8 +152,5 @@ void arrival_look(struct failover *f, const struct failover_view *v)
         f->orders.has_arrived = false;
         if (v->order.type != FAILOVER_ORDER_NONE && v->order.epoch < v->epoch &&
             !trial_ends_order(f, v))
-                end_order(f, &v->order, OUTCOME_DONE, "%s%s",
-                          was_failover(f, v) ? "but by a failover, so see \"failoverctl lost\"; "
-                                             : "",
-                          outage_describe(f, outage));
+                end_as_done(f, v);
 }

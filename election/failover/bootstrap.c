@@ -19,20 +19,9 @@ static bool follows(enum failover_bootstrap how)
         return how == FAILOVER_BOOTSTRAP_FOLLOW_CLONE || how == FAILOVER_BOOTSTRAP_FOLLOW_ADOPT;
 }
 
-static bool has_earlier_version(const struct failover_config *c, const struct failover_view *v)
-{
-        for (unsigned i = 0; i < c->n_members; i++)
-                if (v->reports[c->members[i]].known && !v->reports[c->members[i]].can_follow)
-                        return true;
-        return false;
-}
-
 const char *failover_bootstrap_objection(const struct failover *f, const struct failover_view *v,
                                          enum failover_bootstrap how)
 {
-        if (follows(how) && has_earlier_version(&f->config, v))
-                return "a node runs an earlier version of failoverd, which would promote its "
-                       "database; upgrade it first";
         if (v->lease == FAILOVER_LEASE_UNUSED)
                 return f->state == FAILOVER_STANDBY ? NULL : BUSY;
         if (how == FAILOVER_BOOTSTRAP_INITDB || !f->config.is_replaceable)
@@ -98,6 +87,8 @@ void bootstrap_look(struct failover *f, const struct failover_view *v)
                 upgrade_supersede(f, v);
         if (f->first.is_ready && is_stored(f, v) && sync_lacks_nomination(f, v))
                 sync_nominate(f, v);
+        if (f->first.is_ready && fencing_lacks_nomination(f, v))
+                fencing_nominate(f, v);
         if (!f->first.is_wanted || !is_vacant(v))
                 return;
         /* These go on in a pause, and the agent refuses a bootstrap until they end. */
@@ -113,5 +104,6 @@ void bootstrap_look(struct failover *f, const struct failover_view *v)
 bool bootstrap_is_ready(const struct failover *f, const struct failover_view *v)
 {
         return f->first.is_ready && is_current(f, v) && is_vacant(v) && is_stored(f, v) &&
-               !sync_lacks_nomination(f, v) && !upgrade_precedes_bootstrap(f, v);
+               !sync_lacks_nomination(f, v) && !fencing_lacks_nomination(f, v) &&
+               !upgrade_precedes_bootstrap(f, v);
 }

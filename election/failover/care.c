@@ -308,6 +308,7 @@ static void follow_master(struct failover *f, const struct failover_view *v)
                 f->wake = instant_earlier(f->wake, f->repair.rejoin_at);
                 return;
         }
+        f->handover.rejoin_owed_until = INSTANT_NEVER;
         care_run(f, v, FAILOVER_STEP_REJOIN, rejoin_limit(f, v), v->holder);
 }
 
@@ -391,8 +392,10 @@ static void look_whether_following(struct failover *f, const struct failover_vie
 {
         const struct failover_report *own = own_report(f, v);
 
-        if (own->streaming && own->upstream == v->holder)
+        if (own->streaming && own->upstream == v->holder) {
                 f->stream.streamed_epoch = v->epoch;
+                f->handover.rejoin_owed_until = INSTANT_NEVER;
+        }
         if (v->lease != FAILOVER_LEASE_THEIRS || (own->streaming && own->healthy && own->upstream == v->holder))
                 f->stream.apart_since = INSTANT_NEVER;
         else if (f->stream.apart_since.usec == INSTANT_NEVER.usec)
@@ -462,7 +465,7 @@ void care_look(struct failover *f, const struct failover_view *v)
                 return;
         if (own->database == FAILOVER_DATABASE_UNKNOWN || own->database == FAILOVER_DATABASE_ABSENT)
                 return;
-        if (v->paused && !arrival_needs_old_master(f, v))
+        if (v->paused && !arrival_needs_old_master(f, v) && !handover_owes_rejoin(f, v))
                 return;
         if (v->lease == FAILOVER_LEASE_FREE)
                 prepare_candidate(f, v);

@@ -30,7 +30,7 @@
 /* Each hand-over that came to nothing doubles the wait, up to this one. */
 #define FAILOVER_ADDRESS_PATIENCE_MAX (60 * USEC_PER_SEC)
 /* The longest back-off after bad health, failing checks or a failed hook. */
-#define FAILOVER_PATIENCE_MAX (300 * USEC_PER_SEC)
+#define FAILOVER_BACKOFF_MAX (300 * USEC_PER_SEC)
 #define FAILOVER_UPGRADE_PAUSE (5 * USEC_PER_SEC) /* for standbys that are restarted first */
 /* Of a phase of a major upgrade. The agent ends one that stands still much sooner. */
 #define FAILOVER_PHASE_LIMIT (USEC_PER_SEC * 3600 * 24)
@@ -143,6 +143,10 @@ bool handover_lacks_consent(const struct failover *f, const struct failover_view
                             char ret_why[static FAILOVER_REASON_SIZE]);
 bool handover_close(struct failover *f, const struct failover_view *v);
 /* Whoever wanted the hand-over is told that it came to nothing. */
+/* The lease is being released for the target. */
+void handover_released(struct failover *f, const struct failover_view *v);
+/* Whether the database here is to follow the target of the last hand-over, even in a pause. */
+bool handover_owes_rejoin(const struct failover *f, const struct failover_view *v);
 void handover_end_in_vain(struct failover *f, enum outcome outcome, const char *why);
 /* Nothing keeps the service on a node that cannot serve it, or against an operator who insists. */
 bool handover_may_be_vetoed(const struct failover *f, const struct failover_view *v);
@@ -233,6 +237,9 @@ const char *outage_describe(const struct failover *f, char ret[static FAILOVER_R
 void fencing_promote(struct failover *f, const struct failover_view *v);
 /* The release is verified. To be called before the state changes. */
 void fencing_released(struct failover *f);
+/* F1. An adopted primary serves already, so the record names it, with epoch 0, before it asks for the first lease. */
+bool fencing_lacks_nomination(const struct failover *f, const struct failover_view *v);
+void fencing_nominate(struct failover *f, const struct failover_view *v);
 /* @error is NULL if the machine is off. */
 void fencing_step_ended(struct failover *f, const struct failover_view *v, const char *error);
 bool look_at_fencing(struct failover *f, const struct failover_view *v);
@@ -327,6 +334,8 @@ node_set standbys_all(const struct failover *f);
 /* Those that commits may wait for. */
 node_set standbys_allowed(const struct failover *f, const struct failover_view *v);
 void standbys_watch(struct failover *f, const struct failover_view *v);
+/* Whether a standby says that its server has exited, and the database here that commits wait. */
+bool standbys_exit_stalls_commits(const struct failover *f, const struct failover_view *v);
 struct sync_order standbys_choose(const struct failover *f, const struct failover_view *v);
 /* The order in force if it names only standbys in @among; otherwise the best one of them. */
 struct sync_order standbys_confine(const struct failover *f, const struct failover_view *v,
@@ -470,11 +479,15 @@ bool arrival_needs_old_master(const struct failover *f, const struct failover_vi
 void arrival_begin(struct failover *f, const struct failover_view *v);
 void arrival_look(struct failover *f, const struct failover_view *v);
 
-/* trial.c: the tests from outside, before and after a planned change. */
+/* trial.c: the tests from outside, before and after a change of master. */
 /* Whether a hand-over must not go to @target, because it cannot be reached. */
 bool trial_bars_target(const struct failover *f, const struct failover_view *v, node_id target);
+/* Likewise, because it would serve at other virtual IPs. */
+bool trial_bars_addresses(const struct failover *f, const struct failover_view *v, node_id target);
 /* At the end of the preparation: asks for a new test of the target. Returns whether to wait for it. */
 bool trial_awaits_target(struct failover *f, const struct failover_view *v);
+/* The same for a master that runs but is not well, and so hands over without a preparation. */
+bool trial_awaits_refuge(struct failover *f, const struct failover_view *v, node_id target);
 /* On a new master: the node that has given the service back to it, or nobody. */
 node_id trial_returned_by(const struct failover *f, const struct failover_view *v);
 /* Call these two when the cause of the change is known, and when the promotion is complete. */
@@ -485,11 +498,19 @@ bool look_at_trial(struct failover *f, const struct failover_view *v);
 bool trial_holds_answer(const struct failover *f);
 /* Ends the order in the view if the trial was not passed. Returns whether it has. */
 bool trial_ends_order(struct failover *f, const struct failover_view *v);
+/* What an answer "done" must add if nothing shows that clients reach this new master; or NULL. */
+const char *trial_doubt(const struct failover *f, const struct failover_view *v);
 
 /* Whether the master wants to give the service back to @node. */
 static inline bool trial_returns_to(const struct failover_view *v, node_id node)
 {
         return v->lease != FAILOVER_LEASE_FREE && v->reports[v->holder].reach.returns_to == node;
+}
+
+/* Whether @node could not be reached when it was last the master. */
+static inline bool trial_was_failed_by(const struct failover_view *v, node_id node)
+{
+        return v->reports[node].reach.returns_to != NODE_NOBODY;
 }
 
 /* target.c: to whom a master can hand over. */

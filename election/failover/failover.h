@@ -211,7 +211,7 @@ struct failover_report {
         uint64_t n_errant; /* transactions that its master never had */
         uint64_t sync_id; /* of the order of synchronous replication that its database obeys */
         struct failover_elastic elastic;
-        uint64_t vips_digest; /* of its configured virtual IPs; 0: not sent. Only for people */
+        uint64_t vips_digest; /* of its configured virtual IPs; 0: not sent */
         enum gate_state gate; /* only for people */
         node_id upstream; /* from whom it streams, or nobody */
         uint32_t priority; /* higher is preferred among equals */
@@ -219,8 +219,8 @@ struct failover_report {
         /* how commits there can escape synchronous replication, or empty */
         char escape[FAILOVER_REASON_SIZE];
         bool is_kept; /* a master that needs no quorum now. Only for people */
-        bool can_follow; /* its version knows standby clusters */
-        bool can_leave; /* and lets a database serve without failoverd */
+        bool can_follow; /* always true: 1.2 refuses a member without it in a standby cluster */
+        bool can_leave; /* always true: 1.2 keeps no master without it */
         char reason[FAILOVER_REASON_SIZE]; /* why it is not healthy, or cannot have the addresses */
         unsigned conditions; /* enum condition; includes those of @checks */
         struct proof proofs[PROOF_KINDS]; /* with their age at @heard */
@@ -290,6 +290,7 @@ struct failover_view {
         struct instant closed_by; /* THEIRS: unless it renews, the holder has closed by then */
         struct instant valid_until; /* OURS: act only before */
         struct instant demote_at; /* OURS: closing begins here at the latest */
+        usec_t renewal_age; /* OURS: since the last renewal that has succeeded was sent */
         struct failover_tenure tenure;
         bool has_addresses; /* they are here */
         /* the hands know what is wrong with the addresses here, and try again; perhaps: */
@@ -298,6 +299,7 @@ struct failover_view {
         bool is_in_turn; /* OURS: nobody has had the lease since this process asked for it */
         struct sync_record sync;
         struct sync_answer sync_answer; /* of the database here */
+        node_set members_on_1_2; /* of the cluster, as they were last heard */
         bool waives_sync; /* for now, commits are to wait for no standby in any mode */
         struct fencing_record fencing;
         struct upgrade_record upgrade;
@@ -309,6 +311,8 @@ struct failover_view {
         node_set bystanders; /* the master does without them, and they may not expire its lease */
         bool is_store_doubted; /* the store may have failed, and may_acquire_at not show it yet */
         bool paused;
+        uint64_t pause_id; /* above the id of an order that came before the pause */
+        bool is_red_by_plan; /* only planned work on another service fails the checks here */
         bool follows; /* the service is a standby cluster; see following.c */
         bool deposed; /* the service goes on elsewhere, and no lease of this store counts */
         node_set stale; /* nodes that must be cloned from a master */
@@ -549,6 +553,8 @@ bool failover_would_switch(const struct failover_config *c, const struct failove
                            char ret_why_not[static FAILOVER_REASON_SIZE]);
 /* Which of CONDITION_UNCONFIRMED and CONDITION_FOREIGN_ACKS are the case. */
 unsigned failover_sync_conditions(const struct failover *f);
+/* Whether commits wait for a standby that may have failed, so that the agent should measure their stall. */
+bool failover_suspects_standby(const struct failover *f);
 /* Whether CONDITION_REJOIN_FAILS is the case. */
 bool failover_rejoin_fails(const struct failover *f, const struct failover_view *view);
 /* Whether CONDITION_REJOINING is the case. */
@@ -569,8 +575,6 @@ bool failover_objects_to_upgrade(const struct failover_config *c, const struct f
 /* The record that orders it. */
 struct upgrade_record failover_order_upgrade(const struct failover_view *v, unsigned to,
                                              bool is_forced);
-/* Whether the sender of @r would not heed the record of an upgrade. */
-bool failover_ignores_upgrades(const struct failover_report *r);
 /* Rule U7: replaces a recorded position from before an upgrade. Returns whether it has. */
 bool failover_correct_recorded(struct failover_view *v);
 struct upgrade_report failover_upgrade_report(const struct failover *f);

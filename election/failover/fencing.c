@@ -65,6 +65,19 @@ static void record_master(struct failover *f, const struct failover_view *v)
                 write_record(f, v, (struct fencing_record){ .epoch = v->epoch, .node = v->holder });
 }
 
+bool fencing_lacks_nomination(const struct failover *f, const struct failover_view *v)
+{
+        return is_used(f) && v->lease == FAILOVER_LEASE_UNUSED &&
+               f->first.how != FAILOVER_BOOTSTRAP_INITDB &&
+               (v->fencing.node != f->config.self || v->fencing.epoch != 0 ||
+                v->fencing.end != FENCING_END_NONE);
+}
+
+void fencing_nominate(struct failover *f, const struct failover_view *v)
+{
+        write_record(f, v, (struct fencing_record){ .node = f->config.self });
+}
+
 /* The successor */
 
 /* A RELEASE is proof too (L7). It may come before the old master's write, or in its place. */

@@ -4,6 +4,9 @@
 #include "election/base/words.h"
 #include "election/failover/failover-internal.h"
 
+#define PAUSED_MEANWHILE "somebody has paused the service meanwhile"
+#define REJOIN_OWED_FOR (60 * USEC_PER_SEC)
+
 /* All hand-overs run the same plan. */
 /* clang-format off */
 static const struct handover_kind {
@@ -18,6 +21,7 @@ static const struct handover_kind {
         [HANDOVER_ADDRESSES] = { .event = MASTER_UNADDRESSED, .fault = FAILOVER_CAUSE_ADDRESS },
         [HANDOVER_HEALTH]    = { .event = MASTER_UNHEALTHY,   .fault = FAILOVER_CAUSE_UNHEALTHY },
         [HANDOVER_CHECKS]    = { .event = MASTER_UNHEALTHY,   .fault = FAILOVER_CAUSE_CHECK },
+        [HANDOVER_MAKE_WAY]  = { .event = MASTER_UNHEALTHY },
         [HANDOVER_UPGRADE]   = { .event = MASTER_OUTDATED },
         [HANDOVER_FAILBACK]  = { .event = MASTER_OUTRANKED },
 };
@@ -46,12 +50,30 @@ bool handover_begin(struct failover *f, const struct failover_view *v, enum hand
         h->target = target;
         h->is_ordered = kind->is_ordered;
         h->order = v->order;
+        h->began_in_pause = v->paused;
         h->is_final = operator_insists(v) || v->drain == FAILOVER_DRAIN_STOP;
         f->change.began = v->now;
         if (!f->config.has_database || kind->fault != FAILOVER_CAUSE_NONE || !health_is_good(f, v))
                 return handover_close(f, v);
         preparation_begin(f, v);
         return true;
+}
+
+/* A pause that comes too late to call a planned hand-over off must not cost the standby. */
+void handover_released(struct failover *f, const struct failover_view *v)
+{
+        struct failover_handover *h = &f->handover;
+
+        h->last_epoch = v->epoch;
+        h->rejoin_owed_until = h->began_in_pause || f->change.yielded != FAILOVER_CAUSE_NONE
+                                       ? INSTANT_NEVER
+                                       : instant_after(v->now, REJOIN_OWED_FOR);
+}
+
+bool handover_owes_rejoin(const struct failover *f, const struct failover_view *v)
+{
+        return !instant_reached(f->handover.rejoin_owed_until, v->now) &&
+               v->lease == FAILOVER_LEASE_THEIRS && v->holder == f->handover.target;
 }
 
 void handover_end_in_vain(struct failover *f, enum outcome outcome, const char *why)
@@ -104,6 +126,12 @@ bool failover_carries_order(const struct failover *f)
         return f->handover.is_ordered && (failover_is_preparing(f) || f->state == FAILOVER_SWITCHING);
 }
 
+/* A pause promises that the master stays. A switchover that is ordered during it overrides that. */
+static bool order_is_before_pause(const struct failover_view *v)
+{
+        return v->paused && v->order.type == FAILOVER_ORDER_SWITCHOVER && v->pause_id > v->order.id;
+}
+
 /* The old master is about to follow, or streams already and is known to be healthy only after some looks. */
 static bool order_may_wait(struct failover *f, const struct failover_view *v)
 {
@@ -127,6 +155,10 @@ bool look_at_order(struct failover *f, const struct failover_view *v)
 
         if (f->state != FAILOVER_MASTER || failover_is_preparing(f) || !order_is_open(f, v))
                 return false;
+        if (order_is_before_pause(v)) {
+                end_order(f, &v->order, OUTCOME_UNDONE, "%s", PAUSED_MEANWHILE);
+                return false;
+        }
         if (!(target == NODE_NOBODY ? target_find(f, v, &target, why_not)
                                     : target_is_fit(f, v, target, why_not))) {
                 if (!order_may_wait(f, v))
@@ -137,6 +169,8 @@ bool look_at_order(struct failover *f, const struct failover_view *v)
                 end_order(f, &v->order, OUTCOME_REFUSED, "%s", why_not);
                 return false;
         }
+        if (!health_is_good(f, v) && trial_awaits_refuge(f, v, target))
+                return false;
         return handover_begin(f, v, HANDOVER_ORDER, target, "");
 }
 
@@ -310,7 +344,7 @@ bool look_at_health(struct failover *f, const struct failover_view *v)
         node_id target;
 
         health_tell(f, v);
-        if (!health_is_lost(f, v) || !target_find(f, v, &target, why_not))
+        if (!health_is_lost(f, v) || !target_find(f, v, &target, why_not) || trial_awaits_refuge(f, v, target))
                 return false;
         health_moves(f, v);
         return handover_begin(f, v, HANDOVER_HEALTH, target, own_report(f, v)->reason);
@@ -322,7 +356,7 @@ bool look_at_checks(struct failover *f, const struct failover_view *v)
 
         if (!health_yields(f, v, &target))
                 return false;
-        return handover_begin(f, v, HANDOVER_CHECKS, target, own_report(f, v)->checks.problem);
+        return handover_begin(f, v, v->is_red_by_plan ? HANDOVER_MAKE_WAY : HANDOVER_CHECKS, target, own_report(f, v)->checks.problem);
 }
 
 /* Nobody will tell how far such a server was, so it is no use waiting for the target. */
@@ -380,18 +414,35 @@ bool handover_still_serves(const struct failover *f)
                 f->plan.steps[f->plan.current] == FAILOVER_STEP_CHECKPOINT);
 }
 
+/* Its machine may go down at any moment. A master that cannot stay has nothing better, and goes on. */
+static const char *why_target_leaves(const struct failover *f, const struct failover_view *v)
+{
+        node_id target = f->handover.target;
+        const struct failover_report *r = &v->reports[target];
+
+        if (target == NODE_NOBODY || !handover_may_be_vetoed(f, v) || trial_returns_to(v, target))
+                return NULL;
+        if (r->conditions & CONDITION_MAINTENANCE)
+                return "the target has gone into maintenance meanwhile";
+        return r->drained && !(r->conditions & CONDITION_ADDRESS) ? "the target is being drained or stopped" : NULL;
+}
+
 const char *handover_change_of_mind(const struct failover *f, const struct failover_view *v)
 {
+        const char *leaves = why_target_leaves(f, v);
+
+        if (f->handover.is_ordered && (v->order.type == FAILOVER_ORDER_NONE || v->order.id != f->handover.order.id))
+                return PREPARATION_CANCELLED;
+        if (leaves)
+                return leaves;
         if (f->handover.is_ordered)
-                return v->order.type == FAILOVER_ORDER_NONE || v->order.id != f->handover.order.id
-                               ? PREPARATION_CANCELLED
-                               : NULL;
+                return order_is_before_pause(v) ? PAUSED_MEANWHILE : NULL;
         if (is_stopping(f, v) || handovers[f->handover.reason].fault != FAILOVER_CAUSE_NONE)
                 return NULL;
-        if (f->handover.reason == HANDOVER_DRAIN || f->handover.reason == HANDOVER_STOP)
-                return v->drain == FAILOVER_DRAIN_NONE ? "the drain has run out of time" : NULL;
         if (v->paused)
                 return "the service is paused";
+        if (f->handover.reason == HANDOVER_DRAIN || f->handover.reason == HANDOVER_STOP)
+                return v->drain == FAILOVER_DRAIN_NONE ? "the drain has run out of time" : NULL;
         return order_is_open(f, v) ? "the operator has ordered another one" : NULL;
 }
 

@@ -7,9 +7,9 @@
 
 #include "election/failover/failover-internal.h"
 
-#define DATABASE_PATIENCE (10 * USEC_PER_SEC)
-#define PATIENCE USEC_PER_SEC /* of a service that is only addresses: it moves in a moment */
-#define RED_PATIENCE (10 * USEC_PER_SEC) /* with red checks, the second time */
+#define DATABASE_BACKOFF (10 * USEC_PER_SEC)
+#define ADDRESS_BACKOFF USEC_PER_SEC /* of a service that is only addresses: it moves in a moment */
+#define RED_BACKOFF (10 * USEC_PER_SEC) /* with red checks, the second time */
 #define TOLD_INTERVAL (60 * USEC_PER_SEC) /* trouble that comes and goes is told once in it */
 /* without a move, until the next one is as if there had been none */
 #define CALM (3600 * USEC_PER_SEC)
@@ -60,9 +60,9 @@ bool health_is_lost(struct failover *f, const struct failover_view *v)
                 return false;
         }
         if (instant_reached(f->health.calm_at, v->now))
-                f->health.patience = f->config.has_database ? DATABASE_PATIENCE : PATIENCE;
+                f->health.backoff = f->config.has_database ? DATABASE_BACKOFF : ADDRESS_BACKOFF;
         if (f->health.hand_over_at.usec == INSTANT_NEVER.usec)
-                f->health.hand_over_at = instant_after(v->now, f->health.patience);
+                f->health.hand_over_at = instant_after(v->now, f->health.backoff);
         if (instant_reached(f->health.hand_over_at, v->now))
                 return f->config.options.automatic && f->config.options.health_failover;
         f->wake = instant_earlier(f->wake, f->health.hand_over_at);
@@ -71,7 +71,7 @@ bool health_is_lost(struct failover *f, const struct failover_view *v)
 
 void health_moves(struct failover *f, const struct failover_view *v)
 {
-        f->health.patience = backoff_next(f->health.patience, FAILOVER_PATIENCE_MAX);
+        f->health.backoff = backoff_next(f->health.backoff, FAILOVER_BACKOFF_MAX);
         f->health.calm_at = instant_after(v->now, CALM);
 }
 
@@ -90,6 +90,7 @@ static node_id find_green(const struct failover *f, const struct failover_view *
                     f->health.tried_at[node].usec >= f->health.tried_at[found].usec)
                         continue;
                 if (v->reports[node].checks.color <= FAILOVER_GREEN &&
+                    !(serves(f, v) && trial_was_failed_by(v, node)) &&
                     target_is_fit(f, v, node, why_not))
                         found = node;
         }
@@ -106,7 +107,7 @@ static void watch_master(struct failover *f, const struct failover_view *v)
         if (r->state == FAILOVER_MASTER && r->checks.color <= FAILOVER_GREEN &&
             (r->elastic.state == FAILOVER_ELASTIC_NONE ||
              r->elastic.state == FAILOVER_ELASTIC_HELD)) {
-                f->health.red_patience = 0;
+                f->health.red_backoff = 0;
                 memset(f->health.tried_at, 0, sizeof(f->health.tried_at));
         }
         f->health.tried_at[v->holder] = v->now;
@@ -119,7 +120,7 @@ static void watch_master(struct failover *f, const struct failover_view *v)
 bool health_yields(struct failover *f, const struct failover_view *v, node_id *ret_target)
 {
         const struct failover_report *own = own_report(f, v);
-        struct instant next = instant_after(f->since, f->health.red_patience);
+        struct instant next = instant_after(f->since, f->health.red_backoff);
         node_id target;
 
         watch_master(f, v);
@@ -137,9 +138,11 @@ bool health_yields(struct failover *f, const struct failover_view *v, node_id *r
                 f->wake = instant_earlier(f->wake, next);
                 return false;
         }
-        f->health.red_patience = f->health.red_patience ? backoff_next(f->health.red_patience,
-                                                                       FAILOVER_PATIENCE_MAX)
-                                                        : RED_PATIENCE;
+        if (trial_awaits_refuge(f, v, target))
+                return false;
+        f->health.red_backoff = f->health.red_backoff
+                                        ? backoff_next(f->health.red_backoff, FAILOVER_BACKOFF_MAX)
+                                        : RED_BACKOFF;
         f->health.tried_at[target] = v->now; /* also if it never gets the lease */
         *ret_target = target;
         return true;

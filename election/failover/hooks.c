@@ -51,7 +51,7 @@ void hooks_bar(struct failover *f, const struct failover_view *v, const char *wh
 {
         struct failover_hooks *h = &f->hooks;
 
-        h->bar_length = h->bar_length ? backoff_next(h->bar_length, FAILOVER_PATIENCE_MAX)
+        h->bar_length = h->bar_length ? backoff_next(h->bar_length, FAILOVER_BACKOFF_MAX)
                                       : BAR_FIRST;
         h->barred_until = instant_after(v->now, h->bar_length);
         (void)snprintf(h->bar, sizeof(h->bar), REASON_BARRED_PREFIX "%s", why);

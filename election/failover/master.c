@@ -189,7 +189,7 @@ static void give_to_target(struct failover *f, const struct failover_view *v)
         fencing_released(f);
         plan_drop(f);
         f->handover.is_reserved = true;
-        f->handover.last_epoch = v->epoch;
+        handover_released(f, v);
         failover_add(f, FAILOVER_RELEASE)->peer = f->handover.target;
         set_deadline(f, v, FAILOVER_RELEASE_RETRY);
 }

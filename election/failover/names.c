@@ -40,6 +40,7 @@ const char *failover_trigger_name(enum failover_trigger t)
                 [TRIGGER_LEASE] = "lease",
                 [TRIGGER_SILENCE] = "silence",
                 [TRIGGER_STEP] = "step",
+                [TRIGGER_PLANNED_WORK] = "planned_work",
         };
 
         return NAME_OF(names, t);

@@ -9,7 +9,7 @@
 #include "election/failover/failover-internal.h"
 
 /* Whoever has ordered a change is answered after that, also if commits still wait. */
-#define FIRST_COMMIT_PATIENCE (10 * USEC_PER_SEC)
+#define FIRST_COMMIT_TIMEOUT (10 * USEC_PER_SEC)
 
 static bool is_open(const struct failover *f, const struct failover_view *v)
 {
@@ -90,7 +90,7 @@ void outage_look(struct failover *f, const struct failover_view *v)
 
 bool outage_holds_answer(struct failover *f, const struct failover_view *v)
 {
-        struct instant limit = instant_after(f->since, FIRST_COMMIT_PATIENCE);
+        struct instant limit = instant_after(f->since, FIRST_COMMIT_TIMEOUT);
 
         if (!f->outage.is_ending || instant_reached(limit, v->now))
                 return false;

@@ -2,11 +2,17 @@
 #include <assert.h>
 #include <string.h>
 
+#include "election/base/backoff.h"
 #include "election/failover/failover-internal.h"
 
 #define RECONNECT_GRACE (500 * USEC_PER_MSEC) /* for one that says itself that it does not stream */
 #define NEAR_TRANSACTIONS 100 /* for one that commits wait for already */
 #define LOOKS_MISSED_MAX 3 /* at its database, without progress */
+#define STALL_MIN (300 * USEC_PER_MSEC) /* TCP repeats a lost packet after 200 ms */
+#define STALLS_PER_TTL 10
+#define RELAPSE_TTLS 3 /* a standby flaps if it fails so soon after it was trusted again */
+#define BACKOFF_FIRST (3 * USEC_PER_SEC) /* or a TTL, if that is shorter */
+#define BACKOFF_GROWTH 8
 
 node_set standbys_all(const struct failover *f)
 {
@@ -62,7 +68,7 @@ unsigned standbys_count_at(const struct failover *f, const struct failover_view 
 
 /* --- Who keeps up */
 
-static struct instant patience_ends(const struct failover *f, const struct failover_view *v)
+static struct instant wait_ends(const struct failover *f, const struct failover_view *v)
 {
         /* The agents that have synchronous replication read positions at least once a second. */
         usec_t interval = f->config.options.health_interval;
@@ -80,7 +86,7 @@ static void begin_watching(struct failover *f, const struct failover_view *v)
                                    node_set_has(v->sync.order.standbys, node));
 
                 f->sync.standbys[node] = (struct failover_standby){
-                        .until = is_awaited ? patience_ends(f, v) : INSTANT_NEVER
+                        .until = is_awaited ? wait_ends(f, v) : INSTANT_NEVER
                 };
         }
         f->sync.is_watching = true;
@@ -111,6 +117,117 @@ static bool cannot_connect_by(const struct failover_view *v, node_id node, struc
                r->facts.replay_left > instant_until(limit, v->now);
 }
 
+static struct instant report_is_late_at(const struct failover *f, const struct failover_view *v,
+                                        node_id node)
+{
+        return instant_after(v->reports[node].heard, f->config.report_interval * 7 / 6 + v->slack);
+}
+
+/*
+ * A master whose renewals fail is probably cut off itself. Afterwards its connections come back one by
+ * one, because TCP backs off for about as long as the outage has lasted.
+ */
+static void look_at_renewals(struct failover *f, const struct failover_view *v)
+{
+        if (v->renewal_age > f->config.report_interval * 5 / 3 + 2 * v->slack)
+                f->sync.cut_off_until = instant_after(v->now,
+                                                      usec_shorter(v->renewal_age, f->config.ttl));
+}
+
+/* This proves nothing: its database goes on acknowledging while its failoverd restarts. */
+static bool is_suspected(const struct failover *f, const struct failover_view *v, node_id node)
+{
+        if (f->sync.standbys[node].has_exited)
+                return true;
+        if (!instant_reached(instant_later(f->sync.cut_off_until, f->suspension.settles_at),
+                             v->now))
+                return false;
+        return v->reports[node].database != FAILOVER_DATABASE_RUNNING ||
+               instant_reached(report_is_late_at(f, v, node), v->now);
+}
+
+/* Whether commits have stood still for longer than a hiccup. A server that has exited has none. */
+static bool stalls_commits(const struct failover *f, const struct failover_view *v, node_id node)
+{
+        usec_t stall = own_report(f, v)->facts.stall, share = f->config.ttl / STALLS_PER_TTL;
+
+        if (f->sync.standbys[node].has_exited)
+                return stall > 0;
+        return stall >= (share > STALL_MIN ? share : STALL_MIN) + 2 * v->slack;
+}
+
+/*
+ * A master that commits alone is not replaced, so it gives a standby up early only on two signs: the
+ * standby is suspected, and clients are waiting. If it is heard before the record has changed, as
+ * when it was the master that was cut off, it keeps its place.
+ */
+static void look_for_failure(struct failover *f, const struct failover_view *v, node_id node)
+{
+        struct failover_standby *s = &f->sync.standbys[node];
+        bool is_chosen = node_set_has(v->sync.order.standbys, node);
+
+        /* Its node starts a crashed server again within milliseconds. */
+        s->has_exited = failover_database_has_exited(v->reports[node].database) ||
+                        (s->has_exited && !v->reports[node].streaming);
+        if (s->is_given_up && !is_chosen)
+                s->until = v->now;
+        s->is_given_up = s->is_given_up && is_suspected(f, v, node);
+        if (!s->keeps_up || !is_chosen || s->is_given_up)
+                return;
+        if (!is_suspected(f, v, node)) {
+                if (!instant_reached(report_is_late_at(f, v, node), v->now))
+                        f->wake = instant_earlier(f->wake, report_is_late_at(f, v, node));
+        } else if (stalls_commits(f, v, node)) {
+                s->is_given_up = true;
+                failover_note(f, "commits are stalled, and the standby %s %s",
+                              failover_member(&f->config, node),
+                              s->has_exited ? "is down" : "does not answer");
+        } else {
+                f->sync.suspects = true;
+        }
+}
+
+static bool is_in_service(const struct failover_standby *s)
+{
+        return s->keeps_up && !s->is_given_up;
+}
+
+/* After one failure, protection returns at once. Each relapse stalls commits again, so it doubles the wait. */
+static void note_failure(struct failover *f, const struct failover_view *v,
+                         struct failover_standby *s)
+{
+        usec_t ttl = f->config.ttl, first = usec_shorter(ttl, BACKOFF_FIRST);
+
+        if (s->trusted_at.usec == INSTANT_NEVER.usec ||
+            instant_reached(instant_after(s->trusted_at, RELAPSE_TTLS * ttl), v->now))
+                s->backoff = 0;
+        else
+                s->backoff = s->backoff == 0 ? first
+                                             : backoff_next(s->backoff, BACKOFF_GROWTH * first);
+        s->has_failed = true;
+}
+
+/* The wait begins anew with each return. A position that is merely late is no failure. */
+static void back_off(struct failover *f, const struct failover_view *v, node_id node,
+                     bool was_in_service)
+{
+        struct failover_standby *s = &f->sync.standbys[node];
+        bool is_back = is_in_service(s) && follows(f, v, node);
+
+        if (!instant_reached(s->trusted_at, v->now))
+                s->has_failed |= !follows(f, v, node);
+        else if (was_in_service && !is_in_service(s) && (s->is_given_up || !follows(f, v, node)) &&
+                 node_set_has(v->sync.order.standbys, node) &&
+                 !(v->reports[node].conditions & CONDITION_LEAVING))
+                note_failure(f, v, s);
+        if (s->has_failed && is_back) {
+                s->has_failed = false;
+                s->trusted_at = instant_after(v->now, s->backoff);
+        }
+        if (!instant_reached(s->trusted_at, v->now))
+                f->wake = instant_earlier(f->wake, s->trusted_at);
+}
+
 static void watch(struct failover *f, const struct failover_view *v, node_id node)
 {
         struct failover_standby *s = &f->sync.standbys[node];
@@ -119,9 +236,9 @@ static void watch(struct failover *f, const struct failover_view *v, node_id nod
         assert(node != f->config.self);
         if (!follows(f, v, node))
                 s->goal = 0; /* it is out of date when the standby returns */
-        if (follows(f, v, node) && (lsn != s->lsn || lsn >= own)) {
+        if (follows(f, v, node) && !s->is_given_up && (lsn != s->lsn || lsn >= own)) {
                 s->keeps_up = s->keeps_up || is_near(f, v, node);
-                s->until = s->keeps_up ? patience_ends(f, v) : s->until;
+                s->until = s->keeps_up ? wait_ends(f, v) : s->until;
                 s->lsn = lsn;
                 s->goal = own;
                 f->sync.new_epoch = 0;
@@ -134,11 +251,11 @@ static void watch(struct failover *f, const struct failover_view *v, node_id nod
         /* After a suspension, a connection that stands still is most likely waiting to retransmit. */
         if (follows(f, v, node) && node_set_has(v->sync.order.standbys, node) &&
             !instant_reached(f->suspension.settles_at, v->now))
-                s->until = patience_ends(f, v);
+                s->until = wait_ends(f, v);
         /* One that an upgrade has stopped needs time to start, and commits are to wait for it. */
         if ((v->reports[node].conditions & CONDITION_UPGRADE) && !s->keeps_up &&
             rank_is_fresh(&f->config, v, node) && !instant_reached(f->upgrade.settles_by, v->now))
-                s->until = patience_ends(f, v);
+                s->until = wait_ends(f, v);
         if (!instant_reached(s->until, v->now)) {
                 f->wake = instant_earlier(f->wake, s->until);
         } else if (s->keeps_up) {
@@ -151,9 +268,32 @@ void standbys_watch(struct failover *f, const struct failover_view *v)
 {
         if (!f->sync.is_watching)
                 begin_watching(f, v);
-        for (unsigned i = 0; i < f->config.n_members; i++)
-                if (f->config.members[i] != f->config.self)
-                        watch(f, v, f->config.members[i]);
+        f->sync.suspects = false;
+        look_at_renewals(f, v);
+        for (unsigned i = 0; i < f->config.n_members; i++) {
+                node_id node = f->config.members[i];
+                bool was_in_service = is_in_service(&f->sync.standbys[node]);
+
+                if (node == f->config.self)
+                        continue;
+                look_for_failure(f, v, node);
+                watch(f, v, node);
+                back_off(f, v, node, was_in_service);
+        }
+}
+
+bool standbys_exit_stalls_commits(const struct failover *f, const struct failover_view *v)
+{
+        for (node_id node = 1; node <= (node_id)MEMBERS_MAX; node++)
+                if (f->sync.standbys[node].is_given_up && f->sync.standbys[node].has_exited &&
+                    rank_is_fresh(&f->config, v, node) && stalls_commits(f, v, node))
+                        return true;
+        return false;
+}
+
+bool failover_suspects_standby(const struct failover *f)
+{
+        return f->sync.is_watching && f->sync.suspects;
 }
 
 /* --- The choice */
@@ -170,17 +310,24 @@ static node_set at_other_sites(const struct failover *f, const struct failover_v
         return set & among;
 }
 
+static bool is_counted_on(const struct failover *f, const struct failover_view *v, node_id node)
+{
+        const struct failover_standby *s = &f->sync.standbys[node];
+
+        return !s->is_given_up && !instant_reached(s->until, v->now);
+}
+
 /* One that keeps up, that could take over without delay, that people prefer, that is near, that is chosen already. */
 static uint64_t merit_of(const struct failover *f, const struct failover_view *v, node_id node)
 {
         const struct failover_report *r = &v->reports[node];
-        uint64_t merit = !instant_reached(f->sync.standbys[node].until, v->now) &&
-                         !(r->conditions & CONDITION_LEAVING);
+        uint64_t merit = is_counted_on(f, v, node) && !(r->conditions & CONDITION_LEAVING);
 
         merit = merit << 1 |
                 (r->healthy && !r->drained &&
                  !(r->conditions & (CONDITION_NEVER_PROMOTED | CONDITION_NO_WATCHDOG)));
         merit = merit << 1 | !rank_flaw(r);
+        merit = merit << 1 | (v->reach.standbys[node] != REACH_FAILED);
         merit = merit << 32 | r->priority;
         merit = merit << 1 | (strcmp(r->site, f->config.options.site) == 0);
         return merit << 1 | node_set_has(v->sync.order.standbys, node);
@@ -224,7 +371,7 @@ static node_set find_usable(const struct failover *f, const struct failover_view
         for (node_id node = 1; node <= (node_id)MEMBERS_MAX; node++) {
                 const struct failover_standby *s = &f->sync.standbys[node];
 
-                if (!node_set_has(allowed, node) || instant_reached(s->until, v->now))
+                if (!node_set_has(allowed, node) || !is_counted_on(f, v, node))
                         continue;
                 *ret_awaits = true;
                 if (node_set_has(v->sync.order.standbys, node) ||
@@ -234,11 +381,37 @@ static node_set find_usable(const struct failover *f, const struct failover_view
         return usable;
 }
 
-/* A commit that only a never-promoted standby has keeps all others from taking over. */
+/* One that has flapped is left out, unless commits would then block, or wait for fewer standbys than now. */
+static node_set prefer_steady(const struct failover *f, const struct failover_view *v,
+                              node_set among)
+{
+        const struct sync_policy *p = &f->config.options.sync;
+        unsigned needed = p->mode == SYNC_STRICT ? p->number : v->sync.order.number;
+        node_set steady = 0;
+
+        for (node_id node = 1; node <= (node_id)MEMBERS_MAX; node++)
+                if (node_set_has(among, node) &&
+                    instant_reached(f->sync.standbys[node].trusted_at, v->now))
+                        steady |= node_set_of(node);
+        return needed > 0 && node_set_count(standbys_by_site(f, v, steady, needed)) < needed
+                       ? among
+                       : steady;
+}
+
+/*
+ * A commit that only a never-promoted standby has keeps all others from taking over. So does one that
+ * only a standby has which nobody can connect to.
+ */
 static node_set prefer_successors(const struct failover_view *v, node_set among, unsigned number)
 {
         node_set successors = among & (node_set)~with_condition(v, CONDITION_NEVER_PROMOTED);
+        node_set open = successors;
 
+        for (node_id node = 1; node <= (node_id)MEMBERS_MAX; node++)
+                if (v->reach.standbys[node] == REACH_FAILED)
+                        open &= (node_set)~node_set_of(node);
+        if (node_set_count(open) >= number)
+                return open;
         return node_set_count(successors) >= number ? successors : among;
 }
 
@@ -246,7 +419,7 @@ struct sync_order standbys_choose(const struct failover *f, const struct failove
 {
         const struct sync_policy *p = &f->config.options.sync;
         bool awaits;
-        node_set set = find_usable(f, v, &awaits);
+        node_set set = prefer_steady(f, v, find_usable(f, v, &awaits));
         unsigned number = p->number;
 
         assert(f->sync.is_watching);

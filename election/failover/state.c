@@ -65,8 +65,8 @@ static void assert_master(const struct failover *f, const struct failover_view *
 
         if (is_set(f->health.hand_over_at) || f->health.is_logged)
                 assert(f->state == FAILOVER_MASTER);
-        assert(f->health.patience <= FAILOVER_PATIENCE_MAX);
-        assert(f->health.red_patience <= FAILOVER_PATIENCE_MAX);
+        assert(f->health.backoff <= FAILOVER_BACKOFF_MAX);
+        assert(f->health.red_backoff <= FAILOVER_BACKOFF_MAX);
 
         for (unsigned node = 1; node <= MEMBERS_MAX; node++)
                 assert(f->state == FAILOVER_MASTER || !is_set(f->failback.ready_since[node]));

@@ -86,6 +86,7 @@ enum handover_reason {
         HANDOVER_ADDRESSES,
         HANDOVER_HEALTH,
         HANDOVER_CHECKS,
+        HANDOVER_MAKE_WAY,
         HANDOVER_UPGRADE,
         HANDOVER_FAILBACK,
 };
@@ -102,6 +103,8 @@ struct failover_handover {
         struct instant closed_at; /* when that was known */
         bool is_reserved; /* the lease is being released for the target */
         uint64_t last_epoch; /* the last mastership that this node handed over */
+        bool began_in_pause;
+        struct instant rejoin_owed_until; /* one attempt is made even in a pause; or NEVER */
 };
 
 /* Since when do clients wait? See outage.c. */
@@ -114,25 +117,34 @@ struct failover_outage {
 };
 
 enum trial_stage {
-        TRIAL_NONE, /* there is none, or it was passed */
+        TRIAL_NONE, /* there is none, or it is over */
         TRIAL_DUE, /* after the promotion */
         TRIAL_ARRIVING, /* the elastic IPs are on their way */
         TRIAL_ASKED,
+        TRIAL_UNJUDGED, /* nobody can test now; in this and the next stage, a later failure still counts */
         TRIAL_IN_DOUBT, /* no verdict has come in time */
         TRIAL_RETURNING, /* it has failed, and the old master is not yet fit */
+        TRIAL_STRANDED, /* it has failed, and waits for any standby that is fit */
         TRIAL_LEAVING,
-        TRIAL_LOST, /* it has failed, and there is no way back */
+        TRIAL_LOST, /* it has failed, and stays */
 };
 
-/* Do other members reach this node after a planned change? See trial.c. */
+/* Do other members reach this node after a change of master? See trial.c. */
 struct failover_trial {
         enum trial_stage stage;
         uint64_t epoch;
         uint64_t question; /* see struct reach_report, */
         node_id returns_to; /* which has this until the next campaign */
         node_id from;
-        bool is_forced, may_return;
+        bool is_forced;
+        bool may_return; /* @from was serving when it handed over */
+        bool spares_from; /* it had failed the tests itself */
+        uint64_t
+                retested_order; /* the id of the last order for which closed standbys were tested again */
         bool has_master_failed; /* the last verdict about any master */
+        struct instant refuge_tested_by; /* see trial_awaits_refuge() */
+        struct instant
+                client_due; /* where only a client can prove anything, the answer waits until then */
         struct instant patient_until; /* a failure counts from then */
         struct instant limit; /* of the stage */
         char failure[REACH_TEXT_SIZE];
@@ -176,9 +188,9 @@ struct failover_addresses {
 /* Has the service been unhealthy here for too long? See health.c. */
 struct failover_health {
         struct instant hand_over_at; /* NEVER: all is well */
-        usec_t patience; /* the next wait of that kind, */
+        usec_t backoff; /* the next wait of that kind, */
         struct instant calm_at; /* which is the first one again from here on */
-        usec_t red_patience; /* how long it is master before red checks move the service */
+        usec_t red_backoff; /* how long it is master before red checks move the service */
         /* by node, as the master; NEVER: not since the last one that was green */
         struct instant tried_at[MEMBERS_MAX + 1];
         bool is_logged; /* the journal says that it is unhealthy */
@@ -199,6 +211,11 @@ struct failover_standby {
         bool keeps_up;
         uint64_t lsn; /* where it last went on to, */
         uint64_t goal; /* and where the master was then */
+        bool has_exited; /* its server has, and does not stream again yet */
+        bool is_given_up; /* before @until, because it is suspected and commits stand still */
+        bool has_failed; /* it was given up or has run out of time, and is not back yet */
+        usec_t backoff; /* for how long it must be back before it is trusted again, */
+        struct instant trusted_at; /* which is then */
 };
 
 /* For which standbys do commits wait? See sync.c. */
@@ -213,6 +230,8 @@ struct failover_sync {
         uint64_t written_over; /* the version that the last write replaces */
         struct instant written_at;
         bool is_watching;
+        bool suspects; /* see failover_suspects_standby() */
+        struct instant cut_off_until; /* the silence of a standby may be this node's own fault */
         struct failover_standby standbys[MEMBERS_MAX + 1]; /* by node */
 };
 

@@ -137,8 +137,11 @@ void sync_campaign(struct failover *f, const struct failover_view *v)
 
 static bool is_off(const struct failover *f, const struct failover_view *v)
 {
+        const struct sync_policy *p = &f->config.options.sync;
+
         return !f->config.has_database || v->follows ||
-               (!sync_exists(&v->sync) && f->config.options.sync.mode == SYNC_ASYNC);
+               (!sync_exists(&v->sync) && p->mode == SYNC_ASYNC) ||
+               sync_awaited_upgrades(p, &v->sync, v->members_on_1_2) != 0;
 }
 
 bool sync_lacks_nomination(const struct failover *f, const struct failover_view *v)
@@ -177,13 +180,18 @@ static bool is_answered(const struct failover_view *v)
 
 /*
  * Standbys also fall away when it is the database here that has failed, and then one of them is to take over. So that
- * has to answer once more first, unless it was promoted just now.
+ * has to answer once more first, unless it was promoted just now, or has just measured the stall that the exit of a
+ * standby's server causes. A mere silence also needs the first write, to show that this node still hears the store.
  */
 static void go_alone(struct failover *f, const struct failover_view *v)
 {
         struct failover_sync *s = &f->sync;
 
         assert(f->config.options.sync.mode != SYNC_STRICT || v->waives_sync);
+        if (standbys_exit_stalls_commits(f, v)) {
+                write_record(f, v, alone(f, v));
+                return;
+        }
         if (s->doubted == 0)
                 s->doubted = v->sync.order.id;
         if (s->new_epoch == v->epoch || (s->doubted != v->sync.order.id && is_answered(v)))

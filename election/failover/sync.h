@@ -40,6 +40,7 @@ enum sync_mode {
 
 struct sync_policy {
         enum sync_mode mode;
+        bool is_default; /* nobody has chosen the mode, and 1.2 takes that for async */
         unsigned number; /* of standbys that a commit waits for: */
         bool any; /* the fastest of all; otherwise chosen ones */
         bool spans_sites; /* one of them is at another site than the master */
@@ -54,11 +55,12 @@ struct sync_order {
         node_set standbys;
         unsigned number;
         bool is_spare; /* for a standby: the master's commits wait for nobody now */
+        bool measures_stall; /* only on the way to the master's agent: see failover_suspects_standby() */
 };
 
 /*
  * The order @id is in force, with @number or more: that is 0 while anything but a member's standby can acknowledge.
- * What was acknowledged under earlier orders, or by such a stranger, ends at @lsn.
+ * What was acknowledged under earlier orders, or by such an unknown client, ends at @lsn.
  */
 struct sync_answer {
         uint64_t id;
@@ -106,6 +108,16 @@ static inline struct sync_record sync_alone(struct sync_record r)
 static inline bool sync_is_blocked(const struct sync_record *r)
 {
         return r->order.standbys == 0 && r->order.number > 0;
+}
+
+/*
+ * Those of the members @on_1_2 whose upgrade a default of sync waits for. A record shows that the wait
+ * is over, whatever becomes of the members.
+ */
+static inline node_set sync_awaited_upgrades(const struct sync_policy *p,
+                                             const struct sync_record *r, node_set on_1_2)
+{
+        return p->is_default && !sync_exists(r) ? on_1_2 : 0;
 }
 
 /* Whether @node is a standby that commits are known to wait for, alone or among others. */

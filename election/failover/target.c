@@ -65,6 +65,10 @@ static bool is_fit(const struct failover *f, const struct failover_view *v,
                 return object(ret_why_not,
                               "%s cannot reach the database on %s; check the firewall there",
                               failover_member(&f->config, v->reach.testers[verdict->node]), name);
+        if (trial_bars_addresses(f, v, verdict->node))
+                return object(ret_why_not,
+                              "the virtual IPs in the configuration of %s differ from the master's",
+                              name);
         if (would_strand_elastic(f, v, &r->elastic))
                 return object(ret_why_not, "%s could not move the elastic IP: %s", name,
                               failover_elastic_trouble(&r->elastic));
@@ -116,7 +120,8 @@ bool target_find(const struct failover *f, const struct failover_view *v, node_i
                         continue;
                 /* What is said of the best one is worth more than what is said of the others. */
                 if (is_fit(f, v, &verdicts[i], has_other ? why_not : ret_why_not)) {
-                        bool is_closed = v->reach.standbys[verdicts[i].node] == REACH_FAILED;
+                        bool is_closed = v->reach.standbys[verdicts[i].node] == REACH_FAILED ||
+                                         trial_was_failed_by(v, verdicts[i].node);
 
                         if (!is_found || !is_closed)
                                 *ret = verdicts[i].node;

@@ -13,6 +13,7 @@
 /* Standbys link their files in a fraction of the time that the conversion has taken. */
 #define LINK_WAIT (5 * USEC_PER_SEC) /* and half of that time, for those that commits can spare */
 #define LINK_WAIT_NEEDED (20 * USEC_PER_SEC) /* and all of it, for the others */
+#define LATE_LOOK (200 * USEC_PER_MSEC)
 #define CHECKS_CALM (60 * USEC_PER_SEC) /* checks that the pause has turned red need their "rise" */
 
 enum { CONCLUDE_TRIES = 3 }; /* then another node gets its chance */
@@ -194,6 +195,16 @@ static void take_up(struct failover *f, const struct failover_view *v)
                       failover_member(&f->config, f->config.self));
 }
 
+static node_set find_fresh(const struct failover *f, const struct failover_view *v)
+{
+        node_set set = 0;
+
+        for (node_id node = 1; node <= (node_id)MEMBERS_MAX; node++)
+                if (rank_is_fresh(&f->config, v, node))
+                        set |= node_set_of(node);
+        return set;
+}
+
 static bool prepare(struct failover *f, const struct failover_view *v)
 {
         struct failover_upgrade *u = &f->upgrade;
@@ -211,7 +222,10 @@ static bool prepare(struct failover *f, const struct failover_view *v)
                 restart_drop(f);
                 return happen(f, v, MASTER_UPGRADE_READY, "");
         }
-        if (failover_restart_objection(f, v))
+        /* A standby that commits need, and whose reports are late, is either heard again or soon silent. */
+        if (!standbys_suffice(f, v, u->standbys & find_fresh(f, v)))
+                f->wake = instant_earlier(f->wake, instant_after(v->now, LATE_LOOK));
+        else if (failover_restart_objection(f, v))
                 upgrade_give_up(f, failover_restart_objection(f, v));
         else
                 restart_begin(f, v, false);

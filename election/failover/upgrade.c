@@ -43,7 +43,7 @@ __attribute__((format(printf, 2, 3))) static bool object(char *ret_why, const ch
 
 /* --- The order */
 
-bool failover_ignores_upgrades(const struct failover_report *r)
+static bool ignores_upgrades(const struct failover_report *r)
 {
         return r->known && r->database != FAILOVER_DATABASE_UNKNOWN && !r->facts.upgrades;
 }
@@ -53,9 +53,9 @@ static bool has_ignorant_member(const struct failover_config *c, const struct fa
                                 char *ret_why)
 {
         for (unsigned i = 0; i < c->n_members; i++)
-                if (failover_ignores_upgrades(&v->reports[c->members[i]]))
+                if (ignores_upgrades(&v->reports[c->members[i]]))
                         return object(ret_why,
-                                      "%s runs a failoverd or an agent that cannot upgrade a "
+                                      "%s runs an agent that cannot upgrade a "
                                       "database; install this version there, or remove that member",
                                       failover_member(c, c->members[i]));
         return false;

@@ -71,10 +71,12 @@ void backend_test(struct node *n);
 void backend_remember(struct node *n);
 /* Rule K1: whether all members are known to spare the lease of a kept master. */
 bool backend_all_spare_kept(const struct node *n);
+/* The members that ran version 1.2 when they were last heard, also before a restart here. */
+node_set backend_members_on_1_2(const struct node *n);
 /* Rule K2: whether no member can take over without knowing the key with this @version. */
 bool backend_is_lasting(const struct node *n, uint64_t version);
-/* Rule E9: the members that can be made bystanders. Those in @recorded are so already. */
-node_set backend_possible_bystanders(const struct node *n, node_set recorded);
+/* Rule E9: the members that can be made non-expiring. Those in @recorded are so already. */
+node_set backend_possible_non_expiring(const struct node *n, node_set recorded);
 /* Those that have long given no sign of life, neither directly nor through the store. */
 node_set backend_absent(const struct node *n, node_set recorded);
 
@@ -162,7 +164,7 @@ bool service_lease_is_of_other_boot(const struct service_node *n, const struct s
 void service_lease_renewal(const struct service_node *n, size_t service, struct store_renewal *ret);
 
 /* Rules E9 and P2: the members whose confirmations our lease does not need. */
-node_set service_bystanders(struct service_node *n, size_t service);
+node_set service_non_expiring(struct service_node *n, size_t service);
 
 /* A backend asks these three before it expires a lease. Rule K1: the master is kept. */
 bool service_pause_spares(const struct service_node *n, const char *service, uint64_t epoch);

@@ -96,3 +96,42 @@ void service_changes_look(struct service_node *n, struct node_service *s)
         else
                 check_last_master(n, s, &found.latest);
 }
+
+/* The changes after one mastership, as far as they have been read. */
+struct chain {
+        uint64_t first_epoch, epoch;
+        char master[NAME_SIZE];
+        bool is_broken;
+};
+
+/* What a new master knew counts only if it took over from the master before. */
+static void extend(const char *value, void *userdata)
+{
+        struct chain *c = userdata;
+        struct service_change change;
+
+        if (!service_change_parse(value, &change) || change.epoch <= c->first_epoch ||
+            (change.epoch == c->epoch && failover_cause_changes_master(change.cause)))
+                return; /* earlier, or written twice */
+        c->is_broken |= change.account.certainty == CERTAINTY_NONE || !change.account.from[0] ||
+                        (c->master[0] && strcmp(change.account.from, c->master) != 0);
+        c->epoch = change.epoch;
+        memcpy(c->master, change.node, sizeof(c->master));
+}
+
+bool service_changes_rule_out_loss(const struct service_node *n, const struct node_service *s,
+                                   uint64_t epoch, node_id master)
+{
+        struct chain c = { .first_epoch = epoch, .epoch = epoch };
+        char path[SERVICE_KEY_PATH_SIZE];
+
+        if (!s->config.failover.has_database || s->view.follows)
+                return true;
+        if (master != NODE_NOBODY)
+                words_print(c.master, sizeof(c.master), "%s", service_member_name(n, master));
+        service_key_path(SERVICE_KEY_HISTORY, s->config.name, path);
+        backend_visit(n->node, path, extend, &c);
+        extend(s->changes.pending, &c);
+        return !c.is_broken && c.epoch != epoch &&
+               strcmp(c.master, service_member_name(n, n->config.self)) == 0;
+}

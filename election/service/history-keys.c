@@ -10,8 +10,6 @@
 #include "election/base/charset.h"
 #include "election/base/records.h"
 
-enum { CHARACTER_BYTES_MAX = 4 };
-
 void history_directory(const char *service, char ret[static HISTORY_PATH_SIZE])
 {
         (void)snprintf(ret, HISTORY_PATH_SIZE, STORE_SYSTEM_DIRECTORY "/events/%s",
@@ -21,14 +19,13 @@ void history_directory(const char *service, char ret[static HISTORY_PATH_SIZE])
 /* One line of UTF-8 that does nothing to a terminal. */
 static void put_text(struct buffer *b, const char *text)
 {
-        size_t end = b->n + HISTORY_TEXT_SIZE - CHARACTER_BYTES_MAX, n = strlen(text);
+        size_t end = b->n + HISTORY_TEXT_SIZE - 1;
 
-        for (size_t i = 0; i < n && b->n < end;) {
-                struct character c = character_read(text + i, n - i);
-
-                character_put(b, character_is_control(c.code) ? ' ' : c.code);
-                i += c.n;
-        }
+        charset_put_text(b, text, strlen(text), CHARSET_KEEP_NONE);
+        while (b->n > end && (b->bytes[end] & 0xc0) == 0x80) /* within a character */
+                end--;
+        if (b->n > end)
+                b->n = end;
 }
 
 char *history_event_print(const struct history_event *event)

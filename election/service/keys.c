@@ -410,3 +410,24 @@ bool service_upgrade_parse(const char *value, struct upgrade_record *ret)
         *ret = r;
         return true;
 }
+
+const char *service_pause_value(enum node_order_type type)
+{
+        if (type == NODE_ORDER_KEEP_ALONE)
+                return SERVICE_PAUSE_ALONE;
+        return type == NODE_ORDER_KEEP_MASTER ? SERVICE_PAUSE_KEEPS : SERVICE_PAUSE_PLAIN;
+}
+
+static unsigned strength_of_pause(const char *value)
+{
+        if (!value)
+                return 0;
+        if (strcmp(value, SERVICE_PAUSE_ALONE) == 0)
+                return 3;
+        return strcmp(value, SERVICE_PAUSE_KEEPS) == 0 ? 2 : 1;
+}
+
+bool service_pause_includes(const char *stored, const char *wanted)
+{
+        return strength_of_pause(stored) >= strength_of_pause(wanted);
+}

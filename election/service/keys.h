@@ -22,6 +22,7 @@
  *      last-master/SERVICE     NODE                            the last one in the history, once that has been empty
  *      maintenance/NODE        1                               that member takes no service
  *      restarting/NODE         1|STAMP                         with a TTL: failoverd restarts there; STAMP asks for a respite
+ *      restarting/NODE         return                          with a TTL: its maintenance has just ended
  *
  * The MARKS are "force", "accept-loss", and in an order "from=NODE" for the master when it was given. The TEXT of a
  * restart that is asked for is "force" or empty.
@@ -44,6 +45,7 @@
 
 #include "election/base/names.h"
 #include "election/base/time.h"
+#include "election/events/events.h"
 #include "election/failover/failover.h"
 
 enum {
@@ -52,6 +54,8 @@ enum {
 };
 
 #define SERVICE_RESTART_FORCED "force"
+#define SERVICE_RESTARTING_RETURN "return"
+#define SERVICE_PAUSE_PLAIN "1"
 #define SERVICE_PAUSE_KEEPS "keep"
 #define SERVICE_PAUSE_ALONE "alone"
 
@@ -148,3 +152,8 @@ bool service_restart_parse(const char *value, struct service_restart *ret);
 bool service_sync_parse(const char *value, struct sync_record *ret);
 bool service_fencing_parse(const char *value, struct fencing_record *ret);
 bool service_upgrade_parse(const char *value, struct upgrade_record *ret);
+
+/* What an order to pause writes into paused/SERVICE. */
+const char *service_pause_value(enum node_order_type type);
+/* Whether the pause @stored, which may be NULL, promises all that @wanted does. */
+bool service_pause_includes(const char *stored, const char *wanted);

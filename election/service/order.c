@@ -159,6 +159,7 @@ void service_order_read_all(struct service_node *n)
 
                 read_order(n, s);
                 s->view.paused = pause.text != NULL;
+                s->view.pause_id = pause.version;
                 service_pause_read(n, s, pause.text);
                 service_removal_read(n, s);
                 service_bystanders_read(n, s);
@@ -211,6 +212,28 @@ static void look_at_ended_order(struct service_node *n, struct node_service *s)
                 write_end(n, s);
 }
 
+/* Whoever forces a failover has accepted a loss, and is only told. */
+struct failover_effect service_order_judge(const struct service_node *n, const struct node_service *s,
+                                           const struct failover_effect *end)
+{
+        enum outcome outcome = outcome_parse(end->text);
+        const char *detail = strstr(end->text, ": ");
+        struct failover_effect judged = *end;
+
+        if ((outcome != OUTCOME_DONE && outcome != OUTCOME_OVERTAKEN) || end->order.epoch >= s->view.epoch ||
+            service_changes_rule_out_loss(n, s, end->order.epoch, s->view.order_from))
+                return judged;
+        if (outcome == OUTCOME_DONE && end->order.type == FAILOVER_ORDER_SWITCHOVER) {
+                judged.ok = false;
+                words_print(judged.text, sizeof(judged.text), "%s: %s has become the master by a failover, and %s",
+                            outcome_name(OUTCOME_FAILED), service_member_name(n, n->config.self), OUTCOME_MAY_HAVE_LOST);
+        } else {
+                words_print(judged.text, sizeof(judged.text), "%s: %s%s%s", outcome_name(outcome),
+                            detail ? detail + 2 : "", detail ? "; " : "", OUTCOME_MAY_HAVE_LOST);
+        }
+        return judged;
+}
+
 void service_order_ended(struct service_node *n, struct node_service *s, const struct failover_effect *f)
 {
         const struct service_result result = { .epoch = f->order.epoch, .ok = f->ok, .text = f->text };
@@ -261,16 +284,25 @@ static void renew_order(struct service_node *n, struct node_service *s)
                                                   .if_version = d->order_version });
 }
 
-static void set_key(struct service_node *n, const struct node_event *event, enum service_key key,
-                    enum service_action action)
+static void delete_key(struct service_node *n, const struct node_event *event, enum service_key key)
 {
-        const char *value = event->order.type == NODE_ORDER_KEEP_MASTER  ? SERVICE_PAUSE_KEEPS
-                            : event->order.type == NODE_ORDER_KEEP_ALONE ? SERVICE_PAUSE_ALONE
-                                                                         : "1";
-
         service_key_write(n, &n->services[event->order.service], key,
-                          (struct service_write){
-                                  .action = action, .value = value, .request = event->request });
+                          (struct service_write){ .action = SERVICE_DELETE, .value = "", .request = event->request });
+}
+
+/* A pause replaces only a weaker one. The store decides that, because the copy here may be behind. */
+static void store_pause(struct service_node *n, const struct node_event *event)
+{
+        const struct node_service *s = &n->services[event->order.service];
+        struct service_value stored = system_key(n, SERVICE_KEY_PAUSED, s);
+        const char *value = service_pause_value(event->order.type);
+        struct service_write write = { .action = SERVICE_PUT, .value = value, .request = event->request };
+
+        if (stored.text && !service_pause_includes(stored.text, value))
+                write.if_version = stored.version;
+        else
+                write.if_absent = true;
+        service_key_write(n, s, SERVICE_KEY_PAUSED, write);
 }
 
 /* An order for the database of this very node; NULL if it may be begun, or why not. */
@@ -491,7 +523,7 @@ static void cancel(struct service_node *n, const struct node_event *event)
                 service_step(n, event->order.service, &(struct failover_event){ .type = FAILOVER_EVENT_CANCEL });
                 return;
         }
-        set_key(n, event, is_scheduled ? SERVICE_KEY_SCHEDULE : SERVICE_KEY_ORDER, SERVICE_DELETE);
+        delete_key(n, event, is_scheduled ? SERVICE_KEY_SCHEDULE : SERVICE_KEY_ORDER);
 }
 
 static void ordered_move(struct service_node *n, const struct node_event *event)
@@ -604,7 +636,7 @@ static void forget_master(struct service_node *n, const struct node_event *event
         if (misses_master && !system_key(n, keys[n_keys - 1], s).text)
                 answer(n, event, NULL); /* only the pledge has changed */
         else
-                set_key(n, event, keys[n_keys - 1], SERVICE_DELETE); /* the answer waits for the last one */
+                delete_key(n, event, keys[n_keys - 1]); /* the answer waits for the last one */
 }
 
 void service_order_take(struct service_node *n, const struct node_event *event)
@@ -634,11 +666,10 @@ void service_order_take(struct service_node *n, const struct node_event *event)
         case NODE_ORDER_PAUSE:
         case NODE_ORDER_KEEP_MASTER:
         case NODE_ORDER_KEEP_ALONE:
-                set_key(n, event, SERVICE_KEY_PAUSED, SERVICE_PUT);
+                store_pause(n, event);
                 break;
         case NODE_ORDER_RESUME:
-                set_key(n, event, n->services[event->order.service].removal.is_removed ? SERVICE_KEY_REMOVED : SERVICE_KEY_PAUSED,
-                        SERVICE_DELETE);
+                delete_key(n, event, n->services[event->order.service].removal.is_removed ? SERVICE_KEY_REMOVED : SERVICE_KEY_PAUSED);
                 break;
         case NODE_ORDER_REMOVE:
                 service_removal_begin(n, event);
@@ -647,7 +678,7 @@ void service_order_take(struct service_node *n, const struct node_event *event)
                 forget_master(n, event);
                 break;
         case NODE_ORDER_PROMOTE:
-                set_key(n, event, SERVICE_KEY_FOLLOWS, SERVICE_DELETE);
+                delete_key(n, event, SERVICE_KEY_FOLLOWS);
                 break;
         case NODE_ORDER_BOOTSTRAP:
         case NODE_ORDER_CLONE:

@@ -57,10 +57,9 @@ const char *service_pause_objection(const struct service_node *n, const struct n
         if (!l || l->state != STORE_LEASE_HELD)
                 return "the service has no master to keep";
         if (!backend_all_spare_kept(n->node))
-                return "a member runs an earlier version, or has never been heard by this "
-                       "node: it might replace the master";
+                return "a member has never been heard by this node: it might replace the master";
         if (order->type == NODE_ORDER_KEEP_ALONE && !s->view.reports[l->holder].can_leave)
-                return "the master runs an earlier version, or has not reported to this node";
+                return "the master has not reported to this node";
         return NULL;
 }
 

@@ -41,26 +41,28 @@ static enum reach_result result_at_master(const struct service_node *n,
         return r->ways[way].counts ? RESULT_ASKED : RESULT_NONE;
 }
 
-static node_set finders_of(const struct service_node *n, const struct node_service *s, unsigned way)
+node_set service_reach_members_with(const struct service_node *n, const struct node_service *s,
+                                    unsigned way, enum reach_result result)
 {
-        node_set finders = 0;
+        node_set members = 0;
 
         for (unsigned id = 1; id <= MEMBERS_MAX; id++) {
-                const struct reach_results *r = results_of(n, s, (node_id)id);
+                const struct reach_results *r = &s->reach.members[id];
 
-                if (r && is_current(n, s, r) && r->ways[way].result == RESULT_REACHED)
-                        finders |= node_set_of((node_id)id);
+                if (r->ways[way].result == result && is_current(n, s, r) &&
+                    results_of(n, s, (node_id)id))
+                        members |= node_set_of((node_id)id);
         }
-        return finders;
+        return members;
 }
 
-node_id service_reach_finder(const struct service_node *n, const struct node_service *s,
-                             unsigned way)
+static node_id first_with(const struct service_node *n, const struct node_service *s, unsigned way,
+                          enum reach_result result)
 {
-        node_set finders = finders_of(n, s, way);
+        node_set members = service_reach_members_with(n, s, way, result);
 
         for (unsigned id = 1; id <= MEMBERS_MAX; id++)
-                if (node_set_has(finders, (node_id)id))
+                if (node_set_has(members, (node_id)id))
                         return (node_id)id;
         return NODE_NOBODY;
 }
@@ -77,8 +79,8 @@ bool service_reach_any_standby(const struct reach_results *results)
 static struct finding judge_way(const struct service_node *n, const struct node_service *s,
                                 unsigned way)
 {
-        node_id finder = service_reach_finder(n, s, way), failed = NODE_NOBODY;
-        node_id disputing = NODE_NOBODY;
+        node_id finder = first_with(n, s, way, RESULT_REACHED), failed = NODE_NOBODY;
+        node_id disputing = NODE_NOBODY, lapsed = first_with(n, s, way, RESULT_LAPSED);
         bool is_awaited = false, may_succeed = false;
 
         for (unsigned id = 1; id <= MEMBERS_MAX; id++) {
@@ -94,12 +96,17 @@ static struct finding judge_way(const struct service_node *n, const struct node_
                 is_awaited |= result == RESULT_ASKED || result == RESULT_FAILING;
                 if (result == RESULT_FAILED)
                         failed = (node_id)id;
-                if (result == RESULT_FAILED && service_reach_any_standby(r))
+                if ((result == RESULT_FAILED || result == RESULT_LAPSED) &&
+                    service_reach_any_standby(r))
                         disputing = (node_id)id;
         }
+        if (first_with(n, s, way, RESULT_USED) != NODE_NOBODY)
+                return (struct finding){ REACH_PASSED, finder ? finder : s->view.holder };
         if (finder != NODE_NOBODY)
                 return disputing != NODE_NOBODY ? (struct finding){ REACH_DISPUTED, disputing }
                                                 : (struct finding){ REACH_PASSED, finder };
+        if (lapsed != NODE_NOBODY && !is_awaited)
+                return (struct finding){ REACH_UNKNOWN, lapsed };
         if (failed != NODE_NOBODY && !is_awaited && !may_succeed)
                 return (struct finding){ REACH_FAILED, failed };
         return (struct finding){ .verdict = is_awaited || failed != NODE_NOBODY ? REACH_PENDING
@@ -110,45 +117,105 @@ static void describe(const struct service_node *n, const struct node_service *s,
                      struct finding found, unsigned way, char ret[static REACH_TEXT_SIZE])
 {
         const struct node_doors *doors = &s->config.doors;
+        const char *master = service_member_name(n, s->view.holder);
+        struct endpoint at = { s->reach.members[found.tester].foreign, doors->port };
         char where[ADDRESS_SIZE];
 
+        if (way >= REACH_WAY_ADDRESS && way != REACH_WAY_FOREIGN)
+                at.address = doors->addresses[way - REACH_WAY_ADDRESS];
         if (way == REACH_WAY_MASTER)
                 words_print(where, sizeof(where), "port %u", doors->port);
         else
-                endpoint_print(&(struct endpoint){ doors->addresses[way - REACH_WAY_ADDRESS],
-                                                   doors->port },
-                               where, sizeof(where));
-        words_print(ret, REACH_TEXT_SIZE, "%s %s %s at %s", service_member_name(n, found.tester),
-                    found.verdict == REACH_PASSED ? "reaches" : "cannot reach",
+                endpoint_print(&at, where, sizeof(where));
+        if (found.tester == s->view.holder)
+                words_print(ret, REACH_TEXT_SIZE, "a client has reached %s at %s", master, where);
+        else
+                words_print(ret, REACH_TEXT_SIZE, "%s %s %s at %s",
+                            service_member_name(n, found.tester),
+                            found.verdict == REACH_PASSED ? "reaches" : "cannot reach", master,
+                            where);
+}
+
+/* For a way without a verdict. A member that can test at all has got through somewhere, or failed here. */
+static enum reach_gap gap_on(const struct service_node *n, const struct node_service *s,
+                             unsigned way)
+{
+        enum reach_gap gap = REACH_GAP_NONE;
+
+        for (unsigned id = 1; id <= MEMBERS_MAX; id++) {
+                const struct reach_results *r = results_of(n, s, (node_id)id);
+
+                if (!r || id == s->view.holder || r->ways[way].result == RESULT_NONE)
+                        continue;
+                if (r->ways[way].counts)
+                        return REACH_GAP_PUT_OFF;
+                if (r->ways[way].result == RESULT_FAILED || r->ways[REACH_WAY_MASTER].counts)
+                        gap = REACH_GAP_NO_CLIENT;
+        }
+        return gap;
+}
+
+/* The master's own address says nothing about the service's. One of those that is reached does. */
+static void find_gap(const struct service_node *n, const struct node_service *s,
+                     struct reach_verdicts *ret)
+{
+        const struct node_doors *doors = &s->config.doors;
+        struct endpoint closed = { .port = doors->port };
+        bool is_any_judged = false;
+        char where[ADDRESS_SIZE];
+
+        for (unsigned i = doors->n_addresses; i-- > 0;) {
+                bool is_judged = judge_way(n, s, REACH_WAY_ADDRESS + i).verdict != REACH_UNTESTED;
+                enum reach_gap gap = is_judged ? REACH_GAP_NONE
+                                               : gap_on(n, s, REACH_WAY_ADDRESS + i);
+
+                is_any_judged |= is_judged;
+                if (gap == REACH_GAP_PUT_OFF)
+                        ret->gap = gap;
+                else if (gap == REACH_GAP_NO_CLIENT && i < doors->n_addresses - doors->n_elastic)
+                        closed.address = doors->addresses[i];
+        }
+        if (is_any_judged || ret->gap != REACH_GAP_NONE || closed.address.family == AF_UNSPEC)
+                return;
+        ret->gap = REACH_GAP_NO_CLIENT;
+        ret->finders = 0;
+        endpoint_print(&closed, where, sizeof(where));
+        words_print(ret->text, sizeof(ret->text), "no member and no client has reached %s at %s",
                     service_member_name(n, s->view.holder), where);
 }
 
-/* The worst of the service's addresses decides. The master's own does if none of them is tested. */
+/* The worst of the service's addresses decides. The master's own does if they say too little. */
 static void judge_master(const struct service_node *n, const struct node_service *s,
                          struct reach_verdicts *ret)
 {
-        static const unsigned weights[] = { [REACH_UNTESTED] = 0,
-                                            [REACH_PASSED] = 1,
-                                            [REACH_DISPUTED] = 2,
-                                            [REACH_PENDING] = 3,
-                                            [REACH_FAILED] = 4 };
+        static const unsigned weights[] = {
+                [REACH_UNTESTED] = 0, [REACH_PASSED] = 1,  [REACH_DISPUTED] = 2,
+                [REACH_UNKNOWN] = 3,  [REACH_PENDING] = 4, [REACH_FAILED] = 5
+        };
         struct finding worst = { .verdict = REACH_UNTESTED };
-        unsigned worst_way = REACH_WAY_MASTER;
+        struct finding own = judge_way(n, s, REACH_WAY_MASTER);
+        unsigned worst_way = REACH_WAY_MASTER, n_addresses = s->config.doors.n_addresses;
 
-        for (unsigned i = 0; i < s->config.doors.n_addresses; i++) {
-                struct finding found = judge_way(n, s, REACH_WAY_ADDRESS + i);
+        for (unsigned i = 0; i <= n_addresses; i++) {
+                unsigned way = i < n_addresses ? REACH_WAY_ADDRESS + i : REACH_WAY_FOREIGN;
+                struct finding found = judge_way(n, s, way);
 
                 if (weights[found.verdict] > weights[worst.verdict]) {
                         worst = found;
-                        worst_way = REACH_WAY_ADDRESS + i;
+                        worst_way = way;
                 }
         }
-        if (worst.verdict == REACH_UNTESTED)
-                worst = judge_way(n, s, REACH_WAY_MASTER);
+        if (worst.verdict == REACH_UNTESTED ||
+            (worst.verdict == REACH_UNKNOWN && own.verdict == REACH_FAILED)) {
+                worst = own;
+                worst_way = REACH_WAY_MASTER;
+        }
         ret->master = worst.verdict;
-        ret->finders = finders_of(n, s, worst_way);
+        ret->finders = service_reach_members_with(n, s, worst_way, RESULT_REACHED);
         if (worst.tester != NODE_NOBODY)
                 describe(n, s, worst, worst_way, ret->text);
+        if (worst.verdict == REACH_PASSED || worst.verdict == REACH_UNTESTED)
+                find_gap(n, s, ret);
 }
 
 /* Whether a failure of that member at the standby counts, or is about to. */
@@ -186,7 +253,7 @@ static bool may_be_reached(const struct service_node *n, const struct node_servi
 static struct finding judge_standby(const struct service_node *n, const struct node_service *s,
                                     node_id standby)
 {
-        node_id finder = service_reach_finder(n, s, standby);
+        node_id finder = first_with(n, s, standby, RESULT_REACHED);
         struct finding found = { finder != NODE_NOBODY ? REACH_PASSED : REACH_UNTESTED, finder };
 
         for (unsigned id = 1; id <= MEMBERS_MAX; id++) {
@@ -224,7 +291,7 @@ void service_reach_judge(const struct service_node *n, struct node_service *s)
                 now.testers[c->members[i]] = found.tester;
         }
         if (now.epoch != old->epoch || now.question != old->question || now.master != old->master ||
-            memcmp(now.standbys, old->standbys, sizeof(now.standbys)) != 0)
+            now.gap != old->gap || memcmp(now.standbys, old->standbys, sizeof(now.standbys)) != 0)
                 s->looked_at = false;
         if ((now.standbys[n->config.self] == REACH_FAILED) !=
             (old->standbys[n->config.self] == REACH_FAILED))

@@ -62,17 +62,37 @@ void service_reach_repeat(struct service_node *n)
                         service_reach_tell(n, s);
 }
 
-/* REACH_WAYS if the service has no such address here. */
-static unsigned get_address_way(struct reader *r, const struct node_doors *doors)
+static unsigned way_of(const struct node_doors *doors, const struct address *address)
+{
+        for (unsigned i = 0; i < doors->n_addresses; i++)
+                if (address_equal(address, &doors->addresses[i]))
+                        return REACH_WAY_ADDRESS + i;
+        return REACH_WAY_FOREIGN;
+}
+
+/*
+ * An address that our files lack may be the right one, so the worst of those is kept. One that has
+ * lapsed is rather being removed from all files.
+ */
+static void get_address_test(struct reader *r, const struct node_doors *doors,
+                             struct reach_test test, struct reach_results *ret)
 {
         size_t size;
         const uint8_t *bytes = reader_get_blob(r, &size);
+        struct address address = { .family = size == sizeof(address.v4) ? AF_INET : AF_INET6 };
+        unsigned way;
 
-        for (unsigned i = 0; !r->failed && i < doors->n_addresses; i++)
-                if (size == address_size(&doors->addresses[i]) &&
-                    memcmp(bytes, &doors->addresses[i].v6, size) == 0)
-                        return REACH_WAY_ADDRESS + i;
-        return REACH_WAYS;
+        if (r->failed || size != address_size(&address) || test.result >= REACH_RESULTS)
+                return;
+        memcpy(&address.v6, bytes, size);
+        way = way_of(doors, &address);
+        if (way == REACH_WAY_FOREIGN) {
+                if (!test.counts || test.result == RESULT_LAPSED ||
+                    reach_is_failure(ret->ways[way].result))
+                        return;
+                ret->foreign = address;
+        }
+        ret->ways[way] = test;
 }
 
 /* Later versions may have more ways and results. */
@@ -82,26 +102,14 @@ static void get_results(struct reader *r, const struct node_doors *doors, struct
         ret->question = reader_get_u64(r);
         for (unsigned left = reader_get_u8(r); left > 0 && !r->failed; left--) {
                 unsigned way = reader_get_u8(r);
-                uint8_t result = reader_get_u8(r);
-                bool counts = reader_get_u8(r);
+                struct reach_test test = { .result = reader_get_u8(r) };
 
+                test.counts = reader_get_u8(r);
                 if (way == WAY_WITH_ADDRESS)
-                        way = get_address_way(r, doors);
-                else if (way >= REACH_WAY_ADDRESS)
-                        way = REACH_WAYS;
-                if (way < REACH_WAYS && result < REACH_RESULTS)
-                        ret->ways[way] = (struct reach_test){ result, counts };
+                        get_address_test(r, doors, test, ret);
+                else if (way < REACH_WAY_ADDRESS && test.result < REACH_RESULTS)
+                        ret->ways[way] = test;
         }
-}
-
-/* Another member's trouble is judged by our results too, so they should be recent. */
-static bool begins_to_fail(const struct reach_results *before, const struct reach_results *now)
-{
-        for (unsigned way = 0; way < REACH_WAYS; way++)
-                if (before->ways[way].result == RESULT_REACHED &&
-                    now->ways[way].result == RESULT_FAILING)
-                        return true;
-        return false;
 }
 
 void service_reach_told(struct service_node *n, node_id from, struct reader *r)
@@ -119,8 +127,7 @@ void service_reach_told(struct service_node *n, node_id from, struct reader *r)
         get_results(r, &s->config.doors, &results);
         if (r->failed)
                 return;
-        if (s->reach.awaited == 0 && begins_to_fail(&s->reach.members[from], &results))
-                s->reach.is_due = true;
         s->reach.members[from] = results;
+        service_reach_noted(n, s, from);
         s->reach.look_at = n->now;
 }

@@ -48,6 +48,40 @@ static usec_t excluding_delay(const struct service_node *n, const struct node_se
                        : 0;
 }
 
+static bool does_planned_work(const struct failover_report *r)
+{
+        return r->conditions & (CONDITION_RESTART | CONDITION_SWITCHOVER | CONDITION_UPGRADE) ||
+               (r->state == FAILOVER_SWITCHING && r->yielded == FAILOVER_CAUSE_NONE);
+}
+
+/* Work on the database here or on its master, by failoverd or in a pause by hand. */
+static bool is_worked_on(const struct service_node *n, const struct node_service *database)
+{
+        const struct failover_view *v = &database->view;
+        const struct failover_report *own = &v->reports[n->config.self];
+        const struct failover_report *master = service_recent_report(n, database, v->holder);
+
+        return v->paused || upgrade_is_under_way(&v->upgrade) || does_planned_work(own) ||
+               (own->facts.outdated && database->config.failover.options.upgrade_restart) ||
+               (master && does_planned_work(master)) ||
+               (database->failover &&
+                failover_ordered_work(database->failover, v) != FAILOVER_STEP_NONE);
+}
+
+/* A move that planned work causes is no failover. A standby may take max_lag to catch up after that work. */
+static void look_for_plan(struct service_node *n, struct node_service *s, bool is_red)
+{
+        const struct node_service *database = &n->services[s->config.reads.service];
+        enum failover_database_state state = database->status.state;
+
+        if (is_worked_on(n, database))
+                s->readers.planned_until = instant_after(n->now, s->config.reads.max_lag);
+        s->view.is_red_by_plan = is_red && !instant_reached(s->readers.planned_until, n->now) &&
+                                 state != FAILOVER_DATABASE_CRASHED &&
+                                 state != FAILOVER_DATABASE_HUNG &&
+                                 s->findings.as_master.color != FAILOVER_RED;
+}
+
 void service_readers_look(struct service_node *n, struct node_service *s)
 {
         struct failover_checks found = { .color = FAILOVER_GREEN };
@@ -67,6 +101,7 @@ void service_readers_look(struct service_node *n, struct node_service *s)
         s->status.facts.delay = fitness == READERS_UNFIT ? excluding_delay(n, s) : 0;
         if (s->status.facts.delay > 0)
                 found = (struct failover_checks){ .color = FAILOVER_UNCHECKED };
+        look_for_plan(n, s, found.color == FAILOVER_RED);
         if (found.color == s->readers.checks.color &&
             strcmp(found.problem, s->readers.checks.problem) == 0 &&
             priority == s->config.failover.options.priority)

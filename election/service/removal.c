@@ -40,7 +40,7 @@ static const char *objection_to_removal(const struct service_node *n, struct nod
                         continue;
                 words_print(
                         s->objection, sizeof(s->objection),
-                        "%s runs an earlier version or has not reported, so it might take over; upgrade, start or remove that member",
+                        "%s has not reported, so it might take over; start or remove that member",
                         service_member_name(n, c->members[i]));
                 return s->objection;
         }
@@ -179,12 +179,17 @@ static bool guards_last_master(const struct service_node *n, const struct node_s
 }
 
 /* Such a record belongs to the return of the service. */
-static bool is_nominated(const struct service_node *n, const struct node_service *s)
+static bool is_nomination(const struct service_node *n, const struct node_service *s,
+                          enum service_key key)
 {
-        struct sync_record r;
+        const char *text = service_key_get(n, key, s->config.name).text;
+        struct fencing_record fencing;
+        struct sync_record sync;
 
-        return service_sync_parse(service_key_get(n, SERVICE_KEY_SYNC, s->config.name).text, &r) &&
-               sync_is_nomination(&r);
+        if (key == SERVICE_KEY_FENCING)
+                return service_fencing_parse(text, &fencing) && fencing.epoch == 0;
+        return key == SERVICE_KEY_SYNC && service_sync_parse(text, &sync) &&
+               sync_is_nomination(&sync);
 }
 
 /* The lease then expires, and a service of the same name starts without these. */
@@ -199,7 +204,7 @@ static void delete_keys(struct service_node *n, struct node_service *s)
         for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
                 uint64_t version = service_key_get(n, keys[i], s->config.name).version;
 
-                if (keys[i] == SERVICE_KEY_SYNC && is_nominated(n, s))
+                if (is_nomination(n, s, keys[i]))
                         continue;
                 if (version != 0 && !guards_last_master(n, s, keys[i]))
                         service_key_write(n, s, keys[i],

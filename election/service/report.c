@@ -4,10 +4,7 @@
  */
 #include "election/service/service-internal.h"
 
-enum {
-        CONDITIONS_KNOWN = 2 * CONDITION_LAST - 1,
-        CONDITIONS_NOT_SENT = CONDITIONS_KNOWN + 1,
-};
+enum { CONDITIONS_KNOWN = 2 * CONDITION_LAST - 1 };
 
 /* The numbers are a format. The others are the tags of facts, in election/base/status/facts.c. */
 enum extension {
@@ -23,7 +20,7 @@ enum extension {
         EXTENSION_VIPS_DIGEST = 11,
         EXTENSION_SYNC_ID = 13,
         EXTENSION_PROOF = 16, /* once for each */
-        EXTENSION_SUSPENDED = 24, /* earlier versions see a master that is not writable */
+        EXTENSION_SUSPENDED = 24,
         EXTENSION_KEPT = 31,
         EXTENSION_CAN_FOLLOW = 32,
         EXTENSION_CAN_LEAVE = 48,
@@ -213,10 +210,10 @@ static void put_number(struct buffer *b, uint8_t tag, uint64_t number)
                 put_any_number(b, tag, number);
 }
 
-/* Without this extension the reader goes by the texts, so an empty set may have to be sent. */
+/* Without this extension, 1.2 guesses the conditions from the texts. */
 static void put_conditions(struct buffer *b, const struct failover_report *r)
 {
-        if (r->conditions != 0 || conditions_from_texts(r->reason, r->checks.problem) != 0)
+        if (r->conditions != 0 || r->reason[0] || r->checks.problem[0])
                 put_any_number(b, EXTENSION_CONDITIONS, r->conditions);
 }
 
@@ -473,8 +470,5 @@ void service_report_get(struct reader *r, struct failover_report *ret)
         ret->upstream = reader_get_u8(r);
         ret->priority = reader_get_u32(r);
         reader_get_string(r, ret->reason, sizeof(ret->reason));
-        ret->conditions = CONDITIONS_NOT_SENT;
         get_tail(r, ret);
-        if (ret->conditions == CONDITIONS_NOT_SENT)
-                ret->conditions = conditions_from_texts(ret->reason, ret->checks.problem);
 }

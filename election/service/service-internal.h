@@ -113,7 +113,7 @@ struct node_removal {
 };
 
 /* The key bystanders/SERVICE. */
-struct node_bystanders {
+struct node_non_expiring {
         uint64_t version; /* 0: there is none */
         node_set members;
         uint64_t epoch_own; /* that it names, if this process wrote it and relies on it; else 0 */
@@ -150,7 +150,7 @@ struct node_service {
         struct node_pause pause;
         struct node_respite respite;
         struct node_removal removal;
-        struct node_bystanders bystanders;
+        struct node_non_expiring non_expiring;
         struct node_pledge pledge;
         struct service_statement
                 answered; /* the newest renewal: the master sorts statements by those */
@@ -160,6 +160,7 @@ struct node_service {
         struct instant status_at; /* it came */
         struct failover_findings findings;
         struct instant sync_order_at; /* the database is told again then, unless it has answered */
+        struct instant stall_asked_at; /* NEVER: no standby is suspected */
         struct node_deferred deferred;
         struct node_changes changes;
         struct instant stale_retry_at; /* this node asks again then to be taken off that list */
@@ -170,6 +171,8 @@ struct node_service {
         } deposed;
         struct {
                 struct readers lag;
+                struct instant
+                        planned_until; /* trouble that begins before then comes from planned work */
                 struct failover_checks checks; /* FAILOVER_UNCHECKED in other services */
         } readers;
         bool has_campaigned; /* since the last grant to anybody */
@@ -299,8 +302,8 @@ struct instant service_lease_deadline(const struct service_node *n);
 bool service_lease_position(const struct service_node *n, const struct store_lease *l,
                             struct failover_position *ret);
 
-/* bystanders.c */
-/* Whether we are a bystander, and have seen no renewal for a TTL. The master may still be serving. */
+/* non-expiring.c */
+/* Whether we are a non-expiring member, and have seen no renewal for a TTL. The master may still be serving. */
 node_set service_bystanders_recorded(const struct service_node *n, const struct node_service *s);
 bool service_bystanders_miss_master(const struct service_node *n, const struct node_service *s,
                                     struct instant now);
@@ -407,6 +410,8 @@ void service_sync_write(struct service_node *n, const struct node_service *s,
 void service_sync_read(struct service_node *n, size_t service); /* into the view */
 /* Tells the database what the record says, until it has answered. */
 void service_sync_order(struct service_node *n, size_t service);
+/* Has the agent measure the stall of commits, for as long as a standby is suspected. */
+void service_sync_ask_for_stall(struct service_node *n, size_t service);
 
 /* upgrade.c */
 /* @request is that of the order that waits for the write, or 0. */
@@ -415,8 +420,6 @@ void service_upgrade_write(struct service_node *n, const struct node_service *s,
 void service_upgrade_read(struct service_node *n, size_t service); /* into the view */
 /* Why no upgrade can be ordered, or why one keeps another order from being given; or NULL. */
 const char *service_upgrade_objection(struct service_node *n, const struct node_order *order);
-/* Rule U9: whether member @id could make the old version the master, if it had a quorum. */
-bool service_upgrade_keeps_out(const struct node_service *s, node_id id);
 
 /* fencing.c */
 void service_fencing_write(struct service_node *n, const struct node_service *s,
@@ -436,6 +439,10 @@ void service_order_read_all(struct service_node *n);
 void service_order_look(struct service_node *n, size_t service);
 void service_order_restarted(struct service_node *n, struct node_service *s,
                              const struct failover_effect *f);
+/* The core knows where an order has left the service. This adds what the history says about loss on the way. */
+struct failover_effect service_order_judge(const struct service_node *n,
+                                           const struct node_service *s,
+                                           const struct failover_effect *end);
 /* What became of the order that stands in the view. */
 void service_order_ended(struct service_node *n, struct node_service *s,
                          const struct failover_effect *f);
@@ -445,6 +452,9 @@ void service_order_follows(struct service_node *n, const struct node_service *s,
 void service_changes_add(struct service_node *n, struct node_service *s,
                          const struct failover_effect *f);
 void service_changes_look(struct service_node *n, struct node_service *s);
+/* Whether the history proves that this master has all commits since the mastership @epoch. @master had that, or is nobody. */
+bool service_changes_rule_out_loss(const struct service_node *n, const struct node_service *s,
+                                   uint64_t epoch, node_id master);
 
 /* deposed.c */
 void service_deposed_read(const struct service_node *n, struct node_service *s);

@@ -49,6 +49,7 @@ void service_refresh(struct service_node *n, size_t service)
         v->is_of_other_boot = service_lease_is_of_other_boot(n, l);
         v->valid_until = s->holder.valid_until;
         v->demote_at = s->holder.demote_at;
+        v->renewal_age = instant_until(instant_after(n->now, s->config.chain.holder_valid), v->valid_until);
         v->tenure = (struct failover_tenure){
                 .epoch = s->holder.epoch,
                 .resumes = s->holder.resumes,
@@ -62,6 +63,7 @@ void service_refresh(struct service_node *n, size_t service)
         v->is_store_doubted = backend_is_doubted(n->node);
         v->has_addresses = s->addresses;
         v->sync_answer = s->status.sync;
+        v->members_on_1_2 = backend_members_on_1_2(n->node);
         v->waives_sync = service_pause_waives_sync(s);
         v->is_fenced_first = service_fencing_comes_second(n, s);
         v->has_address_problem = s->address_problem[0] != '\0';
@@ -221,6 +223,14 @@ static void note_restarted(struct service_node *n, size_t service, const struct 
                  f->text);
 }
 
+static void end_order(struct service_node *n, size_t service, const struct failover_effect *f)
+{
+        const struct failover_effect judged = service_order_judge(n, &n->services[service], f);
+
+        service_order_ended(n, &n->services[service], &judged);
+        note_text(n, service, &judged);
+}
+
 /* Returns whether the others should hear of it. */
 static bool carry_out(struct service_node *n, size_t service, const struct failover_effect *f)
 {
@@ -266,8 +276,7 @@ static bool carry_out(struct service_node *n, size_t service, const struct failo
                 note_text(n, service, f);
                 return false;
         case FAILOVER_END_ORDER:
-                service_order_ended(n, s, f);
-                note_text(n, service, f);
+                end_order(n, service, f);
                 return false;
         case FAILOVER_RESTARTED:
                 note_restarted(n, service, f);
@@ -365,6 +374,7 @@ void service_look(struct service_node *n)
                         service_deposed_look(n, s);
                         service_order_look(n, i);
                         look(n, i);
+                        service_sync_ask_for_stall(n, i);
                         service_changes_look(n, s);
                 }
                 service_reach_look(n, i);
@@ -390,19 +400,38 @@ void service_report_early(struct service_node *n, size_t service, usec_t slack)
         s->report_at = instant_after(s->report_at, slack);
 }
 
-/* Such a version reports before it asks for the lease. */
-static bool would_promote(const struct service_node *n, const struct node_service *s, node_id id)
+/*
+ * Whether member @id runs version 1.1, which knows no major upgrades (rule U9). From 1.2 on, each report on a
+ * database with a port tells of the tests from outside. A custom agent may have no port, so it proves nothing.
+ * Such a member reports before it asks for the lease.
+ */
+static bool is_too_old(const struct service_node *n, const struct node_service *s, node_id id)
 {
+        const struct failover_config *c = &s->config.failover;
         const struct failover_report *r = &s->view.reports[id];
 
-        return s->view.follows && r->known && !r->can_follow &&
+        return c->options.tests_reach && (c->watches_progress || c->is_replaceable) && r->known &&
+               position_is_known(&r->position) && !r->reach.is_tested && !r->facts.upgrades &&
                !instant_reached(instant_after(r->heard, 2 * s->config.ttl), n->now);
+}
+
+static void refuse_as_too_old(struct service_node *n, size_t service, node_id id, bool is_news)
+{
+        struct failover_report *r = &n->services[service].view.reports[id];
+
+        r->healthy = false;
+        words_print(r->reason, sizeof(r->reason),
+                    "%s runs a failoverd older than 1.2, and is refused; upgrade all members to 1.2 first",
+                    service_member_name(n, id));
+        if (is_news)
+                backend_note(n->node, &(struct node_note){ .type = NODE_NOTE_FAILOVER, .service = service },
+                             r->reason);
 }
 
 bool service_keeps_out(const struct service_node *n, node_id id)
 {
         for (size_t i = 0; i < n->config.n_services; i++)
-                if (would_promote(n, &n->services[i], id) || service_upgrade_keeps_out(&n->services[i], id))
+                if (is_too_old(n, &n->services[i], id))
                         return true;
         return false;
 }
@@ -411,16 +440,14 @@ void service_reported(struct service_node *n, node_id from, size_t service,
                       const struct failover_report *report)
 {
         struct node_service *s = &n->services[service];
+        bool was_too_old = is_too_old(n, s, from);
 
         s->view.reports[from] = *report;
         s->view.reports[from].heard = n->now;
         s->view.reports[from].heard_wall = n->wall;
         s->view.reports[from].conditions |= service_maintenance_of(n, from);
-        if (would_promote(n, s, from)) {
-                s->view.reports[from].healthy = false;
-                words_print(s->view.reports[from].reason, FAILOVER_REASON_SIZE, "%s",
-                            "its version of failoverd would promote the standby cluster, so it is kept out; upgrade it");
-        }
+        if (is_too_old(n, s, from))
+                refuse_as_too_old(n, service, from, !was_too_old);
         service_note_claim(s, from, report);
         s->looked_at = false;
         service_refresh(n, service);
@@ -608,6 +635,9 @@ void service_take(struct service_node *n, const struct node_event *event)
                 s->findings = *event->findings;
                 s->looked_at = false;
                 send_report(n, event->service);
+                break;
+        case NODE_CLIENTS_ARRIVED:
+                service_reach_used(n, event->service, &event->arrivals);
                 break;
         case NODE_HANDS_ACK:
                 if (event->epoch != s->holder.epoch)

@@ -60,6 +60,7 @@ struct node_service_view {
         uint64_t epoch;
         enum failover_lease_state lease;
         node_id holder;
+        node_id reserved_for; /* of a free lease */
         bool follows; /* the service is a standby cluster */
         bool deposed; /* by the promotion of a standby cluster */
         node_set stale; /* nodes that must be cloned since it became one */
@@ -74,7 +75,9 @@ struct node_service_view {
         node_id last_master; /* of a removed service */
         node_id informant; /* knows of a change of master that this member cannot read; or NODE_NOBODY */
         node_id successor; /* the informant, if it has been master itself; or NODE_NOBODY */
-        bool is_master_unknown; /* for that reason, or a bystander cannot judge an overdue lease (E9) */
+        bool is_master_unknown; /* for that reason, or a non-expiring member cannot judge an overdue lease (E9) */
+        bool is_position_stale; /* the master may have written on, unknown to this member */
+        node_set awaited_upgrades; /* replication becomes synchronous once these members run 2.0 */
         bool addresses; /* in place here, and reached by clients */
         bool has_diverged; /* the database here, so it must serve no reader */
         uint64_t unapplied; /* what it has received, but not yet replayed */
@@ -142,7 +145,7 @@ void service_history_look(struct service_node *n);
 /* When the next step is due if nothing happens. */
 struct instant service_deadline(const struct service_node *n);
 
-/* An order other than NODE_ORDER_SECEDE, NODE_CHECKED, NODE_KNOCKED, or one of NODE_HANDS_*. */
+/* An order other than NODE_ORDER_SECEDE, NODE_CHECKED, NODE_KNOCKED, NODE_CLIENTS_ARRIVED, or one of NODE_HANDS_*. */
 void service_take(struct service_node *n, const struct node_event *event);
 /* Takes over what may change while a service is held: no times, which leases depend on. */
 void service_configure(struct service_node *n, const struct node_service_config *services);

@@ -81,6 +81,31 @@ void service_sync_read(struct service_node *n, size_t service)
                 tell_span(n, service, &before);
 }
 
+static void send_order(struct service_node *n, size_t service, bool measures_stall)
+{
+        const struct node_service *s = &n->services[service];
+        struct node_effect e = { .type = NODE_SYNC,
+                                 .service = service,
+                                 .epoch = s->view.epoch,
+                                 .sync = sync_order_for(&s->view.sync, n->config.self) };
+
+        e.sync.measures_stall = measures_stall;
+        backend_effect(n->node, &e);
+}
+
+void service_sync_ask_for_stall(struct service_node *n, size_t service)
+{
+        struct node_service *s = &n->services[service];
+
+        if (!failover_suspects_standby(s->failover)) {
+                s->stall_asked_at = INSTANT_NEVER;
+        } else if (s->stall_asked_at.usec == INSTANT_NEVER.usec ||
+                   instant_reached(instant_after(s->stall_asked_at, ORDER_RETRY), n->now)) {
+                s->stall_asked_at = n->now;
+                send_order(n, service, true);
+        }
+}
+
 void service_sync_order(struct service_node *n, size_t service)
 {
         struct node_service *s = &n->services[service];
@@ -89,9 +114,5 @@ void service_sync_order(struct service_node *n, size_t service)
             !instant_reached(s->sync_order_at, n->now))
                 return;
         s->sync_order_at = instant_after(n->now, ORDER_RETRY);
-        backend_effect(n->node, &(struct node_effect){
-                                        .type = NODE_SYNC,
-                                        .service = service,
-                                        .epoch = s->view.epoch,
-                                        .sync = sync_order_for(&s->view.sync, n->config.self) });
+        send_order(n, service, false);
 }

@@ -109,9 +109,3 @@ const char *service_upgrade_objection(struct service_node *n, const struct node_
                                : NULL;
         }
 }
-
-bool service_upgrade_keeps_out(const struct node_service *s, node_id id)
-{
-        return (upgrade_is_open(&s->view.upgrade) || s->is_position_outdated) &&
-               failover_ignores_upgrades(&s->view.reports[id]);
-}

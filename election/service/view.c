@@ -22,6 +22,30 @@ static node_id find_informant(const struct service_node *n, const struct node_se
         return is_news ? s->claim.node : NODE_NOBODY;
 }
 
+/*
+ * Whether the master's last report may be far from the end of its log. The last word of a dead
+ * master stays good, but only the store shows that it has stopped renewing its lease.
+ */
+static bool is_position_stale(const struct service_node *n, const struct node_service *s,
+                              const struct node_service_view *v, struct instant now)
+{
+        const struct failover_report *r = &s->view.reports[v->holder];
+        bool is_own = v->holder == n->config.self;
+        bool is_heard = is_own || (r->known && instant_until(now, r->heard) <= s->config.ttl);
+
+        if (v->holder == NODE_NOBODY || v->holds)
+                return false;
+        if (!service_knows_holder(n))
+                return v->informant != NODE_NOBODY || is_own || !is_heard ||
+                       failover_stands_by(r->state);
+        if (is_heard)
+                return false;
+        if (v->lease == FAILOVER_LEASE_FREE) /* which is noted a TTL after the last renewal */
+                return instant_until(s->view.freed_at, r->heard) > 2 * s->config.ttl;
+        return v->is_kept || v->has_respite ||
+               instant_until(s->view.recorded_at, r->heard) > s->config.ttl;
+}
+
 /* A lasting hold proves who the master is, also to a new process that cannot read the store yet. */
 static void show_lasting(const struct service_node *n, const struct node_service *s,
                          struct instant now, struct node_service_view *v)
@@ -61,6 +85,7 @@ void service_view(const struct service_node *n, size_t service, struct instant n
                 .epoch = s->view.epoch,
                 .lease = service_lease_state(n, service),
                 .holder = s->view.holder,
+                .reserved_for = s->view.reserved_for,
                 .paused = s->view.paused,
                 .follows = s->view.follows,
                 .deposed = s->deposed.is_told || s->deposed.is_stored,
@@ -83,11 +108,15 @@ void service_view(const struct service_node *n, size_t service, struct instant n
                 .order = s->view.order,
                 .hooks_limit = failover_hooks_limit(&s->config.failover),
                 .sync = s->view.sync,
+                .awaited_upgrades = sync_awaited_upgrades(&s->config.failover.options.sync,
+                                                          &s->view.sync,
+                                                          backend_members_on_1_2(n->node)),
                 .fencing = s->view.fencing,
                 .upgrade = s->view.upgrade,
                 .reach = s->view.reach,
         };
         ret->holds = ret->lease == FAILOVER_LEASE_OURS && !instant_reached(ret->valid_until, now);
+        ret->is_position_stale = is_position_stale(n, s, ret, now);
         if (s->status.replayed > 0 && s->status.replayed < s->status.position.lsn)
                 ret->unapplied = s->status.position.lsn - s->status.replayed;
         if (s->view.has_recorded)

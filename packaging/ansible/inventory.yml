@@ -12,7 +12,7 @@ failoverd:
   vars:
     ansible_host: "{{ failoverd_address }}"
     failoverd_package: failoverd.deb
-    failoverd_secure: true  # synchronous replication with verified TLS
+    failoverd_secure: true  # certificates that clients can verify, and a token for monitoring
     failoverd_cluster: prod
     failoverd_service: orders
     failoverd_vips: [10.0.0.100/24]

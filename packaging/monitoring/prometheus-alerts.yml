@@ -1,7 +1,6 @@
 # Alert rules for Prometheus; reference/metrics.md lists them. Scrape every member, witnesses included.
 # The rules select from failoverd_problem, the list that "failoverctl status" prints.
 # A join with failoverd_build_info keeps only what a member says about its own node.
-# A clause that ends in "unless on (...) failoverd_problems" is for earlier versions, which lack that metric.
 groups:
   - name: failoverd
     rules:
@@ -16,8 +15,6 @@ groups:
         expr: >-
           max by (cluster) (failoverd_problem{code="no_quorum"}) unless on (cluster) failoverd_raft_has_leader == 1
           unless on (cluster) failoverd_problem{code="no_quorum", severity="warning"}
-          or max by (cluster) (failoverd_raft_has_leader) == 0
-          unless on (cluster) failoverd_problems
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -27,8 +24,6 @@ groups:
         expr: >-
           max by (cluster, peer) (label_replace(failoverd_problem{code=~"member_unreachable|member_silent", severity!="notice"},
           "peer", "$1", "node", "(.+)") and on (instance, cluster) failoverd_raft_has_leader == 1)
-          or min by (cluster, peer) (failoverd_peer_up and on (instance, cluster) failoverd_raft_has_leader == 1) == 0
-          unless on (cluster) failoverd_problems
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -38,8 +33,6 @@ groups:
         expr: >-
           max by (cluster, service) (failoverd_problem{code="no_master"}
           and on (instance, cluster) failoverd_raft_has_leader == 1)
-          or max by (cluster, service) (failoverd_has_master and on (instance, cluster) failoverd_raft_has_leader == 1) == 0
-          unless on (cluster) failoverd_problems
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -48,9 +41,7 @@ groups:
       - alert: FailoverdTwoMasters
         expr: >-
           max by (cluster, service) (failoverd_problem{code="two_masters"}
-          or increase(failoverd_split_brains_total[1h]) > 0
-          or failoverd_split_brain_suspected > 0
-          unless on (instance, cluster) failoverd_problems)
+          or increase(failoverd_split_brains_total[1h]) > 0)
         labels: {severity: critical}
         annotations:
           summary: "Service {{ $labels.service }} may have had two masters within the last hour"
@@ -59,8 +50,6 @@ groups:
         expr: >-
           max without (code, severity, node) (failoverd_problem{code="fenced"}
           and on (instance, cluster, node) failoverd_build_info)
-          or failoverd_fence_result == 0
-          unless on (instance, cluster) failoverd_problems
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot verify that it has released {{ $labels.service }}"
@@ -68,9 +57,6 @@ groups:
       - alert: FailoverdCannotFailOver
         expr: >-
           max by (cluster, service) (failoverd_problem{code="cannot_fail_over", severity!="notice"})
-          or min by (cluster, service) (failoverd_can_failover == 0 and failoverd_automatic == 1
-          and failoverd_paused == 0)
-          unless on (cluster) failoverd_problems
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -80,8 +66,6 @@ groups:
         expr: >-
           max by (cluster, service) (failoverd_problem{code="commits_blocked"}
           and on (instance, cluster) failoverd_raft_has_leader == 1)
-          or max by (cluster, service) (failoverd_sync_blocked and on (instance, cluster) failoverd_raft_has_leader == 1) == 1
-          unless on (cluster) failoverd_problems
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -90,8 +74,6 @@ groups:
       - alert: FailoverdUnprotected
         expr: >-
           max by (cluster, service) (failoverd_problem{code="unprotected", severity!="notice"})
-          or min by (cluster, service) (failoverd_sync_guarantee and failoverd_sync_wanted == 1) == 0
-          unless on (cluster) failoverd_problems
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -100,8 +82,6 @@ groups:
       - alert: FailoverdCommitsEscape
         expr: >-
           max by (cluster, service) (failoverd_problem{code="sync_bypassed"})
-          or max by (cluster, service) (failoverd_sync_escapes) > 0
-          unless on (cluster) failoverd_problems
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -111,8 +91,6 @@ groups:
         expr: >-
           min by (cluster, service) (failoverd_loss_bound_seconds and on (instance, cluster) failoverd_raft_has_leader == 1) > 30
           and on (cluster, service) failoverd_problem{severity!="notice"}
-          or min by (cluster, service) (failoverd_loss_bound_seconds and on (instance, cluster) failoverd_raft_has_leader == 1) > 30
-          unless on (cluster) failoverd_problems
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -121,8 +99,6 @@ groups:
       - alert: FailoverdPaused
         expr: >-
           max by (cluster, service) (failoverd_problem{code="paused"})
-          or max by (cluster, service) (failoverd_paused) == 1
-          unless on (cluster) failoverd_problems
         for: 1h
         labels: {severity: warning}
         annotations:
@@ -198,8 +174,6 @@ groups:
         expr: >-
           max without (code, severity, node) (failoverd_problem{code="address", severity="critical"}
           and on (instance, cluster, node) failoverd_build_info)
-          or failoverd_vip_present == 0 and failoverd_lease_held == 1
-          unless on (instance, cluster) failoverd_problems
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -209,8 +183,6 @@ groups:
         expr: >-
           max without (code, severity, node) (failoverd_problem{code="elastic_ip", severity="critical"}
           and on (instance, cluster, node) failoverd_build_info)
-          or failoverd_eip_owner_match == 0
-          unless on (instance, cluster) failoverd_problems
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -221,8 +193,6 @@ groups:
           failoverd_eip_unknown == 1
           and on (instance, cluster, service) (failoverd_problem{code="elastic_ip"}
           and on (instance, cluster, node) failoverd_build_info)
-          or failoverd_eip_unknown == 1
-          unless on (instance, cluster) failoverd_problems
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -233,8 +203,6 @@ groups:
           failoverd_check_state{state="red"} == 1
           and on (instance, cluster, service) (failoverd_problem{code="check_failing"}
           and on (instance, cluster, node) failoverd_build_info)
-          or failoverd_check_state{state="red"} == 1
-          unless on (instance, cluster) failoverd_problems
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -245,8 +213,6 @@ groups:
           failoverd_check_broken == 1
           and on (instance, cluster, service) (failoverd_problem{code="check_ignored"}
           and on (instance, cluster, node) failoverd_build_info)
-          or failoverd_check_broken == 1
-          unless on (instance, cluster) failoverd_problems
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -256,8 +222,6 @@ groups:
         expr: >-
           max without (code, severity, node) (failoverd_problem{code=~"database_absent|database_down|database_unhealthy", severity!="notice"}
           and on (instance, cluster, node) failoverd_build_info)
-          or failoverd_database_healthy == 0
-          unless on (instance, cluster) failoverd_problems
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -267,8 +231,6 @@ groups:
         expr: >-
           max by (cluster, service, node) (failoverd_replication_lag_seconds > 30
           and on (instance, cluster, service, node) failoverd_problem{code="standby_lags", severity!="notice"})
-          or max by (cluster, service, node) (failoverd_replication_lag_seconds) > 30
-          unless on (cluster) failoverd_problems
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -277,8 +239,6 @@ groups:
       - alert: FailoverdDiverged
         expr: >-
           max by (cluster, service, node) (failoverd_problem{code="diverged"})
-          or max by (cluster, service, node) (failoverd_diverged) == 1
-          unless on (cluster) failoverd_problems
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -287,8 +247,6 @@ groups:
       - alert: FailoverdDiskFails
         expr: >-
           max without (code, severity, node) (failoverd_problem{code=~"log_disk|database_disk"})
-          or (failoverd_disk_writable == 0 or failoverd_database_disk_writable == 0)
-          unless on (instance, cluster) failoverd_problems
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -297,11 +255,6 @@ groups:
       - alert: FailoverdDiskFills
         expr: >-
           max without (code, severity) (failoverd_problem{code="disk_low"})
-          or label_replace(failoverd_disk_free_bytes / failoverd_disk_size_bytes < 0.1
-          and failoverd_disk_free_bytes < 2 ^ 30
-          or failoverd_database_disk_free_bytes / failoverd_database_disk_size_bytes < 0.1,
-          "node", "$1", "instance", "(.+)")
-          unless on (instance, cluster) failoverd_problems
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -311,8 +264,6 @@ groups:
         expr: >-
           max without (code, severity, node) (label_replace(failoverd_problem{code="clock_offset"},
           "peer", "$1", "node", "(.+)"))
-          or abs(failoverd_clock_offset_seconds) > 1
-          unless on (instance, cluster) failoverd_problems
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -328,8 +279,6 @@ groups:
         expr: >-
           failoverd_tls_certificate_expiry_timestamp_seconds - time() < 30 * 86400
           and on (instance, cluster) failoverd_problem{code="certificate"}
-          or failoverd_tls_certificate_expiry_timestamp_seconds - time() < 30 * 86400
-          unless on (instance, cluster) failoverd_problems
         for: 1h
         labels: {severity: warning}
         annotations:

@@ -69,6 +69,7 @@ install -D -m 644 conf/failoverd.conf %{buildroot}/etc/failoverd/failoverd.conf.
 %config(noreplace) /etc/ufw/applications.d/failoverd
 %{_prefix}/bin/failoverctl
 %{_prefix}/sbin/failoverd
+%{_prefix}/lib/failoverd
 %{_prefix}/libexec/failoverd
 %{_prefix}/%{_lib}/nagios/plugins/check_failoverd
 %{_datadir}/bash-completion/completions/*

@@ -30,7 +30,7 @@ JARS = ":".join("/usr/share/java/%s.jar" % name for name in ("HikariCP", "postgr
 POSTGRES = 2 * ["INSERT INTO visits VALUES (1)"] + 2 * ["INSERT INTO visits SELECT 1 FROM pg_sleep(0.2)"]
 MARIADB = 2 * ["INSERT INTO visits VALUES (1)"] + 2 * ["INSERT INTO visits VALUES (sleep(0.2))"]
 AGE = 2  # of the youngest connection when the event begins
-PATIENCE = 60
+TIMEOUT = 60
 CROWD = 5000
 ROW = "%-10s %-17s %-24s %6s %6s %6s"
 
@@ -125,9 +125,9 @@ def measure(manager, names, event):
             errors = [at for application in applications for _, at in application.results("error")]
             return all_work_since(max([started, *errors]) + AGE)
 
-        wait_for("the applications to work", lambda: all_work_since(0), PATIENCE, 0.2)
+        wait_for("the applications to work", lambda: all_work_since(0), TIMEOUT, 0.2)
         started = now()
-        wait_for("their connections to age", are_settled, PATIENCE, 0.2)
+        wait_for("their connections to age", are_settled, TIMEOUT, 0.2)
         pick_moment(1.5)
         old_server, since = primary.postmaster(), now()
         EVENTS[event](manager, primary, standby)
@@ -135,7 +135,7 @@ def measure(manager, names, event):
                                              for node in lab.databases()), 240, 0.5)
         served = now()
         with contextlib.suppress(Failure):
-            wait_for("all to write again", lambda: all_work_since(served + 1), since + PATIENCE - now(), 0.5)
+            wait_for("all to write again", lambda: all_work_since(served + 1), since + TIMEOUT - now(), 0.5)
         figures = [application.figures(since, served) for application in applications]
     if event == "machine dies":
         manager.boot(primary)
@@ -143,7 +143,7 @@ def measure(manager, names, event):
 
 
 def seconds(value):
-    return ">%d" % PATIENCE if value == math.inf else "%.2f" % value
+    return ">%d" % TIMEOUT if value == math.inf else "%.2f" % value
 
 
 def compare(manager, names, options):
@@ -207,7 +207,7 @@ def crowd(options):
                 pick_moment(1.5)
                 since = now()
                 primary.die()
-                times = clients.wait_reset(PATIENCE) or [math.inf]
+                times = clients.wait_reset(TIMEOUT) or [math.inf]
                 print("its machine dies: %d connections were reset, from %s to %s s later"
                       % (len(times), seconds(times[0] - since), seconds(times[-1] - since)), flush=True)
             primary.boot()

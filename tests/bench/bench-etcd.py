@@ -19,6 +19,7 @@ ETCD = "10.66.0.1"
 CONFIGURATION = """node "{name}" {{ data_dir = "{folder}/lib"  run_dir = "{folder}/run"  user = "nobody" }}
 cluster "pair{number}" {{
   profile = {profile}
+  trusted_network = true
   member "{a.name}" {{ address = "{a.address}" }}
   member "{b.name}" {{ address = "{b.address}" }}
 }}

@@ -2,13 +2,14 @@
 """The outage that a client sees under failoverd and under the newest Patroni, idle and under pgbench.
 
 Both manage the same two PostgreSQL nodes, in the same replication mode, with all data on disk, one after the other.
-The client writes to both nodes' own addresses, so neither manager waits for a load balancer."""
+The client writes to both nodes' own addresses, so neither manager waits for a load balancer.
+With synchronous replication, it also measures how long commits stall when the standby fails."""
 
 import contextlib
 import statistics
 from pathlib import Path
 
-from expect import now, run, wait_for
+from expect import kill_pids, now, run, wait_for
 from lab import SERVICE, Lab
 from managers import EVENTS, VENV, Failoverd, Patroni
 from observer import unused_numbers
@@ -16,6 +17,11 @@ from script import parser_of, require_disk, sandbox
 
 SETTINGS = {"shared_buffers": "128MB", "fsync": "on", "full_page_writes": "on", "synchronous_commit": "on"}
 ROW = "%-10s %-8s %-16s %7s %7s %7s %5s"
+STANDBY_EVENTS = {"standby crashes": lambda manager, primary, standby: kill_pids(standby.database_pids()),
+                  "standby dies": lambda manager, primary, standby: standby.die()}
+ALL_EVENTS = {**EVENTS, **STANDBY_EVENTS}
+LOADS = ("idle", "pgbench")
+CALM = 10  # seconds after which failoverd no longer takes a standby's next failure for flapping
 
 
 def pgbench(node, *words):
@@ -25,6 +31,7 @@ def pgbench(node, *words):
 def measure(manager, event, is_loaded):
     """The longest time without an acknowledged write, and the number of those that are missing afterwards."""
     lab, (primary, standby) = manager.lab, manager.ready()
+    began = now()
     with contextlib.ExitStack() as stack:
         old, new = (lab.write_to(node, unused_numbers()) for node in (primary, standby))
         stack.callback(old.stop)
@@ -34,13 +41,18 @@ def measure(manager, event, is_loaded):
             stack.callback(load.stop)
             wait_for("five seconds of pgbench", lambda: any(line.startswith("progress") for line in load.lines))
         wait_for("the client's first writes", lambda: len(old.acks()) > 100)
+        if event in STANDBY_EVENTS and isinstance(manager, Failoverd):
+            wait_for("a calm time", lambda: old.last_ack() > began + CALM, 60, 0.1)
         since = now()
-        EVENTS[event](manager, primary, standby)
-        wait_for("writes on the new primary", lambda: len(new.acks()) > 100, 240)
+        ALL_EVENTS[event](manager, primary, standby)
+        writer, before = (old, len(old.acks())) if event in STANDBY_EVENTS else (new, 0)
+        wait_for("writes after the event", lambda: len(writer.acks()) > before + 100, 240)
     acks = old.acks() + new.acks()
     times = sorted(at for _, at in acks)
     if event == "machine dies":
         manager.boot(primary)
+    elif event == "standby dies":
+        manager.boot(standby)
     manager.ready()
     return max(b - a for a, b in zip(times, times[1:]) if b >= since), len(lab.missing(acks))
 
@@ -52,8 +64,8 @@ def compare(kind, options):
         assert {name: primary.sql("SHOW " + name) for name in SETTINGS} == SETTINGS
         run(*primary.inside(*pgbench(primary, "-i", "-s", "4")))
         primary.sql("CHECKPOINT")
-        for load in ("idle", "pgbench"):
-            for event in EVENTS:
+        for load in options.loads:
+            for event in options.events or (EVENTS if options.replication == "async" else ALL_EVENTS):
                 outages, lost = zip(*(measure(manager, event, load == "pgbench") for _ in range(options.rounds)))
                 figures = ("%.2f" % of(outages) for of in (min, statistics.median, max))
                 print(ROW % (kind.name, load, event, *figures, sum(lost)), flush=True)
@@ -63,6 +75,8 @@ def main():
     parser = parser_of(__doc__)
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--replication", choices=["async", "sync"], default="sync")
+    parser.add_argument("--events", nargs="+", choices=list(ALL_EVENTS))
+    parser.add_argument("--loads", nargs="+", choices=LOADS, default=LOADS)
     options = parser.parse_args()
     with sandbox():
         require_disk()

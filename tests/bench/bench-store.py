@@ -1,6 +1,7 @@
 """The store beside etcd 3.4: three members of each in network namespaces of this machine, the same
 clients, taken in turn in one run; both sync what they promise, both keep their data on the same
-disk. Prints figures, ratios, and whether each target is met. Nothing here fails for being slow.
+disk. Both require TLS and certificates of members and clients; only failoverd also checks a role.
+Prints figures, ratios, and whether each target is met. Nothing here fails for being slow.
 
     bench-store.py [--build DIR] [--quick] [--seconds N] [--rounds N] [--data DIR] [--section NAME]
 
@@ -14,13 +15,16 @@ import os
 import re
 import shutil
 import signal
+import ssl
 import statistics
 import subprocess
 import sys
 import tempfile
 import time
+import types
 
 from expect import now, wait_for
+from tlslab import Authority, read, replace
 
 MEMBERS = 3
 CONNECTIONS = [1, 16, 64, 256]
@@ -81,9 +85,12 @@ def build_network():
             link(number, other)
 
 
-def ask(number, port, method, path, body=None, timeout=5.0):
+def ask(number, cluster, method, path, body=None, timeout=5.0):
     """Status and body as JSON of one request; (0, None) if there is no answer."""
-    connection = http.client.HTTPConnection(address(number), port, timeout=timeout)
+    connection = http.client.HTTPConnection(address(number), cluster.port, timeout=timeout)
+    if cluster.is_closed:
+        context = ssl._create_unverified_context(certfile=cluster.identity)
+        connection = http.client.HTTPSConnection(address(number), cluster.port, timeout=timeout, context=context)
     try:
         connection.request(method, path, body=body, headers=FORM if body else {})
         answer = connection.getresponse()
@@ -104,12 +111,20 @@ class Cluster:
         self.folder = os.path.join(folder, self.name)
         self.processes = {}
         self.generation = 0
+        self.is_closed = True
+        self.identity = self.folder + ".pem"  # the clients' certificate and key
+
+    def use_identity(self, path):
+        replace(self.identity, read(path + ".crt") + read(path + ".key"))
+
+    def environment(self):
+        return dict(os.environ, KV_IDENTITY=self.identity) if self.is_closed else None
 
     def numbers(self):
         return range(1, MEMBERS + 1)
 
     def targets(self, without=None):
-        return ["%s:%d" % (address(n), self.port) for n in self.numbers() if n != without]
+        return ["https://" * self.is_closed + "%s:%d" % (address(n), self.port) for n in self.numbers() if n != without]
 
     def member_dir(self, number):
         return os.path.join(self.folder, "%d-%d" % (self.generation, number))
@@ -120,6 +135,8 @@ class Cluster:
         for number in self.numbers():
             os.makedirs(self.member_dir(number))
             self.start(number)
+        if self.is_closed:
+            self.admit_clients()
         self.wait_healthy()
 
     def start(self, number):
@@ -131,7 +148,7 @@ class Cluster:
     def wait_healthy(self):
         for number in self.numbers():
             wait_for("%s %d to write" % (self.name, number), lambda n=number: ask(
-                n, self.port, "PUT", "/v2/keys/health%d" % n, "value=1")[0] in (200, 201))
+                n, self, "PUT", "/v2/keys/health%d" % n, "value=1")[0] in (200, 201))
 
     def pids(self, number):
         """The member's processes: the one that we started and all below it."""
@@ -187,7 +204,7 @@ class Failoverd(Cluster):
         folder = self.member_dir(number)
         path = os.path.join(folder, "failoverd.conf")
         members = "".join('  member "m%d" { address = "%s" }\n' % (n, address(n))
-                          for n in self.numbers())
+                          for n in self.numbers()) + "  trusted_network = true\n" * (not self.is_closed)
         os.makedirs(os.path.join(folder, "lib"), exist_ok=True)
         with open(path, "w", encoding="ascii") as file:
             file.write('node "m%d" { data_dir = "%s/lib"  run_dir = "%s/run"  user = "nobody" }\n'
@@ -197,12 +214,23 @@ class Failoverd(Cluster):
 
     def program(self, number, name, *words):
         command = inside(number, os.path.join(self.build, name), "-c", self.member_dir(number) + "/failoverd.conf", *words)
-        return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
+        return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True, cwd=self.member_dir(number)).stdout
+
+    def certify(self):
+        for number, token in enumerate(re.findall(r"--join (\S+)", self.program(1, "failoverd", "--init-ca")), 2):
+            self.program(number, "failoverd", "--join", token)
+
+    def admit_clients(self):
+        self.certify()
+        self.program(1, "failoverctl", "wait", "quorum")
+        self.program(1, "failoverctl", "auth", "client-cert", "add", "bench", "keys", "read")
+        self.program(1, "failoverd", "--issue", "bench")
+        self.use_identity(self.member_dir(1) + "/bench")
 
     def set_tls(self, is_on):
         """While it runs: leader, data and processes are the same with and without."""
         def connections(number):
-            return {m["connection"] for m in ask(number, self.port, "GET", "/v1/tls")[1]["members"]}
+            return {m["connection"] for m in ask(number, self, "GET", "/v1/tls")[1]["members"]}
 
         for number in self.numbers():
             os.makedirs(self.member_dir(number) + "/conf.d", exist_ok=True)
@@ -210,14 +238,13 @@ class Failoverd(Cluster):
                 file.write("tls { enabled = %s  peers = optional  clients = optional }\n" % json.dumps(is_on))
             self.program(number, "failoverctl", "reload")
         if is_on and not os.path.exists(self.member_dir(1) + "/lib/tls/ca.crt"):
-            for number, token in enumerate(re.findall(r"--join (\S+)", self.program(1, "failoverd", "--init-ca")), 2):
-                self.program(number, "failoverd", "--join", token)
+            self.certify()
         wanted = {"self", "tls" if is_on else "clear"}
         wait_for("the members' connections", lambda: all(connections(n) == wanted for n in self.numbers()), 60)
 
     def leader(self):
         for number in self.numbers():
-            status = ask(number, self.port, "GET", "/v1/status")[1]
+            status = ask(number, self, "GET", "/v1/status")[1]
             if status and status["raft"]["leader"]:
                 return int(status["raft"]["leader"].lstrip("m"))
         return None
@@ -229,11 +256,19 @@ class Etcd(Cluster):
     def __init__(self, folder):
         super().__init__(folder)
         os.makedirs(self.folder)
+        self.ca = Authority(types.SimpleNamespace(dir=folder), "etcd-ca")
+
+    def admit_clients(self):
+        self.use_identity(self.ca.issue("bench"))
 
     def command(self, number):
         def url(n, port):
-            return "http://%s:%d" % (address(n), port)
-        return ["etcd", "--name", "m%d" % number,
+            return "https://%s:%d" % (address(n), port)
+        own = self.ca.issue("m%d" % number, address(number))
+        tls = [word for side in ("--", "--peer-") for word in (
+            side + "cert-file", own + ".crt", side + "key-file", own + ".key",
+            side + "trusted-ca-file", self.ca.certificate, side + "client-cert-auth")]
+        return ["etcd", "--name", "m%d" % number, *tls,
                 "--data-dir", os.path.join(self.member_dir(number), "data"), "--enable-v2=true",
                 "--heartbeat-interval", str(HEARTBEAT_MSEC), "--election-timeout", str(ELECTION_MSEC),
                 "--listen-client-urls", url(number, ETCD_API_PORT),
@@ -245,7 +280,7 @@ class Etcd(Cluster):
 
     def leader(self):
         for number in self.numbers():
-            status = ask(number, self.port, "GET", "/v2/stats/self")[1]
+            status = ask(number, self, "GET", "/v2/stats/self")[1]
             if status and status.get("state") == "StateLeader":
                 return number
         return None
@@ -317,8 +352,8 @@ class Bench:
         self.clusters = [c for c in (self.etcd, self.ours) if options.only in (None, c.name)]
         self.report = Report()
 
-    def tool(self, name, *words):
-        result = subprocess.run([os.path.join(self.tools, name), *map(str, words)], check=True,
+    def tool(self, cluster, name, *words):
+        result = subprocess.run([os.path.join(self.tools, name), *map(str, words)], check=True, env=cluster.environment(),
                                 stdout=subprocess.PIPE, text=True)
         return json.loads(result.stdout)
 
@@ -341,7 +376,7 @@ class Bench:
 
     def measure_load(self, cluster, operation, connections):
         before = cluster.cpu_seconds()
-        result = self.tool("kv-load", operation, connections, self.seconds, KEYS, *self.targets(cluster))
+        result = self.tool(cluster, "kv-load", operation, connections, self.seconds, KEYS, *self.targets(cluster))
         result["cpu"] = (cluster.cpu_seconds() - before) / max(result["operations"], 1) * 1e6
         return result
 
@@ -364,14 +399,14 @@ class Bench:
 
     def load(self):
         for cluster in self.clusters:
-            self.tool("kv-load", "fill", 16, 0, KEYS, *cluster.targets())
+            self.tool(cluster, "kv-load", "fill", 16, 0, KEYS, *cluster.targets())
         for operation in self.operations:
             for connections in self.connections:
                 self.add_load(operation, connections)
 
     def watch(self):
         for watchers in (1, 256, 1000):
-            found = self.in_turn(lambda c, n=watchers: self.tool("kv-watch", n, self.seconds, *self.targets(c)))
+            found = self.in_turn(lambda c, n=watchers: self.tool(c, "kv-watch", n, self.seconds, *self.targets(c)))
             target = A_HALF if watchers == 256 else None
             for key in ("p50", "p99"):
                 self.report.add("write heard by %d: %s ms" % (watchers, key), "%.2f",
@@ -384,7 +419,7 @@ class Bench:
         for cluster in self.clusters:
             cluster.stop_all()
             cluster.start_all()
-            self.tool("kv-load", "fill", 64, 0, MEMORY_KEYS, *cluster.targets())
+            self.tool(cluster, "kv-load", "fill", 64, 0, MEMORY_KEYS, *cluster.targets())
         time.sleep(SETTLE_SECONDS)
         self.report.add("resident MiB with %d keys" % MEMORY_KEYS, "%.1f",
                         [c.resident_mib() / MEMBERS for c in self.clusters], A_THIRD)
@@ -403,7 +438,8 @@ class Bench:
         leader = wait_for("a leader", cluster.leader)
         time.sleep(0.5)
         probe = subprocess.Popen([os.path.join(self.tools, "kv-probe"), str(PROBE_MSEC), "8",
-                                  *cluster.targets(without=leader)], stdout=subprocess.PIPE, text=True)
+                                  *cluster.targets(without=leader)], stdout=subprocess.PIPE, text=True,
+                                 env=cluster.environment())
         time.sleep(1)
         killed = now() * 1e6
         cluster.kill(leader)
@@ -432,7 +468,7 @@ class Bench:
         """By scheme and connections. The first ones after a change of the members' connections do not count."""
         def renew(scheme, connections):
             targets = [scheme + t for t in self.targets(self.ours)]
-            return self.tool("kv-load", "renew", connections, TLS_SLICE_SECONDS, KEYS, *targets)
+            return self.tool(self.ours, "kv-load", "renew", connections, TLS_SLICE_SECONDS, KEYS, *targets)
 
         self.ours.set_tls(is_on)
         renew("", 1)
@@ -453,7 +489,10 @@ class Bench:
         Disk and cores drift by more than TLS costs, so many short runs are compared with their neighbours."""
         if self.ours not in self.clusters:
             return
-        self.tool("kv-load", "fill", 16, 0, KEYS, *self.ours.targets())
+        self.ours.stop_all()
+        self.ours.is_closed = False
+        self.ours.start_all()
+        self.tool(self.ours, "kv-load", "fill", 16, 0, KEYS, *self.ours.targets())
         rounds = []
         for number in range(self.rounds * self.seconds * TLS_PAIRS):
             self.first = number  # a master is on the leader, or on another member

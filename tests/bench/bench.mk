@@ -18,7 +18,12 @@ bench: $(if $(BENCH)$(DATABASE),bench-faults,bench-patroni)
 bench-patroni: newest-patroni
 	$(Q)$(SCRIPT) tests/bench/bench-patroni.py --build $(BUILD) $(BENCH)
 
-# The same on a large, busy database.
+# Only how long commits stall when the synchronous standby fails.
+.PHONY: bench-standby
+bench-standby:
+	$(Q)$(MAKE) --no-print-directory bench-patroni BENCH="--loads idle --events 'standby crashes' 'standby dies' $(BENCH)"
+
+# The outages on a large, busy database.
 bench-large: newest-patroni
 	$(Q)tests/lib/deps.sh check sysbench
 	$(Q)$(SCRIPT) tests/bench/bench-large.py --build $(BUILD) $(BENCH)
@@ -31,7 +36,7 @@ bench-upgrade: all $$(E2E_TOOLS)
 
 .PHONY: bench-relay-log
 bench-relay-log: all $$(E2E_TOOLS)
-	$(Q)$(SCRIPT) tests/bench/bench-relay-log.py --build $(BUILD)
+	$(Q)$(SCRIPT) tests/bench/bench-relay-log.py --build $(BUILD) $(BENCH)
 
 # What applications see, with each kind of client. BENCH=--help lists the options.
 .PHONY: bench-clients newest-patroni

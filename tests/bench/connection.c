@@ -45,7 +45,12 @@ bool target_parse(const char *text, struct target *ret)
 
         ret->tls = NULL;
         if (strncmp(text, "https://", strlen("https://")) == 0) {
+                const char *identity = getenv("KV_IDENTITY");
+
                 ret->tls = SSL_CTX_new(TLS_client_method());
+                if (identity && (SSL_CTX_use_certificate_chain_file(ret->tls, identity) != 1 ||
+                                 SSL_CTX_use_PrivateKey_file(ret->tls, identity, SSL_FILETYPE_PEM) != 1))
+                        return false;
                 text += strlen("https://");
         }
         if (!colon || (size_t)(colon - text) >= sizeof(ret->host) || port < 1 || port > UINT16_MAX)

@@ -20,7 +20,10 @@ struct target {
         struct ssl_ctx_st *tls; /* NULL: in the clear */
 };
 
-/* "ADDRESS:PORT", or "https://ADDRESS:PORT", whose certificate is not looked at; false if it is not. */
+/*
+ * "ADDRESS:PORT", or "https://ADDRESS:PORT", whose certificate is not looked at; false if it is not. The variable
+ * KV_IDENTITY may name a file with the client's certificate and key.
+ */
 bool target_parse(const char *text, struct target *ret);
 
 struct answer {

@@ -39,6 +39,7 @@ class Failoverd(Manager):
     def start(self):
         self.lab.sow = lambda: False  # the tests' prepared databases have settings of their own
         self.lab.start()
+        self.replicate(self.replication)
         self.lab.bootstrap()
         wait_for("the first primary", self.lab.db1.is_primary, poll=0.2)
         if self.lab.db1.user == "postgres":
@@ -50,8 +51,7 @@ class Failoverd(Manager):
         """Returns itself, with a tiny database on two nodes."""
         self.lab.sow = lambda: False
         self.lab.start_pair()
-        if replication != self.replication:
-            self.replicate(replication)
+        self.replicate(replication)
         return self
 
     def restart(self, node):

@@ -8,7 +8,7 @@ import socket
 import time
 
 from cloud.counterpart import NODES, Counterpart
-from cloud.rig import PATIENCE
+from cloud.rig import TIMEOUT
 from expect import check, equal, wait_for
 
 
@@ -20,7 +20,7 @@ class Balancer(Counterpart):
 
     def create(self):
         self.ports = [("127.0.0.1", 20000 + 3 * (self.number % 3000) + node) for node in NODES]
-        self.connections = [http.client.HTTPConnection(*port, timeout=PATIENCE) for port in self.ports]
+        self.connections = [http.client.HTTPConnection(*port, timeout=TIMEOUT) for port in self.ports]
         self.counts = {"calls": 0, "faults": 0, "served": 0}
 
     def options(self, node):
@@ -49,7 +49,7 @@ class Balancer(Counterpart):
     def occupy(self, agent, epoch):
         with socket.create_server(self.ports[agent.node]):
             wait_for("the complaint", lambda: agent.hold(epoch) or "in use" in agent.statuses[-1]["reason"],
-                     PATIENCE, 0.05)
+                     TIMEOUT, 0.05)
         self.counts["faults"] += 1
 
     def disturb(self, node, plan, stack):
@@ -72,7 +72,7 @@ class Balancer(Counterpart):
                 if plan.random() < 0.3:
                     self.occupy(agent, epoch)
                 for _ in range(2):
-                    wait_for("the holder to serve", lambda: agent.hold(epoch) or serving() == [agent], PATIENCE, 0.05)
+                    wait_for("the holder to serve", lambda: agent.hold(epoch) or serving() == [agent], TIMEOUT, 0.05)
                     self.disturb(agent.node, plan, stack)
                 if end == "release":
                     agent.release()
@@ -82,6 +82,6 @@ class Balancer(Counterpart):
                 else:
                     time.sleep(max(0, agent.lease.end - time.time()))
                     equal(serving(), [], "who serves after the lease")
-                    wait_for("the port to close", lambda: not self.is_open(agent.node), PATIENCE, 0.05)
+                    wait_for("the port to close", lambda: not self.is_open(agent.node), TIMEOUT, 0.05)
                 equal((serving(), list(filter(self.is_open, NODES))), ([], []), "who answers after the " + end)
         return self.counts

@@ -16,7 +16,7 @@ KINDS = {"aws": "aws.ElasticIp", "aws-private-ip": "aws.PrivateIp", "aws-route":
          "gcp-route": "standins.GoogleRoute", "azure-ip": "standins.Azure", "command": "standins.Command",
          "openstack": "neutrons.OpenStack"}
 QUICK = [name for name in KINDS if name != "openstack"]
-PATIENCE = 120
+TIMEOUT = 120
 
 
 def kind_of(provider):
@@ -64,7 +64,7 @@ class Agent:
         if problem[0]:
             self.print_statuses()
         if self.process.returncode is None:
-            equal(self.process.wait(PATIENCE), 0, "the agent's exit status")
+            equal(self.process.wait(TIMEOUT), 0, "the agent's exit status")
 
     def print_statuses(self):
         print("n%d said last: %s" % (self.node, self.statuses[-2:]))
@@ -93,7 +93,7 @@ class Agent:
     def release(self, within=60):
         self.released.clear()
         self.tell(type="release", id=1, by=instant(within))
-        check(self.released.wait(PATIENCE), "the release is not confirmed")
+        check(self.released.wait(TIMEOUT), "the release is not confirmed")
         self.lease.end = min(self.lease.end, time.time())
 
     def kill(self):
@@ -105,17 +105,17 @@ class Agent:
 
     def take(self, epoch):
         self.hold(epoch, 600)
-        wait_for("n%d to have the address" % self.node, self.has_address, PATIENCE)
+        wait_for("n%d to have the address" % self.node, self.has_address, TIMEOUT)
 
     def expect(self, state, reason="", **fields):
         """Waits for such a status, from the last one on."""
         first = len(self.statuses) - 1
         wait_for("%s: %s" % (state, reason),
                  lambda: any(s["state"] == state and reason in s["reason"] and fields.items() <= s.items()
-                             for s in self.statuses[first:]), PATIENCE)
+                             for s in self.statuses[first:]), TIMEOUT)
 
     def expect_obstacle(self, words):
-        wait_for("the obstacle " + words, lambda: words in self.statuses[-1].get("obstacle", ""), PATIENCE)
+        wait_for("the obstacle " + words, lambda: words in self.statuses[-1].get("obstacle", ""), TIMEOUT)
 
 
 class Bench(contextlib.ExitStack):
@@ -153,8 +153,8 @@ class Bench(contextlib.ExitStack):
         return event
 
     def victim(self):
-        return wait_for("a call to fail", lambda: [r for r in self.cloud.requests if r.fault], PATIENCE)[0]
+        return wait_for("a call to fail", lambda: [r for r in self.cloud.requests if r.fault], TIMEOUT)[0]
 
     def let_look(self, agent):
         first = len(agent.statuses)
-        wait_for("more rounds", lambda: len(agent.statuses) >= first + 3, PATIENCE)
+        wait_for("more rounds", lambda: len(agent.statuses) >= first + 3, TIMEOUT)

@@ -13,7 +13,7 @@ import time
 
 import pytest
 
-from cloud.rig import KINDS, PATIENCE, QUICK, hello
+from cloud.rig import KINDS, TIMEOUT, QUICK, hello
 from expect import check, equal, run, wait_for
 from storelab import ask
 
@@ -40,7 +40,7 @@ def test_it_follows_the_lease_and_is_released_only_by_its_owner(b, cloud):
     first.tell(type="release", id=1, by=2 ** 60)
     before = len(cloud.writes())
     first.process.send_signal(signal.SIGCONT)
-    check(first.released.wait(PATIENCE) and cloud.is_at(1), "the first has taken it from the second")
+    check(first.released.wait(TIMEOUT) and cloud.is_at(1), "the first has taken it from the second")
     equal(len(cloud.writes()), before, "changes")
     second.release()
     check(cloud.is_at(None), "it is not released")
@@ -89,7 +89,7 @@ def test_a_standby_notices_that_a_right_goes_and_comes_back(b, cloud):
 @providers("hetzner", "command")
 def test_the_rights_are_tested_every_four_intervals_at_most(b, cloud):
     b.agent(interval=0.1)
-    wait_for("three tests", lambda: sum(map(cloud.is_write, cloud.requests)) >= 3, PATIENCE)
+    wait_for("three tests", lambda: sum(map(cloud.is_write, cloud.requests)) >= 3, TIMEOUT)
     tests = [request.arrived for request in cloud.requests if cloud.is_write(request)]
     check(tests[2] - tests[1] > 0.35, "tests at %s" % tests)
 
@@ -114,7 +114,7 @@ def test_a_refused_move_leaves_the_address_where_it_was(b, cloud):
     b.fail("refusal", cloud.attaches)
     second.hold(2, 600)
     second.expect("not held", "refused", stuck=True)
-    wait_for("it to be with the first", lambda: cloud.is_at(0), PATIENCE)
+    wait_for("it to be with the first", lambda: cloud.is_at(0), TIMEOUT)
     check(cloud.detaches_first or all(request.node == 0 for request, *_ in cloud.moves), "it was detached")
 
 
@@ -211,7 +211,7 @@ def test_a_throttled_read_leaves_the_address_held(b, cloud):
     first = len(agent.statuses)
     b.fail("throttle")
     wait_for("two throttled reads",
-             lambda: sum(bool(r.fault) and r.path.endswith(cloud.address) for r in cloud.requests) >= 2, PATIENCE)
+             lambda: sum(bool(r.fault) and r.path.endswith(cloud.address) for r in cloud.requests) >= 2, TIMEOUT)
     equal({status["state"] for status in agent.statuses[first - 1:]}, {"held"})
 
 
@@ -221,10 +221,10 @@ def test_an_address_is_not_in_place_while_it_is_moved_back(b, cloud):
     agent.take(1)
     b.fail("throttle")
     wait_for("a throttled read", lambda: any(r.fault and r.path.endswith(cloud.address) for r in cloud.requests),
-             PATIENCE)
+             TIMEOUT)
     b.keep_waiting("late effect", cloud.is_move)
     cloud.owner = None
-    wait_for("the move", lambda: any(r.fault == "late effect" for r in cloud.requests), PATIENCE)
+    wait_for("the move", lambda: any(r.fault == "late effect" for r in cloud.requests), TIMEOUT)
     b.let_look(agent)
     equal((agent.statuses[-1]["state"], agent.statuses[-1]["in_place"]), ("not held", False))
 
@@ -241,7 +241,7 @@ def test_a_late_call_of_the_loser_fails_or_is_put_right(b, cloud, provider):
     cloud.settle()
     must_fail = cloud.is_conditional or provider == "aws"  # the loser has seen the address unassigned
     check(not must_fail or all(request is not late for request, *_ in cloud.moves), "it has moved")
-    wait_for("it to be with the winner", lambda: cloud.is_at(1), PATIENCE)
+    wait_for("it to be with the winner", lambda: cloud.is_at(1), TIMEOUT)
 
 
 @providers("aws", "gcp-alias", "azure-ip", "openstack")
@@ -298,7 +298,7 @@ def test_tokens_are_renewed_in_time_and_when_revoked(b, cloud):
     agent.expect("not held")
     cloud.secret, cloud.lifetime = "another", 1
     agent.take(1)
-    wait_for("tokens", lambda: sum(r.path.endswith("/token") for r in cloud.requests) >= 3, PATIENCE)
+    wait_for("tokens", lambda: sum(r.path.endswith("/token") for r in cloud.requests) >= 3, TIMEOUT)
 
 
 @providers("hetzner")
@@ -320,7 +320,7 @@ def test_the_listing_is_searched_only_when_it_has_changed(b, cloud):
     agent.take(1)
     equal(sum(request.query.get("page") == "1" for request in cloud.requests), 1, "requests for the first page")
     cloud.page, cloud.owner = 1, None
-    wait_for("it to be back", lambda: cloud.is_at(0), PATIENCE)
+    wait_for("it to be back", lambda: cloud.is_at(0), TIMEOUT)
 
 
 @providers("hetzner")
@@ -353,7 +353,7 @@ def test_retry_after_is_obeyed(b, cloud):
     cloud.error = lambda status: (429, {}, {"Retry-After": "1"})
     b.fail("throttle", cloud.is_move)
     b.agent(interval=0.1).hold(1, 600)
-    wait_for("two attempts", lambda: len(cloud.writes()) > 1, PATIENCE)
+    wait_for("two attempts", lambda: len(cloud.writes()) > 1, TIMEOUT)
     check(cloud.writes()[1].arrived - cloud.writes()[0].arrived >= 1, "too early")
 
 
@@ -368,7 +368,7 @@ def test_success_is_not_believed(b, cloud):
         is_doubt = status["state"] == "not held" and "the move was accepted, but" in status["reason"]
         return is_doubt or status["state"] == "held"
 
-    wait_for("a verdict", lambda: any(map(is_verdict, agent.statuses)), PATIENCE)
+    wait_for("a verdict", lambda: any(map(is_verdict, agent.statuses)), TIMEOUT)
     check(all(status["state"] != "held" for status in agent.statuses), "it was believed")
 
 
@@ -377,7 +377,7 @@ def test_nothing_is_sent_near_the_end_of_a_lease_or_under_an_old_one(b, cloud):
     agent = b.agent(ttl=600, interval=0.1)
     agent.hold(5, 290)
     agent.hold(4, 600)
-    wait_for("some rounds", lambda: len(cloud.requests) > 6, PATIENCE)
+    wait_for("some rounds", lambda: len(cloud.requests) > 6, TIMEOUT)
     equal(cloud.writes(), [])
     agent.take(5)
 
@@ -391,16 +391,16 @@ def test_a_move_is_checked_against_the_lease_just_before_it_leaves(b, cloud):
     def renew(left):
         agent.hold(1, left)
         wait_for("the agent to read", lambda: not any(fcntl.ioctl(agent.process.stdin, termios.FIONREAD, bytes(4))),
-                 PATIENCE)
+                 TIMEOUT)
 
     cloud.tls.sni_callback = lambda *hello: renew(290)
     seen = len(cloud.requests)
-    wait_for("a lease", lambda: agent.lease, PATIENCE)
+    wait_for("a lease", lambda: agent.lease, TIMEOUT)
     b.fail("", lambda request: renew(600))
-    wait_for("some rounds", lambda: len(cloud.requests) > seen + 8, PATIENCE)
+    wait_for("some rounds", lambda: len(cloud.requests) > seen + 8, TIMEOUT)
     equal(cloud.writes(), [])
     cloud.tls.sni_callback = lambda *hello: None
-    wait_for("the move", agent.has_address, PATIENCE)
+    wait_for("the move", agent.has_address, TIMEOUT)
     b.fail("")
     cloud.settle()
 
@@ -431,7 +431,7 @@ def test_a_call_ends_with_the_lease_and_with_the_agent(b, cloud):
     agent.hold(2, 600)
     call = b.victim()
     agent.kill()
-    check(call.given_up.wait(PATIENCE), "the call outlives the agent")
+    check(call.given_up.wait(TIMEOUT), "the call outlives the agent")
 
 
 @providers("digitalocean")
@@ -457,7 +457,7 @@ def test_a_request_that_is_caught_in_a_partition_is_not_delivered_later(b, cloud
     b.callback(run, "nft", "delete table ip cut")
     agent = b.agent()
     agent.hold(1, 600)
-    wait_for("a lost packet", lambda: "packets 0 " not in run("nft", "list table ip cut"), PATIENCE, 0.05)
+    wait_for("a lost packet", lambda: "packets 0 " not in run("nft", "list table ip cut"), TIMEOUT, 0.05)
     agent.release(0)
     agent.kill()
     unsent = [line for line in run("ss", "-Htn", "state", "fin-wait-1", "dport", "=", port).splitlines()

@@ -19,7 +19,7 @@ import pytest
 
 from cloud.counterpart import FAULTS, NODES
 from cloud.probes import Balancer
-from cloud.rig import PATIENCE, QUICK, Agent, kind_of
+from cloud.rig import TIMEOUT, QUICK, Agent, kind_of
 from expect import check, wait_for
 
 PROVIDERS = os.environ.get("PROVIDERS", "").split() or [*QUICK, Balancer.provider]
@@ -32,7 +32,7 @@ SUMMARY = ("%(passed)d schedules, %(calls)d calls, %(faults)d faults; %(changes)
 
 
 def keep_lease(agent, epoch, what, condition):
-    wait_for(what, lambda: agent.hold(epoch) or condition(), PATIENCE, 0.05)
+    wait_for(what, lambda: agent.hold(epoch) or condition(), TIMEOUT, 0.05)
 
 
 def play_term(cloud, agent, epoch, plan):

@@ -25,6 +25,8 @@ TROFF = ["packaging/manual/*.[158].in"]
 FOREIGN = {"--now", "--no-block", "--system", "--seconds", "--full",
            "--load", "--follow-symlinks",  # augenrules and sed
            "--check", "--link", "--stop",  # pg_upgrade and pg_dropcluster
+           # pgBackRest
+           "--lock-path", "--log-level-file", "--no-config", "--no-online", "--pg1-path", "--repo1-path", "--stanza",
            # etcd and etcdctl
            "--auto-compaction-retention", "--client-cert-auth", "--max-request-bytes", "--prefix",
            "--quota-backend-bytes"}

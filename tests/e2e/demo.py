@@ -17,6 +17,7 @@ import visit
 from expect import now, wait_for
 from lab import SERVICE, Lab
 from pairlab import fit_pair
+from synclab import wait_protected
 
 failures = []
 
@@ -51,6 +52,7 @@ def print_timeline(lab, since_wall):
 def settled(lab, writer, since):
     """The cluster is whole again and the client has written for a while behind the fault."""
     primary, standby = fit_pair(lab)
+    wait_protected(primary, [standby])
     wait_for("the client to write again", lambda: writer.last_ack() > now() - 0.5, 20)
     return primary, standby
 
@@ -180,8 +182,9 @@ def main():
         headline("What the client saw")
         for name, outage in outages:
             say("  %-20s %6.0f ms without an acknowledged write" % (name, outage * 1000))
-        say("  %d writes were acknowledged, %d of them are missing now (replication is asynchronous)" %
-            (len(acks), len(missing)))
+        say("  %d writes were acknowledged, %d of them are missing now" % (len(acks), len(missing)))
+        if missing:
+            failures.append("acknowledged writes are missing")
         say()
         say(lab.db1.ctl("history", SERVICE).rstrip())
         if options.stay:

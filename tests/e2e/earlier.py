@@ -8,6 +8,7 @@ import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
 COMMITS = sorted(path.parent.name for path in ROOT.glob("tests/fixtures/*/answers.json"))
+OLDEST_MEMBER = "2b5c77a4"  # version 1.2, from which a rolling upgrade starts
 NO_HISTORY = 3  # the exit status of commit.sh in a clone without that commit
 
 

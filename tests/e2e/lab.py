@@ -16,6 +16,7 @@ import threading
 import time
 
 import agents
+import firewalls
 import environment
 from alerts import watched_log
 from expect import LIMIT, Failure, check, kill_pids, now, pids_in, run, wait_for
@@ -24,6 +25,7 @@ from seeds import SEEDS
 VIP = "10.77.0.100"
 SERVICE = "orders"
 PORT = 5432
+ASYNC = "  replication = async\n"
 
 
 def end_in_order(number, frame):
@@ -42,10 +44,10 @@ def postgres_programs():
     return folder
 
 
-def trust_line(build):
+def trust_line(build, option="trust_members"):
     """A lab's network is its own. Earlier versions trust it unasked, and refuse the option."""
     with open(os.path.join(build, "failoverd"), "rb") as program:
-        return "    trust_members = true\n" if b"trust_members" in program.read() else ""
+        return "    %s = true\n" % option if option.encode() in program.read() else ""
 
 
 def postgres_runs():
@@ -311,12 +313,18 @@ class Node:
     def streams(self):
         return self.sql("SELECT status FROM pg_stat_wal_receiver", check=False) == "streaming"
 
-    def hears_of_rejoining(self, other):
-        """A standby streams a moment before its master knows that it could take over."""
+    def awaits(self, other):
+        """A standby streams a moment before its master knows that it could take over, and lets commits wait for it."""
         def is_on_its_way(node):
             return node.get("reason") == "rejoining" or (node.get("healthy") is False and not node.get("reason"))
 
-        return any(node["node"] == other.name and is_on_its_way(node)
+        def is_to_protect(service, node):
+            replication, conditions = service.get("replication", {}), node.get("conditions", [])
+            if service.get("master_kept") or replication.get("foreign_acks") or "never_synchronous" in conditions:
+                return False
+            return replication.get("wanted") and (not replication["copies"] or "unconfirmed" in conditions)
+
+        return any(node["node"] == other.name and (is_on_its_way(node) or is_to_protect(service, node))
                    for service in (self.ctl_json("status") or {}).get("services", []) for node in service["nodes"])
 
     def has_address(self):
@@ -337,6 +345,8 @@ class Node:
 class Lab:
     make_node = Node
     max_loss = "64MiB"
+    is_async = False  # unless "extra" names another mode
+    is_trusted = True  # or the members need certificates, and clients credentials
 
     def __init__(self, build="build", profile="lan", on_crash="failover", keep=False, extra=""):
         check(not os.statvfs(tempfile.gettempdir()).f_flag & os.ST_NOEXEC,
@@ -368,6 +378,8 @@ class Lab:
     def __enter__(self):
         try:
             self._build_network()
+            if os.environ.get("FIREWALL"):
+                firewalls.BY_NAME[os.environ["FIREWALL"]](self)
             for node in self.nodes.values():
                 node.configure()
         except BaseException:
@@ -409,6 +421,7 @@ class Lab:
         members = "".join('  member "%s" { address = "%s"%s }\n' %
                           (n.name, n.address, "  role = witness" if n.witness else "")
                           for n in self.nodes.values())
+        members += trust_line(node.build, "trusted_network") if self.is_trusted else ""
         return """node "%s" {
   data_dir = "%s/lib"
   run_dir = "%s"
@@ -424,7 +437,8 @@ service "%s" {
 %s%s  vip { address = "%s"  interface = "eth0" }
 }
 """ % (node.name, node.dir, node.run_dir, node.libexec, self.profile, members, SERVICE, self.on_crash,
-            self.max_loss, self.extra, self.database(node), VIP)
+            self.max_loss, self.extra + (ASYNC if self.is_async and "replication" not in self.extra else ""),
+            self.database(node), VIP)
 
     def database(self, node):
         """The block of the database in the configuration of @node."""
@@ -497,7 +511,11 @@ service "%s" {
 
     def sow(self):
         """Gives db1 the files of a new database, if a seed is on offer."""
-        return self.bin == agents.BIN and agents.sow(os.path.join(self.build, self.db1.agent), self.db1.data_dir)
+        if self.bin != agents.BIN or not agents.sow(os.path.join(self.build, self.db1.agent), self.db1.data_dir):
+            return False
+        with open(self.db1.data_dir + "/postgresql.conf", "a", encoding="ascii") as file:
+            file.write("listen_addresses = '*'\n")  # as a database from --initdb does
+        return True
 
     def bootstrap(self):
         self.db1.ctl("bootstrap", SERVICE, "--adopt" if self.sow() else "--initdb")
@@ -541,7 +559,7 @@ service "%s" {
             other = self.db2 if primaries[0] is self.db1 else self.db1
             if not (primaries[0].has_address() and not other.has_address() and other.streams()):
                 return None
-            if self.master() != primaries[0].name or primaries[0].hears_of_rejoining(other):
+            if self.master() != primaries[0].name or primaries[0].awaits(other):
                 return None
             return primaries[0], other
 

@@ -3,6 +3,7 @@
 import os
 
 import lab
+import mysqls
 from expect import run, wait_for
 from lab import SERVICE, VIP, Writer
 from seeds import SEEDS
@@ -31,6 +32,10 @@ class Node(lab.Node):
     programs = ("mariadbd", "mysqld")
     options = OPTIONS
     is_mysql = False
+
+    def install(self, build):
+        super().install(build)
+        mysqls.install_library(build, self.libexec)
 
     def configure(self):
         super().configure()
@@ -80,7 +85,8 @@ class Node(lab.Node):
     def streams(self):
         status = self.sql("SHOW ALL SLAVES STATUS\\G", check=False)
         running = [line for line in status.split("\n") if line.strip() == "Yes"]  # both threads
-        return "Waiting for master to send event" in status and len(running) >= 2
+        receives = "Waiting for master to send event" in status or "Queueing master event" in status
+        return receives and len(running) >= 2
 
 
 class Lab(lab.Lab):

@@ -16,7 +16,7 @@ from powerlab import EXT4_IOC_SHUTDOWN, WITHOUT_LOG
 
 MEGABYTES = 2048  # a server, its copy, and the one before; or a file of WAL for each of a hundred timelines
 INTERVAL_MSEC = 50
-PATIENCE_MSEC = 3000
+TIMEOUT_MSEC = 3000
 
 
 class PowerDisk(LoopDisk):
@@ -38,8 +38,7 @@ class Machines(Lab):
     """Each database has a disk, and its failoverd another one."""
 
     def __init__(self, build, replication, profile="lan"):
-        extra = "" if replication == "async" else "  replication = %s\n" % replication
-        super().__init__(build=build, profile=profile, extra=extra)
+        super().__init__(build=build, profile=profile, extra="  replication = %s\n" % replication)
         self.replication = replication
         self.disks = {node: [] for node in self.nodes.values()}
 
@@ -106,7 +105,7 @@ class Clients:
                 program, where = "writer-mysql", [node.socket] if node else [VIP, str(marialab.PORT)]
             else:
                 program, where = "writer", ["host=%s user=app dbname=postgres" % (node.socket_dir if node else VIP)]
-            return lab._follow(Writer, lab.client, program, "-i", str(INTERVAL_MSEC), "-t", str(PATIENCE_MSEC),
+            return lab._follow(Writer, lab.client, program, "-i", str(INTERVAL_MSEC), "-t", str(TIMEOUT_MSEC),
                                "-f", str(number * 10 ** 9), *where)
         self.remote = writer(1)
         self.local = {node: writer(number, node) for number, node in enumerate(lab.databases(), 2)}

@@ -2,9 +2,11 @@
 
 import functools
 import os
+import shutil
 import subprocess
 
 FETCH = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib/mysql.sh")
+LIBRARY = "failoverd-group-commit.so"
 OPTIONS = """[mysqld]
 gtid_mode = ON
 enforce_gtid_consistency = ON
@@ -28,3 +30,10 @@ def programs():
     if found.returncode != 0:
         raise Unavailable("needs MySQL %s: %s" % (version, found.stderr.strip()))
     return found.stdout.strip()
+
+
+def install_library(build, folder):
+    """Beside a copy of the agent. Earlier versions have none."""
+    if os.path.exists(os.path.join(build, LIBRARY)):
+        shutil.copy(os.path.join(build, LIBRARY), folder + "/new")
+        os.replace(folder + "/new", os.path.join(folder, LIBRARY))

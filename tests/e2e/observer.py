@@ -4,7 +4,7 @@ import itertools
 
 from expect import LIMIT, now, wait_for
 
-PATIENT = LIMIT * 1000  # the patience of a client that does not give up on a write because the machine is busy
+PATIENT = LIMIT * 1000  # the timeout of a client that does not give up on a write because the machine is busy
 NUMBERS = itertools.count(10 ** 9, 10 ** 8)
 
 

@@ -6,7 +6,7 @@ import select
 
 from expect import Failure, check
 
-PATIENCE = 600  # seconds; emulation is slow
+TIMEOUT = 600  # seconds; emulation is slow
 
 
 class SerialShell:
@@ -21,7 +21,7 @@ class SerialShell:
         """Returns what the shell prints before @mark, and the rest of that line."""
         text = ""
         while mark not in text or not text.endswith("\n"):
-            if not select.select([self.qemu.stdout], [], [], PATIENCE)[0]:
+            if not select.select([self.qemu.stdout], [], [], TIMEOUT)[0]:
                 raise Failure("the guest does not answer: " + text)
             data = self.qemu.stdout.read(65536)
             check(data, "the guest was reset")

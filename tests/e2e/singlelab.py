@@ -104,7 +104,7 @@ def wait_for_master():
 
 
 MEMBER = """node "a" { data_dir = "DIR/lib"  run_dir = "DIR/run"  user = "nobody" }
-cluster "t" { member "a" { address = "%s" } }
+cluster "t" { trusted_network = true  member "a" { address = "%s" } }
 service "x" { ttl = 10s  vip { address = "%s"  interface = "lo" } }
 """ % (NODE, MASTER_VIP)
 

@@ -125,6 +125,8 @@ class Machine:
 class Store(Machine):
     """A machine with failoverd on it."""
 
+    trust = "  trusted_network = true\n"  # or the members need certificates, and clients credentials
+
     def __init__(self, lab, name, number):
         super().__init__(lab, name, number)
         for folder in ("lib", "run"):
@@ -133,7 +135,7 @@ class Store(Machine):
 
     def configure(self, stores=None):
         members = "".join('  member "%s" { address = "%s" }\n' % (n.name, n.address)
-                          for n in stores or self.lab.stores)
+                          for n in stores or self.lab.stores) + self.trust
         with open(self.conf, "w", encoding="ascii") as file:
             file.write('node "%s" { data_dir = "%s/lib"  run_dir = "%s/run"  user = "nobody"\n'
                        '  snapshot_size = 1MiB }\n'
@@ -161,6 +163,9 @@ class Store(Machine):
         with contextlib.suppress(OSError, http.client.HTTPException, KeyError, TypeError):
             return ask(self.address, "GET", "/v1/status", timeout=1)[2]["raft"]["role"] == "leader"
         return False
+
+    def inside(self, *words):
+        return ["ip", "netns", "exec", self.name, *words]
 
     def ctl(self, *words, check_status=True, timeout=60):
         return run("ip", "netns", "exec", self.name, os.path.join(self.lab.build, "failoverctl"), "-c",

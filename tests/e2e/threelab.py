@@ -36,6 +36,8 @@ class Three(Lab):
             known = [reported(primaries[0], n) for n in others]
             if [n for n in self.databases() if n.has_address()] != primaries:
                 return None
+            if any(primaries[0].awaits(n) for n in others):
+                return None
             return (primaries[0], *others) if all(k.get("streaming") and k.get("healthy") for k in known) else None
 
         return wait_for("one primary and two standbys that stream", whole, limit, 0.1)
@@ -43,6 +45,8 @@ class Three(Lab):
 
 class ReplicationLab(Three):
     """Each test begins with asynchronous replication."""
+
+    is_async = True
 
     def restore(self):
         super().restore()

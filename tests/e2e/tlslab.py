@@ -165,6 +165,12 @@ class Member(Store):
         self.wait_said(words, known)
 
 
+class Silent(Member):
+    """Its file says nothing about security."""
+
+    tls_block, trust = None, ""
+
+
 def token_in(text):
     return re.search(r"failoverd --join (\S+)", text).group(1)
 

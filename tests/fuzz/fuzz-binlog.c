@@ -65,7 +65,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t n)
         read_transactions(e);
         read_rows(e);
         make_excerpt(bytes, n);
-        if (log_tail_find(bytes, n) > n)
+        if (log_tail_find(bytes, n) > n || log_tail_find_torn_event(bytes, n) > n)
                 abort();
         return 0;
 }

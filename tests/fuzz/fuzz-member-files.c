@@ -14,7 +14,7 @@
 #define TTL (3 * USEC_PER_SEC)
 
 /* A member starts with it, and runs for long enough to write the next one. */
-static void read_memo(const uint8_t *bytes, size_t n)
+static void read_local_state(const uint8_t *bytes, size_t n)
 {
         _cleanup_(freep) char *text = must_copy(bytes, n);
         const struct node_service_config service = {
@@ -109,7 +109,7 @@ static void read_meta(const uint8_t *bytes, size_t n)
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t n)
 {
         static void (*const readers[])(const uint8_t *bytes, size_t n) = {
-                read_memo,
+                read_local_state,
                 read_gossip_memory,
                 hear_keyring,
                 read_meta,

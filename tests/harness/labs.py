@@ -3,14 +3,17 @@
 import contextlib
 import inspect
 import os
+import pathlib
 import re
 
 import pytest
 
 from harness import isolation
+from lab import Lab
 from seeds import SEEDS
 
 FAILED = pytest.StashKey[bool]()
+ASYNC_TESTS = pathlib.Path(__file__).with_name("async-tests").read_text(encoding="utf-8").splitlines()
 
 
 def pytest_addoption(parser):
@@ -67,13 +70,13 @@ class Bench:
         self.recipe = self.lab = None
 
     def get(self, make, arguments, on_disk):
-        if self.recipe != (make, arguments):
+        if self.recipe != (make, arguments, Lab.is_async):
             self.clear()
             with contextlib.ExitStack() as stack:
                 stack.enter_context(isolation.sandbox(on_disk))
                 self.lab = stack.enter_context(contextlib.contextmanager(make)(**arguments))
                 self.stack = stack.pop_all()
-            self.recipe = make, arguments
+            self.recipe = make, arguments, Lab.is_async
         return self.lab
 
     def clear(self):
@@ -109,6 +112,13 @@ def sandbox(bench):
     bench.clear()
     with isolation.sandbox() as folder:
         yield folder
+
+
+@pytest.fixture(autouse=True)
+def replication_of_labs(request):
+    name = request.node.nodeid.removeprefix("tests/e2e/").partition("[")[0]
+    is_listed = name in ASYNC_TESTS and request.node.get_closest_marker("long")
+    Lab.is_async = bool(is_listed or request.node.get_closest_marker("asynchronous"))
 
 
 def lend(request, bench, make, arguments, on_disk):

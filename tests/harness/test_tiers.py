@@ -48,8 +48,8 @@ def test_each_suite_belongs_to_some_source():
 def test_change_selects_its_own_suites_and_no_others():
     assert chosen() == set()
     assert chosen("tests/e2e/cli/test_keys.py") == {"tests/e2e/cli/test_keys.py"}
-    assert {"tests/e2e/failover/test_twin.py", "tests/e2e/etcd/test_twin_with_etcd.py"} <= chosen(
-        "tests/e2e/twinlab.py")
+    assert {"tests/e2e/failover/test_duplicate.py", "tests/e2e/etcd/test_duplicate_with_etcd.py"} <= chosen(
+        "tests/e2e/duplicatelab.py")
     assert {"tests/sim/test_sim.py", "tests/lint/test_lint.py", "a mutant"} <= chosen("election/raft/vote.c")
     assert not {"tests/e2e/page/test_page.py", "a mutant"} & chosen("election/raft/log.c")
 

@@ -115,8 +115,8 @@ compile_sanitized() {
 
 # Tests would build these too, but many times slower among the labs. They report it if one cannot be built.
 compile_earlier_commits() {
-        for commit in tests/fixtures/*/answers.json $(grep -rhsoP --include='*.py' 'build_of\("\K\w+' tests/e2e); do
-                tests/lib/commit.sh "$(basename "${commit%/*}")" &>/dev/null || true
+        for commit in $(grep -rhsoP --include='*.py' '(build_of\(|OLDEST_MEMBER = )"\K\w+' tests/e2e); do
+                tests/lib/commit.sh "$commit" &>/dev/null || true
         done
 }
 

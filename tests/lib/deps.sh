@@ -48,8 +48,8 @@ check python3-pytest-xdist   module  xdist
 
 # Tier, and packages that only some tests need. Those tests are skipped without them.
 OPTIONAL='
-check ccache curl etcd-client git mariadb-backup mariadb-server nftables openssl patch postgresql-client serf xz-utils
-all   clang libclang-rt-dev valgrind
+check ccache curl etcd-client git iptables mariadb-backup mariadb-server nftables openssl patch postgresql-client serf xz-utils
+all   clang libclang-rt-dev strace valgrind
 all   busybox-static cpio qemu-system-x86 ipmitool openipmi
 all   apt-utils bash-completion debhelper gcc-11 gnupg lintian man-db rpm
 all   ansible-core ansible-lint

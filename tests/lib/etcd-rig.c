@@ -103,7 +103,7 @@ static void serve(struct etcd_bench *e, node_id node)
 
         if (n->etcd.is_asking && m->link != ETCD_BENCH_HANGS)
                 answer_transaction(e, node, &n->etcd.transaction);
-        if (n->memo.is_writing && !m->memo_hangs) {
+        if (n->memo.is_writing && !m->local_state_hangs) {
                 words_print(m->memo, sizeof(m->memo), "%s", (const char *)n->memo.written.bytes);
                 bench_feed(&e->b, node,
                            (struct node_event){ .type = NODE_MEMO_STORED, .ok = true });

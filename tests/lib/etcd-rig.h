@@ -1,4 +1,4 @@
-/* The bench of node-rig.h with an etcd, disks for the memos, and databases that obey their orders. */
+/* The bench of node-rig.h with an etcd, disks for the files of local state, and databases that obey their orders. */
 #pragma once
 
 #include "tests/lib/node-rig.h"
@@ -21,7 +21,7 @@ struct etcd_bench_keys {
 struct etcd_bench_member {
         enum etcd_bench_link link;
         bool is_connected;
-        bool memo_hangs;
+        bool local_state_hangs;
         char memo[BENCH_TEXT_SIZE];
 };
 
@@ -39,9 +39,9 @@ int etcd_bench_teardown(void **state);
 
 /* All @n_nodes are candidates, and node 1 is master. They have databases unless @mode is SYNC_ASYNC. */
 void etcd_bench_start(struct etcd_bench *e, unsigned n_nodes, enum sync_mode mode);
-/* A new process that uses etcd. It finds the memo and the holds of the one before. */
+/* A new process that uses etcd. It finds the local state and the holds of the one before. */
 void etcd_bench_restart(struct etcd_bench *e, node_id node);
-/* Like bench_wait(), which would leave etcd's transactions and the memos waiting. */
+/* Like bench_wait(), which would leave etcd's transactions and the files of local state waiting. */
 void etcd_bench_wait(struct etcd_bench *e, usec_t length);
 /* Takes all links to etcd down, and waits until the members have noticed. */
 void etcd_bench_fail(struct etcd_bench *e);

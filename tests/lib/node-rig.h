@@ -78,8 +78,8 @@ struct bench {
         /* If it says so, the message goes no further; the test may bring it later, or twice. */
         bool (*catches)(struct bench *b, node_id from, node_id to, const uint8_t *bytes, size_t n);
         void *catcher; /* what that function needs */
-        /* Whether a knock of @from gets through. NULL: the hands answer none. */
-        bool (*is_open)(struct bench *b, node_id from, const struct node_knock *knock,
+        /* Whether a SYN probe of @from gets through. NULL: the hands answer none. */
+        bool (*is_open)(struct bench *b, node_id from, const struct node_syn_probe *probe,
                         unsigned way);
         struct bench_event *queue;
         size_t n_queue;

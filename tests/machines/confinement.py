@@ -7,7 +7,7 @@ import pytest
 from expect import wait_for
 from machines.emulated import KERNEL, Emulated
 from machines.pair import MARKS, POSTGRESQL, TUTORIAL, Pair, read_steps
-from serial_shell import PATIENCE
+from serial_shell import TIMEOUT
 
 pytestmark = [*MARKS, pytest.mark.needs("qemu-system-x86", "e2fsprogs")]
 
@@ -22,14 +22,14 @@ def configure(lab, step):
 
 
 def ctl(machine, *words):
-    return machine.run("failoverctl", "--timeout", "%ds" % PATIENCE, *words, timeout=2 * PATIENCE)
+    return machine.run("failoverctl", "--timeout", "%ds" % TIMEOUT, *words, timeout=2 * TIMEOUT)
 
 
 def fail_over(lab, service, old, new, server):
     ctl(lab.witness, "wait", "well")
     old.run("sh", "-c", "kill -KILL " + server)
     wait_for("the failover", lambda: new.name in lab.witness.run("failoverctl", "who-is-master", service,
-                                                                 check=False).split(), PATIENCE, 1)
+                                                                 check=False).split(), TIMEOUT, 1)
     ctl(lab.witness, "wait", "well")
 
 
@@ -63,11 +63,12 @@ def set_up_mysql(lab):
     lab.boot()
     for machine in lab.machines.values():
         lab.install(machine)
-    lab.on_each(lab.machines.values(), "bash", "-euc", re.sub("(apt|failoverctl) .*", "", steps[1] + steps[4]) +
+    lab.on_each(lab.machines.values(), "bash", "-euc", re.sub("(apt|failoverctl) .*", "", steps[1] + steps[5]) +
                 "find /var/lib/mysql -mindepth 1 -delete")
     configure(lab, steps[2])
     lab.db1 = Emulated(lab.db1)
     lab.db1.boot("security=apparmor")
+    lab.certify(machines=[lab.db2, lab.witness, lab.db1])
 
 
 def test_mysql_under_its_packages_apparmor_profile(build, apparmor_image, sandbox):
@@ -88,13 +89,13 @@ def set_up_postgresql(lab):
     lab.boot()
     for machine in lab.machines.values():
         lab.install(machine)
-    lab.do_as_said(3, *lab.databases())
     lab.on_each(lab.machines.values(), "sh", "-ec",
                 "systemctl stop postgresql@$0-main; find /var/lib/postgresql/$0/main -mindepth 1 -delete", POSTGRESQL)
-    configure(lab, TUTORIAL[4])
+    configure(lab, TUTORIAL[3])
     lab.db1 = Emulated(lab.db1)
     lab.db1.label_files()
     lab.db1.boot("security=selinux enforcing=1")
+    lab.certify(machines=[lab.db2, lab.witness, lab.db1])
 
 
 def test_postgresql_under_debians_selinux_policy(build, selinux_image, sandbox):

@@ -8,6 +8,7 @@ from expect import Failure
 from harness.labs import shared_lab
 from machines import debian
 from machines.pair import Image, Pair
+from machines.patroni import PACKAGES
 
 # Only Debian unstable has MySQL, and Ubuntu takes its packaging from there. An older systemd-sysusers does not
 # understand how it asks for its user.
@@ -42,6 +43,11 @@ def mysql_image(image):
         return image.after(MYSQL)
     except Failure as failure:
         pytest.skip("needs mysql-server of Debian unstable: " + str(failure).strip().splitlines()[-1])
+
+
+@pytest.fixture(scope="session")
+def patroni_image(image):
+    return image.after(PACKAGES)
 
 
 @shared_lab

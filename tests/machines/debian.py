@@ -170,8 +170,9 @@ class Machine:
     def start(self) -> None:
         """Switches it on."""
         self.network.plug(self.name, self.address)
-        # It ends with this program, however that ends. Its /tmp is as its release has it.
-        shell = self.group.enter() + ('export SYSTEMD_NSPAWN_TMPFS_TMP=0\n'
+        # It ends with this program, however that ends. Its /tmp is as its release has it, and it can set the
+        # sysctls of its network.
+        shell = self.group.enter() + ('export SYSTEMD_NSPAWN_TMPFS_TMP=0 SYSTEMD_NSPAWN_API_VFS_WRITABLE=network\n'
                                       'exec setpriv --pdeathsig KILL systemd-nspawn "$@"')
         namespace = self.network.namespace(self.name)
         with open(self.console, "ab") as console:

@@ -6,7 +6,7 @@ import subprocess
 
 from expect import run
 from machines.debian import ENVIRONMENT
-from serial_shell import PATIENCE, SerialShell
+from serial_shell import TIMEOUT, SerialShell
 
 KERNEL = ["linux-image-cloud-amd64", "initramfs-tools", "udev", "zstd"]  # what its image needs
 
@@ -30,7 +30,7 @@ class Emulated(SerialShell):
         machine.write("/etc/systemd/system/shell.service", SHELL % self.address)
         machine.run("systemctl", "enable", "shell")
         machine.off()
-        run("mke2fs", "-q", "-t", "ext4", "-d", self.root, self.disk, "6G", timeout=PATIENCE)
+        run("mke2fs", "-q", "-t", "ext4", "-d", self.root, self.disk, "6G", timeout=TIMEOUT)
         machine.network.machines[self.name] = self
         machine.network.plug(self.name, self.address)
         self.namespace = machine.network.namespace(self.name)
@@ -40,9 +40,9 @@ class Emulated(SerialShell):
 
     def label_files(self):
         """For SELinux. The machine itself would take a quarter of an hour."""
-        labels = run("chroot", self.root, "sh", "-c", "find / -print0 | xargs -0 matchpathcon", timeout=PATIENCE)
+        labels = run("chroot", self.root, "sh", "-c", "find / -print0 | xargs -0 matchpathcon", timeout=TIMEOUT)
         commands = ['ea_set "%s" security.selinux %s\n' % found for found in re.findall(r"(/.*)\t(\w+:.*)", labels)]
-        run("debugfs", "-w", "-f", "-", self.disk, input="".join(commands) + "rm /.autorelabel\n", timeout=PATIENCE)
+        run("debugfs", "-w", "-f", "-", self.disk, input="".join(commands) + "rm /.autorelabel\n", timeout=TIMEOUT)
 
     def boot(self, options):
         """With these options for the kernel."""

@@ -6,7 +6,8 @@ import pty
 import re
 import subprocess
 
-from expect import Failure, check, wait_for
+import stranger
+from expect import Failure, check, equal, wait_for
 from machines.pair import read_steps
 
 LIMIT = 400  # seconds for one command, which may wait for a clone
@@ -58,11 +59,24 @@ def follow_tutorial(lab, page):
     check("can fail over" in said, said)
     before = status(lab.witness)["services"][0]["holder"]
     check_safe(lab)
+    check_closed(lab)
     # Without fencing, "safety" ends with 1.
     type_in(lab.witness, steps[4].replace("failoverctl safety\n", "failoverctl safety || [ $? = 1 ]\n"))
     assert status(lab.witness)["services"][0]["holder"] not in (before, None)
     check_safe(lab)
     return 1 + len(lines) + len(steps[4].splitlines())
+
+
+def check_closed(lab):
+    """A stranger on the network and a user of db1 get only health checks, and that user finds no secret."""
+    service = status(lab.db1)["services"][0]["name"]
+    addresses = [machine.address for machine in lab.machines.values()]
+    equal(stranger.gains(lab.client(), addresses, service), [], "what a stranger on the network gets")
+    local_user = ["ip", "netns", "exec", lab.namespace("db1"), *stranger.AS_NOBODY_SPECIAL]
+    equal(stranger.gains(local_user, ["127.0.0.1"], service), [], "what a local user gets")
+    files = lab.db1.run("sh", "-c", "find /etc/failoverd /etc/ssl/failoverd /etc/mysql/failoverd /var/lib/failoverd "
+                        "/run/failoverd -type f 2>/dev/null; :").split()
+    equal(stranger.readable_secrets(lab.db1.inside(), *files), [], "secrets that a local user can read")
 
 
 def check_safe(lab):

@@ -138,9 +138,16 @@ class Pair(Network):
         self.on_each(self.databases(), "sh", "-c", database)
         return said
 
+    def certify(self, step="failoverd --init-ca", machines=None):
+        """Runs that on the first of the machines, and the lines that it prints on the others."""
+        first, *others = machines or self.machines.values()
+        lines = dict(re.findall(r"^on (\S+), run:\n +(.*)$", first.run("sh", "-c", step), re.M))
+        for machine in others:
+            machine.run(*lines[machine.name].split())
+
     def set_up_by_the_tutorial(self):
-        self.do_as_said(3, *self.databases())
-        self.do_as_said(4, *self.machines.values())
+        self.do_as_said(3, *self.machines.values())
+        self.certify(TUTORIAL[4])
         self.configurations = {machine: machine.read(CONFIGURATION) for machine in self.machines.values()}
         self.do_as_said(5, self.db1)
         self.add_clients()
@@ -188,7 +195,7 @@ class Pair(Network):
         if receiver != "streaming" or have != [True, False] or primary.name not in said.split():
             return None
         self.seen = self.witness.run("failoverctl", "why-not", SERVICE, standby.name, check=False)
-        return (primary, standby) if "  eligible, " in self.seen else None
+        return (primary, standby) if "  eligible, " in self.seen and "no synchronous standby" not in self.seen else None
 
     def wait_whole(self):
         try:

@@ -17,7 +17,7 @@ from machines.pair import ADDRESS, POSTGRESQL, Pair
 
 NEWEST = "4.1.6"
 FILES = Path(__file__).parent / "patroni-files"
-PATIENCE = 400  # seconds, for a whole handover on a busy host
+TIMEOUT = 400  # seconds, for a whole handover on a busy host
 
 PACKAGES = """
 apt-get update -q
@@ -88,6 +88,13 @@ class Patronis(Pair):
         self.file = "/etc/patroni/%s.yml" % (self.instance if manner == "debian" else "config")
         self.n_writers = 0
         self.standby_role = "sync_standby"
+        self.commands = []  # in the background
+
+    def close(self):
+        for command in self.commands:
+            command.stop()
+            print("\n".join(command.lines))
+        super().close()
 
     def databases(self):
         return list(self.machines.values())[:3 if self.manner == "pigsty" else 2]
@@ -199,7 +206,7 @@ class Patronis(Pair):
         """Runs failoverctl to its end. If it @is_killed, that happens at each step that it has not begun before."""
         seen = set()
         while True:
-            with subprocess.Popen(machine.inside("timeout", str(PATIENCE), "sh", "-c", 'echo $$; exec failoverctl "$@"',
+            with subprocess.Popen(machine.inside("timeout", str(TIMEOUT), "sh", "-c", 'echo $$; exec failoverctl "$@"',
                                                  "sh", *words), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                                   stderr=subprocess.STDOUT, text=True) as process:
                 pid, was_killed = process.stdout.readline().strip(), False

@@ -115,6 +115,7 @@ class RhelPair(Pair):
             machine.write(CONFIGURATION, CLUSTER % (name, SERVICE, self.ttl, database, ADDRESS))
         self.on_each(self.machines.values(), "systemctl", "daemon-reload")
         self.on_each(self.machines.values(), "systemctl", "start", "failoverd")
+        self.certify()
 
     def install_postgres(self, layout: Layout) -> None:
         """Only db1 gets a database, which its unit runs."""

@@ -6,7 +6,7 @@ import pytest
 
 from expect import now, run
 from harness.labs import shared_lab
-from machines.guided import check_safe
+from machines.guided import check_closed, check_safe
 from machines.pair import ADDRESS, CONFIGURATION, MARKS, POSTGRESQL, SERVICE, Pair
 from machines.play import Play
 from machines.test_life import NEWER
@@ -60,6 +60,7 @@ def test_an_address_gets_tls_and_authentication_once(address):
 
     token = ("-H", "Authorization: Bearer " + address.play.token)
     assert [get("https", *token), get("https"), get("http", *token)] == ["200", "401", "403"]
+    check_closed(address)
     address.witness.run("failoverctl", "switchover", SERVICE)
     assert address.play.run() == 0
     assert [ADDRESS in machine.run("ip", "address") for machine in master_and_standby(address)] == [True, False]
@@ -70,7 +71,7 @@ def test_an_address_gets_tls_and_authentication_once(address):
     ({"service_options": {"ttl": "soon"}}, "soon"),
     ({"service": "renamed"}, "failoverctl remove"),
     ({"vips": [{"address": ADDRESS + "/24", "interface": "missing0"}]}, "missing0"),
-    ({"database": "mariadb", "replication_password": "", "secure": False}, "Set failoverd_replication_password"),
+    ({"database": "mariadb", "replication_password": "x" * 97}, "Set failoverd_replication_password"),
     ({"tokens": [{"name": "monitor", "roles": ["read"], "secret": "fod.monitor." + "0f" * 32}]}, "another secret"),
 ], ids=["value", "name", "interface", "password", "token"])
 def test_a_bad_setting_is_refused(address, variables, reason):
@@ -134,7 +135,7 @@ def test_an_upgrade_stops_at_an_unhealthy_node_and_continues_later(image, addres
 @pytest.mark.long
 @pytest.mark.own_lab
 def test_postgresql_with_data_is_adopted_and_never_replaced(machines):
-    play = Play(machines)
+    play = Play(machines, secure=False, replication_password="")  # the role's defaults
     machines.on_each(machines.databases(), "apt-get", "install", "-y", "-q", "postgresql")
     for machine in machines.databases():
         psql(machine, "CREATE TABLE own AS SELECT '%s' AS name" % machine.name)
@@ -147,6 +148,9 @@ def test_postgresql_with_data_is_adopted_and_never_replaced(machines):
     machines.db2.run("find", "/var/lib/postgresql/%s/main" % POSTGRESQL, "-mindepth", "1", "-delete")
     play.run()
     assert psql(machines.db2, "SELECT name, pg_is_in_recovery() FROM own") == "db1|t"
+    check_closed(machines)
+    assert "passfile" in psql(machines.db2, "SELECT conninfo FROM pg_stat_wal_receiver")
+    assert psql(machines.db1, "SELECT ssl FROM pg_stat_ssl JOIN pg_stat_replication USING (pid)") == "t"
 
 
 @pytest.fixture(scope="session")

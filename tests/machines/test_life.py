@@ -63,6 +63,7 @@ def reboot(pair, machines, moves):
     return result
 
 
+@pytest.mark.long
 def test_reboot_of_each(pair):
     for machine in pair.machines.values():
         primary, standby = pair.wait_whole()
@@ -158,6 +159,7 @@ def test_removal_does_not_reopen_a_former_master(pair):
     primary.run("apt-get", "remove", "-y", "-q", "failoverd")
 
 
+@pytest.mark.long
 @pytest.mark.spoils_lab
 def test_removal_and_purge(pair):
     """Removed from the master, it hands over first, and keeps what it has promised to the others. Removed from the last

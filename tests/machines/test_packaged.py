@@ -95,7 +95,9 @@ def test_mysql_by_the_tutorial_is_rotated_rebooted_upgraded_and_handed_back(buil
     with booted(build, mysql_image) as lab:
         everywhere, both = lab.machines.values(), lab.databases()
         lab.db1.run("mysql", "-e", "CREATE SCHEMA shop; CREATE TABLE shop.own (n int PRIMARY KEY) SELECT 7 AS n")
-        for step, machines in enumerate([everywhere, everywhere, [lab.db1], both, [lab.db1], [lab.db2]], 1):
+        lab.on_each(everywhere, "bash", "-euo", "pipefail", "-c", steps[1] + steps[2])
+        lab.certify(steps[3])
+        for step, machines in enumerate([[lab.db1], both, [lab.db1], [lab.db2]], 4):
             lab.on_each(machines, "bash", "-euo", "pipefail", "-c", steps[step])
         assert lab.db2.run("mysql", "-Ne", "SELECT n, @@read_only FROM shop.own").split() == ["7", "0"]
 
@@ -117,11 +119,12 @@ def test_mysql_by_the_tutorial_is_rotated_rebooted_upgraded_and_handed_back(buil
         lab.db2.run("failoverctl", "remove", "shop", "--yes")
         lab.db2.run("sh", "-ec", "systemctl is-enabled mysql; systemctl is-active mysql")
         lab.db2.run("mysql", "-e", "INSERT INTO shop.own VALUES (8)")
+        assert lab.db2.run("mysql", "-Ne", "SELECT @@bind_address") == "127.0.0.1,10.0.0.2,10.0.0.102\n"
 
         lab.db1.run("mv", "/etc/mysql/mysql.conf.d/zz-failoverd.cnf", "/etc/mysql/conf.d/")
         lab.db1.run("rm", "-r", "/var/log/mysql")
         said = lab.db1.run("failoverctl", "preflight", "shop", check=False)
-        assert "set bind_address = * in /etc/mysql/mysql.conf.d/mysqld.cnf" in said
+        assert "bind_address" not in said  # the agent adds its addresses to the package's
         assert "missing  mysql cannot write /var/log/mysql/error.log" in said
 
         lab.db1.write("/etc/systemd/system/mysql.service.d/own.conf", "[Service]\nRuntimeDirectory=own\n")
@@ -134,19 +137,20 @@ def test_grants_reach_a_mysql_that_is_read_only_already(build, mysql_image, sand
     steps = read_steps("by-hand.md", "MySQL")
     with booted(build, mysql_image) as lab:
         lab.on_each(lab.machines.values(), "bash", "-euc", steps[1] + steps[2])
-        lab.db1.run("bash", "-euc", steps[4])
-        assert re.search("Access denied.*failoverctl grants", lab.db1.run("sh", "-c", steps[5], check=False))
-        lab.db1.run("sh", "-c", steps[3])
+        lab.certify(steps[3])
+        lab.db1.run("bash", "-euc", steps[5])
+        assert re.search("Access denied.*failoverctl grants", lab.db1.run("sh", "-c", steps[6], check=False))
+        lab.db1.run("sh", "-c", steps[4])
         assert lab.db1.run("mysql", "-Ne", "SELECT @@super_read_only") == "1\n"
-        lab.db1.run("sh", "-c", steps[5])
+        lab.db1.run("sh", "-c", steps[6])
 
 
 def test_unit_that_was_stopped_first_still_hands_on_its_tuning(build, mariadb_image, sandbox):
     steps = read_steps("by-hand.md", "MariaDB")
     with booted(build, mariadb_image) as lab:
         lab.db1.write("/etc/systemd/system/mariadb.service.d/tuning.conf", TUNING)
-        said = lab.on_each(lab.databases(), "bash", "-euc", re.sub("apt install -y m.*", "", steps[1]) + steps[2] +
-                           steps[3])[0]
+        said = lab.on_each(lab.databases(), "bash", "-euc", re.sub("apt install -y m.*", "", steps[1]) + steps[2])[0]
+        lab.certify(steps[3], lab.databases())
         assert "has MYSQLD_OPTS=--max-connections=7, which failoverd does not pass" in said
         lab.db1.run("sh", "-c", re.search("has LimitSTACK=.*?; run: (.*)", said)[1])
         lab.db1.run("sh", "-ec", "failoverctl wait quorum\n" + steps[4])

@@ -6,13 +6,14 @@ import re
 import pytest
 
 from expect import Failure, check, equal, wait_for
+from machines.guided import check_closed
 from machines.pair import ADDRESS, MARKS, POSTGRESQL
-from machines.patroni import PACKAGES, Patronis, fetch_newest
+from machines.patroni import Patronis, fetch_newest
 
 pytestmark = [*MARKS, pytest.mark.long, pytest.mark.needs("python3-pip", "curl")]
 
 WITNESS = ["--witness", "witness=10.0.0.3"]
-OPTIONS = {"debian": WITNESS, "autobase": ["--keep-etcd", "--force"], "pigsty": []}
+OPTIONS = {"debian": WITNESS, "autobase": ["--keep-etcd", "--force"], "pigsty": ["--force"]}
 SLOTS = "SELECT string_agg(slot_name, ' ' ORDER BY slot_name) FROM pg_replication_slots"
 READERS = "SELECT string_agg(active_pid::text, ' ' ORDER BY slot_name) FROM pg_replication_slots" \
           " WHERE slot_name IN ('archiver', 'feed')"
@@ -24,11 +25,6 @@ def newest():
         return fetch_newest()
     except Failure:
         pytest.skip("needs Patroni from PyPI")
-
-
-@pytest.fixture(scope="session")
-def patroni_image(image):
-    return image.after(PACKAGES)
 
 
 def members_of(lab):
@@ -112,10 +108,11 @@ def test_there_and_back_and_there(build, patroni_image, newest, manner, version)
             check("'/srv/wal/%f'" in commands, "the primary lacks the restore_command")
         else:
             lab.wait_for_failoverd()
+        check_closed(lab)
         old, _ = lab.crash_loses_nothing()
         old.boot()
         wait_for("the old master to answer as a standby",
-                 lambda: lab.rest(old, "/replica").get("health") == "true", poll=1)
+                 lambda: lab.rest(old, "/replica").get("xlog", {}).get("received_location"), poll=1)
 
 
 @pytest.mark.parametrize("manner, mode, role", [("debian", False, "replica"), ("pigsty", "quorum", "quorum_standby")])

@@ -103,11 +103,12 @@ def mariadb_pair(build, mariadb_image, ttl):
         for machine in lab.machines.values():
             lab.install(machine)
         lab.witness.run("systemctl", "disable", "--now", "mariadb")
-        lab.on_each(lab.databases(), "bash", "-euc", re.sub("apt install.*", "", steps[1]) + steps[2])
+        lab.on_each(lab.databases(), "bash", "-euc", re.sub("apt install.*", "", steps[1]))
         # A clone cannot rename a folder of the image.
         lab.db2.run("sh", "-ec", "rm -r /var/lib/mysql; install -d -o mysql -g mysql /var/lib/mysql")
-        configure = steps[3].replace("mysql {", "ttl = %ds\nmysql {" % ttl).split("failoverctl preflight")[0]
+        configure = steps[2].replace("mysql {", "ttl = %ds\nmysql {" % ttl).split("failoverctl preflight")[0]
         lab.on_each(lab.machines.values(), "bash", "-euc", configure)
+        lab.certify(steps[3])
         lab.db1.run("failoverctl", "bootstrap", "shop", "--adopt")
         lab.db1.run("mariadb", "-e", "CREATE DATABASE IF NOT EXISTS test; CREATE USER app; GRANT ALL ON test.* TO app;"
                     "CREATE TABLE test.ledger (n bigint PRIMARY KEY)")

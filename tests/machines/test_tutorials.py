@@ -22,6 +22,7 @@ def holders(pair):
     return [m for m in pair.machines.values() if ADDRESS in run("ip", "-n", pair.namespace(m.name), "addr")]
 
 
+@pytest.mark.long
 def test_postgresql(machines):
     assert read_steps("postgresql.md")[1] == TUTORIAL[2]
     for said in machines.install_by_the_tutorial():
@@ -44,10 +45,16 @@ def test_postgresql(machines):
                                               check=False)
 
 
+@pytest.fixture(params=["mariadb", "mysql"])
+def server(request):
+    """Its name and its image, which must be made before the sandbox takes the network away."""
+    return request.param, request.getfixturevalue(request.param + "_image")
+
+
 @pytest.mark.long
-@pytest.mark.parametrize("name", ["mariadb", "mysql"])
-def test_mariadb_and_mysql(name, build, request, sandbox):
-    with booted(build, request.getfixturevalue(name + "_image")) as lab:
+def test_mariadb_and_mysql(server, build, sandbox):
+    name, image = server
+    with booted(build, image) as lab:
         package, database = read_steps(name + ".md")[1].splitlines()
         lab.on_each(lab.machines.values(), "sh", "-c", package)
         lab.on_each(lab.databases(), "sh", "-c", database)

@@ -138,6 +138,7 @@ def test_restart_with_a_typo_moves_nothing(pair):
     equal(after.name, primary.name, "the master")
 
 
+@pytest.mark.long
 def test_restart_hands_over_only_the_services_that_are_removed(pair):
     primary, standby = pair.wait_whole()
 

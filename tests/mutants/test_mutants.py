@@ -52,7 +52,7 @@ def test_each_patch_still_applies_and_compiles(tmp_path):
 @pytest.mark.long
 @pytest.mark.parametrize("patch", map(as_parameter, PATCHES))
 def test_simulator_finds(build, tmp_path, patch):
-    copy_with_objects(["Makefile", "packaging", "election", "tests/sim"], build, tmp_path)
+    copy_with_objects(["Makefile", "packaging", "election", "system", "daemon/problems", "tests/sim"], build, tmp_path)
     apply_patch(patch, tmp_path)
     run("make", "BUILD=build", "WERROR=", "build/sim", cwd=tmp_path, timeout=None)
     said = subprocess.run(["build/sim", *options_for(patch), "--seeds", "1-" + SEEDS, "--jobs", JOBS, "--quiet"],

@@ -33,7 +33,7 @@ def floor(build):
 
 
 def test_programs_compile_and_load_only_the_old_libraries(floor):
-    programs = glob.glob(floor + "/failover*")
+    programs = [path for path in glob.glob(floor + "/failover*") if not path.endswith(".so")]
     assert len(programs) >= 6
     for program in programs:
         loaded = re.findall(r"=> (\S+)", run(program, env={"LD_TRACE_LOADED_OBJECTS": "1"}))

@@ -19,7 +19,8 @@ pytestmark = [pytest.mark.needs("debhelper"), pytest.mark.timeout(BUILD_LIMIT)]
 # By PREFIX; the others are in places that systemd and people know.
 PROGRAMS = ["sbin/failoverd", "bin/failoverctl", "libexec/failoverd/failoverd-postgres",
             "libexec/failoverd/failoverd-cloud", "libexec/failoverd/failoverd-fence"]
-SHARED = ["share/man/man8/failoverd.8", "share/man/man1/failoverctl.1",
+SHARED = ["lib/failoverd/failoverd-group-commit.so", "libexec/failoverd/failoverd-group-commit.so",
+          "share/man/man8/failoverd.8", "share/man/man1/failoverctl.1",
           "share/man/man5/failoverd.conf.5", "share/bash-completion/completions/failoverctl",
           "share/bash-completion/completions/failoverd", "lib/nagios/plugins/check_failoverd",
           "share/failoverd/prometheus-alerts.yml", "share/failoverd/grafana-dashboard.json"]

@@ -15,7 +15,8 @@ from package.deb import BUILD_LIMIT, ROOT, build_package, build_rpm, make
 
 pytestmark = [pytest.mark.needs("debhelper", "rpm", "cpio"), pytest.mark.timeout(BUILD_LIMIT)]
 
-ONLY_DEBIAN = re.compile(r"DEBIAN/|etc/needrestart/|usr/lib/failoverd/|usr/share/doc/failoverd/copyright")
+ONLY_DEBIAN = re.compile(r"DEBIAN/|etc/needrestart/|usr/lib/failoverd/(?!failoverd-)|"
+                         r"usr/share/doc/failoverd/copyright")
 ONLY_RPM = re.compile(r"usr/share/licenses/|usr/lib/\.build-id/")
 
 
@@ -41,7 +42,11 @@ def content_of(path):
     if path.is_symlink():
         return os.path.normpath(path.parent / os.readlink(path)).rpartition("/usr/")[2].encode()
     data = gzip.decompress(path.read_bytes()) if path.suffix == ".gz" else path.read_bytes()
-    return run(str(path), "--version").encode() if data.startswith(b"\x7fELF") else data
+    if not data.startswith(b"\x7fELF"):
+        return data
+    if path.suffix == ".so":
+        return run("nm", "--dynamic", "--defined-only", "--just-symbols", str(path)).encode()
+    return run(str(path), "--version").encode()
 
 
 def files_of(root, left_out):
@@ -50,6 +55,7 @@ def files_of(root, left_out):
             if not path.is_dir() and not left_out.match(name := str(path.relative_to(root)))}
 
 
+@pytest.mark.long
 def test_files_modes_and_units_are_those_of_the_debian_package(trees):
     plugins = "/%s/nagios/" % run("rpm", "-E", "%_lib").strip()
     wanted = {}

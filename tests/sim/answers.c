@@ -81,8 +81,10 @@ void answers_open(struct sim *s, struct machine *m, size_t service)
 
         if (d->running && d->open)
                 return;
-        if (told->by != NODE_NOBODY && !database_has_all(s, service, d, &told->data))
+        if (told->by != NODE_NOBODY && !database_has_all(s, service, d, &told->data)) {
                 told->lost_of |= node_set_of(told->by);
+                told->lost_in_epoch = m->hands[service].epoch;
+        }
         told->by = NODE_NOBODY;
         d->note_stays_until = d->is_unflushed ? s->now + NOTE_STAYS : 0;
         d->is_unflushed |= setting_of(s, m) == SETTING_UNFLUSHED;

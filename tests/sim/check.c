@@ -200,9 +200,6 @@ void check_freeze(struct sim *s, struct machine *m, size_t service)
         /* Only the members' messages are clogged, and with them the renewals. Replication goes on. */
         if (s->now < s->links[master->id][m->id].clogged_until)
                 return;
-        /* A master that has not heard of this member's downgrade renews out of its sight. */
-        if (master->downgrades_missed >> m->id & 1)
-                return;
         if (!instant_reached(instant_after(hold->demote_at, soft), machine_clock(s, master)))
                 sim_fail(s, "%s stops to receive from %s, which is master", sim_node_name(s, m->id),
                          sim_node_name(s, master->id));

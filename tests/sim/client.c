@@ -295,6 +295,7 @@ void client_answered(struct sim *s, struct machine *m, const struct node_effect 
         } else if (r->kind == REQUEST_READ) {
                 read_answered(s, m, r, e->request);
         } else {
+                outcomes_answered(s, r->order, e->result);
                 s->tally.switchovers += r->order == NODE_ORDER_SWITCHOVER;
                 s->tally.drains += r->order == NODE_ORDER_DRAIN;
         }

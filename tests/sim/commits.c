@@ -6,14 +6,17 @@
 
 #include "tests/sim/sim.h"
 
+#define MEASURE_FOR (2 * USEC_PER_SEC)
+
 static void take_up(struct sim *s, struct machine *m, size_t service)
 {
         struct database *d = &m->hands[service].database;
 
         d->in_force = d->ordered;
         d->answer = (struct sync_answer){ .id = d->ordered.id,
-                                          .number = d->stranger == STRANGER_NONE ? d->ordered.number
-                                                                                 : 0,
+                                          .number = d->unknown_client == UNKNOWN_CLIENT_NONE
+                                                            ? d->ordered.number
+                                                            : 0,
                                           .lsn = d->lsn };
         STORY(s, m, "its commits wait for %u of the set %#x", d->ordered.number,
               d->ordered.standbys);
@@ -41,6 +44,8 @@ void commits_order(struct sim *s, struct machine *m, const struct node_effect *e
         usec_t delay_max = s->faults_stopped || sim_chance(s, 500) ? 20 * USEC_PER_MSEC
                                                                    : 4 * s->plan.step_max;
 
+        if (e->sync.measures_stall)
+                m->hands[e->service].database.measures_until = s->now + MEASURE_FOR;
         m->hands[e->service].database.ordered = e->sync;
         sim_plan_at(s, s->now + sim_between(s, 0, delay_max), order_arrives, m)->service =
                 e->service;
@@ -85,7 +90,7 @@ static unsigned count_copies(const struct sim *s, const struct machine *m, size_
                              uint64_t lsn)
 {
         const struct database *master = &m->hands[service].database;
-        unsigned n = master->stranger == STRANGER_ACKNOWLEDGES;
+        unsigned n = master->unknown_client == UNKNOWN_CLIENT_ACKNOWLEDGES;
 
         for (node_id id = 1; id <= (node_id)s->plan.n_candidates; id++) {
                 const struct database *d = &s->machines[id].hands[service].database;
@@ -99,10 +104,21 @@ static unsigned count_copies(const struct sim *s, const struct machine *m, size_
         return n;
 }
 
+static void measure_stall(struct sim *s, struct machine *m, size_t service, bool is_stalled)
+{
+        struct database *d = &m->hands[service].database;
+        usec_t before = d->stall;
+
+        d->stall = is_stalled && s->now < d->measures_until ? d->stall + SIM_TICK : 0;
+        s->tally.stalls_measured += before == 0 && d->stall > 0;
+        if (d->stall != before && hands_agent_awake(s, m))
+                hands_report(s, m, service);
+}
+
 /* A commit ends where one of the databases is. */
 void commits_acknowledge(struct sim *s, size_t service)
 {
-        const struct machine *m = &s->machines[s->accepting[service]];
+        struct machine *m = &s->machines[s->accepting[service]];
         const struct database *d = &m->hands[service].database;
         struct database *acknowledged = record_of(s, m, service);
 
@@ -127,6 +143,8 @@ void commits_acknowledge(struct sim *s, size_t service)
                 *(d->in_force.number > 0 ? &s->tally.commits_protected
                                          : &s->tally.commits_alone) += 1;
         }
+        measure_stall(s, m, service,
+                      d->lsn > acknowledged->lsn && s->acknowledged_at[service] != s->now);
 }
 
 bool commits_are_protected(const struct sim *s, size_t service)

@@ -76,6 +76,7 @@ void database_status(const struct sim *s, const struct machine *m, size_t servic
                 .position = { .system_id = d->system_id, .timeline = d->timeline, .lsn = d->lsn },
                 .upstream = d->streaming ? d->upstream : NODE_NOBODY,
                 .sync = d->answer,
+                .facts.stall = d->running && d->open ? d->stall : 0,
                 .facts.differs = d->differs,
                 .proofs[PROOF_PROMOTION].state = d->is_flawed ? PROOF_FAILED : PROOF_NOT_OFFERED,
         };

@@ -39,33 +39,33 @@ static void lose_master(struct sim *s, struct occurrence *o)
         (void)sim_plan_at(s, s->now + (is_long ? LONG_AFTER : 3 * s->plan.ttl), end, NULL);
 }
 
-static void stranger_acknowledges(struct sim *s, struct occurrence *o)
+static void unknown_client_acknowledges(struct sim *s, struct occurrence *o)
 {
         STORY(s, o->machine, "a stranger acknowledges its commits");
-        database_of(o->machine)->stranger = STRANGER_ACKNOWLEDGES;
+        database_of(o->machine)->unknown_client = UNKNOWN_CLIENT_ACKNOWLEDGES;
         for (node_id id = 1; id <= (node_id)s->plan.n_candidates; id++)
                 database_lag(s, sim_machine(s, id), 0, sim_between(s, 0, 4 * s->plan.ttl));
 }
 
-static void stranger_leaves(struct sim *s, struct occurrence *o)
+static void unknown_client_leaves(struct sim *s, struct occurrence *o)
 {
         STORY(s, o->machine, "the stranger has left");
-        database_of(o->machine)->stranger = STRANGER_NONE;
+        database_of(o->machine)->unknown_client = UNKNOWN_CLIENT_NONE;
         commits_answer_again(s, o->machine, 0);
 }
 
 /* A base backup, or a replica that is no member. */
-static usec_t let_stranger_in(struct sim *s, struct machine *master)
+static usec_t let_unknown_client_in(struct sim *s, struct machine *master)
 {
         usec_t dies_at = s->now + NOTICED + sim_between(s, 0, 2 * s->plan.ttl);
 
         STORY(s, master, "a stranger connects as a synchronous standby");
-        database_of(master)->stranger = STRANGER_CONNECTED;
+        database_of(master)->unknown_client = UNKNOWN_CLIENT_CONNECTED;
         commits_answer_again(s, master, 0);
-        (void)sim_plan_at(s, s->now + NOTICED, stranger_acknowledges, master);
+        (void)sim_plan_at(s, s->now + NOTICED, unknown_client_acknowledges, master);
         if (sim_chance(s, 500))
-                (void)sim_plan_at(s, sim_between(s, s->now + NOTICED, dies_at), stranger_leaves,
-                                  master);
+                (void)sim_plan_at(s, sim_between(s, s->now + NOTICED, dies_at),
+                                  unknown_client_leaves, master);
         return dies_at;
 }
 
@@ -139,7 +139,7 @@ bool doubts_start(struct sim *s)
         if (s->plan.seed % 20 == 0)
                 dies_at = restore_snapshot(s, sim_machine(s, standby));
         else if (sim_chance(s, 400))
-                dies_at = let_stranger_in(s, sim_machine(s, master));
+                dies_at = let_unknown_client_in(s, sim_machine(s, master));
         else if (sim_chance(s, 700))
                 dies_at = copy_standby(s, sim_machine(s, standby));
         else

@@ -169,7 +169,7 @@ static void end_round(struct sim *s)
         sim_plan_at(s, s->now + REPORTED, await_rest, NULL)->number = s->now;
 }
 
-/* @number: the end of the patience. */
+/* @number: the end of the timeout. */
 static void look(struct sim *s, struct occurrence *o)
 {
         if (verdict_look(s, s->now >= o->number))
@@ -183,7 +183,7 @@ static void second_fault_comes(struct sim *s, struct occurrence *o)
         fault_strike(s, o->machine, sim_chance(s, 500) ? FAULT_ENGINE_CRASH : FAULT_MACHINE_CRASH);
 }
 
-static usec_t patience(const struct sim *s)
+static usec_t timeout(const struct sim *s)
 {
         const struct encore *e = &s->encore;
 
@@ -209,7 +209,7 @@ static void strike(struct sim *s, struct occurrence *o)
         if (e->has_second_fault)
                 (void)sim_plan_at(s, s->now + sim_about(s, s->plan.step_max / 4),
                                   second_fault_comes, standby_of(s));
-        sim_plan_at(s, s->now, look, NULL)->number = s->now + patience(s);
+        sim_plan_at(s, s->now, look, NULL)->number = s->now + timeout(s);
 }
 
 static void clients_go_idle(struct sim *s, struct occurrence *o)

@@ -81,7 +81,7 @@ static void configure_services(const struct sim *s, const struct machine *m,
                 if (m->lists_two)
                         ret[i].failover.n_members = 2;
                 variety_configure(s, m, i, &ret[i]);
-                fence_configure(s, m, &ret[i]);
+                fence_configure(s, &ret[i]);
         }
 }
 
@@ -173,7 +173,6 @@ void engine_start(struct sim *s, struct machine *m)
               m->disk.n_entries, (unsigned long long)m->disk.term,
               (unsigned long long)m->disk.base);
         (void)disk_pass(s, m);
-        renewals_choose_version(s, m);
         e->node = node_of(s, m, snapshot);
         snapshot_reader_free(snapshot);
         m->awaits_reload = s->plan.has_variety; /* that also tells it of its checks */
@@ -353,14 +352,13 @@ static void carry_out_one(struct sim *s, struct machine *m, const struct node_ef
                 disk_write(s, m, &e->persist);
                 return;
         case NODE_SEND:
-                network_send(s, m, e->to, e->bytes, renewals_bytes_known(m, e->bytes, e->n));
+                network_send(s, m, e->to, e->bytes, e->n);
                 fault_aim(s, m, AIM_SENT);
                 return;
         case NODE_ANSWERED:
                 client_answered(s, m, e);
                 return;
         case NODE_HOLD:
-                m->downgrades_missed = renewals_downgrades_missed(s, m);
                 hands_hold(s, m, e);
                 fault_aim(s, m, AIM_HELD);
                 return;
@@ -404,6 +402,7 @@ static void carry_out_one(struct sim *s, struct machine *m, const struct node_ef
                 return;
         case NODE_NOTE:
                 planned_noted(s, m, &e->note);
+                outcomes_noted(s, m, &e->note);
                 note_taken(s, m, &e->note);
                 return;
         }

@@ -494,7 +494,7 @@ void etcd_plan(struct sim_plan *p)
                 p->tampers = random_below(&r, 3) != 0;
                 p->moves = !p->tampers && random_below(&r, 2) == 0;
         }
-        p->large_permille = p->earlier_permille = 0;
+        p->large_permille = 0;
         p->fault_weight[FAULT_DISK_ROT] = p->fault_weight[FAULT_DISK_COPY] = 0;
         p->fault_every *= 1 + random_below(&r, 4);
         p->relists = p->change_every == 0 && p->n_candidates == 3 && p->sync.mode == SYNC_ASYNC &&

@@ -20,18 +20,15 @@ void fence_plan(struct sim_plan *p)
         };
         p->fence_failure_permille = (unsigned)random_below(&r, 3) * 300;
         /* Whoever goes on without the device relies on the lease alone. */
-        p->pauses_machines = p->fencing.waits && p->earlier_permille == 0;
+        p->pauses_machines = p->fencing.waits;
         if (!p->pauses_machines)
                 return;
         p->fault_weight[FAULT_FAILOVER] = 0;
         p->fault_weight[FAULT_MACHINE_SUSPEND] += 15;
 }
 
-/* An earlier version has no fence blocks. */
-void fence_configure(const struct sim *s, const struct machine *m, struct node_service_config *ret)
+void fence_configure(const struct sim *s, struct node_service_config *ret)
 {
-        if (m->is_earlier)
-                return;
         ret->failover.options.fencing = s->plan.fencing;
         for (unsigned i = 1; i <= s->plan.n_candidates; i++)
                 (void)strncpy(ret->fenceable[ret->n_fenceable++], sim_node_name(s, (node_id)i),
@@ -55,6 +52,7 @@ void fence_committed(struct sim *s, const struct raft_entry *e)
         store_command_done(&c);
 }
 
+/* The executor kills the agent when the hold ends (F4). */
 static bool is_powering_off(const struct sim *s, const struct machine *m, node_id victim)
 {
         for (size_t i = 0; i < s->plan.n_services; i++) {
@@ -62,7 +60,7 @@ static bool is_powering_off(const struct sim *s, const struct machine *m, node_i
 
                 for (const struct hands_step *p = h->steps; p < h->steps + SIM_STEPS_MAX; p++)
                         if (p->running && p->run.step == FAILOVER_STEP_POWER_OFF &&
-                            p->run.peer == victim && p->engine_life == m->engine.life &&
+                            p->run.peer == victim && p->engine_life == m->engine.life && h->armed &&
                             p->epoch == h->epoch &&
                             !instant_reached(h->hold.demote_at, machine_clock(s, m)))
                                 return true;

@@ -57,7 +57,7 @@ static void introduce(struct sim *s, struct machine *m, const struct machine *fr
         if (!m->engine.running)
                 return;
         event.type = NODE_GREETED;
-        event.boot = twin_boot_told(m, from);
+        event.boot = twin_boot(from);
         event.milestone = milestones_last(&from->disk.milestones);
         engine_feed(s, m, &event);
 }
@@ -104,10 +104,8 @@ static void arrive(struct sim *s, struct occurrence *o)
         }
         if (from->engine.running)
                 introduce(s, m, from);
-        if (!m->engine.running || m->engine.life != o->life ||
-            renewals_is_stale_presence(m, from, o->data, o->n))
+        if (!m->engine.running || m->engine.life != o->life)
                 return;
-        event.n = renewals_bytes_known(m, o->data, o->n);
         engine_feed(s, m, &event);
         fault_aim(s, m, AIM_RECEIVED);
 }

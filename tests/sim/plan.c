@@ -201,16 +201,6 @@ static void draw_suspension(struct sim_plan *p, struct random *r)
         p->ungated = chance(r, 600) ? 0 : chance(r, 500) ? UINT16_MAX : (uint16_t)random_next(r);
 }
 
-/* Only a cluster of one version withstands a clock that lies. */
-static void draw_versions(struct sim_plan *p, struct random *r)
-{
-        for (unsigned i = 1; i <= MEMBERS_MAX; i++)
-                if (p->ppm[i] > PPM_MAX)
-                        return;
-        if (chance(r, 300))
-                p->earlier_permille = (unsigned)between(r, 100, 700);
-}
-
 void sim_plan_draw(struct sim_plan *p, uint64_t seed, usec_t length, bool members)
 {
         struct random r = { .state = seed * 0x9e3779b97f4a7c15u + 1 };
@@ -236,7 +226,6 @@ void sim_plan_draw(struct sim_plan *p, uint64_t seed, usec_t length, bool member
         p->heal_bound = 30 * USEC_PER_SEC + 6 * p->ttl;
         draw_hints(p, &r);
         draw_suspension(p, &r);
-        draw_versions(p, &r);
 }
 
 void sim_plan_draw_sync(struct sim_plan *p, bool members)

@@ -1,6 +1,6 @@
 /*
  * What a switchover promises to the operator. It is never called done on the node that it was to leave,
- * and one that the master knows to be cancelled shuts nothing down. With --orders, a quarter of the seeds
+ * and one that the master knows to be cancelled or paused shuts nothing down. With --orders, a quarter of the seeds
  * have a slow before_demote hook, during which a cancel can arrive.
  */
 #include <string.h>
@@ -39,14 +39,19 @@ static void check_result(struct sim *s, const struct machine *m, const struct no
 
 static void check_step(struct sim *s, const struct machine *m, const struct node_note *note)
 {
+        const struct failover_view *v = view_of(m, note->service);
         bool *is_ordered = &s->planned[note->service].serves_under_order[m->id];
 
         if (!*is_ordered ||
             (note->step != FAILOVER_STEP_ADDRESS_REMOVE && note->step != FAILOVER_STEP_DEMOTE))
                 return;
         *is_ordered = false;
-        if (view_of(m, note->service)->order.type == FAILOVER_ORDER_NONE)
+        if (v->order.type == FAILOVER_ORDER_NONE)
                 sim_fail(s, "%s shuts down for a switchover that was cancelled",
+                         sim_node_name(s, m->id));
+        else if (v->order.type == FAILOVER_ORDER_SWITCHOVER && v->paused &&
+                 v->pause_id > v->order.id)
+                sim_fail(s, "%s shuts down for a switchover from before the pause",
                          sim_node_name(s, m->id));
 }
 

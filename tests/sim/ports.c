@@ -6,7 +6,7 @@
 #include "tests/sim/sim.h"
 
 #define WALL_EVERY (4 * USEC_PER_SEC)
-#define LEARNT (45 * USEC_PER_SEC) /* every trial has ended, and every member has tested */
+#define LEARNT (100 * USEC_PER_SEC) /* every trial has ended, and every member has tested */
 #define ENDED (90 * USEC_PER_SEC)
 
 enum ending {
@@ -101,7 +101,6 @@ void ports_knock(struct sim *s, struct machine *m, const struct node_effect *e)
 
 void ports_moved(struct sim *s, const struct machine *m, const struct node_note *note)
 {
-        node_id *last = &s->ports.returned_to[note->service];
         struct node_service_view v;
         node_id to;
 
@@ -109,10 +108,9 @@ void ports_moved(struct sim *s, const struct machine *m, const struct node_note 
                 return;
         node_service_view(m->engine.node, note->service, machine_clock(s, m), &v);
         to = v.reports[m->node].reach.returns_to;
-        if (to != NODE_NOBODY && *last == m->node)
+        if (to != NODE_NOBODY && v.reports[to].reach.returns_to != NODE_NOBODY)
                 sim_fail(s, "%s goes back a second time", s->services[note->service].name);
         s->tally.returns += to != NODE_NOBODY;
-        *last = to;
 }
 
 static void change_walls(struct sim *s, struct occurrence *o)
@@ -156,8 +154,11 @@ static void judge(struct sim *s, struct occurrence *o)
                                                    [TARGET_CLOSED] = 0,
                                                    [WITNESSES_BLIND] = 1 };
         uint64_t n = s->tally.grants - o->number, wanted = changes[story_of(s)];
+        /* Each further standby may be tried once. */
+        bool may_go_on = story_of(s) == ALL_ADDRESSES_CLOSED && n > wanted &&
+                         n <= s->plan.n_candidates + 1;
 
-        if (n != wanted || (s->accepting[0] == o->from) != (wanted != 1))
+        if (!may_go_on && (n != wanted || (s->accepting[0] == o->from) != (wanted != 1)))
                 sim_fail(s, "story %u of the ports has %llu changes of master instead of %llu",
                          story_of(s), (unsigned long long)n, (unsigned long long)wanted);
         s->over = true;
@@ -192,11 +193,10 @@ static void switch_over(struct sim *s, struct occurrence *o)
         o->number = s->tally.grants;
 }
 
-/* A member of an earlier version tests nothing. */
 bool ports_end(struct sim *s)
 {
         if (!s->plan.has_ports || s->plan.n_candidates < 2 || s->plan.n_nodes < 3 || s->dead != 0 ||
-            s->plan.earlier_permille != 0 || s->plan.change_every != 0)
+            s->plan.change_every != 0)
                 return false;
         (void)sim_plan_at(s, s->now + LEARNT, switch_over, NULL);
         return true;

@@ -259,10 +259,10 @@ static struct failover_prospect foresee(const struct sim *s, const struct machin
         struct failover_voters voters = { .quorum = s->plan.has_etcd
                                                             ? 0
                                                             : raft_quorum(raft_members(r)) };
-        struct failover_prospect prospect = { .reason = "it is not in touch with the store" };
+        struct failover_prospect readiness = { .reason = "it is not in touch with the store" };
 
         if (!node_is_connected(n) || !node_is_current(n))
-                return prospect;
+                return readiness;
         for (node_id id = 1; id <= (node_id)s->plan.n_nodes; id++) {
                 node_id member = s->machines[id].node;
                 bool answers = s->plan.has_etcd ? node_hears(n, member)
@@ -272,8 +272,8 @@ static struct failover_prospect foresee(const struct sim *s, const struct machin
                 voters.is_up[member] = id == m->id ||
                                        (s->wires[m->id][id].state == WIRE_OPEN && answers);
         }
-        node_foresee(n, 0, machine_clock(s, m), &voters, &prospect);
-        return prospect;
+        node_foresee(n, 0, machine_clock(s, m), &voters, &readiness);
+        return readiness;
 }
 
 static bool is_flawless(const struct sim *s)

@@ -39,13 +39,13 @@ static void check_sync(struct sim *s, const struct machine *m, size_t service,
                          sim_node_name(s, m->id), r->copies, lsn, n);
 }
 
-/* Rules F1 and F3. An earlier version writes no record. */
+/* Rules F1 and F3. */
 static void check_fencing(struct sim *s, size_t service, const struct fencing_record *r)
 {
         const struct machine *master = &s->machines[s->accepting[service]];
 
-        if (s->plan.fencing.when == FENCING_OFF || s->plan.earlier_permille > 0 ||
-            s->accepting[service] == NODE_NOBODY || master->hands[service].is_disowned)
+        if (s->plan.fencing.when == FENCING_OFF || s->accepting[service] == NODE_NOBODY ||
+            master->hands[service].is_disowned)
                 return;
         if (r->node != master->node || r->end != FENCING_END_NONE)
                 sim_fail(s, "%s serves, but a successor would not power it off",
@@ -84,10 +84,11 @@ void records_check(struct sim *s)
             is_left_out(&s->plan))
                 return;
         for (size_t k = 0; k < s->plan.n_services; k++) {
-                const struct failover_view *v = &m->engine.node->services->services[k].view;
+                const struct node_service *own = &m->engine.node->services->services[k];
 
-                check_sync(s, m, k, &v->sync);
-                check_fencing(s, k, &v->fencing);
+                check_sync(s, m, k, &own->view.sync);
+                if (!own->removal.is_removed) /* a removed service gets no successor (R2, R3) */
+                        check_fencing(s, k, &own->view.fencing);
                 check_kept(s, m, k);
         }
 }

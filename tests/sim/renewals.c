@@ -1,7 +1,4 @@
-/*
- * Direct renewals: members of an earlier version, disks that stall everywhere, and leases that
- * must not expire early.
- */
+/* Direct renewals: disks that stall everywhere, and leases that must not expire early. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -10,69 +7,7 @@
 
 #define LOOK_EVERY (20 * USEC_PER_MSEC)
 
-enum {
-        MILESTONE_BYTES = 17, /* of the message without an extension */
-        STALL_TTLS = 2,
-};
-
-/* Versions. An earlier member is today's node, which neither sends nor sees anything newer. */
-
-void renewals_choose_version(struct sim *s, struct machine *m)
-{
-        if (s->plan.earlier_permille == 0)
-                return;
-        m->is_earlier = !s->faults_stopped && sim_chance(s, s->plan.earlier_permille);
-        s->tally.earlier_starts += m->is_earlier;
-        if (m->is_earlier)
-                STORY(s, m, "runs an earlier version");
-}
-
-static bool has_met(const struct machine *m, const struct machine *other)
-{
-        return m->engine.met[other->id] == other->engine.life;
-}
-
-bool renewals_is_stale_presence(const struct machine *m, const struct machine *from,
-                                const uint8_t *bytes, size_t n)
-{
-        return from->is_earlier && has_met(m, from) && n > MILESTONE_BYTES &&
-               bytes[0] == NODE_MESSAGE_MILESTONE &&
-               bytes[MILESTONE_BYTES] == NODE_EXTENSION_PRESENCE;
-}
-
-uint16_t renewals_downgrades_missed(const struct sim *s, const struct machine *m)
-{
-        uint16_t missed = 0;
-
-        if (!node_renews_directly(m->engine.node))
-                return 0;
-        for (unsigned i = 1; i <= s->plan.n_machines; i++)
-                if (s->machines[i].is_earlier && !has_met(m, &s->machines[i]))
-                        missed |= (uint16_t)(1u << i);
-        return missed;
-}
-
-size_t renewals_bytes_known(const struct machine *m, const uint8_t *bytes, size_t n)
-{
-        struct reader r = reader_of(bytes, n);
-        char name[STORE_KEY_BYTES_MAX + 1];
-        uint8_t type = reader_get_u8(&r);
-
-        if (!m->is_earlier)
-                return n;
-        if (type == NODE_MESSAGE_MILESTONE)
-                return MILESTONE_BYTES;
-        if (type != NODE_MESSAGE_ATTEST)
-                return n;
-        (void)reader_get_u64(&r); /* only the length is of interest: the stamps follow */
-        for (uint32_t left = reader_get_u32(&r); left > 0; left--) {
-                (void)reader_get_u8(&r);
-                reader_get_string(&r, name, sizeof(name));
-                (void)reader_get_u64(&r);
-                (void)reader_get_u64(&r);
-        }
-        return n - r.n;
-}
+enum { STALL_TTLS = 2 };
 
 /* Expiries. */
 
@@ -145,10 +80,10 @@ static void look(struct sim *s, struct occurrence *o)
         }
 }
 
-static bool all_are_current(const struct sim *s)
+static bool all_are_alive(const struct sim *s)
 {
         for (unsigned i = 1; i <= s->plan.n_nodes; i++)
-                if (s->machines[i].is_earlier || s->dead >> i & 1)
+                if (s->dead >> i & 1)
                         return false;
         return true;
 }
@@ -162,7 +97,7 @@ usec_t renewals_stall_disks(struct sim *s)
         bool is_master;
 
         /* After the faults, the lease may be so old that the next renewal would come too late. */
-        if (s->has_stalled || !all_are_current(s) ||
+        if (s->has_stalled || !all_are_alive(s) ||
             !renews(s, m, service, s->plan.ttl / 2 + 2 * s->plan.renew, &is_master) ||
             !sim_chance(s, 300))
                 return 0;

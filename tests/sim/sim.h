@@ -31,7 +31,7 @@ enum {
         SIM_PPM_USABLE = 500000, /* whose clock is faster still cannot follow a leader */
         SIM_PACKET_MAX = 1280, /* bytes; the daemon sends no larger ones */
         SIM_STORY_LINES = 200, /* what is shown before a violation */
-        SIM_MEMO_SIZE = 1024,
+        SIM_LOCAL_STATE_SIZE = 1024,
         SIM_LINE_SIZE = 400,
         SIM_FAILURE_SIZE = 512,
 };
@@ -133,7 +133,7 @@ struct sim_plan {
         unsigned mishap_permille; /* orders that a fault of the master follows at once */
         enum node_order_type favorite_order;
         bool accepts_loss; /* that operator also forces failovers, and replaces databases */
-        bool has_twin; /* the last fault is that of twin.c */
+        bool has_twin; /* the last fault is that of duplicate.c */
         bool moves; /* operators move members between the two stores, in any order */
         bool relists; /* operators take the third candidate off the others' lists, and put it back */
         bool tampers; /* its operators delete keys, and restore old ones */
@@ -176,7 +176,6 @@ struct sim_plan {
         usec_t snapshot_age;
         usec_t snapshot_max; /* what taking one lasts, at most */
         unsigned snapshot_failure_permille;
-        unsigned earlier_permille; /* starts of an engine that are of an earlier version */
         enum sim_hints hints;
         usec_t hint_delay; /* mean, from a death until another member hears of it */
         usec_t lie_every; /* mean */
@@ -241,7 +240,7 @@ struct disk {
         usec_t full_until;
         bool rotten; /* nobody starts with it any more */
         bool outdated; /* it is an older copy of what it was */
-        char memo[SIM_MEMO_SIZE];
+        char memo[SIM_LOCAL_STATE_SIZE];
 };
 
 /* The major version of some data; see conversion.c. */
@@ -283,7 +282,12 @@ struct database {
         usec_t busy_until; /* steps of the agent follow one another */
         struct sync_order ordered, in_force;
         struct sync_answer answer;
-        enum { STRANGER_NONE, STRANGER_CONNECTED, STRANGER_ACKNOWLEDGES } stranger;
+        usec_t stall, measures_until; /* see struct database_facts */
+        enum {
+                UNKNOWN_CLIENT_NONE,
+                UNKNOWN_CLIENT_CONNECTED,
+                UNKNOWN_CLIENT_ACKNOWLEDGES
+        } unknown_client;
         bool differs; /* from its master, by a comparison of their data */
         bool is_flawed; /* its proof of a promotion fails */
         bool is_stuck; /* a rejoin starts it, but fails */
@@ -299,6 +303,7 @@ struct told_clients {
         node_id by; /* nobody: nothing since a database last opened */
         struct database data;
         node_set lost_of; /* whose commits a database has opened without */
+        uint64_t lost_in_epoch; /* of the last such opening */
         node_set to_answer; /* the same when the last master arrived */
 };
 
@@ -403,8 +408,6 @@ struct machine {
         bool wants_to_join;
         bool is_on_raft; /* although the plan has an etcd */
         bool lists_two; /* its services lack the third candidate */
-        uint16_t downgrades_missed; /* bit by machine, when it sent its last hold */
-        bool is_earlier; /* its version knows no direct renewals */
         struct members known; /* whom its engine would talk to, when it last said so */
         bool up;
         uint64_t boot; /* counts */
@@ -609,6 +612,8 @@ struct tally {
         uint64_t lags;
         uint64_t losses_ruled_out; /* by the history, and rightly so */
         uint64_t losses_admitted;
+        uint64_t headlines_of_loss;
+        uint64_t orders_done;
         uint64_t choices; /* promotions when all was well and a standby had less than another */
         uint64_t restarts;
         uint64_t rejoins;
@@ -626,7 +631,6 @@ struct tally {
         uint64_t cuts;
         uint64_t stalls;
         uint64_t stalls_survived; /* of all disks, by a master */
-        uint64_t earlier_starts;
         uint64_t syncs_failed;
         uint64_t disks_lost;
         uint64_t copies; /* older ones, put back in the place of a disk, */
@@ -672,6 +676,7 @@ struct tally {
         uint64_t fence_failures;
         uint64_t commits_protected;
         uint64_t commits_alone;
+        uint64_t stalls_measured;
         uint64_t returns;
         uint64_t takeovers_refused;
         uint64_t openings_checked;
@@ -701,7 +706,7 @@ struct story {
 };
 
 /* The second machine of one member. */
-struct sim_twin {
+struct sim_duplicate {
         struct machine *copy; /* or NULL */
         bool first_lives; /* and is heard by all */
         bool reaches_members;
@@ -713,7 +718,6 @@ struct sim_ports {
         node_set address_closed; /* connections to the service's address there */
         node_set closed; /* all connections to its database */
         node_set blind; /* all that it makes to a database */
-        node_id returned_to[SIM_SERVICES_MAX]; /* by the last hand-over; or nobody */
 };
 
 enum { SIM_GRANTS_KEPT = 16 };
@@ -748,7 +752,7 @@ struct sim {
         usec_t flap_down, flap_up; /* of all links that flap */
         struct trial trial;
         struct encore encore;
-        struct sim_twin twin;
+        struct sim_duplicate twin;
         struct sim_ports ports;
         struct disaster disaster;
         struct sim_etcd etcd;
@@ -1078,7 +1082,7 @@ void commits_open(struct sim *s, struct machine *m, size_t service);
 void commits_acknowledge(struct sim *s, size_t service);
 /* Whether the master, which there is, acknowledges commits as the policy says. */
 bool commits_are_protected(const struct sim *s, size_t service);
-/* The agent of @m has noticed that a stranger has come or gone. */
+/* The agent of @m has noticed that an unknown client has come or gone. */
 void commits_answer_again(struct sim *s, struct machine *m, size_t service);
 
 /* records.c: whether what the store says about the services is true now. */
@@ -1192,14 +1196,6 @@ void blips_plan(struct sim_plan *p);
 void blips_start(struct sim *s);
 
 /* renewals.c: direct renewals. */
-void renewals_choose_version(struct sim *s, struct machine *m);
-/* How much of a message the version of @m would send or read. */
-/* Whether the message announces a process of @from whose connection to @m a later one has replaced. */
-bool renewals_is_stale_presence(const struct machine *m, const struct machine *from,
-                                const uint8_t *bytes, size_t n);
-/* The machines of an earlier version that @m takes for current, because they have not greeted it. */
-uint16_t renewals_downgrades_missed(const struct sim *s, const struct machine *m);
-size_t renewals_bytes_known(const struct machine *m, const uint8_t *bytes, size_t n);
 /* The first member has applied the expiry of a service's lease. */
 void renewals_check_expired(struct sim *s, const struct node_note *note);
 void renewals_check_appended(struct sim *s, struct machine *m, const struct raft_persist *persist);
@@ -1219,7 +1215,7 @@ void etcd_done(struct sim_etcd *e);
 
 /* fence.c */
 void fence_plan(struct sim_plan *p);
-void fence_configure(const struct sim *s, const struct machine *m, struct node_service_config *ret);
+void fence_configure(const struct sim *s, struct node_service_config *ret);
 /* @e is committed for the first time, on whichever branch of a forked log. */
 void fence_committed(struct sim *s, const struct raft_entry *e);
 /* The engine of @m orders the step that powers a machine off. */
@@ -1276,6 +1272,12 @@ const char *upgrades_find_leftover(const struct sim *s);
 /* Returns whether it ends the seed, instead of successor.c. */
 bool upgrades_end(struct sim *s);
 
+/* outcomes.c */
+void outcomes_noted(struct sim *s, const struct machine *m, const struct node_note *note);
+/* An @order was accepted. @result may be NULL. */
+void outcomes_answered(struct sim *s, enum node_order_type order,
+                       const struct store_result *result);
+
 /* planned.c */
 /* Of before_demote; 0: there is none. */
 usec_t planned_hook_limit(const struct sim_plan *p);
@@ -1290,17 +1292,15 @@ void heal_allow_for_snapshot(struct sim *s, struct machine *m, bool is_last);
 /* Whether there will be a majority, and a master for every service, without @m for ever. */
 bool heal_can_spare(const struct sim *s, const struct machine *m);
 
-/* twin.c: two machines with one identity. */
+/* duplicate.c: two machines with one identity. */
 /* At rest, a copy of a machine is booted. Ends the run. */
 void twin_start(struct sim *s);
 /* The number of @m, or of the machine that it is a copy of. */
 node_id twin_home(const struct machine *m);
 uint32_t twin_boot(const struct machine *m);
-/* As @m reads it in the greeting of @from. */
-uint32_t twin_boot_told(const struct machine *m, const struct machine *from);
 /* Whether @m lets @from in. If not, @from is told so, and calls again. */
 bool twin_admits(struct sim *s, struct machine *m, struct machine *from);
-void twin_call_later(struct sim *s, struct machine *m, const struct machine *from);
+void duplicate_call_later(struct sim *s, struct machine *m, const struct machine *from);
 /* @to, or its copy if @from is connected with that. */
 struct machine *twin_route(const struct sim *s, const struct machine *from, struct machine *to);
 void twin_noted(struct sim *s, const struct machine *m, const struct node_note *note);

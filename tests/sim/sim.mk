@@ -8,7 +8,7 @@ JOBS ?= $(shell nproc)
 
 $(BUILD)/sim: $(BUILD)/$(ROOM_sim)/main.o $(call archives,$(NEEDS_sim))
 	@echo "  LD   $@"
-	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^
+	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(call pkg_libs,jansson)
 
 # make sim SEED=7 tells the story of one seed.
 sim: $(BUILD)/sim

@@ -38,7 +38,6 @@ void terrain_plan(struct sim_plan *p, bool members)
         p->suspend_timeout = 30 * USEC_PER_SEC;
         p->ungated = 0;
         p->step_max = (20 + random_below(&r, 200)) * USEC_PER_MSEC;
-        p->earlier_permille = 0;
         p->fault_weight[FAULT_DISK_ROT] = p->fault_weight[FAULT_DISK_COPY] = 0;
         for (unsigned i = 1; i <= MEMBERS_MAX; i++)
                 p->ppm[i] = p->ppm[i] > SIM_PPM_MAX ? SIM_PPM_MAX : p->ppm[i];

@@ -95,6 +95,14 @@ def test_seed_that_once_failed_after_an_outage_of_etcd(build, seed):
     simulate(build + "/sim", "--network", "--seed", seed, "--sync", "--etcd", "--seconds", "10")
 
 
+def test_seed_in_which_an_adopted_primary_was_not_in_the_record_of_fencing(build):
+    simulate(build + "/sim", "--orders", "--fence", "--seed", "611", "--seconds", "60")
+
+
+def test_seed_in_which_a_crash_during_a_switchover_hid_a_loss(build):
+    simulate(build + "/sim", "--orders", "--seed", "1031", "--seconds", "60")
+
+
 @pytest.mark.parametrize("options", ["9800063 --fence", "9900342"])
 def test_seed_in_which_orders_once_left_no_master(build, options):
     simulate(build + "/sim", "--orders", "--sync", "--seed", *options.split())

@@ -37,12 +37,12 @@ static bool foresees_failover(const struct sim *s, const struct machine *m, size
 {
         struct failover_voters voters = { .quorum = s->plan.has_etcd ? 1
                                                                      : s->plan.n_nodes / 2 + 1 };
-        struct failover_prospect prospect;
+        struct failover_prospect readiness;
 
         for (unsigned i = 1; i <= s->plan.n_nodes; i++)
                 voters.is_up[i] = true;
-        node_foresee(m->engine.node, service, machine_clock(s, m), &voters, &prospect);
-        return prospect.successor != NODE_NOBODY && prospect.successor != s->accepting[service];
+        node_foresee(m->engine.node, service, machine_clock(s, m), &voters, &readiness);
+        return readiness.successor != NODE_NOBODY && readiness.successor != s->accepting[service];
 }
 
 static bool is_clean(struct sim *s, const struct machine *m, size_t service)

@@ -20,7 +20,7 @@ void variety_plan(struct sim_plan *p)
         p->change_every = 0;
         p->fault_every *= 2;
         p->fault_weight[FAULT_DISK_ROT] = p->fault_weight[FAULT_DISK_COPY] = 0;
-        p->large_permille = p->earlier_permille = 0;
+        p->large_permille = 0;
         p->request_every = 2 * USEC_PER_SEC;
         p->renew = p->ttl / 5;
         p->election_timeout = p->ttl / 8;

@@ -42,7 +42,7 @@ static usec_t some_delay(struct sim *s, const struct wire *w)
         return w->delay + w->detour + sim_between(s, 0, w->jitter);
 }
 
-static usec_t patience(const struct sim *s, node_id from, node_id to)
+static usec_t timeout(const struct sim *s, node_id from, node_id to)
 {
         return SILENCE_MAX + SILENCE_TRIPS * wire_round_trip(s, from, to);
 }
@@ -234,7 +234,7 @@ static void advance(struct sim *s, struct occurrence *o);
 static void plan_first(struct sim *s, node_id from, node_id to)
 {
         const struct segment *first = s->wires[from][to].first;
-        usec_t end = first->sent + patience(s, from, to);
+        usec_t end = first->sent + timeout(s, from, to);
         usec_t at = first->due < end ? first->due : end;
 
         plan(s, from, to, at > s->now ? at : s->now, advance);
@@ -259,7 +259,7 @@ static void advance(struct sim *s, struct occurrence *o)
                         queue_plan(&s->queue, take_first(w), s->now);
                 }
         }
-        if (w->first && s->now >= w->first->sent + patience(s, o->from, to->id))
+        if (w->first && s->now >= w->first->sent + timeout(s, o->from, to->id))
                 give_up(s, o->from, to->id);
         else if (w->first)
                 plan_first(s, o->from, to->id);

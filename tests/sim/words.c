@@ -80,6 +80,7 @@ static const char *event_name(enum node_event_type type)
                 [NODE_HANDS_ADDRESSES] = "addresses changed",
                 [NODE_HANDS_GATE] = "state of the gate",
                 [NODE_KNOCKED] = "answer to a knock",
+                [NODE_CLIENTS_ARRIVED] = "new clients",
                 [NODE_ETCD_ANSWERED] = "answer of etcd",
                 [NODE_MEMO_STORED] = "memo stored",
         };
@@ -112,6 +113,7 @@ void describe_event(const struct node_event *event, const struct describe_names 
                 break;
         case NODE_HANDS_ACK:
         case NODE_KNOCKED:
+        case NODE_CLIENTS_ARRIVED:
         case NODE_CHECKED:
                 append(ret, size, " of %s", service_name(names, event->service));
                 break;

@@ -37,7 +37,7 @@ NOT_EMULATED = {
     "hide itself in /proc": ["agent-database:*_closes_*_server", "agent-database:server_that_does_not_end_is_killed",
                              "agent-database:server_that_fails_most_*", "agent-database:tasks_start_and_end_*"],
     "make a subreaper": ["daemon-snapshots:child_dies_with_the_engine_*", "failoverctl-guard:*"],
-    "pass on the counters of a socket": ["daemon-knock:*"],
+    "pass on the counters of a socket": ["daemon-syn-probe:*"],
     "translate this part of netlink": ["netlink-gate:*", "netlink-routing:each_is_added_once_*", "system-listeners:*"],
 }
 

@@ -111,9 +111,10 @@ static int run(const struct database *d, work_job *job, const json_t *hello, str
         w.order.deadline = instant_after(clock_now(), LIMIT);
         w.order.has_primary = settings_parse_member(json_object_get(hello, "primary"), d->settings,
                                                     &w.order.primary) == 0;
+        terms_apply(s);
         if (d->prepare)
                 d->prepare(&w, s);
-        if (job == d->preflight)
+        if (job == d->preflight && !s->has_automatic_password)
                 w.passfile = s->passfile;
         r = job(&w);
         return r < 0 ? fail(w.error[0] ? w.error : strerror(-r)) : 0;

@@ -15,8 +15,8 @@
 #define LAG_SHORT (100 * USEC_PER_MSEC) /* a round this short ends the wait */
 #define LAG_BEARABLE (5 * USEC_PER_SEC) /* so does this, once rounds stop getting shorter */
 #define TELL_INTERVAL USEC_PER_SEC
-#define PATIENCE (60 * USEC_PER_SEC) /* one large transaction shows no progress until its end */
-#define RECEIVE_PATIENCE (10 * USEC_PER_SEC)
+#define TIMEOUT (60 * USEC_PER_SEC) /* one large transaction shows no progress until its end */
+#define RECEIVE_TIMEOUT (10 * USEC_PER_SEC)
 
 enum { AMOUNT_SIZE = 48 };
 
@@ -79,14 +79,15 @@ static int await_mark(struct work *w, struct chase *c)
                         c->gained = now;
                 }
                 tell(c, &b, now);
-                if (instant_until(now, received) >= RECEIVE_PATIENCE + c->how->grace) {
+                if (instant_until(now, received) >= RECEIVE_TIMEOUT + c->how->grace ||
+                    c->least == UINT64_MAX /* it has not been seen at all */) {
                         (void)work_fail(w,
                                         ERROR_REFUSAL_PREFIX
                                         "%s does not receive the master's changes in time",
                                         c->how->target);
                         return -ECANCELED;
                 }
-                if (instant_until(now, c->gained) >= PATIENCE + c->how->grace || !work_wait(w)) {
+                if (instant_until(now, c->gained) >= TIMEOUT + c->how->grace || !work_wait(w)) {
                         (void)work_fail(w,
                                         ERROR_REFUSAL_PREFIX
                                         "%s does not catch up, and has %s left to replay%s%s",

@@ -205,6 +205,15 @@ static _Noreturn void become_server(const char *data_dir, const char *const *arg
         _exit(127);
 }
 
+static void add_preload(struct environment *e, const char *library)
+{
+        size_t at = environment_find(e, "LD_PRELOAD");
+
+        environment_set(e, "LD_PRELOAD",
+                        at < e->n ? work_text("%s %s", library, strchr(e->list[at], '=') + 1)
+                                  : library);
+}
+
 int work_launch(struct work *w, const char *const *argv, int fd_output, pid_t *ret)
 {
         _cleanup_(environment_done) struct environment e = { 0 };
@@ -214,6 +223,8 @@ int work_launch(struct work *w, const char *const *argv, int fd_output, pid_t *r
         if (!file_exists(work_state_file(w, ENVIRONMENT_NOTED)))
                 (void)file_touch(work_state_file(w, ENVIRONMENT_NOTED)); /* it starts anyway */
         environment_init(&e, w);
+        if (w->preload)
+                add_preload(&e, w->preload);
         pid = fork();
         if (pid == 0)
                 become_server(w->settings->data_dir, argv, e.list, fd_output);

@@ -4,11 +4,13 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "actions/agent/agent.h"
 #include "actions/agent/jobs/evidence.h"
+#include "actions/agent/report/bypass.h"
 #include "election/base/charset.h"
 #include "election/base/status/lost.h"
 #include "system/files.h"
@@ -39,6 +41,8 @@ void loss_init(struct loss *l, struct work *w, const char *name)
                        w->order.epoch, name);
         work_state_path(w, LIST_UNFINISHED, path);
         l->list = fopen(path, "we");
+        if (l->list)
+                (void)flock(fileno(l->list), LOCK_EX | LOCK_NB); /* else only nobody waits for us */
 }
 
 void loss_done(struct loss *l)
@@ -106,6 +110,19 @@ static json_t *first_tables(const struct loss *l)
         return first;
 }
 
+/* Why clients may have seen these commits succeed although they were to wait for a standby. */
+static void add_bypass(const struct loss *l, json_t *message)
+{
+        /* A bypass that was found before the first of them concerns an earlier commit. */
+        const char *bypass = bypass_recall(l->work,
+                                           l->first ? l->first : mastership_began(l->work));
+
+        /* json_string() of NULL fails, and then nothing is set. */
+        (void)json_object_set_new(message, "bypass", json_string(bypass));
+        (void)json_object_set_new(message, "unwatched",
+                                  json_string(bypass_recall_unwatched(l->work)));
+}
+
 /* To be freed. */
 static char *print_message(const struct loss *l, bool has_list)
 {
@@ -120,8 +137,11 @@ static char *print_message(const struct loss *l, bool has_list)
                 "more_tables", (json_int_t)n_more, "list", has_list ? l->path : NULL, "evidence",
                 l->evidence, "read_with", l->read_with, "incomplete",
                 unflushed ? unflushed : l->incomplete, "mastership", (json_int_t)mastership);
-        char *text = json_dumps(message, JSON_COMPACT);
+        char *text;
 
+        if (mastership && (l->n_transactions > 0 || l->incomplete))
+                add_bypass(l, message);
+        text = json_dumps(message, JSON_COMPACT);
         json_decref(message);
         return text;
 }

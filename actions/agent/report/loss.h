@@ -34,7 +34,7 @@ void loss_add_rows(struct loss *l, const char *table, uint64_t n);
 void loss_commit(struct loss *l, const char *id, uint64_t wall);
 void loss_roll_back(struct loss *l);
 
-/* Keeps the list and tells the sum. */
+/* Keeps the list and tells the sum. Whoever wants the rows waits until loss_done(). */
 void loss_tell(struct loss *l);
 /* A comparison has found nothing missing. That is told only of a former master's data; see mastership.h. */
 void loss_tell_none(struct work *w);

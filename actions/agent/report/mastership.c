@@ -46,6 +46,13 @@ uint64_t mastership_find(const struct work *w)
         return identity && strcmp(rest, identity) == 0 ? epoch : 0;
 }
 
+uint64_t mastership_began(const struct work *w)
+{
+        struct stat st;
+
+        return stat(work_state_file(w, MARK), &st) < 0 ? 0 : (uint64_t)st.st_mtime * USEC_PER_SEC;
+}
+
 void mastership_forget(const struct work *w)
 {
         (void)file_remove(work_state_file(w, MARK)); /* the history takes only the first report */

@@ -20,4 +20,6 @@ extern const struct task_kind comparison_task;
 
 /* The epoch under which the data that are here now were the master's, or 0. */
 uint64_t mastership_find(const struct work *w);
+/* When that epoch began, in microseconds since 1970; or 0. */
+uint64_t mastership_began(const struct work *w);
 void mastership_forget(const struct work *w);

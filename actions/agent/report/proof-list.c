@@ -34,12 +34,22 @@ void proofs_doubt(struct agent *a)
                         a->proofs.doubted[kind] = clock_now();
 }
 
+bool proof_is_shut_out(const struct agent *a, enum proof_kind kind)
+{
+        const struct proof *p = &a->proofs.list[kind];
+
+        return (kind == PROOF_CREDENTIALS || kind == PROOF_STANDBYS) && p->state == PROOF_FAILED &&
+               p->is_unanswered;
+}
+
 static struct instant next_result(const struct agent *a, enum proof_kind kind)
 {
         struct instant at = a->proofs.at[kind], doubted = a->proofs.doubted[kind];
 
         if (kind == PROOF_COMMIT)
                 return instant_after(at, PROOF_COMMIT_INTERVAL);
+        if (proof_is_shut_out(a, kind))
+                return instant_after(at, PROOF_QUIET_INTERVAL);
         if (kind == PROOF_REPLAY || kind == PROOF_RECEIVER ||
             a->proofs.list[kind].state != PROOF_PASSED)
                 return instant_after(at, PROOF_INTERVAL);

@@ -6,7 +6,7 @@
 #include "election/base/charset.h"
 #include "election/base/crc32c.h"
 
-#define PATIENCE (3 * USEC_PER_SEC) /* covers a switchover, or a machine that is busy */
+#define TIMEOUT (3 * USEC_PER_SEC) /* covers a switchover, or a machine that is busy */
 #define RETRY (500 * USEC_PER_MSEC)
 /* Shorter than the others: behind a firewall, a failure takes two connect timeouts to count. */
 #define STANDBYS_INTERVAL (5 * USEC_PER_SEC)
@@ -28,7 +28,7 @@ static void note(struct agent *a, enum proof_kind kind, const struct proof *resu
                 *since = INSTANT_NEVER;
         else if (since->usec == INSTANT_NEVER.usec)
                 *since = now;
-        if (is_bad && !instant_reached(instant_after(*since, PATIENCE), now))
+        if (is_bad && !instant_reached(instant_after(*since, TIMEOUT), now))
                 return;
 
         if (is_news && is_bad)
@@ -95,7 +95,9 @@ void proofs_take(struct agent *a, struct task *t, const struct work_result *resu
                 /* Refused logins fill the server's log, so a known failure is tried less often. */
                 is_known = a->proofs.list[kind].state == PROOF_FAILED && kind != PROOF_COMMIT;
                 if (result->proofs[kind].state == PROOF_FAILED)
-                        t->again = instant_after(clock_now(), is_known ? PATIENCE : RETRY);
+                        t->again = instant_after(clock_now(), is_known ? TIMEOUT : RETRY);
+                if (proof_is_shut_out(a, kind))
+                        t->again = instant_after(clock_now(), PROOF_QUIET_INTERVAL);
         }
 }
 
@@ -196,7 +198,7 @@ static bool reaches_other_standbys(struct work *w)
         }
         w->order.primary = master;
         w->error[0] = '\0';
-        w->is_server_full = false;
+        w->is_server_full = w->is_unanswered = false;
         return r == 0;
 }
 

@@ -125,6 +125,23 @@ void commits_try(struct agent *a);
 /* After each good look at the server. */
 void commits_look(struct agent *a);
 
+/* --- stall.c: For how long commits have waited for standbys in vain. */
+
+struct stall {
+        struct instant measures_since, measures_until;
+        struct loop_timer timer;
+        struct instant seen; /* the last look, and what it found: */
+        bool clients_wait;
+        uint64_t acknowledged;
+        usec_t length; /* 0 while nothing is measured */
+};
+
+void stall_init(struct agent *a);
+/* Looks at a primary many times a second, for a short while. */
+void stall_measure(struct agent *a);
+/* After each look at the server. @acknowledged is any number that changes when commits are released. */
+void stall_see(struct agent *a, bool clients_wait, uint64_t acknowledged);
+
 /* --- disk.c: Whether the disks under the database take writes. */
 
 enum disk_state {
@@ -182,6 +199,7 @@ void upgrade_forget(struct agent *a);
 #define PROOF_INTERVAL (7 * USEC_PER_SEC) /* of the other probes */
 #define PROOF_CALM_INTERVAL                                                                        \
         (50 * USEC_PER_SEC) /* of their jobs, while they pass and nothing changes */
+#define PROOF_QUIET_INTERVAL (32 * USEC_PER_SEC) /* longer than the memory of "ufw limit" */
 #define PROOF_LIMIT (10 * USEC_PER_SEC) /* of a probe's job */
 #define PROOF_SLACK (10 * USEC_PER_SEC) /* by which a result may be late */
 
@@ -193,6 +211,12 @@ struct proofs {
                 doubted[PROOF_KINDS]; /* the first change after the result; or INSTANT_NEVER */
         uint32_t situation; /* a checksum of the server's role and upstream */
 };
+
+/*
+ * Whether a node that replicates takes no new connection. A firewall that limits their rate counts
+ * each further attempt, so the probe keeps quiet for a while.
+ */
+bool proof_is_shut_out(const struct agent *a, enum proof_kind kind);
 
 /* A failure counts only once it has lasted a few seconds. Until then the last result stands. */
 void proof_pass(struct agent *a, enum proof_kind kind, const char *text);

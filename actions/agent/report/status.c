@@ -132,6 +132,22 @@ static void fill_crash(struct agent *a, struct status *s)
         s->facts.crashed_epoch = a->crash.epoch;
 }
 
+static void fill_protection(const struct agent *a, struct status *s)
+{
+        const struct protection *p = &a->protection;
+        const char *flaw = p->store_error[0]   ? p->store_error
+                           : p->apply_error[0] ? p->apply_error
+                                               : p->flaw;
+
+        if (!p->is_active)
+                return;
+        s->facts.passwordless = settings_leave_password_open(&a->settings) &&
+                                !p->own.demands_password;
+        words_print(s->facts.unprotected, FACT_TEXT_SIZE, "%s", flaw);
+        if (p->needs_restart && s->facts.pending_restart[0] == '\0')
+                words_print(s->facts.pending_restart, FACT_TEXT_SIZE, "ssl_cert");
+}
+
 static struct status status_now(struct agent *a)
 {
         struct status s;
@@ -153,9 +169,11 @@ static struct status status_now(struct agent *a)
         if (a->disk.state != DISK_WELL)
                 status_find(&s, "disk", a->disk.reason);
         fill_commits(a, &s.facts);
+        s.facts.stall = a->stall.length;
         words_print(s.facts.unflushed, sizeof(s.facts.unflushed), "%s", a->unflushed.setting);
         words_print(s.facts.progress, sizeof(s.facts.progress), "%s", a->progress.text);
         a->database->describe(a, &s);
+        fill_protection(a, &s);
         if (a->watch.state == WATCH_ALIVE)
                 status_find_as(&s, "password",
                                s.healthy &&

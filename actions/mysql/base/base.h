@@ -45,6 +45,8 @@ int binlog_reopen(const char *data_dir, const char *index);
  * has, 0, or a negative errno.
  */
 int binlog_trim(const char *data_dir, const char *index, bool *ret_hides_change);
+/* The same for a torn event at the end of either server's relay log. */
+int binlog_trim_relay_log(const char *data_dir, const char *index);
 
 /* All transactions of a log that was closed. @base is its path without a number. Returns 0 or a negative errno. */
 int binlog_read_end(const char *base, struct gtid_set *ret);

@@ -73,7 +73,8 @@ int binlog_reopen(const char *data_dir, const char *index)
         return pwrite(fd, &flags, 1, FLAGS_OFFSET) == 1 && fsync(fd) == 0 ? 0 : -EIO;
 }
 
-int binlog_trim(const char *data_dir, const char *index, bool *ret_hides_change)
+/* Without @ret_hides_change, it is a relay log. */
+static int trim(const char *data_dir, const char *index, bool *ret_hides_change)
 {
         char path[PATH_MAX];
         _cleanup_(closep) int fd = -1;
@@ -88,11 +89,22 @@ int binlog_trim(const char *data_dir, const char *index, bool *ret_hides_change)
         bytes = mmap(NULL, (size_t)size, PROT_READ, MAP_SHARED, fd, 0);
         if (bytes == MAP_FAILED)
                 return -errno;
-        whole = (off_t)log_tail_judge(bytes, (size_t)size, ret_hides_change);
+        whole = (off_t)(ret_hides_change ? log_tail_judge(bytes, (size_t)size, ret_hides_change)
+                                         : log_tail_find_torn_event(bytes, (size_t)size));
         (void)munmap(bytes, (size_t)size); /* was mapped */
         if (whole == size)
                 return 0;
         return ftruncate(fd, whole) == 0 && fsync(fd) == 0 ? 1 : -errno;
+}
+
+int binlog_trim(const char *data_dir, const char *index, bool *ret_hides_change)
+{
+        return trim(data_dir, index, ret_hides_change);
+}
+
+int binlog_trim_relay_log(const char *data_dir, const char *index)
+{
+        return trim(data_dir, index, NULL);
 }
 
 /* At a clean shutdown, MariaDB writes its GTIDs into a .state file, one on each line. */

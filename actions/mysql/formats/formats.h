@@ -167,6 +167,8 @@ int log_find_rotation(const uint8_t *bytes, size_t n, size_t *ret);
 size_t log_tail_find(const uint8_t *bytes, size_t n);
 /* The same, and whether it stays because it may have changed the data. */
 size_t log_tail_judge(const uint8_t *bytes, size_t n, bool *ret_hides_change);
+/* In a relay log of either server: where a torn last event begins, or MySQL's unfinished transaction; or @n. */
+size_t log_tail_find_torn_event(const uint8_t *bytes, size_t n);
 
 /* --- row-event.c: What an event of MariaDB's binary log means to somebody who wants to undo it. */
 

@@ -18,6 +18,7 @@ enum {
         GTID_LIST = 163,
         TYPE_OFFSET = 4, /* in the head of an event */
         CHECKSUM_SIZE = 4,
+        SECTOR_SIZE = 512,
 
         GTID_STANDALONE = 1, /* a statement without a COMMIT */
         GTID_TRANSACTIONAL = 4, /* it can be rolled back */
@@ -127,4 +128,47 @@ size_t log_tail_find(const uint8_t *bytes, size_t n)
         bool hides_change;
 
         return log_tail_judge(bytes, n, &hides_change);
+}
+
+/*
+ * Whether the disk has the sector of @at as it was when the file ended there. Later sectors may be newer, but no sync
+ * has covered them. Damage would not begin in the middle of a sector, and exactly at an event.
+ */
+static bool was_never_written(const uint8_t *bytes, size_t n, size_t at)
+{
+        static const uint8_t zeros[SECTOR_SIZE];
+        size_t before = at % SECTOR_SIZE, after = SECTOR_SIZE - before;
+
+        return n - at >= after && memcmp(bytes + at, zeros, after) == 0 &&
+               memcmp(bytes + at - before, zeros, before) != 0;
+}
+
+size_t log_tail_find_torn_event(const uint8_t *bytes, size_t n)
+{
+        size_t at = LOG_MAGIC_SIZE;
+        uint8_t sign[5] = { 0 }; /* the type and the server of the last GTID event */
+        size_t last_begin = 0;
+        uint64_t last_size = 0; /* of that transaction; only MySQL tells it */
+        bool is_encrypted = false;
+        struct log_event e;
+
+        for (size_t begin = at; log_event_next(bytes, n, &at, &e); begin = at) {
+                if (log_event_kind(&e) == LOG_EVENT_ENCRYPTION)
+                        is_encrypted = true;
+                if (is_encrypted || log_event_kind(&e) != LOG_EVENT_TRANSACTION)
+                        continue;
+                memcpy(sign, bytes + begin + TYPE_OFFSET, sizeof(sign));
+                last_begin = begin;
+                last_size = log_event_family(&e) == GTID_MYSQL ? log_event_get_transaction_size(e)
+                                                               : 0;
+        }
+        /* Without one whole event, it is no log that we can read. */
+        if (at == LOG_MAGIC_SIZE || memcmp(bytes, "\376bin", LOG_MAGIC_SIZE) != 0)
+                return n;
+        /* If a transaction follows, this is damage and no tear: acknowledged commits may be behind it. */
+        if (sign[0] != 0 && !was_never_written(bytes, n, at) && n - at > LOG_HEAD_SIZE &&
+            memmem(bytes + at + LOG_HEAD_SIZE, n - at - LOG_HEAD_SIZE, sign, sizeof(sign)))
+                return n;
+        /* MySQL 8.0 would wait for the rest of half a transaction. */
+        return last_size > at - last_begin ? last_begin : at;
 }

@@ -23,8 +23,8 @@ struct details {
         usec_t delay; /* of the standby when it was last seen */
         bool is_settled; /* work_settle() has succeeded on this master */
         unsigned long watching_id; /* the connection of the health check, or 0 */
-        unsigned long max_connections; /* see jam.c */
-        bool is_jammed, is_overdue; /* see jam.c */
+        unsigned long max_connections; /* see blocked-commits.c */
+        bool is_blocked, is_overdue; /* see blocked-commits.c */
         bool is_source_silent; /* see silence.c */
         uint32_t good_files; /* see struct findings */
         bool before_restart; /* the server is to be closed and started next */
@@ -49,6 +49,7 @@ struct delayed {
 };
 
 struct findings {
+        bool has_killed_commit; /* see tasks/kills.c */
         bool is_not_the_data; /* the start has failed for a cause that a clone would not cure */
         bool is_mended; /* the job has removed that cause */
         bool has_server_id; /* its option files give it one */
@@ -66,7 +67,7 @@ struct findings {
         struct gtid_set gtids; /* of a clean or flushed one: all transactions of its binary log */
         struct gtid_set tail; /* the transactions that were fetched */
         uint64_t n_transactions; /* see errant.c and veto.c */
-        unsigned long max_connections; /* see jam.c */
+        unsigned long max_connections; /* see blocked-commits.c */
         uint32_t good_files; /* the checksum of option files that were found to load, or 0 */
         struct acks_sample acks;
         struct delayed delayed;
@@ -124,6 +125,7 @@ work_job work_verify; /* compares the tables of the standbys with those of order
 work_job work_bootstrap; /* our own tables and accounts in the running server */
 
 extern const struct password_ways mysql_passwords;
+extern const struct protection_ways mysql_protection;
 
 /* The distribution's unit for the server, or NULL. */
 const char *jobs_find_unit(struct work *w);

@@ -11,7 +11,7 @@
 #include "election/base/cleanup.h"
 #include "system/clock.h"
 
-#define PATIENCE (5 * USEC_PER_SEC) /* with a donor from which nothing comes */
+#define TIMEOUT (5 * USEC_PER_SEC) /* for a donor from which nothing comes */
 
 /* What @donor can send: its binary log, plus its relay log if its applier runs. */
 static const struct gtid_set *offer_of(const struct survey_answer *donor)
@@ -63,7 +63,7 @@ static int await_offer(struct work *w, MYSQL *m, const struct survey_answer *don
                 if (missing == 0)
                         break;
                 if (missing < before)
-                        late = instant_after(clock_now(), PATIENCE);
+                        late = instant_after(clock_now(), TIMEOUT);
                 before = missing;
                 if (instant_reached(late, clock_now()) || !work_wait(w))
                         return work_fail(w,
@@ -90,7 +90,7 @@ static int await_donor(struct work *w, MYSQL *m, const struct survey_answer *don
                                  donor->member->name);
         while (r == 0 && (r = replica_get_surplus(w, m, there, &surplus, &n)) == 0 && n > 0) {
                 if (n < before)
-                        late = instant_after(clock_now(), PATIENCE);
+                        late = instant_after(clock_now(), TIMEOUT);
                 before = n;
                 if (instant_reached(late, clock_now()) || !work_wait(w))
                         return work_fail(

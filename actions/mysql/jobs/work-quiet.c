@@ -109,7 +109,8 @@ static int await_sent(struct work *w, MYSQL *m)
         words_print(
                 sql, sizeof(sql),
                 "SELECT count(*) FROM information_schema.processlist"
-                " WHERE command LIKE 'Binlog Dump%%' AND state NOT LIKE '%s%%' AND user = '%s' AND host LIKE '%s%s%%'",
+                " WHERE command LIKE 'Binlog Dump%%' AND state NOT LIKE '%s%%' AND NOT " ENDS_DUMP
+                " AND user = '%s' AND host LIKE '%s%s%%'",
                 sql_dialect(m)->all_sent, w->settings->replication_user, d->target.address,
                 d->has_target ? ":" : "");
         while ((r = sql_get(w, m, sql, behind, sizeof(behind))) == 0 && strcmp(behind, "0") != 0 &&

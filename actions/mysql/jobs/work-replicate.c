@@ -8,7 +8,7 @@
 #include "election/base/cleanup.h"
 #include "system/clock.h"
 
-#define PATIENCE USEC_PER_SEC /* before clients that block the applier are disconnected */
+#define TIMEOUT USEC_PER_SEC /* before clients that block the applier are disconnected */
 #define LOGIN_LIMIT (5 * USEC_PER_SEC) /* a receiver tries each second */
 #define ADOPTION_LIMIT (10 * USEC_PER_SEC) /* of one try */
 
@@ -72,7 +72,7 @@ static int is_applied(struct work *w, MYSQL *m, const struct replica *here, cons
 
 int work_await_applier(struct work *w, MYSQL *m, const char *goal)
 {
-        struct instant late = instant_after(clock_now(), PATIENCE);
+        struct instant late = instant_after(clock_now(), TIMEOUT);
         struct replica here;
         bool is_started = false, is_done = false;
 
@@ -102,7 +102,7 @@ int work_await_applier(struct work *w, MYSQL *m, const char *goal)
                 if (!is_done && instant_reached(late, clock_now())) {
                         TRY(w->order.details->is_for_promotion ? clients_end_for_promotion(w, m)
                                                                : clients_end(w, m));
-                        late = instant_after(late, PATIENCE);
+                        late = instant_after(late, TIMEOUT);
                 }
         }
         return 0;
@@ -227,7 +227,7 @@ int work_follow(struct work *w)
         TRY(hazards_refuse_torn(w));
         TRY(identity_note(w, here, w->settings->data_dir));
         TRY(await_login(w, here, &replica));
-        if (follows(w, &replica))
+        if (follows(w, &replica) && member_login_is_as_noted(w, there))
                 return 0;
         apply_acknowledged(w, here);
         TRY(server_id_settle(w, here, NULL));

@@ -1,6 +1,7 @@
 /* Jobs that look at a stopped server, and start it. */
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,6 +13,7 @@
 
 #include "actions/agent/cluster.h"
 #include "actions/agent/jobs/environment.h"
+#include "actions/agent/jobs/listen.h"
 #include "actions/agent/jobs/place.h"
 #include "actions/agent/jobs/swap.h"
 #include "actions/agent/own-log.h"
@@ -21,13 +23,16 @@
 #include "actions/mysql/jobs/jobs.h"
 #include "actions/mysql/jobs/rejoin/rejoin.h"
 #include "election/base/cleanup.h"
+#include "election/base/memory.h"
 #include "election/base/words.h"
+#include "system/binding.h"
 #include "system/clock.h"
 #include "system/files.h"
 #include "system/io.h"
 #include "system/oom.h"
 #include "system/proc.h"
 
+enum { MORE_ARGS_MAX = 3 }; /* that depend on the option files */
 enum { LOG_TAIL_SIZE = 1024 * 1024 }; /* that is read of a log that others rotate */
 
 #define EARLY_LIMIT (2 * USEC_PER_SEC) /* a server that lives this long has accepted its options */
@@ -170,11 +175,31 @@ static int open_log(struct work *w, char path[static PATH_SIZE])
         return open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW, 0600);
 }
 
-static int launch(struct work *w, const struct dialect *d, int fd_log, pid_t *ret)
+/* The argument that adds failoverd's addresses, or NULL. One that cannot be bound would keep the server from starting. */
+static const char *extend_listen(struct work *w, const struct options *o)
+{
+        const char *added = "", *lacking = options_may_extend_listen(w, o)
+                                                   ? listen_find_lacking(w, o->listen, true)
+                                                   : "";
+        _cleanup_(freep) char *copy = must_copy(lacking, strlen(lacking));
+        struct address a;
+        char *rest;
+
+        if (listen_allow(w, work_text("%s,%s", o->listen, lacking)) < 0)
+                work_log("warning", "%s", w->error);
+        w->error[0] = '\0';
+        for (char *one = strtok_r(copy, ",", &rest); one; one = strtok_r(NULL, ",", &rest))
+                if (address_parse(one, &a) == 0 && binding_is_possible(&a))
+                        added = work_text("%s,%s", added, one);
+        return added[0] ? work_text("--bind-address=%s%s", o->listen, added) : NULL;
+}
+
+static int launch(struct work *w, const struct dialect *d, const char *const *more, int fd_log,
+                  pid_t *ret)
 {
         const struct settings *s = w->settings;
         char file[PATH_SIZE + 20], dir[PATH_SIZE + 20], socket[PATH_SIZE + 20], port[20], id[24];
-        const char *argv[6 + START_ARGS_MAX + 1] = { s->own->server };
+        const char *argv[6 + MORE_ARGS_MAX + START_ARGS_MAX + 1] = { s->own->server };
         size_t n = 1;
 
         snprintf(file, sizeof(file), "--defaults-file=%s", s->own->config_file);
@@ -191,7 +216,11 @@ static int launch(struct work *w, const struct dialect *d, int fd_log, pid_t *re
                 argv[n++] = id;
         for (size_t i = 0; i < START_ARGS_MAX && d->start_args[i]; i++)
                 argv[n++] = d->start_args[i];
+        for (size_t i = 0; i < MORE_ARGS_MAX; i++)
+                if (more[i])
+                        argv[n++] = more[i];
         argv[n] = NULL;
+        w->preload = group_commit_find_library();
         return work_launch(w, argv, fd_log, ret);
 }
 
@@ -213,7 +242,7 @@ static int wait_for_server(struct work *w, pid_t pid, const char *log, off_t log
         return 0;
 }
 
-static int start_directly(struct work *w)
+static int start_directly(struct work *w, const char *const more[static MORE_ARGS_MAX])
 {
         char log[PATH_SIZE];
         _cleanup_(closep) int fd = -1;
@@ -227,7 +256,7 @@ static int start_directly(struct work *w)
         if (fd < 0 || fstat(fd, &st) < 0)
                 return work_fail_errno(w, -errno, "cannot open %s", log);
         oom_spare(); /* the server inherits this */
-        r = launch(w, d, fd, &pid);
+        r = launch(w, d, more, fd, &pid);
         oom_expose();
         return r < 0 ? r : wait_for_server(w, pid, log, st.st_size);
 }
@@ -271,18 +300,48 @@ static int trim_log(struct work *w, const struct options *o)
         return hides_change ? hazards_note_tear(w) : 0;
 }
 
-static int prepare_log(struct work *w)
+static void trim_relay_log_of(const struct work *w, const char *index)
 {
-        struct options o;
+        int r = lets_in(w) ? 0 : binlog_trim_relay_log(w->settings->data_dir, index);
 
-        if (options_read(w, &o) == 0)
-                TRY(trim_log(w, &o));
-        return log_name_check(w, &o);
+        if (r > 0)
+                work_log("warning", "removed an incomplete event from the end of the relay log");
+        else if (r < 0 && r != -ENOENT && r != -ENODATA)
+                work_log("warning", "cannot check or repair the end of the relay log: %s",
+                         strerror(-r));
+}
+
+/*
+ * A power failure can tear the last event, which was not synced and so not acknowledged. The applier would stop
+ * there with an error, and the standby could not be promoted.
+ */
+static void trim_relay_log(const struct work *w, const struct options *o)
+{
+        glob_t found = { 0 };
+
+        /* MariaDB does not print its default, which depends on the names of the host and the pid file. */
+        if (o->relay_index[0] != '\0')
+                trim_relay_log_of(w, o->relay_index);
+        else if (glob(work_file(w, "*-relay-bin.index"), 0, NULL, &found) == 0)
+                for (size_t i = 0; i < found.gl_pathc; i++)
+                        trim_relay_log_of(w, found.gl_pathv[i]);
+        globfree(&found);
+}
+
+static int prepare_log(struct work *w, struct options *o)
+{
+        if (options_read(w, o) == 0) {
+                TRY(trim_log(w, o));
+                trim_relay_log(w, o);
+        }
+        return log_name_check(w, o);
 }
 
 int work_start(struct work *w)
 {
         char *const *args = w->settings->start_command.args;
+        const char *more[MORE_ARGS_MAX] = { NULL };
+        struct options o = { 0 };
         int r;
 
         TRY(place_finish(w, belongings_replace_logs));
@@ -290,7 +349,7 @@ int work_start(struct work *w)
                 return work_fail(w, "there is no database in %s", w->settings->data_dir);
         r = work_check_socket_dir(w);
         if (r == 0)
-                r = prepare_log(w);
+                r = prepare_log(w, &o);
         w->found->is_not_the_data = r < 0;
         if (r == 0)
                 r = persisted_close(w);
@@ -301,10 +360,17 @@ int work_start(struct work *w)
         environment_note_unit(w);
         aside_close(w);
         free_socket(w);
+        if (o.listen[0] != '\0')
+                more[0] = extend_listen(w, &o);
+        /* Without it, the server starts anyway, and the status says that it has no TLS. */
+        if (member_login_gets_certificate(w, &o) && member_login_provide_certificate(w) == 0) {
+                more[1] = work_text("--ssl-cert=%s", work_file(w, SERVER_CERTIFICATE));
+                more[2] = work_text("--ssl-key=%s", work_file(w, SERVER_CERTIFICATE));
+        }
         overrides_limit_lookups(w);
         if (w->settings->start_command.n > 0)
                 return work_run_command(w, args[0], (const char *const *)args + 1, NULL);
-        return start_directly(w);
+        return start_directly(w, more);
 }
 
 int work_explain(struct work *w)

@@ -1,8 +1,10 @@
 /* The job that keeps a running server to the order of synchronous replication. */
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "actions/agent/report/bypass.h"
 #include "actions/mysql/jobs/base/base.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "election/base/cleanup.h"
@@ -10,7 +12,8 @@
 /* It needs mysql.h before it. */
 #include <mariadb_rpl.h>
 
-enum { QUIET_LOOKS = 3, QUIET_RUNS = 12 }; /* see repeat_acknowledgement() */
+enum { QUIET_RUNS = 12 }; /* see is_look_due() */
+enum { ANSWER_MSEC = 300 }; /* see ask_for_log() */
 
 static const char unflushed_sql[] =
         "SELECT concat_ws(' and ', IF(@@sync_binlog = 1, NULL, concat('sync_binlog = ', @@sync_binlog)),"
@@ -58,13 +61,18 @@ static int find_lapse(struct work *w, MYSQL *m, bool has_waited, bool *was_off)
         TRY(semi_sync_get_status(w, m, SEMI_SYNC_SOURCE, "no_times", &n_times));
         TRY(semi_sync_get_status(w, m, SEMI_SYNC_SOURCE, "no_tx", &n_commits));
         counts = has_waited && !semi_sync_is_excused(w);
-        if (has_grown(&found->memo.n_times_off, n_times) && counts)
+        if (has_grown(&found->local_state.n_times_off, n_times) && counts)
                 *was_off = true;
-        if (has_grown(&found->memo.n_unacknowledged, n_commits) && counts)
-                snprintf(found->stranger, TEXT_SIZE,
-                         "a commit was killed while it waited for a standby");
+        if (has_grown(&found->local_state.n_unacknowledged, n_commits) && counts)
+                snprintf(found->unknown_client, TEXT_SIZE, SEMI_SYNC_KILLED);
         if (*was_off)
-                snprintf(found->stranger, TEXT_SIZE, "commits did not wait for a standby");
+                snprintf(found->unknown_client, TEXT_SIZE, "commits did not wait for a standby");
+        if (found->unknown_client[0] != '\0')
+                bypass_note(w, found->unknown_client);
+        if (!sql_dialect(m)->has_semi_sync_plugins) /* MariaDB; see tasks/kills.c */
+                bypass_note_unwatched(
+                        w,
+                        "it died while commits waited, and a client that kills such a commit is told of success");
         return 0;
 }
 
@@ -101,16 +109,22 @@ static int synchronize_master(struct work *w, MYSQL *m, bool has_waited)
         w->sync_found.number = d->counts_standbys ? w->sync->number : 1;
         was_off = has_waited && !is_on;
         TRY(find_lapse(w, m, has_waited, &was_off));
-        TRY(strangers_find(w, m));
+        TRY(unknown_clients_find(w, m));
         return find_escape(w, m, was_off);
 }
 
 /* --- A standby */
 
-/* A source takes the place from which a semi-synchronous replica asks for its log as acknowledged. */
+/*
+ * A source takes the place from which a semi-synchronous replica asks for its log as acknowledged.
+ *
+ * Any answer says that it was heard, but we must not insist on one. Before it answers, MariaDB's dump thread can wait
+ * for the thread that reads acknowledgements, which sleeps until the next one comes or this connection ends.
+ */
 static void ask_for_log(struct work *w, MYSQL *there, const struct replica *here,
                         unsigned server_id)
 {
+        struct pollfd answer = { .fd = mysql_get_socket(there), .events = POLLIN };
         MARIADB_RPL *rpl = mariadb_rpl_init(there);
 
         if (rpl &&
@@ -121,8 +135,23 @@ static void ask_for_log(struct work *w, MYSQL *there, const struct replica *here
             mariadb_rpl_optionsv(rpl, MARIADB_RPL_START, here->source_place) == 0 &&
             mariadb_rpl_optionsv(rpl, MARIADB_RPL_FLAGS, MARIADB_RPL_BINLOG_DUMP_NON_BLOCK) == 0 &&
             mariadb_rpl_open(rpl) == 0)
-                (void)mysql_net_read_packet(there); /* any answer says that it was heard */
+                (void)poll(&answer, 1, ANSWER_MSEC); /* if it was lost, the next run asks again */
         mariadb_rpl_close(rpl);
+}
+
+/*
+ * A commit that is stuck holds up the later ones, so there is none while the log keeps arriving. That
+ * spares the master most logins, whose rate a firewall may limit.
+ */
+static bool is_look_due(struct sync_local_state *s, const struct replica *here)
+{
+        bool is_first = s->quiet_place == 0;
+
+        s->n_quiet = s->quiet_place == here->source_place ? s->n_quiet + 1 : 0;
+        s->quiet_place = here->source_place;
+        if (s->n_quiet == 0)
+                return is_first;
+        return s->n_quiet == 1 || s->n_quiet == 3 || s->n_quiet % QUIET_RUNS == 0;
 }
 
 /*
@@ -137,26 +166,21 @@ static int repeat_acknowledgement(struct work *w, MYSQL *m, const struct replica
 {
         struct member source = { .name = "the master", .port = (uint16_t)here->port };
         _cleanup_(sql_closep) MYSQL *there = NULL;
-        struct sync_memo *memo = &w->sync_found.memo;
-        uint64_t n_quiet = memo->quiet_place == here->source_place ? memo->n_quiet : 0;
+        struct sync_local_state *local_state = &w->sync_found.local_state;
         char server_id[16] = "0";
         int r = 0;
 
-        /* While nothing arrives, no acknowledgement can get lost, so the master is spared most logins. */
-        memo->quiet_place = here->source_place;
-        memo->n_quiet = n_quiet + 1;
-        if (n_quiet >= QUIET_LOOKS && n_quiet % QUIET_RUNS != 0)
+        if (!is_look_due(local_state, here))
                 return 0;
-        memo->n_quiet = 0;
         memcpy(source.address, here->host, sizeof(source.address));
         if (here->source_file[0] == '\0' ||
             strcmp(here->user, w->settings->replication_user) != 0 ||
             sql_connect_member(w, &source, &there) < 0)
                 return 0;
-        if (!semi_sync_is_stuck(w, there)) {
-                memo->n_quiet = n_quiet + 1;
+        if (!semi_sync_is_stuck(w, there))
                 return 0;
-        }
+        local_state->quiet_place = 0;
+        TRY(group_commit_sync(w, m, here->relay.file));
         if (sql_dialect(m)->counts_standbys)
                 r = sql_get(w, m, "SELECT @@global.server_id", server_id, sizeof(server_id));
         if (r == 0)
@@ -170,10 +194,28 @@ static int repeat_acknowledgement(struct work *w, MYSQL *m, const struct replica
  */
 static bool takes_time_off(struct work *w, const struct replica *here)
 {
-        bool *was_spare = &w->sync_found.memo.was_spare, is_second_run = *was_spare;
+        bool *was_spare = &w->sync_found.local_state.was_spare, is_second_run = *was_spare;
 
         *was_spare = w->sync->is_spare && here->is_connected && here->applies;
         return *was_spare && is_second_run;
+}
+
+/*
+ * A receiver decides whether to acknowledge when it connects. The master may have begun to wait before that, for
+ * commits that the old connection has delivered. Their end is read in between: a new connection first has to find it.
+ */
+static int reconnect(struct work *w, MYSQL *m, bool is_wanted)
+{
+        struct replica stopped;
+        int r;
+
+        TRY(replica_run(w, m, "STOP REPLICA IO_THREAD"));
+        r = replica_read(w, m, &stopped);
+        TRY(replica_run(w, m, "START REPLICA IO_THREAD"));
+        if (r < 0 || !is_wanted || !stopped.applies)
+                return r;
+        w->sync_found.local_state.quiet_place = 0;
+        return repeat_acknowledgement(w, m, &stopped);
 }
 
 static int synchronize_standby(struct work *w, MYSQL *m)
@@ -189,14 +231,14 @@ static int synchronize_standby(struct work *w, MYSQL *m)
         TRY(check_durability(w, m));
         TRY(semi_sync_get_status(w, m, SEMI_SYNC_REPLICA, "status", &acknowledges));
         /* With both threads stopped, the relay log would be thrown away. */
-        if (!here.is_connected || !here.applies)
+        if (!here.is_connected || !here.applies) {
+                w->sync_found.local_state.quiet_place = 0;
                 return 0;
-        if ((acknowledges != 0) != is_wanted) {
-                TRY(replica_run(w, m, "STOP REPLICA IO_THREAD"));
-                TRY(replica_run(w, m, "START REPLICA IO_THREAD"));
-        } else if (acknowledges) {
-                TRY(repeat_acknowledgement(w, m, &here));
         }
+        if ((acknowledges != 0) != is_wanted)
+                TRY(reconnect(w, m, is_wanted));
+        else if (acknowledges)
+                TRY(repeat_acknowledgement(w, m, &here));
         if (is_off)
                 overrides_end(w, m, OVERRIDE_RELAY_LOG);
         return 0;
@@ -209,8 +251,8 @@ int work_synchronize(struct work *w)
         bool is_standby;
 
         w->sync_found = (struct sync_found){ .id = w->sync_found.id,
-                                             .knows_strangers = true,
-                                             .memo = w->sync_found.memo };
+                                             .knows_unknown_clients = true,
+                                             .local_state = w->sync_found.local_state };
         TRY(sql_connect_here(w, &m));
         TRY(sql_is_read_only(w, m, &is_standby));
         if (w->sync->id == 0) {

@@ -7,7 +7,7 @@
 
 #define USUAL_SPEED 2000 /* transactions that are applied in a second */
 
-#define PATIENCE (5 * USEC_PER_SEC) /* with an applier that stands still */
+#define TIMEOUT (5 * USEC_PER_SEC) /* for an applier that stands still */
 
 enum { REASON_SHOWN = 159 }; /* bytes; the daemon cuts off the rest */
 
@@ -22,7 +22,7 @@ static const struct member *find_source(const struct agent *a)
         return NULL;
 }
 
-/* The member's name, or the address of a stranger. */
+/* The member's name, or the address of an unknown client. */
 static const char *upstream_name(const struct agent *a)
 {
         const struct member *source = find_source(a);
@@ -74,7 +74,7 @@ const char *server_applier_trouble(const struct agent *a)
         if (!v->applies)
                 return "its SQL thread is stopped, so received transactions are not applied";
         if (v->delay > 0 ||
-            !instant_reached(instant_after(a->server->applied_at, PATIENCE), v->asked))
+            !instant_reached(instant_after(a->server->applied_at, TIMEOUT), v->asked))
                 return "";
         if (v->filter || a->server->filtered.has_gaps)
                 return "a replication filter may have dropped transactions: run failoverctl clone";

@@ -8,6 +8,7 @@
  */
 #include "actions/agent/jobs/environment.h"
 #include "actions/agent/passwords.h"
+#include "actions/agent/protection.h"
 #include "actions/mysql/server.h"
 
 /* clang-format off */
@@ -20,7 +21,8 @@ const struct task_rule mysql_tasks[] = {
 
         { &changes_probe,       ON_ANY_ROLE, FINISH,   FINISH,   FINISH,   START,     FINISH,    false },
         { &admin_port_task,     ON_RUNNING,  FINISH,   START,    START,    START,     START,     false },
-        { &jam_task,            ON_ANY_ROLE, FINISH,   FINISH,   FINISH,   FINISH,    FINISH,    false },
+        { &kills_task,          ON_PRIMARY,  FINISH,   START,    FINISH,   START,     START,     false },
+        { &blocked_commits_task,            ON_ANY_ROLE, FINISH,   FINISH,   FINISH,   FINISH,    FINISH,    false },
 
         /* A master that hands over must write nothing more. settle_task would also undo a checkpoint's settings. */
         { &copies_task,         ON_PRIMARY,  CANCEL,   START,    CANCEL,   START,     START,     false },
@@ -50,6 +52,10 @@ const struct task_rule mysql_tasks[] = {
 
         /* Steps and settle_task change the accounts too, so a lock in the server keeps them apart (accounts.c). */
         { &passwords_task,      ON_ANYTHING, FINISH,   START,    CANCEL,   START,     START,     false },
+
+        /* The second writes settings and accounts, as steps do, and a master that hands over must write nothing more. */
+        { &protection_store_task, ON_ANYTHING, FINISH, START,    START,    START,     START,     false },
+        { &protection_apply_task, ON_ANY_ROLE, CANCEL, CANCEL,   CANCEL,   CANCEL,    CANCEL,    false },
 
         { &environment_task,    ON_RUNNING,  FINISH,   START,    START,    START,     START,     false },
 

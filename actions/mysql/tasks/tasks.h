@@ -66,15 +66,15 @@ void filtered_begin(struct agent *a);
 void filtered_look(struct agent *a);
 extern const struct task_kind filtered_task;
 
-/* --- jam.c: Commits that wait for a standby must not keep that standby from coming. */
+/* --- blocked-commits.c: Commits that wait for a standby must not keep that standby from coming. */
 
-struct jam {
+struct blocked_commits {
         unsigned n_rounds;
         unsigned long max_connections; /* the administrator's, while it is raised; else 0 */
 };
 
 /* Makes room for the standby's connections and for its copy, as long as commits wait. */
-extern const struct task_kind jam_task;
+extern const struct task_kind blocked_commits_task;
 
 /*
  * --- links.c: Samples the master's replication connections for acks.c. The process list can block,
@@ -102,6 +102,10 @@ struct log_filter {
 };
 
 extern const struct task_kind log_filter_task;
+
+/* --- kills.c: Commits whose wait for a standby a client has killed. */
+
+extern const struct task_kind kills_task;
 
 /* --- log.c: Keeps the server's log in the state directory small, and follows logrotate. */
 
@@ -266,6 +270,7 @@ struct view {
         char log_index[PATH_SIZE];
         /* a commit waits for an acknowledgement; false while other commits complete */
         bool waits_for_standby;
+        uint64_t n_waiting; /* for one at this moment, however briefly */
         bool has_counted; /* @n_standbys is valid; only while nothing is committed */
         unsigned long n_standbys; /* semi-synchronous ones */
         bool is_semi_sync; /* commits need an acknowledgement; valid if @has_counted */

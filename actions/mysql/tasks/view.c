@@ -18,7 +18,8 @@
 #define SEMI_SYNC(name) "'Rpl_semi_sync_master_" name "', 'Rpl_semi_sync_source_" name "', "
 /* clang-format off */
 #define SEMI_SYNC_SQL "SHOW GLOBAL STATUS WHERE variable_name IN (" SEMI_SYNC("wait_sessions") \
-        SEMI_SYNC("clients") SEMI_SYNC("status") SEMI_SYNC("no_times") SEMI_SYNC("no_tx") "'Slave_connections')"
+        SEMI_SYNC("clients") SEMI_SYNC("status") SEMI_SYNC("no_times") SEMI_SYNC("no_tx") \
+        SEMI_SYNC("yes_tx") "'Slave_connections')"
 /* clang-format on */
 
 /* Why a master that does not answer us is known to serve its clients; or NULL. */
@@ -177,10 +178,15 @@ static void on_waiting(MYSQL_RES *result, int error, const char *why, void *user
 {
         struct agent *a = userdata;
         struct view *v = &a->server->pulse.next;
+        uint64_t n_waiting = 0, n_acknowledged = 0;
         MYSQL_ROW row;
 
         while (result && (row = mysql_fetch_row(result)) && row[0] && row[1]) {
-                if (!strstr(row[0], "_wait_sessions"))
+                if (strstr(row[0], "_wait_sessions"))
+                        n_waiting += strtoull(row[1], NULL, 10);
+                else if (strstr(row[0], "_yes_tx"))
+                        n_acknowledged += strtoull(row[1], NULL, 10);
+                else
                         v->semi_sync_sum = crc32c(v->semi_sync_sum, row[1], strlen(row[1]) + 1);
                 if (strstr(row[0], "_clients"))
                         v->n_standbys = strtoul(row[1], NULL, 10);
@@ -194,6 +200,8 @@ static void on_waiting(MYSQL_RES *result, int error, const char *why, void *user
                         v->waits_for_standby |= strtoul(row[1], NULL, 10) > 0;
                 }
         }
+        v->n_waiting = n_waiting;
+        stall_see(a, n_waiting > 0, n_acknowledged);
         if (result && a->sync.wanted.number > 0 &&
             v->semi_sync_sum != a->server->view.semi_sync_sum)
                 sync_hurry(a);

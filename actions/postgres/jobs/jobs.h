@@ -161,6 +161,7 @@ struct findings {
         struct logical_findings logical;
         struct unlogged_findings unlogged;
         struct idle_mark idle;
+        char log[PATH_SIZE]; /* the file that the server logs to, or empty */
         char unit[2 * NAME_SIZE]; /* the distribution's for it, without ".service"; or empty */
         char dbname[DBNAME_SIZE]; /* that our connections are to use here, or empty */
         bool has_target; /* a restored backup is to be recovered to a point, not to the end */
@@ -261,3 +262,4 @@ work_job work_preflight; /* tells what the server lacks, and changes nothing */
 work_job work_bootstrap;
 
 extern const struct password_ways postgres_passwords;
+extern const struct protection_ways postgres_protection;

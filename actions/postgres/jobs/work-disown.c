@@ -6,26 +6,51 @@
 #include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/jobs/config/config.h"
 #include "actions/postgres/jobs/slots/slots.h"
+#include "system/files.h"
 
 #define OUR_SLOTS                                                                                  \
         " FROM pg_replication_slots WHERE slot_name ~ '^failoverd_' AND slot_type = 'physical'"
+
+/* The files of the automatic password and TLS must outlast the state directory. Gives @lines the paths of copies. */
+static int copy_terms(struct work *w, const char **lines)
+{
+        const char *prefix = work_state_file(w, TERMS_PREFIX);
+
+        for (const char *at; (at = strstr(*lines, prefix));) {
+                const char *name = at + strlen(prefix);
+                int n = (int)strcspn(name, "'\\ \n");
+                const char *from = work_text("%s%.*s", prefix, n, name);
+                const char *to = work_file(w, work_text("from-failoverd.%.*s", n, name));
+                _cleanup_(freep) char *text = NULL;
+
+                if (file_read(from, &text) == 0)
+                        TRY(work_write(w, to, text));
+                *lines = work_text("%.*s%s%s", (int)(at - *lines), *lines, to, name + n);
+        }
+        return 0;
+}
 
 /* Moves our settings out of our files, without the includes: those lead into failoverd's state directory. */
 static int move_settings(struct work *w)
 {
         static const char *const dropped[] = { WORK_FILE_HEAD, "include_if_exists", NULL };
         _cleanup_(freep) char *shared = NULL, *own = NULL, *lines = NULL, *common = NULL;
+        _cleanup_(freep) char *tls = NULL;
+        const char *all;
         _cleanup_(freep) char *pin = work_read_pin(w), *standbys = text_sql_quote(pin ? pin : "");
 
         TRY(work_read_or_empty(w, work_file(w, WORK_SHARED_CONF), &shared));
         TRY(work_read(w, work_file(w, WORK_REPLICATION_CONF), &own));
         lines = text_without_lines(own, dropped);
         common = text_without_lines(shared, (const char *const[]){ REQUIRED_OWN_LIMIT, NULL });
+        TRY(work_read_or_empty(w, work_state_file(w, WORK_TLS_CONF), &tls));
+        all = work_text("%s%s", lines, tls);
+        TRY(copy_terms(w, &all));
         return work_replace_includes(
                 w,
                 work_text(
                         "# The settings that were in effect when the service was removed from failoverd.\n%s\n%ssynchronous_standby_names = %s\n",
-                        common, lines, standbys));
+                        common, all, standbys));
 }
 
 /* If somebody has restarted the primary since the removal, the guard has made it a standby, so promote it. */

@@ -227,6 +227,9 @@ static int start(struct work *w)
         bool by_command = w->settings->start_command.n > 0 && !w->order.details->to_target;
         int r;
 
+        if (work_listen_allow(w) < 0)
+                work_log("warning", "%s", w->error);
+        w->error[0] = '\0';
         work_release_stale_locks(w);
         oom_spare(); /* the server, which begins as a child of ours */
         r = by_command ? start_by_command(w) : start_directly(w);

@@ -1,11 +1,12 @@
 /*
  * Checks ahead of a failover whether this standby could take over. If a limit such as max_connections is too
- * low for replay, or our file hides the administrator's higher value, the standby is restarted. Other
- * obstacles become a warning.
+ * low for replay, or our file hides the administrator's higher value, the standby is restarted. So is one
+ * that has failed to bind an address. Other obstacles become a warning.
  */
 #include <stdio.h>
 #include <string.h>
 
+#include "actions/postgres/listening.h"
 #include "actions/postgres/server.h"
 #include "actions/postgres/tasks/tasks.h"
 
@@ -36,7 +37,7 @@ static const struct member *find_member(const struct agent *a, const char *name)
 static void on_done(struct agent *a, struct task *t, const struct work_result *result)
 {
         struct fitness *f = &a->server->fitness;
-        bool renews;
+        bool renews, lacks_address;
 
         if (f->was_paused)
                 t->again = instant_after(clock_now(), LOOK_AGAIN);
@@ -48,18 +49,21 @@ static void on_done(struct agent *a, struct task *t, const struct work_result *r
         }
         f->is_short = result->found->limits_low;
         /*
-         * A restart for a hidden limit is not urgent, so it waits until we know which member to follow
+         * A restart for a hidden limit or an address is not urgent, so it waits until we know which member to follow
          * afterwards.
          */
-        renews = f->is_short || (result->found->limits_hidden && find_member(a, f->upstream));
+        lacks_address = listening_lacks_address(a);
+        renews = f->is_short ||
+                 ((result->found->limits_hidden || lacks_address) && find_member(a, f->upstream));
         if (!renews)
                 f->restarts = 0;
         note(a, result->found->doubt);
         if (renews && f->restarts < RESTARTS_MAX && task_may_start(a, t->kind)) {
                 f->restarts++;
                 agent_log(a, "info", "restarting the standby with %s",
-                          f->is_short ? "limits as high as its primary's"
-                                      : "the limits in its own configuration");
+                          f->is_short     ? "limits as high as its primary's"
+                          : lacks_address ? "all the addresses that it should listen on"
+                                          : "the limits in its own configuration");
                 step_begin_own(a, &step_renew,
                                a->server->view.leads    ? &upstream_member
                                : a->server->view.frozen ? NULL

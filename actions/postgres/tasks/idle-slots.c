@@ -9,7 +9,7 @@
 #include "election/base/words.h"
 
 /* A reader that only reconnects is back sooner. */
-#define VACUUM_PATIENCE (25 * USEC_PER_SEC)
+#define VACUUM_TIMEOUT (25 * USEC_PER_SEC)
 
 enum { NAMES_SIZE = 72 }; /* so that a finding has room for the remedy */
 
@@ -69,7 +69,7 @@ static bool stands_still(const struct idle_slots *before, struct idle_slots *now
                         slot.since = before->list[i].since;
         if (now->n < IDLE_SLOTS_MAX)
                 now->list[now->n++] = slot;
-        return instant_reached(instant_after(slot.since, VACUUM_PATIENCE), clock_now());
+        return instant_reached(instant_after(slot.since, VACUUM_TIMEOUT), clock_now());
 }
 
 static void take(struct agent *a, const PGresult *result)

@@ -23,7 +23,7 @@ static void on_done(struct agent *a, struct task *t, const struct work_result *r
         }
         if (!found->is_possible)
                 t->again = instant_after(now, LOOK_RARELY);
-        l->known_until = instant_after(now, LOGICAL_PATIENCE_SEC * USEC_PER_SEC);
+        l->known_until = instant_after(now, LOGICAL_TIMEOUT_SEC * USEC_PER_SEC);
         l->n_ready = found->n_ready;
         l->n_own = found->n_own;
         agent_warn(a, l->warning, result->found->doubt);

@@ -190,7 +190,7 @@ void recovery_look(struct agent *a)
         if (r->process > 0)
                 title_recovery(r->process, doing, sizeof(doing));
         look_at_command(r, r->process, now);
-        headway_look(a);
+        progress_look(a);
         if (take_segment(r, doing))
                 a->moved = now;
         crash_measure(a);

@@ -8,6 +8,7 @@
  */
 #include "actions/agent/jobs/environment.h"
 #include "actions/agent/passwords.h"
+#include "actions/agent/protection.h"
 #include "actions/postgres/server.h"
 
 /* clang-format off */
@@ -28,6 +29,7 @@ const struct task_rule postgres_tasks[] = {
         { &archive_task,        ON_ANYTHING, FINISH,   START,    FINISH,   START,     START,     false },
         { &crash_task,          ON_RUNNING,  FINISH,   START,    FINISH,   START,     START,     false },
         { &unit_task,           ON_ANYTHING, FINISH,   START,    START,    START,     START,     false },
+        { &cancels_task,        ON_OURS,     FINISH,   START,    START,    START,     START,     false },
         { &log_task,            ON_RUNNING,  FINISH,   START,    START,    START,     START,     false },
         { &spare_wal_task,      ON_ANY_ROLE, FINISH,   FINISH,   FINISH,   START,     FINISH,    false },
         { &starters_task,       ON_ANYTHING, FINISH,   START,    START,    START,     START,     false },
@@ -47,6 +49,10 @@ const struct task_rule postgres_tasks[] = {
 
         /* It may change the replication account, and a master that hands over must write nothing more. */
         { &passwords_task,      ON_ANYTHING, FINISH,   START,    CANCEL,   START,     START,     false },
+
+        /* The second writes settings and accounts, as steps do, and a master that hands over must write nothing more. */
+        { &protection_store_task, ON_ANYTHING, FINISH, START,    START,    START,     START,     false },
+        { &protection_apply_task, ON_ANY_ROLE, CANCEL, CANCEL,   CANCEL,   CANCEL,    CANCEL,    true },
 
         { &environment_task,    ON_RUNNING,  FINISH,   START,    START,    START,     START,     false },
         { &user_slots_task,     ON_ANY_ROLE, FINISH,   FINISH,   FINISH,   FINISH,    FINISH,    false },

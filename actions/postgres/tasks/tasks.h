@@ -63,6 +63,19 @@ extern const struct task_kind archive_keep_task;
 /* Hands it over to the archive. */
 extern const struct task_kind archive_task;
 
+/* --- cancels.c: Commits whose wait for a standby a client has cancelled. */
+
+struct cancels {
+        struct event *written; /* of an inotify instance; or NULL */
+        int watch; /* of the log, in that instance */
+        bool is_current; /* the log has not changed since the last run began */
+        pid_t server; /* at that time */
+        enum role role;
+};
+
+extern const struct task_kind cancels_task;
+void cancels_done(struct agent *a);
+
 /* --- crash.c: Where the WAL of a crashed primary ends. */
 
 struct crash {

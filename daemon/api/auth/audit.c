@@ -22,10 +22,11 @@ enum { BODY_MAX = 16 * 1024 }; /* bytes of a request or an answer that are looke
 static bool is_public(const char *name)
 {
         static const char *const names[] = {
-                "to",       "method",      "stop", "name",      "order",      "address", "set",
-                "delete",   "prune",       "role", "peerURLs",  "clientURLs", "roles",   "grant",
-                "revoke",   "permissions", "ttl",  "enabled",   "anonymous",  "member",  "serial",
-                "services", "master",      "at",   "confirmed", "force",      "node",    "shutdown",
+                "to",        "method", "stop",   "name",        "order",    "address",
+                "set",       "delete", "prune",  "role",        "peerURLs", "clientURLs",
+                "roles",     "grant",  "revoke", "permissions", "ttl",      "enabled",
+                "anonymous", "member", "serial", "services",    "master",   "at",
+                "confirmed", "force",  "node",   "shutdown",    "action",
         };
 
         for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {

@@ -18,7 +18,7 @@ bool api_auth_is_enabled(struct edit *e)
 
 static void show_state(struct gate *g, struct http_request *r)
 {
-        const struct caller *who = &((struct visit *)r->visit)->entry.who;
+        const struct caller *who = &((struct gate_request *)r->gate_request)->entry.who;
         const json_t *policy = gate_policy(g);
         enum right right = policy_right(policy, who);
         char name[CALLER_TEXT_SIZE];
@@ -60,7 +60,7 @@ static void on_written(struct call *c, const struct node_effect *answer)
                 reply(c->api, c->request, c->data);
         else if (answer->result->error == STORE_TEST_FAILED ||
                  answer->result->error == STORE_NODE_EXIST)
-                visit_repeat(c->request->visit); /* another change came first */
+                gate_request_repeat(c->request->gate_request); /* another change came first */
         else
                 api_reply_error(c->request, HTTP_INTERNAL, "%s",
                                 store_error_message(answer->result->error));
@@ -139,7 +139,7 @@ static void change(struct api *a, struct http_request *r, edit_action *action, s
                 enum login login = logins_hash(a->gate->logins, &password, hash);
 
                 if (login != LOGIN_DONE) {
-                        visit_wait(r->visit, login);
+                        gate_request_wait(r->gate_request, login);
                         return;
                 }
                 e.hash = hash;
@@ -159,7 +159,7 @@ void api_auth(struct api *a, struct http_request *r, const struct auth_resource 
         edit_action *action = r->method == HTTP_GET   ? resource->get
                               : r->method == HTTP_PUT ? resource->put
                                                       : resource->delete;
-        struct visit *v = r->visit;
+        struct gate_request *v = r->gate_request;
         struct edit e = { .policy = (json_t *)gate_policy(a->gate), /* a change works on a copy */
                           .table = resource->table,
                           .name = name,
@@ -168,7 +168,7 @@ void api_auth(struct api *a, struct http_request *r, const struct auth_resource 
         if (!action) {
                 show_state(a->gate, r);
         } else if (!v->is_confirmed && action != api_auth_is_enabled) {
-                visit_confirm(v);
+                gate_request_confirm(v);
         } else if (r->method == HTTP_GET) {
                 (void)action(&e); /* a refusal is an answer like another */
                 reply(a, r, &e);

@@ -5,10 +5,9 @@
 #include "daemon/access/peer.h"
 #include "daemon/api/auth/gate.h"
 
-/* A user that does not exist takes as long as one that does. */
-static enum login by_secret(struct visit *v)
+/* A user that does not exist takes as long as one that does. A password that is not needed is believed. */
+static enum login by_secret(struct gate_request *v, struct caller *who)
 {
-        struct caller *who = &v->entry.who;
         struct credentials shown;
 
         if (!credentials_parse(v->request->authorization, &shown)) {
@@ -21,6 +20,11 @@ static enum login by_secret(struct visit *v)
                 secret_digest(shown.secret, who->hash);
                 return LOGIN_DONE;
         }
+        if (who == &v->shown) {
+                (void)snprintf(who->hash, sizeof(who->hash), "%s",
+                               policy_hash(gate_policy(v->gate), who));
+                return LOGIN_DONE;
+        }
         return logins_hash(v->gate->logins,
                            &(struct password){ .from = v->entry.from,
                                                .user = shown.name,
@@ -30,13 +34,12 @@ static enum login by_secret(struct visit *v)
 }
 
 /* A member can do everything through the log anyway. A client may have had its name before it was added. */
-static void by_certificate(struct visit *v)
+static void by_certificate(struct gate_request *v, struct caller *who)
 {
         const struct members *members = node_members(engine_node(v->gate->api->engine));
         const char *member = http_client_member(v->request);
         bool is_member = member && members_by_name(members, member);
         const char *name = is_member ? member : http_client_name(v->request);
-        struct caller *who = &v->entry.who;
 
         if (!name || strlen(name) >= sizeof(who->name))
                 return;
@@ -67,11 +70,11 @@ static bool runs_database(const struct conf *conf, const struct caller *who)
 }
 
 /* As in etcd, credentials that are not needed are ignored while authentication is off. */
-static bool is_for_anybody(const struct visit *v)
+static bool is_for_anybody(const struct gate_request *v)
 {
         const json_t *policy = gate_policy(v->gate);
 
-        if (v->demand.kind == DEMAND_OPEN)
+        if (gate_is_open(v))
                 return true;
         if (gate_is_behind(v->gate) && v->demand.right != RIGHT_HEALTH)
                 return false;
@@ -82,16 +85,12 @@ static bool is_for_anybody(const struct visit *v)
                policy_right(policy, &(struct caller){ 0 }) >= v->demand.right;
 }
 
-enum login gate_identify(struct visit *v)
+static enum login identify(struct gate_request *v, const json_t *policy, struct caller *who)
 {
         const struct http_request *r = v->request;
-        struct caller *who = &v->entry.who;
 
-        *who = (struct caller){ 0 };
-        if (is_for_anybody(v))
-                return LOGIN_DONE;
-        if (r->authorization && policy_is_enabled(gate_policy(v->gate)))
-                return by_secret(v);
+        if (r->authorization && policy_is_enabled(policy))
+                return by_secret(v, who);
         /* Any site can point its name at this host, so no page gets the rights of a local user. */
         if (r->is_local && !r->is_from_page) {
                 enum login login = gate_local_caller(v->gate, r->fd, who);
@@ -101,8 +100,16 @@ enum login gate_identify(struct visit *v)
                 who->runs_database = runs_database(v->gate->api->conf, who);
         }
         if (r->authorization)
-                return by_secret(v);
+                return by_secret(v, who);
         if (!r->is_from_page || r->is_from_own_page)
-                by_certificate(v);
+                by_certificate(v, who);
         return LOGIN_DONE;
+}
+
+enum login gate_identify(struct gate_request *v)
+{
+        v->entry.who = v->shown = (struct caller){ 0 };
+        if (gate_watches(v) && identify(v, gate_closed_policy(v->gate), &v->shown) == LOGIN_WAIT)
+                return LOGIN_WAIT;
+        return is_for_anybody(v) ? LOGIN_DONE : identify(v, gate_policy(v->gate), &v->entry.who);
 }

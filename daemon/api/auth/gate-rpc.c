@@ -11,7 +11,7 @@ static bool is_remote(const struct gate *g, const struct gossip_rpc_attempt *att
                !attempt->is_on_loopback;
 }
 
-/* Without a key, whoever listens beyond loopback has let the network in, until authentication is enabled. */
+/* Without a key, other hosts get in only while the cluster is open to them anyway. */
 static bool is_allowed(struct gate *g, const struct gossip_rpc_attempt *attempt,
                        const struct caller *who)
 {
@@ -21,8 +21,9 @@ static bool is_allowed(struct gate *g, const struct gossip_rpc_attempt *attempt,
                 return attempt->has_key;
         if (gate_is_behind(g))
                 return who->is_trusted;
-        if (is_remote(g, attempt, who) && !policy_is_enabled(policy))
-                return true;
+        if (is_remote(g, attempt, who))
+                return !policy_is_enabled(policy) && !policy_is_closed(policy) &&
+                       (conf_trusts_network(g->api->conf) || !conf_is_on_loopback(g->api->conf));
         return policy_right(policy, who) >= (attempt->is_order ? RIGHT_ADMIN : RIGHT_READ);
 }
 

@@ -10,33 +10,13 @@
 
 /* Refusals. */
 
-/* Why @v may not have what it asks for; NULL if it may. */
-static const char *objection(const struct visit *v)
+static const char *objection(const struct gate_request *v)
 {
-        static const char *const needs[] = {
-                [RIGHT_HEALTH] = "health checks need credentials here",
-                [RIGHT_READ] = "this needs the role read",
-                [RIGHT_OPERATE] = "this needs the role operate",
-                [RIGHT_ADMIN] = "this needs the role admin",
-        };
-        const json_t *policy = gate_policy(v->gate);
-        const char *doubt = policy_doubt(policy, &v->entry.who, clock_wall());
-
-        if (doubt)
-                return doubt;
-        if (v->request->is_from_page && !v->request->is_from_own_page &&
-            v->demand.right > RIGHT_READ)
-                return "web pages of other sites may not send commands";
-        if (policy_right(policy, &v->entry.who) < v->demand.right)
-                return needs[v->demand.right];
-        if (v->key.path && !policy_allows_key(policy, &v->entry.who, &v->key))
-                return v->key.is_write ? "no role allows writing this key"
-                                       : "no role allows reading this key";
-        return NULL;
+        return gate_objection(v, gate_policy(v->gate), &v->entry.who);
 }
 
 /* 401 asks for credentials, and is the only refusal that etcd's clients know. */
-static int status_of_refusal(const struct visit *v)
+static int status_of_refusal(const struct gate_request *v)
 {
         const json_t *policy = gate_policy(v->gate);
 
@@ -49,7 +29,7 @@ static int status_of_refusal(const struct visit *v)
                        : 401;
 }
 
-static void refuse(struct visit *v, const char *why)
+static void refuse(struct gate_request *v, const char *why)
 {
         struct http_request *r = v->request;
         enum caller_kind kind = v->entry.who.kind;
@@ -77,7 +57,7 @@ static void refuse(struct visit *v, const char *why)
                                  status == 401 ? "" : advice));
 }
 
-static void turn_away(struct visit *v, const char *why)
+static void turn_away(struct gate_request *v, const char *why)
 {
         const json_t *policy = gate_policy(v->gate);
         bool is_guess = policy_is_enabled(policy) &&
@@ -96,9 +76,9 @@ static void turn_away(struct visit *v, const char *why)
 /* Verdicts. */
 
 /* Whether our policy may be too old for @v: a member that was away must not pass on what is forbidden by now. */
-static bool needs_confirmation(const struct visit *v)
+static bool needs_confirmation(const struct gate_request *v)
 {
-        if (v->is_confirmed || v->entry.who.is_trusted || v->demand.kind == DEMAND_OPEN ||
+        if (v->is_confirmed || v->entry.who.is_trusted || gate_is_open(v) ||
             v->demand.right == RIGHT_HEALTH)
                 return false;
         if (gate_is_behind(v->gate))
@@ -109,7 +89,7 @@ static bool needs_confirmation(const struct visit *v)
         return v->demand.kind == DEMAND_ORDER && v->demand.right != RIGHT_NONE && !objection(v);
 }
 
-bool gate_judge(struct visit *v)
+bool gate_judge(struct gate_request *v)
 {
         const char *why = objection(v);
 
@@ -120,6 +100,8 @@ bool gate_judge(struct visit *v)
         }
         if (needs_confirmation(v))
                 return false;
+        if (!why && v->demand.kind != DEMAND_KEYS)
+                gate_watch(v);
         if (why)
                 turn_away(v, why);
         else
@@ -129,7 +111,7 @@ bool gate_judge(struct visit *v)
 
 bool gate_admits_key(struct http_request *r, const struct key_use *use)
 {
-        struct visit *v = r->visit;
+        struct gate_request *v = r->gate_request;
         const char *why = "the access policy cannot be accessed as a key";
 
         free((char *)v->key.path);
@@ -137,8 +119,10 @@ bool gate_admits_key(struct http_request *r, const struct key_use *use)
         v->key.path = must_copy(use->path, strlen(use->path));
         if (strncmp(use->path, GATE_POLICY_KEY, strlen(GATE_POLICY_KEY)) != 0)
                 why = objection(v);
-        if (!why)
+        if (!why) {
+                gate_watch(v);
                 return true;
+        }
         (void)snprintf(v->entry.what, sizeof(v->entry.what), "%s /v2/keys%s",
                        http_method_name(r->method), use->path);
         refuse(v, why);
@@ -149,10 +133,10 @@ bool gate_admits_key(struct http_request *r, const struct key_use *use)
 
 static void review(struct gate *g)
 {
-        struct visit *v;
+        struct gate_request *v;
 
         g->reviewed_index = g->policy_index;
-        DL_FOREACH(g->visits, v) {
+        DL_FOREACH(g->requests, v) {
                 if (v->request->is_streaming && objection(v))
                         http_stream_cut(v->request);
         }
@@ -168,5 +152,6 @@ void gate_second(struct gate *g)
 {
         if (policy_is_enabled(gate_policy(g)))
                 review(g); /* tokens expire */
+        gate_watch_second(g);
         audit_second(&g->audit);
 }

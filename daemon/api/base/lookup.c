@@ -46,7 +46,7 @@ bool api_is_lease_stuck(const struct api *a, const struct node_service_view *v, 
                instant_reached(instant_after(l->noted, l->ttl), now);
 }
 
-bool api_lag(const struct node_service_view *v, node_id node, uint64_t *ret)
+bool api_last_lag(const struct node_service_view *v, node_id node, uint64_t *ret)
 {
         const struct failover_report *master = &v->reports[v->holder];
         const struct failover_report *own = &v->reports[node];
@@ -57,6 +57,11 @@ bool api_lag(const struct node_service_view *v, node_id node, uint64_t *ret)
                 return false;
         *ret = position_missing(&own->position, &master->position);
         return true;
+}
+
+bool api_lag(const struct node_service_view *v, node_id node, uint64_t *ret)
+{
+        return !v->is_position_stale && api_last_lag(v, node, ret);
 }
 
 const char *api_tls_scheme(const struct api *a, const struct http_request *r)

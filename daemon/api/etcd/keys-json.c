@@ -6,8 +6,7 @@
 #include <time.h>
 
 #include "daemon/api/etcd/keys.h"
-
-#define REPLACEMENT "\xEF\xBF\xBD" /* U+FFFD */
+#include "election/base/charset.h"
 
 enum {
         INVALID_FORM = 210,
@@ -24,39 +23,6 @@ static void put_u64(struct buffer *b, const char *name, uint64_t n)
         while ((n /= 10) > 0);
         buffer_put_text(b, name);
         buffer_put(b, digits + i, sizeof(digits) - i);
-}
-
-/* The bytes of the UTF-8 character at @s, or 0 if there is none (RFC 3629, section 4). */
-static size_t character_length(const uint8_t *s, size_t n)
-{
-        uint8_t low = 0x80, high = 0xBF;
-        size_t length;
-
-        if (s[0] < 0x80)
-                return 1;
-        if (s[0] >= 0xC2 && s[0] <= 0xDF)
-                length = 2;
-        else if (s[0] >= 0xE0 && s[0] <= 0xEF)
-                length = 3;
-        else if (s[0] >= 0xF0 && s[0] <= 0xF4)
-                length = 4;
-        else
-                return 0;
-        if (s[0] == 0xE0)
-                low = 0xA0;
-        else if (s[0] == 0xED)
-                high = 0x9F;
-        else if (s[0] == 0xF0)
-                low = 0x90;
-        else if (s[0] == 0xF4)
-                high = 0x8F;
-        if (n < length || s[1] < low || s[1] > high)
-                return 0;
-        for (size_t i = 2; i < length; i++) {
-                if ((s[i] & 0xC0) != 0x80)
-                        return 0;
-        }
-        return length;
 }
 
 static void put_ascii(struct buffer *b, char c)
@@ -91,19 +57,17 @@ static size_t plain_length(const char *s, size_t n)
 /* One character that is not plain. Returns how many bytes it has. */
 static size_t put_character(struct buffer *b, const char *s, size_t n)
 {
-        size_t length = character_length((const uint8_t *)s, n);
+        struct character c = character_read(s, n);
 
-        if (length == 1)
+        if (c.code < 0x80)
                 put_ascii(b, s[0]);
-        else if (length == 0)
-                buffer_put_text(b, REPLACEMENT);
-        else if (length == 3 && memcmp(s, "\xE2\x80\xA8", 3) == 0)
+        else if (c.code == 0x2028)
                 buffer_put_text(b, "\\u2028");
-        else if (length == 3 && memcmp(s, "\xE2\x80\xA9", 3) == 0)
+        else if (c.code == 0x2029)
                 buffer_put_text(b, "\\u2029");
         else
-                buffer_put(b, s, length);
-        return length ? length : 1;
+                charset_put_text(b, s, c.n, CHARSET_KEEP_ALL);
+        return c.n;
 }
 
 void keys_put_string(struct buffer *b, const char *s, size_t n)

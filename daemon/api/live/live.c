@@ -9,7 +9,6 @@
 
 #include "daemon/api/handlers.h"
 #include "daemon/api/live/patch.h"
-#include "daemon/api/status/history.h"
 #include "daemon/problems/problems.h"
 #include "election/base/memory.h"
 #include "system/clock.h"
@@ -42,12 +41,11 @@ struct live {
         struct buffer whole; /* the line that leads to it from nothing; empty until it is needed */
 };
 
-/* The status has brought those of the services up to date. */
+/* The status has brought them up to date. */
 static json_t *histories_json(struct api *a)
 {
         json_t *services = json_object();
 
-        api_update_recent_history(a, NULL, &a->cluster_history);
         for (size_t i = 0; i < a->conf->n_services; i++)
                 (void)json_object_set(services, a->conf->services[i]->name, a->histories[i].json);
         return json_pack("{s:O, s:o}", "cluster", a->cluster_history.json, "services", services);

@@ -123,6 +123,19 @@ static bool is_within_lag(const struct health_question *q, uint64_t max,
         return false;
 }
 
+/*
+ * Whether a master may be writing what never arrives here. A broken stream is noticed late, so it
+ * counts only if the network is known to work, or if the master is meant to do without a quorum.
+ */
+static bool is_cut_off(const struct health_question *q)
+{
+        const struct node_service_view *v = q->view;
+
+        if (!v->is_position_stale || (q->has_leader && v->lease == FAILOVER_LEASE_FREE))
+                return false;
+        return !(own_report(q)->streaming && (q->has_leader || v->is_kept));
+}
+
 static bool is_standby(const struct health_question *q, char reason[static HEALTH_REASON_SIZE])
 {
         const struct failover_report *own = own_report(q);
@@ -146,6 +159,8 @@ static bool is_standby(const struct health_question *q, char reason[static HEALT
                                own->reason[0] ? ": " : "", own->reason);
                 return false;
         }
+        if (is_cut_off(q))
+                return no(reason, "this node is cut off from the master, so its data may be stale");
         if (q->wants_streaming && !own->streaming)
                 return no(reason, "the standby is not streaming");
         if (q->limits_size && position_counts_transactions(&own->position))

@@ -85,33 +85,41 @@ static void find_tags(const struct api *a, char texts[static GOSSIP_TAGS_BYTES_M
         }
 }
 
+void api_health_find(struct api *a, struct http_request *r, const struct api_target *t,
+                     struct health_facts *ret)
+{
+        struct node *n = engine_node(a->engine);
+        struct health_question *q = &ret->question;
+        const struct node_service_view *view = &ret->view;
+
+        *q = (struct health_question){ .view = view,
+                                       .conf = a->conf,
+                                       .service = t->conf,
+                                       .has_leader = node_is_connected(n),
+                                       .is_current = node_is_current(n) };
+        ret->now = clock_now();
+        node_service_view(n, t->service, ret->now, &ret->view);
+        q->is_level_with_master = view->reports[view->holder].state == FAILOVER_MASTER &&
+                                  api_is_recent(&view->reports[view->holder], t->conf->ttl, ret->now) &&
+                                  node_is_level_with(n, view->holder);
+        q->has_lag = api_lag(view, a->conf->self, &q->lag);
+        q->unapplied = view->unapplied;
+        find_tags(a, ret->texts, ret->tags, q);
+        http_header_u64(r, "X-Failoverd-Epoch", view->epoch);
+}
+
 void api_health(struct api *a, struct http_request *r, health_answer *answer,
                          const struct api_target *t, const struct form *form)
 {
-        struct node *n = engine_node(a->engine);
-        char reason[HEALTH_REASON_SIZE] = "", texts[GOSSIP_TAGS_BYTES_MAX];
-        struct gossip_tag tags[GOSSIP_TAGS_BYTES_MAX / 4];
-        struct instant now = clock_now();
-        struct node_service_view view;
-        struct health_question q = { .view = &view,
-                                     .conf = a->conf,
-                                     .service = t->conf,
-                                     .has_leader = node_is_connected(n),
-                                     .is_current = node_is_current(n) };
+        char reason[HEALTH_REASON_SIZE] = "";
+        struct health_facts f;
         bool ok;
 
-        if (!health_parse(form, &q, reason)) {
+        api_health_find(a, r, t, &f);
+        if (!health_parse(form, &f.question, reason)) {
                 api_reply_error(r, HTTP_BADREQUEST, "%s", reason);
                 return;
         }
-        node_service_view(n, t->service, now, &view);
-        q.is_level_with_master = view.reports[view.holder].state == FAILOVER_MASTER &&
-                                 api_is_recent(&view.reports[view.holder], t->conf->ttl, now) &&
-                                 node_is_level_with(n, view.holder);
-        q.has_lag = api_lag(&view, a->conf->self, &q.lag);
-        q.unapplied = view.unapplied;
-        find_tags(a, texts, tags, &q);
-        ok = health_check(answer, &q, reason);
-        http_header_u64(r, "X-Failoverd-Epoch", view.epoch);
-        api_reply_json(r, ok ? HTTP_OK : HTTP_SERVUNAVAIL, describe(&q, now, ok, reason));
+        ok = health_check(answer, &f.question, reason);
+        api_reply_json(r, ok ? HTTP_OK : HTTP_SERVUNAVAIL, describe(&f.question, f.now, ok, reason));
 }

@@ -7,7 +7,7 @@
 #include "election/base/status/gate-state.h"
 #include "election/base/version.h"
 
-static const struct tally *tally_of(const struct series *s)
+static const struct counters *counters_of(const struct series *s)
 {
         return &s->api->tallies[s->index];
 }
@@ -249,13 +249,13 @@ static void put_changes(const struct series *s)
         for (enum failover_cause cause = 0; cause < FAILOVER_CAUSES; cause++)
                 if (failover_cause_changes_master(cause))
                         series_put_for(s, "reason", failover_cause_name(cause),
-                                       (double)tally_of(s)->n_changes[cause]);
+                                       (double)counters_of(s)->n_changes[cause]);
 }
 
 static void put_crashes(const struct series *s)
 {
         if (s->api->conf->services[s->index]->database)
-                series_put(s, (double)tally_of(s)->n_crashes);
+                series_put(s, (double)counters_of(s)->n_crashes);
 }
 
 static void put_last_crash(const struct series *s)
@@ -265,7 +265,7 @@ static void put_last_crash(const struct series *s)
 
 static void put_change_times(const struct series *s)
 {
-        exposition_put_histogram(s->out, s->labels, &tally_of(s)->changes);
+        exposition_put_histogram(s->out, s->labels, &counters_of(s)->changes);
 }
 
 static void put_step_times(const struct series *s)
@@ -273,8 +273,8 @@ static void put_step_times(const struct series *s)
         for (enum failover_step step = 0; step < FAILOVER_STEPS; step++) {
                 const struct label action = { s->labels, "action", failover_step_name(step) };
 
-                if (tally_of(s)->steps[step].n > 0)
-                        exposition_put_histogram(s->out, &action, &tally_of(s)->steps[step]);
+                if (counters_of(s)->steps[step].n > 0)
+                        exposition_put_histogram(s->out, &action, &counters_of(s)->steps[step]);
         }
 }
 
@@ -285,7 +285,7 @@ static void put_step_failures(const struct series *s)
                 if (!step_specs[step].is_protocol_only)
                         series_put_for(
                                 s, "action", failover_step_name(step),
-                                (double)(tally_of(s)->n_steps_failed[step] +
+                                (double)(counters_of(s)->n_steps_failed[step] +
                                          engine_hook_failures(s->api->engine, s->index, step)));
 }
 

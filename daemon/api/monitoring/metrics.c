@@ -76,7 +76,7 @@ static void put_table(const struct metric *table, struct series s, const json_t 
         }
 }
 
-void api_metrics(struct api *a, struct http_request *r)
+static void reply(struct api *a, struct http_request *r, bool has_own)
 {
         struct buffer text = { 0 };
         struct exposition out = { .text = &text };
@@ -85,10 +85,21 @@ void api_metrics(struct api *a, struct http_request *r)
         json_t *status;
 
         status = api_status_json(a);
-        put_table(metrics_own, s, status);
-        if (a->conf->node.patroni_metrics)
+        if (has_own)
+                put_table(metrics_own, s, status);
+        if (!has_own || a->conf->node.patroni_metrics)
                 put_table(metrics_patroni, s, status);
         http_reply(r, HTTP_OK, EXPOSITION_CONTENT_TYPE, text.bytes, text.n);
         json_decref(status);
         buffer_done(&text);
+}
+
+void api_metrics(struct api *a, struct http_request *r)
+{
+        reply(a, r, true);
+}
+
+void api_patroni_metrics(struct api *a, struct http_request *r)
+{
+        reply(a, r, false);
 }

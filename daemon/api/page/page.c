@@ -18,7 +18,8 @@
         X(index, html) X(style, css) X(icon, svg) \
         X(api, js)     X(arrows, js)   X(banner, js)   X(dom, js)     X(feed, js)     X(format, js) \
         X(history, js) X(lag, js)      X(login, js)    X(main, js)    X(marks, js)    X(members, js) \
-        X(orders, js)  X(overview, js) X(problems, js) X(service, js) X(topology, js) X(widgets, js)
+        X(orders, js)  X(overview, js) X(problems, js) X(service, js) X(topology, js) X(widgets, js) \
+        X(activities, js)
 
 #define EMBED(name, type) \
         extern const char page_##name[] __attribute__((visibility("hidden"))); \

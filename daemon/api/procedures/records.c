@@ -141,7 +141,7 @@ const char *record_state(struct api *a, const json_t *record)
 
 json_t *records_author(const struct api *a, const struct http_request *r)
 {
-        const struct visit *v = r->visit;
+        const struct gate_request *v = r->gate_request;
         char who[CALLER_TEXT_SIZE];
 
         (void)caller_print(&v->entry.who, who);
@@ -172,19 +172,6 @@ void records_begin(struct records *all, json_t *record, const struct http_reques
 
 /* --- In the status */
 
-/* The key of an order does not say who gave it, but the history does. */
-static void name_author_of_order(const struct api *a, const struct api_target *t, json_t *service)
-{
-        const json_t *event;
-        size_t i;
-
-        json_array_foreach(value_at(a->histories[t->service].json, "events"), i, event)
-                if (is_at(event, "label", text_at(service, "order.type")) &&
-                    has_text(event, "ordered_by") && !bool_at(event, "folded"))
-                        (void)json_object_set(value_at(service, "order"), "ordered_by",
-                                              value_at(event, "ordered_by"));
-}
-
 void api_put_procedures(struct api *a, const struct api_target *t, json_t *service)
 {
         _cleanup_(records_done) struct records all = records_read(a, t);
@@ -205,5 +192,4 @@ void api_put_procedures(struct api *a, const struct api_target *t, json_t *servi
                 service, json_pack("{s:o, s:s?, s:o}", "procedures", list, "work_here",
                                    v.work == FAILOVER_STEP_NONE ? NULL : failover_step_name(v.work),
                                    "recorded_timeline", api_json_timeline(&v.recorded)));
-        name_author_of_order(a, t, service);
 }

@@ -4,11 +4,13 @@
 #include <stdlib.h>
 
 #include "daemon/api/handlers.h"
+#include "daemon/api/procedures/procedures.h"
 #include "daemon/problems/problems.h"
 #include "election/base/memory.h"
 #include "election/service/history-keys.h"
 #include "election/service/keys.h"
 #include "system/clock.h"
+#include "system/json.h"
 
 enum { RECENT_MAX = 20 }; /* entries */
 enum { SUMMARY_CHANGES_MAX = 8 }; /* that are read with their steps */
@@ -172,13 +174,18 @@ static void add_events(struct api *a, struct events_choice choice, json_t *list)
 
 /*
  * Sets the entries from the index @since on, and the summary. Parsing whole histories would hold up
- * the loop, so of the earlier events only the kinds are read that tell of a loss or a crash.
+ * the loop, so of the earlier events only the kinds are read that tell of a loss, a crash or an order.
  */
 static void read_recent(struct api *a, const char *service, uint64_t since,
                         struct recent_history *ret)
 {
-        static const char *const kinds[] = { "lost", PROBLEMS_COMPARED_KIND,
-                                             PROBLEMS_ACKNOWLEDGED_KIND, PROBLEMS_CRASH_KIND };
+        static const char *const kinds[] = { "lost",
+                                             PROBLEMS_COMPARED_KIND,
+                                             PROBLEMS_ACKNOWLEDGED_KIND,
+                                             PROBLEMS_CRASH_KIND,
+                                             "order",
+                                             "result",
+                                             "drill" };
         json_t *shown = api_events(a, (struct events_choice){ service, .since = since }),
                *events = json_array();
         size_t n;
@@ -193,6 +200,7 @@ static void read_recent(struct api *a, const char *service, uint64_t since,
         (void)json_array_extend(events, shown); /* may be none */
         problems_explain_history(changes, events, has_database(a, service));
         ret->summary = service ? problems_recent(all) : NULL;
+        ret->events = json_incref(events);
         while (json_array_size(changes) > n)
                 (void)json_array_remove(changes, 0);
         ret->json = json_pack("{s:O, s:o*, s:b}", "history", changes, "events", shown, "more",
@@ -227,6 +235,7 @@ void api_update_recent_history(struct api *a, const char *service, struct recent
         read_recent(a, service, first_of_newest(RECENT_MAX, indexes, n_entries), &next);
         json_decref(recent->json);
         json_decref(recent->summary);
+        json_decref(recent->events);
         *recent = next;
 }
 
@@ -240,12 +249,25 @@ static void add_open(json_t *times, const json_t *entries)
                         (void)json_array_append(times, json_object_get(entry, "time_ms"));
 }
 
+static void record_acknowledgement(struct api *a, const struct http_request *r,
+                                   const struct api_target *t, json_t *times)
+{
+        json_auto_t *fields = json_pack("{s:O, s:o}", "losses", times, "by", records_author(a, r));
+        json_auto_t *text = json_sprintf("%s has taken note of what was or may have been lost",
+                                         text_at(fields, "by"));
+        _cleanup_(freep) char *details = json_dumps(fields, JSON_COMPACT);
+
+        engine_history_add(a->engine, &(struct history_event){ .service = t->conf->name,
+                                                               .kind = PROBLEMS_ACKNOWLEDGED_KIND,
+                                                               .text = text_at(text, ""),
+                                                               .details = details });
+}
+
 /* It names each loss, so that it never covers one that is recorded later. */
 void api_acknowledge_lost(struct api *a, struct http_request *r, const struct api_target *t)
 {
         const char *uninformed = engine_why_uninformed(a->engine);
-        _cleanup_(freep) char *details = NULL;
-        json_t *times, *answer;
+        json_t *times;
 
         if (uninformed) {
                 api_reply_error(r, HTTP_SERVUNAVAIL, "%s %s", a->conf->node.name, uninformed);
@@ -255,17 +277,12 @@ void api_acknowledge_lost(struct api *a, struct http_request *r, const struct ap
         times = json_array();
         add_open(times, json_object_get(a->histories[t->service].summary, "doubts"));
         add_open(times, json_object_get(a->histories[t->service].summary, "losses"));
-        answer = json_pack("{s:o}", "losses", times);
-        details = json_dumps(answer, JSON_COMPACT);
-        if (json_array_size(times) > 0)
-                engine_history_add(
-                        a->engine,
-                        &(struct history_event){
-                                .service = t->conf->name,
-                                .kind = PROBLEMS_ACKNOWLEDGED_KIND,
-                                .text = "an operator has taken note of what was or may have been lost",
-                                .details = details });
-        api_reply_json(r, json_array_size(times) > 0 ? 202 : HTTP_OK, answer);
+        if (json_array_size(times) == 0) {
+                api_reply_json(r, HTTP_OK, json_pack("{s:o}", "losses", times));
+                return;
+        }
+        record_acknowledgement(a, r, t, times);
+        api_reply_json(r, 202, json_pack("{s:o}", "losses", times));
 }
 
 void api_record_steps(struct api *a, const struct node_note *note)

@@ -17,13 +17,15 @@ void api_put_reach(const struct api *a, const struct node_service_view *v, node_
         static const char *const names[] = { [REACH_PENDING] = "pending",
                                              [REACH_PASSED] = "passed",
                                              [REACH_DISPUTED] = "disputed",
+                                             [REACH_UNKNOWN] = "unknown",
                                              [REACH_FAILED] = "failed" };
         bool is_master = id == v->holder && v->lease != FAILOVER_LEASE_FREE;
         enum reach_verdict verdict = is_master ? v->reach.master : v->reach.standbys[id];
         const char *tester = api_member_name(a, v->reach.testers[id]);
+        bool is_unproved = is_master && v->reach.gap == REACH_GAP_NO_CLIENT;
         json_t *text;
 
-        if (verdict == REACH_UNTESTED)
+        if (verdict == REACH_UNTESTED && !is_unproved)
                 return;
         if (is_master || verdict == REACH_PENDING || !tester)
                 text = json_string(is_master ? v->reach.text : "");
@@ -32,8 +34,9 @@ void api_put_reach(const struct api *a, const struct node_service_view *v, node_
                                                             : "%s cannot reach the database on %s",
                                     tester, api_member_name(a, id));
         (void)json_object_set_new(node, "reach",
-                                  json_pack("{s:s, s:o, s:o*}", "state", names[verdict], "text",
-                                            text, "reached_by",
+                                  json_pack("{s:s, s:o, s:o*}", "state",
+                                            is_unproved ? "unproved" : names[verdict], "text", text,
+                                            "reached_by",
                                             is_master ? names_of(a, v->reach.finders) : NULL));
 }
 

@@ -96,13 +96,19 @@ static bool misses_other_site(const struct api_target *t, const struct node_serv
         return v->sync.order.standbys != 0;
 }
 
+static enum conf_replication mode_in_force(const struct api_target *t,
+                                           const struct node_service_view *v)
+{
+        return v->awaited_upgrades != 0 ? CONF_ASYNC : t->conf->replication;
+}
+
 /* A master keeps a record unless its own options say async. */
 static bool differs_from_master(const struct api_target *t, const struct node_service_view *v)
 {
         const struct failover_report *master = &v->reports[v->holder];
 
         return v->lease != FAILOVER_LEASE_FREE && is_heard(t, master) && master->writable &&
-               sync_exists(&v->sync) == (t->conf->replication == CONF_ASYNC);
+               sync_exists(&v->sync) == (mode_in_force(t, v) == CONF_ASYNC);
 }
 
 static json_t *replication_json(const struct api *a, const struct api_target *t,
@@ -112,20 +118,21 @@ static json_t *replication_json(const struct api *a, const struct api_target *t,
                 [CONF_ASYNC] = "async", [CONF_SYNC] = "sync", [CONF_STRICT] = "strict"
         };
         const struct sync_record *r = &v->sync;
+        enum conf_replication mode = mode_in_force(t, v);
         bool is_outdated = is_cut_off(a, t, v);
         bool has_foreign_acks = v->reports[r->master].conditions & CONDITION_FOREIGN_ACKS;
         unsigned copies = has_foreign_acks ? 0 : r->copies;
 
         return json_pack(
-                "{s:s, s:o*, s:o*, s:b, s:o, s:b, s:b, s:i, s:i, s:i, s:o, s:o, s:o, s:o}", "mode",
-                modes[t->conf->replication], "foreign_acks", has_foreign_acks ? json_true() : NULL,
-                "outdated", is_outdated ? json_true() : NULL, "differs", differs_from_master(t, v),
-                "protected", is_outdated && copies > 0 ? json_null() : json_boolean(copies > 0),
-                "waits", !is_outdated && lacks_standbys(t, v), "one_site", misses_other_site(t, v),
-                "copies", (int)copies, "awaited", (int)r->order.number, "wanted",
-                t->conf->replication == CONF_ASYNC || v->follows
-                        ? 0
-                        : (int)t->conf->sync_standbys.number,
+                "{s:s, s:o*, s:o*, s:o*, s:b, s:o, s:b, s:b, s:i, s:i, s:i, s:o, s:o, s:o, s:o}",
+                "mode", modes[mode], "awaited_upgrades",
+                v->awaited_upgrades ? names_json(a, v->awaited_upgrades) : NULL, "foreign_acks",
+                has_foreign_acks ? json_true() : NULL, "outdated", is_outdated ? json_true() : NULL,
+                "differs", differs_from_master(t, v), "protected",
+                is_outdated && copies > 0 ? json_null() : json_boolean(copies > 0), "waits",
+                !is_outdated && lacks_standbys(t, v), "one_site", misses_other_site(t, v), "copies",
+                (int)copies, "awaited", (int)r->order.number, "wanted",
+                mode == CONF_ASYNC || v->follows ? 0 : (int)t->conf->sync_standbys.number,
                 "standbys", names_json(a, r->order.standbys), "members", names_json(a, r->members),
                 "since", r->since ? api_json_time(r->since) : json_null(), "escapes",
                 escapes_json(a, t, v));
@@ -164,7 +171,7 @@ static json_t *loss_json(const struct api *a, const struct api_target *t,
                 uint64_t lag = 0;
 
                 if (id == v->holder || !is_up || api_has_other_database(v, id) ||
-                    (!has_all && !api_lag(v, id, &lag)))
+                    (!has_all && !api_last_lag(v, id, &lag)))
                         continue;
                 return json_pack("{s:o, s:b, s:b, s:o, s:s, s:o}", "node",
                                  api_json_string(api_member_name(a, id)), "eligible", is_fit,

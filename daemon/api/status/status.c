@@ -10,6 +10,7 @@
 #include "daemon/tls/tls.h"
 #include "election/service/keys.h"
 #include "system/clock.h"
+#include "system/json.h"
 
 static json_t *order_of(const struct api *a, const struct failover_order *order)
 {
@@ -52,9 +53,8 @@ static json_t *lag_of(const struct node_service_view *v, node_id node)
         const struct failover_report *master = &v->reports[v->holder];
         uint64_t lag;
 
-        /* A replaced master is no reference, and a killed one knows only its last checkpoint. */
-        if (v->informant != NODE_NOBODY ||
-            (master->state == FAILOVER_RELEASING && master->database == FAILOVER_DATABASE_CRASHED))
+        /* A killed master knows only its last checkpoint. */
+        if (master->state == FAILOVER_RELEASING && master->database == FAILOVER_DATABASE_CRASHED)
                 return json_null();
         return api_lag(v, node, &lag) ? api_json_u64(lag) : json_null();
 }
@@ -349,6 +349,7 @@ static json_t *members_json(const struct api *a)
                                         "api_port", m->api_port, "raft_port", m->raft_port, "role",
                                         role_of(a, m), "connected",
                                         (int)is_connected, "reason", api_json_string(reason)));
+                (void)json_object_set_new(json_array_get(list, i), "release", api_json_string(engine_release(a->engine, m->id)));
                 if (listed && listed->is_learning)
                         (void)json_object_set_new(json_array_get(list, i), "learning", json_true());
         }
@@ -393,6 +394,19 @@ static void add_problems(json_t *status)
         (void)json_object_set_new(status, "problems", problems);
 }
 
+static void foresee_resumes(struct api *a, json_t *status)
+{
+        for (size_t i = 0; i < a->conf->n_services; i++) {
+                const struct api_target t = { .service = i, .conf = a->conf->services[i] };
+                json_t *service = find_by(json_object_get(status, "services"), "name", t.conf->name);
+                json_auto_t *answer = bool_at(service, "paused") ? api_why_not(a, &t) : NULL;
+
+                if (answer && !has_text(answer, "uninformed"))
+                        (void)json_object_set_new(service, "on_resume",
+                                                  problems_foresee_resume(service, json_object_get(answer, "verdicts")));
+        }
+}
+
 json_t *api_status_json(struct api *a)
 {
         struct instant now = clock_now();
@@ -402,9 +416,11 @@ json_t *api_status_json(struct api *a)
                               members_json(a), "services", services_json(a, now));
 
         (void)json_object_set_new(o, "access", api_access(a));
+        (void)json_object_set_new(o, "closing", engine_closing_json(a->engine));
         api_add_vitals(a, o, now);
         set_removed_apart(o);
         add_problems(o);
+        foresee_resumes(a, o);
         (void)json_object_set_new(o, "evidence", problems_evidence(o, json_object_get(o, "problems")));
         return o;
 }
@@ -446,18 +462,22 @@ static json_t *cluster_member_json(const struct api *a, const struct api_target 
         return o;
 }
 
+json_t *api_cluster_json(struct api *a, const struct api_target *t, const struct node_service_view *v)
+{
+        json_t *list = json_array();
+
+        for (size_t i = 0; i < t->conf->n_members; i++)
+                (void)json_array_append_new(list,
+                                            cluster_member_json(a, t, v, t->conf->members[i]));
+        return json_pack("{s:o, s:s, s:b}", "members", list, "scope", t->conf->name, "pause", v->paused);
+}
+
 void api_cluster(struct api *a, struct http_request *r, const struct api_target *t)
 {
         struct node_service_view v;
-        json_t *list = json_array();
 
         node_service_view(engine_node(a->engine), t->service, clock_now(), &v);
-        for (size_t i = 0; i < t->conf->n_members; i++)
-                (void)json_array_append_new(list,
-                                            cluster_member_json(a, t, &v, t->conf->members[i]));
-        api_reply_json(r, HTTP_OK,
-                       json_pack("{s:o, s:s, s:b}", "members", list, "scope", t->conf->name,
-                                 "pause", v.paused));
+        api_reply_json(r, HTTP_OK, api_cluster_json(a, t, &v));
 }
 
 json_t *api_why_not(struct api *a, const struct api_target *t)

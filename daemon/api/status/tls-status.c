@@ -78,21 +78,23 @@ static json_t *problems_json(const struct api *a, const struct tls_status *s)
         return list;
 }
 
-static const char *need_name(const struct conf_tls *tls, enum conf_need need)
+static const char *need_name(const struct conf *conf, bool is_required)
 {
-        if (!tls->enabled)
+        if (!conf_tls_is_on(conf))
                 return "off";
-        return need == CONF_REQUIRED ? "required" : "optional";
+        return is_required ? "required" : "optional";
 }
 
 json_t *api_tls_status(const struct api *a)
 {
         const struct tls_status *s = tls_status(engine_tls(a->engine));
-        const struct conf_tls *tls = &a->conf->tls;
+        const struct conf *conf = a->conf;
 
-        return json_pack("{s:s, s:s, s:b, s:o?, s:o, s:o, s:o, s:o}", "peers",
-                         need_name(tls, tls->peers), "clients", need_name(tls, tls->clients),
-                         "ca_key", tls_authority_is_here(a->conf), "expires",
+        return json_pack("{s:s, s:s, s:s?, s:b, s:o?, s:o, s:o, s:o, s:o}", "peers",
+                         need_name(conf, conf_tls_is_required_of_peers(conf)), "clients",
+                         need_name(conf, conf_tls_is_required_of_clients(conf)), "ca_fingerprint",
+                         s->ca_fingerprint[0] ? s->ca_fingerprint : NULL, "ca_key",
+                         tls_authority_is_here(a->conf), "expires",
                          s->serial[0] ? json_integer(s->dates.expires) : NULL, "members",
                          members_json(a), "handshakes", api_json_u64(s->n_handshakes), "refused",
                          refused_json(s), "problems", problems_json(a, s));

@@ -1,9 +1,11 @@
 /* The parts of the status that are there for monitoring: /metrics and check_failoverd read them. */
 #include <inttypes.h>
+#include <string.h>
 #include <sys/statvfs.h>
 
 #include "daemon/api/procedures/procedures.h"
 #include "daemon/api/status/history.h"
+#include "daemon/problems/problems.h"
 #include "election/base/version.h"
 #include "election/service/keys.h"
 #include "system/clock.h"
@@ -58,7 +60,7 @@ static json_t *conditions_json(unsigned conditions)
         return list;
 }
 
-static void add_to_standby(json_t *node, const struct tally *tally,
+static void add_to_standby(json_t *node, const struct counters *counters,
                            const struct node_service_view *v, node_id id)
 {
         const struct failover_report *r = &v->reports[id], *master = &v->reports[v->holder];
@@ -66,13 +68,15 @@ static void add_to_standby(json_t *node, const struct tally *tally,
 
         set(node, "divergence", divergence_json(r, master, node_set_has(v->stale, id)));
         set(node, "other_timeline", json_boolean(is_on_other_timeline(r, master)));
-        set(node, "still_ms", api_json_msec(instant_until(r->heard, tally->standstills[id].since)));
+        set(node, "still_ms",
+            api_json_msec(instant_until(r->heard, counters->standstills[id].since)));
         /* A stopped database reports its last checkpoint, not what it has received. */
         if (r->database == FAILOVER_DATABASE_RUNNING &&
             master->database == FAILOVER_DATABASE_RUNNING && master->state != FAILOVER_SUSPENDED &&
             api_lag(v, id, &lag) && lag <= master->position.lsn)
                 set(node, "lag_ms",
-                    api_json_msec(trail_lag(&tally->trail, master->position.lsn - lag, r->heard)));
+                    api_json_msec(
+                            trail_lag(&counters->trail, master->position.lsn - lag, r->heard)));
 }
 
 static json_t *proofs_json(const struct failover_report *r, struct instant now)
@@ -112,7 +116,7 @@ static void add_proofs(json_t *node, const struct failover_report *r, struct ins
         set(node, "commits_wait_for", json_string(commit_wait_names[commit->wait]));
 }
 
-static json_t *prospect_json(const struct api *a, size_t service)
+static json_t *readiness_json(const struct api *a, size_t service)
 {
         struct failover_prospect p;
         bool is_known = engine_foresee(a->engine, service, &p);
@@ -124,7 +128,7 @@ static json_t *prospect_json(const struct api *a, size_t service)
                          api_json_string(p.reason));
 }
 
-static json_t *last_failover_json(const struct tally *t)
+static json_t *last_failover_json(const struct counters *t)
 {
         if (t->failover_wall == 0)
                 return json_null();
@@ -133,7 +137,8 @@ static json_t *last_failover_json(const struct tally *t)
 }
 
 /* The executor closes a database that it finds at its start before the engine can see it. */
-static json_t *splits_json(const struct tally *t, struct instant found_serving, struct instant now)
+static json_t *splits_json(const struct counters *t, struct instant found_serving,
+                           struct instant now)
 {
         uint64_t n = t->n_splits + (found_serving.usec != INSTANT_NEVER.usec);
         struct instant last = instant_later(t->split_at, found_serving);
@@ -192,26 +197,32 @@ static void add_to_service(struct api *a, size_t index, json_t *status, struct i
         json_t *service = json_array_get(json_object_get(status, "services"), index);
         const struct conf_service *conf = a->conf->services[index];
         const json_t *agent = engine_agent_status(a->engine, index);
-        struct tally *tally = &a->tallies[index];
+        struct counters *counters = &a->tallies[index];
         struct node_service_view v;
 
-        tally_look(tally, engine_node(a->engine), index, now);
+        tally_look(counters, engine_node(a->engine), index, now);
         node_service_view(engine_node(a->engine), index, now, &v);
         set(service, "held_here", json_boolean(v.holds));
         api_put_fencing(a, conf, &v, service);
-        set(service, "can_failover", prospect_json(a, index));
-        set(service, "last_failover", last_failover_json(tally));
+        set(service, "can_failover", readiness_json(a, index));
+        set(service, "last_failover", last_failover_json(counters));
         api_update_recent_history(a, conf->name, &a->histories[index]);
         set(service, "recent", json_incref(a->histories[index].summary));
-        tally_count_crashes(tally, json_object_get(a->histories[index].summary, "crashes"),
-                            json_integer_value(json_object_get(status, "started_ms")));
+        counters_count_crashes(counters, json_object_get(a->histories[index].summary, "crashes"),
+                               json_integer_value(json_object_get(status, "started_ms")));
         set(service, "two_masters",
-            splits_json(tally, engine_found_serving(a->engine, index), now));
+            splits_json(counters, engine_found_serving(a->engine, index), now));
         if (conf->database && agent)
                 set(service, "disk_here", database_disk_json(agent));
         set(service, "server_here", server_json(agent));
         set(service, "drills", api_drills_json(a, conf->name));
         api_put_procedures(a, &(struct api_target){ index, conf }, service);
+        problems_name_authors(
+                service,
+                &(struct problem_commands){ .of_service = a->histories[index].events,
+                                            .of_cluster = a->cluster_history.events,
+                                            .now_msec = (json_int_t)(clock_wall() / USEC_PER_MSEC),
+                                            .master_gives_way = v.reports[v.holder].drained });
         if (engine_has_stray_vip(a->engine, index))
                 set(service, "addresses_here", json_true());
         compare_vips(a, conf, &v, json_object_get(service, "nodes"));
@@ -222,13 +233,13 @@ static void add_to_service(struct api *a, size_t index, json_t *status, struct i
 
                 set(node, "reporting", json_boolean(is_heard));
                 set(node, "conditions", conditions_json(v.reports[id].conditions));
-                if (is_heard && tally->clocks[id].n > 0)
+                if (is_heard && counters->clocks[id].n > 0)
                         add_clock_offset(json_object_get(status, "members"), id,
-                                         tally_clock_offset_msec(tally, id));
+                                         counters_clock_offset_msec(counters, id));
                 if (conf->database && v.reports[id].known)
                         add_proofs(node, &v.reports[id], now);
                 if (conf->database && is_heard && id != v.holder)
-                        add_to_standby(node, tally, &v, id);
+                        add_to_standby(node, counters, &v, id);
         }
 }
 
@@ -336,13 +347,15 @@ static void add_watchdog(const struct api *a, json_t *member, node_id id)
                               "softdog", (int)w->is_softdog));
 }
 
-static bool has_key(struct api *a, enum service_key key, node_id id)
+/* NULL if the member has no such key. */
+static const char *key_of(struct api *a, enum service_key key, node_id id)
 {
         char path[SERVICE_KEY_PATH_SIZE];
         const struct store_node *found;
 
         service_key_path(key, api_member_name(a, id), path);
-        return store_get(api_store(a), path, &found) == STORE_OK;
+        return store_get(api_store(a), path, &found) == STORE_OK ? store_node_view(found).value
+                                                                 : NULL;
 }
 
 void api_add_vitals(struct api *a, json_t *status, struct instant now)
@@ -356,6 +369,8 @@ void api_add_vitals(struct api *a, json_t *status, struct instant now)
         set(status, "longest_stall_ms", api_json_msec(engine_longest_stall(a->engine)));
         set(status, "history_pending",
             json_boolean(node_history_is_pending(engine_node(a->engine))));
+        if (api_drill_is_locked(a))
+                set(status, "drill_locked", json_true());
         set(status, "disk", disk_json(a));
         set(status, "files", json_deep_copy(engine_files(a->engine)));
         if (engine_has_lost_gossip(a->engine))
@@ -369,13 +384,16 @@ void api_add_vitals(struct api *a, json_t *status, struct instant now)
         json_array_foreach(json_object_get(status, "members"), i, o) {
                 node_id id = a->conf->cluster.members[i]->id;
                 const char *conflict = node_faults_of(engine_node(a->engine), id)->address_conflict;
+                const char *restart = key_of(a, SERVICE_KEY_RESTARTING, id);
                 bool is_up = engine_is_up(a->engine, id);
 
                 set(o, "up", json_boolean(is_up));
-                if (has_key(a, SERVICE_KEY_MAINTENANCE, id))
+                if (key_of(a, SERVICE_KEY_MAINTENANCE, id))
                         set(o, "maintenance", json_true());
-                if (has_key(a, SERVICE_KEY_RESTARTING, id))
+                if (restart)
                         set(o, "restarting", json_true());
+                if (restart && strcmp(restart, SERVICE_RESTARTING_RETURN) == 0)
+                        set(o, "returning", json_true());
                 if (is_up && conflict[0])
                         set(o, "address_conflict", api_json_string(conflict));
                 if (node_faults_of(engine_node(a->engine), id)->lacks_address_tags)
@@ -385,7 +403,7 @@ void api_add_vitals(struct api *a, json_t *status, struct instant now)
                 else if (is_up && conf_uses_etcd(a->conf))
                         set(o, "etcd_writable",
                             json_boolean(node_writes_to_etcd(engine_node(a->engine), id)));
-                if (node_has_twin(engine_node(a->engine), id))
+                if (node_has_duplicate(engine_node(a->engine), id))
                         set(o, "duplicated", json_true());
                 api_put_fence_device(a, a->conf->cluster.members[i], o);
                 if (is_up && node_disk_hangs(engine_node(a->engine), id))
@@ -395,6 +413,7 @@ void api_add_vitals(struct api *a, json_t *status, struct instant now)
                 if (is_up && id != a->conf->self)
                         add_faults(a, o, id);
         }
+        api_update_recent_history(a, NULL, &a->cluster_history);
         for (i = 0; i < a->conf->n_services; i++)
                 add_to_service(a, i, status, now);
 }

@@ -16,8 +16,8 @@
 #define RESTORE_PAUSE (10 * USEC_PER_MSEC)
 
 /* How long to wait after a failure: twice as long after each one, until an address has lasted for the longest wait. */
-#define SETBACK_WAIT_MIN USEC_PER_SEC
-#define SETBACK_WAIT_MAX (60 * USEC_PER_SEC)
+#define BACKOFF_WAIT_MIN USEC_PER_SEC
+#define BACKOFF_WAIT_MAX (60 * USEC_PER_SEC)
 
 /* Of some things that are in the way the kernel does not tell when they are over. */
 #define PROBLEM_LOOK (5 * USEC_PER_SEC)
@@ -177,7 +177,7 @@ void routings_clean(struct executor *x);
 /* address-hook-routes.c. A failure becomes the slot's problem. */
 void slot_restore_hook_routes(struct address_slot *a);
 
-/* address-setback.c: an address that does not stay, or cannot be set, is tried again later each time. */
+/* address-backoff.c: an address that does not stay, or cannot be set, is tried again later each time. */
 
 void setback_note(struct address_slot *a, const char *why);
 /* Whether it is too early to try again. */

@@ -8,6 +8,7 @@
 #include "daemon/executor/agent/agent-program.h"
 #include "daemon/executor/files.h"
 #include "daemon/executor/internal.h"
+#include "election/base/buffer.h"
 #include "election/base/cleanup.h"
 
 /* Null for an empty command. */
@@ -92,6 +93,35 @@ static json_t *members_of(const struct hello *h)
         return members;
 }
 
+static void put_address(struct buffer *list, const char *text)
+{
+        struct address a;
+
+        if (address_parse(text, &a) < 0)
+                return;
+        buffer_put_text(list, list->n > 0 ? "," : "");
+        buffer_put_text(list, text);
+}
+
+/* Where clients look for the master. */
+static json_t *addresses_of(const struct conf_service *s)
+{
+        _cleanup_(buffer_done) struct buffer list = { 0 };
+        char address[ADDRESS_SIZE];
+
+        for (size_t i = 0; i < s->n_vips; i++) {
+                address_print(&s->vips[i]->address, address, sizeof(address));
+                put_address(&list, address);
+        }
+        for (size_t i = 0; i < s->n_elastic_ips; i++) {
+                const struct conf_elastic_ip *e = s->elastic_ips[i];
+
+                put_address(&list, e->private_address[0] ? e->private_address : e->address);
+        }
+        buffer_put_u8(&list, '\0');
+        return json_string((const char *)list.bytes);
+}
+
 json_t *agent_hello_make(const struct hello *h)
 {
         const struct conf_node *node = &h->conf->node;
@@ -99,10 +129,11 @@ json_t *agent_hello_make(const struct hello *h)
 
         (void)snprintf(state_dir, sizeof(state_dir), "%s/" AGENTS_DIRECTORY "/%s", node->data_dir,
                        h->service->name); /* fits */
-        return json_pack("{s:s, s:i, s:s, s:s, s:s, s:o, s:o, s:I}", "type", "hello", "protocol",
-                         AGENT_PROTOCOL, "service", h->service->name, "node", node->name,
-                         "state_dir", state_dir, "config", config_of(h->database), "members",
-                         members_of(h), "max_loss", (json_int_t)h->service->max_loss);
+        return json_pack("{s:s, s:i, s:s, s:s, s:s, s:o, s:o, s:I, s:o}", "type", "hello",
+                         "protocol", AGENT_PROTOCOL, "service", h->service->name, "node",
+                         node->name, "state_dir", state_dir, "config", config_of(h->database),
+                         "members", members_of(h), "max_loss", (json_int_t)h->service->max_loss,
+                         "service_addresses", addresses_of(h->service));
 }
 
 static struct hello hello_of(const struct agent *a)

@@ -27,6 +27,7 @@
 #include "daemon/executor/internal.h"
 #include "daemon/executor/privileges.h"
 #include "election/base/memory.h"
+#include "system/binding.h"
 #include "system/clock.h"
 
 /* How one is watched. */
@@ -361,6 +362,19 @@ static void on_suspended(struct agent *a, json_t *message)
         (void)message_get_u64(message, "demote_at", &a->frozen_for.usec); /* or it proves nothing */
 }
 
+/* Its server has a list of addresses, and is to listen on a virtual IP that this node may not have. */
+static void on_bind(struct agent *a, json_t *message)
+{
+        bool is_v6 = message_is_true(message, "ipv6");
+        int r = binding_allow_nonlocal(is_v6 ? AF_INET6 : AF_INET);
+
+        if (r < 0)
+                (void)log_warning(r, "cannot set net.ipv%d.ip_nonlocal_bind", is_v6 ? 6 : 4);
+        else
+                log_info("set net.ipv%d.ip_nonlocal_bind, so that the database of %s can listen on its virtual IP",
+                         is_v6 ? 6 : 4, service_name(a));
+}
+
 static void on_news_for_engine(struct agent *a, json_t *message)
 {
         if (json_object_set_new(message, "service", json_string(service_name(a))) == 0)
@@ -374,6 +388,7 @@ static const struct {
         { "hello", on_hello }, { "ack", on_ack }, { "status", on_status },
         { "done", on_done },   { "log", on_log }, { "lost", on_news_for_engine },
         { "suspended", on_suspended }, { "settings", on_news_for_engine }, { "upgrade", on_news_for_engine },
+        { "bind", on_bind }, { "terms", on_news_for_engine },
 };
 
 static void on_message(void *userdata, const char *type, json_t *message)

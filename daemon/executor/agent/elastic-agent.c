@@ -98,7 +98,7 @@ static void tell(struct elastic_agent *a, json_t *message)
                 child_signal(&a->supervisor.child, SIGKILL);
 }
 
-static void arm_patience(struct elastic_agent *a)
+static void arm_timeout(struct elastic_agent *a)
 {
         const struct elastic *e = &a->service->elastic;
 
@@ -128,7 +128,7 @@ void elastic_agent_instruct(struct elastic_agent *a)
                                   (json_int_t)instant_after(s->elastic.unwanted_since, RELEASE_TIME)
                                           .usec));
         }
-        arm_patience(a);
+        arm_timeout(a);
 }
 
 static void on_message(void *userdata, const char *type, json_t *message)
@@ -144,7 +144,7 @@ static void on_message(void *userdata, const char *type, json_t *message)
                 a->may_act = false;
                 a->events->idle(a->service);
         }
-        arm_patience(a);
+        arm_timeout(a);
 }
 
 /* Also when it could not be started. */

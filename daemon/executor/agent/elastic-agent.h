@@ -26,7 +26,7 @@ struct elastic_agent {
         const struct elastic_events *events;
         struct user user;
         struct supervisor supervisor;
-        struct timer *timer; /* for the end of our patience, while it runs */
+        struct timer *timer; /* for its timeout, while it runs */
         struct instant heard;
         unsigned n_failures; /* ends since it last knew where the address is */
 

@@ -71,7 +71,7 @@ static void compare(const struct reading *r, const struct conf *conf, const stru
         if (conf_is_renamed(running, conf) && access(log, F_OK) == 0)
                 object(r, "neither node nor cluster can be renamed; the data belong to node",
                        running->node.name);
-        if (conf->tls.enabled) {
+        if (conf->tls.enabled != CONF_TLS_OFF) {
                 need_new_file(r, conf->tls.ca_file, running->tls.ca_file);
                 need_new_file(r, conf->tls.cert_file, running->tls.cert_file);
                 need_new_file(r, conf->tls.key_file, running->tls.key_file);
@@ -157,7 +157,7 @@ static int read_all_of(const struct reading *r, const char *path)
         dump = fdopen(r->conf_fd, "w");
         if (!dump)
                 return EXIT_FAILURE;
-        error = conf_dump(conf, dump);
+        error = conf_save(conf, dump);
         if (fclose(dump) != 0 || error < 0)
                 return EXIT_FAILURE;
         tell(r, json_pack("{s:b}", "conf", true));

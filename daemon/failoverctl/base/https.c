@@ -37,7 +37,7 @@ static void name_files(const struct ctl *c, CURL *curl)
         const char *cacert = c->options.cacert, *cert = c->options.cert, *key = c->options.key;
         struct conf_path own_ca, own_cert, own_key;
 
-        if (c->conf && c->conf->tls.enabled) {
+        if (c->conf && conf_tls_is_on(c->conf)) {
                 own_ca = conf_tls_path(c->conf, CONF_TLS_CA);
                 own_cert = conf_tls_path(c->conf, CONF_TLS_CERT);
                 own_key = conf_tls_path(c->conf, CONF_TLS_KEY);
@@ -58,7 +58,7 @@ static void name_files(const struct ctl *c, CURL *curl)
 /* A member whose name is known must show its own certificate, at whatever address it lives. */
 void ctl_https_hosts(const struct ctl *c, const struct ctl_endpoint *e, struct tls_hosts *ret)
 {
-        if (e->name[0] && c->conf && c->conf->tls.enabled) {
+        if (e->name[0] && c->conf && conf_tls_is_on(c->conf)) {
                 tls_member_hosts(c->conf, e->name, ret);
                 return;
         }

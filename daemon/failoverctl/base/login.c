@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "election/base/charset.h"
 #include "system/files.h"
 
 #define BLANKS " \t\r\n"
@@ -30,21 +31,20 @@ bool ctl_read_secret(const char *path, char ret[static CTL_SECRET_SIZE])
         r = file_read_plain(path, &text);
         if (r < 0)
                 fprintf(stderr, "failoverctl: --secret-file: cannot read %s: %s\n", path,
-                        strerror(-r));
+                        file_strerror(r));
         return r >= 0 && take_password(text, strcspn(text, "\r\n"), ret);
 }
 
 bool ctl_read_password(const char *prompt, char ret[static CTL_SECRET_SIZE])
 {
-        static const char mark[] = "\xEF\xBB\xBF";
         char room[2 * CTL_SECRET_SIZE];
         const char *line = isatty(STDIN_FILENO) ? getpass(prompt)
                                                 : fgets(room, sizeof(room), stdin);
 
         if (!line)
                 line = "";
-        if (strncmp(line, mark, strlen(mark)) == 0)
-                line += strlen(mark);
+        if (strncmp(line, CHARSET_BOM, strlen(CHARSET_BOM)) == 0)
+                line += strlen(CHARSET_BOM);
         return take_password(line, strcspn(line, "\r\n"), ret);
 }
 
@@ -84,7 +84,7 @@ static bool read_token(const char *path, struct ctl_login *ret)
 
         if (r < 0)
                 fprintf(stderr, "failoverctl: cannot read a token from %s: %s\n", path,
-                        strerror(-r));
+                        file_strerror(r));
         return r >= 0 && take_token(text, path, ret);
 }
 

@@ -98,8 +98,13 @@ void ctl_use_members(struct ctl *c)
         struct conf_place places[MEMBERS_MAX];
         const struct conf_member *self;
         struct endpoint here;
+        bool has_tls;
         size_t n;
 
+        conf_recall_stage(c->conf);
+        /* Where clients need credentials, this member's certificate is one. */
+        has_tls = conf_tls_is_required_of_clients(c->conf) ||
+                  (c->conf->tls.stage >= CONF_AUTHENTICATING && conf_tls_is_on(c->conf));
         c->n_endpoints = c->preferred = 0;
         n = member_list_read(c->conf, places);
         self = conf_member_by_id(c->conf, c->conf->self);
@@ -111,7 +116,7 @@ void ctl_use_members(struct ctl *c)
                 const struct endpoint at = find_member(m, places, n);
 
                 if (m != self && at.address.family != AF_UNSPEC)
-                        add_endpoint(c, m->name, &at, conf_tls_is_required_of_clients(c->conf));
+                        add_endpoint(c, m->name, &at, has_tls);
         }
 }
 

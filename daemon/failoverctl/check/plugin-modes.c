@@ -133,7 +133,7 @@ static void judge_service(struct plugin *p, const json_t *service)
         report_only(p, WITHOUT_THRESHOLDS);
 }
 
-static void judge_prospect(struct plugin *p, const json_t *service)
+static void judge_readiness(struct plugin *p, const json_t *service)
 {
         json_auto_t *answer = problems_can_failover(p->problems, service);
         int64_t n = integer_at(answer, "candidates");
@@ -380,9 +380,7 @@ static void judge_last_crash(struct plugin *p, const json_t *service)
 {
         const json_t *last = problems_last_crash(service);
 
-        if (!has_value(service, "recent.crashes"))
-                plugin_find(p, PLUGIN_UNKNOWN, "the member runs an older version");
-        else if (last)
+        if (last)
                 plugin_find(p, plugin_measure(p, "age", age_of(p, last)),
                             "the database on %s crashed %.0f s ago", text_at(last, "node"),
                             age_of(p, last));
@@ -397,9 +395,7 @@ static void judge_drill(struct plugin *p, const json_t *service)
         const json_t *failed = json_object_get(drills, "failed");
         const double day = 24 * 3600;
 
-        if (!drills)
-                plugin_find(p, PLUGIN_UNKNOWN, "the member runs an older version");
-        else if (!passed)
+        if (!passed)
                 plugin_find(p, PLUGIN_WARNING, "no drill has passed yet");
         else
                 plugin_find(p, plugin_measure(p, "age", age_of(p, passed)),
@@ -414,7 +410,7 @@ static void judge_drill(struct plugin *p, const json_t *service)
 static const struct plugin_mode modes[] = {
         { "cluster",       judge_cluster,  NULL,                PLUGIN_CRITICAL, RANGE_COUNT,   "1:",    "0:" },
         { "service",       NULL,           judge_service,       PLUGIN_CRITICAL, RANGE_SECONDS, "",      "" },
-        { "can-failover",  NULL,           judge_prospect,      PLUGIN_CRITICAL, RANGE_COUNT,   "",      "1:" },
+        { "can-failover",  NULL,           judge_readiness,      PLUGIN_CRITICAL, RANGE_COUNT,   "",      "1:" },
         { "lag",           NULL,           judge_lag,           PLUGIN_UNKNOWN,  RANGE_SECONDS, "10",    "60" },
         { "address",       NULL,           judge_address,       PLUGIN_UNKNOWN,  RANGE_COUNT,   "0",     "" },
         { "two-masters",   NULL,           judge_two_masters,   PLUGIN_OK,       RANGE_SECONDS, "",      "@0:1h" },

@@ -99,17 +99,6 @@ static bool find_member(struct ctl *c, struct plugin *p)
         return is_found;
 }
 
-static void judge(struct ctl *c, struct plugin *p, const struct ctl_answer *status)
-{
-        if (plugin_tells_headline(p->mode)) {
-                json_auto_t *problems = ctl_problems(status->body);
-
-                ctl_fetch_recent(c, status);
-                problems_add_headlines(status->body, problems);
-        }
-        plugin_judge(p, c->options.n_arguments > 1 ? c->options.arguments[1] : NULL);
-}
-
 static void ask_and_judge(struct ctl *c, struct plugin *p, enum plugin_state when_late)
 {
         const struct ctl_options *o = &c->options;
@@ -121,6 +110,7 @@ static void ask_and_judge(struct ctl *c, struct plugin *p, enum plugin_state whe
                                         .timeout = timeout,
                                         .timeout_each = timeout / c->n_endpoints },
                 &a);
+        ctl_refuse_old_member(&a);
         p->member = c->endpoints[a.endpoint].host_port;
         p->status = a.body;
         if (a.status == 0 && a.is_late)
@@ -134,10 +124,9 @@ static void ask_and_judge(struct ctl *c, struct plugin *p, enum plugin_state whe
                 plugin_find(p, PLUGIN_UNKNOWN, "%s answers with HTTP status %d %s", p->member,
                             a.status, text_at(a.body, "error"));
         else if (!has_value(a.body, "time_ms"))
-                plugin_find(p, PLUGIN_UNKNOWN,
-                            "%s is not failoverd, or is too old for these checks", p->member);
+                plugin_find(p, PLUGIN_UNKNOWN, "%s is not failoverd", p->member);
         else
-                judge(c, p, &a);
+                plugin_judge(p, o->n_arguments > 1 ? o->arguments[1] : NULL);
         p->status = NULL;
         ctl_answer_done(&a);
 }

@@ -54,10 +54,6 @@ static enum ctl_exit ask(struct ctl *c, const struct subject *s, enum ctl_method
                 (void)json_object_set_new(a.body, "changed", json_boolean(a.status == 201));
         if (a.status != 200 && a.status != 201)
                 exit_status = ctl_complain(c, &a);
-        else if (has_value(sent, "secret") && has_value(a.body, "secret"))
-                exit_status = ctl_fail(
-                        c, CTL_NO,
-                        "the member runs an earlier version, and has chosen another secret; remove the token, and upgrade the member");
         else if (print && c->options.json && !a.body)
                 puts("{}");
         else if (print && c->options.json)
@@ -253,29 +249,6 @@ static enum ctl_exit anonymous(struct ctl *c, const struct subject *s)
         return put_settings(c, s, json_pack("{s:s}", "anonymous", c->options.arguments[1]));
 }
 
-/* A member of an earlier version lets everybody in, and shows them the hashes. Complains of it. */
-static bool finds_older_member(struct ctl *c)
-{
-        for (size_t i = 0; i < c->n_endpoints; i++) {
-                struct ctl_answer a;
-                bool is_older;
-
-                ctl_ask_one(c, i,
-                            &(struct ctl_question){ .path = settings.path,
-                                                    .timeout = 2 * USEC_PER_SEC },
-                            &a);
-                is_older = a.status == 404;
-                ctl_answer_done(&a);
-                if (is_older) {
-                        fprintf(stderr,
-                                "failoverctl: the member at %s runs a version without authentication; upgrade it first\n",
-                                c->endpoints[i].host_port);
-                        return true;
-                }
-        }
-        return false;
-}
-
 enum { MANY = CTL_ARGUMENTS_MAX };
 
 /* The first row that fits counts. Those without a subject are for all but the settings. */
@@ -284,23 +257,22 @@ static const struct verb {
         const struct subject *subject;
         const char *name, *usage;
         size_t n_min, n_max; /* arguments behind it */
-        bool needs_upgraded_members;
         enum ctl_exit (*run)(struct ctl *c, const struct subject *s);
 } verbs[] = {
-        { &settings, "status",    "",                                   0, 0,    false, status },
-        { &settings, "enable",    "",                                   0, 0,    true,  enable },
-        { &settings, "disable",   "",                                   0, 0,    false, enable },
-        { &settings, "anonymous", " none|health|read",                  1, 1,    false, anonymous },
-        { &users,    "add",       " NAME [ROLE...]",                    1, MANY, true,  put_user },
-        { &users,    "passwd",    " NAME",                              1, 1,    true,  put_user },
-        { &roles,    "add",       " NAME",                              1, 1,    false, add },
-        { &roles,    "grant",     " NAME read|write|readwrite PATH...", 3, MANY, false, change_patterns },
-        { &roles,    "revoke",    " NAME read|write|readwrite PATH...", 3, MANY, false, change_patterns },
-        { NULL,      "list",      "",                                   0, 0,    false, list },
-        { NULL,      "add",       " NAME [ROLE...]",                    1, MANY, false, add },
-        { NULL,      "grant",     " NAME ROLE...",                      2, MANY, false, change_roles },
-        { NULL,      "revoke",    " NAME ROLE...",                      2, MANY, false, change_roles },
-        { NULL,      "remove",    " NAME",                              1, 1,    false, remove_entry },
+        { &settings, "status",    "",                                   0, 0,    status },
+        { &settings, "enable",    "",                                   0, 0,    enable },
+        { &settings, "disable",   "",                                   0, 0,    enable },
+        { &settings, "anonymous", " none|health|read",                  1, 1,    anonymous },
+        { &users,    "add",       " NAME [ROLE...]",                    1, MANY, put_user },
+        { &users,    "passwd",    " NAME",                              1, 1,    put_user },
+        { &roles,    "add",       " NAME",                              1, 1,    add },
+        { &roles,    "grant",     " NAME read|write|readwrite PATH...", 3, MANY, change_patterns },
+        { &roles,    "revoke",    " NAME read|write|readwrite PATH...", 3, MANY, change_patterns },
+        { NULL,      "list",      "",                                   0, 0,    list },
+        { NULL,      "add",       " NAME [ROLE...]",                    1, MANY, add },
+        { NULL,      "grant",     " NAME ROLE...",                      2, MANY, change_roles },
+        { NULL,      "revoke",    " NAME ROLE...",                      2, MANY, change_roles },
+        { NULL,      "remove",    " NAME",                              1, 1,    remove_entry },
 };
 /* clang-format on */
 
@@ -340,7 +312,7 @@ static enum ctl_exit run(struct ctl *c, const struct subject *s)
                 return ctl_fail(c, CTL_USAGE, "--if-needed is for \"%s add\"", s->command);
         if (c->options.secret_file && v->run != add && v->run != put_user)
                 return ctl_fail(c, CTL_USAGE, "--secret-file is for add and passwd");
-        return v->needs_upgraded_members && finds_older_member(c) ? CTL_REFUSED : v->run(c, s);
+        return v->run(c, s);
 }
 
 enum ctl_exit ctl_auth(struct ctl *c)

@@ -6,7 +6,6 @@
 #include <sys/random.h>
 
 #include "daemon/failoverctl/base/login.h"
-#include "election/base/typography.h"
 
 #define QUERY_TIMEOUT (15 * USEC_PER_SEC)
 #define ANSWER_MARGIN (5 * USEC_PER_SEC) /* beside the time of a query itself */
@@ -454,7 +453,7 @@ enum ctl_exit ctl_keys(struct ctl *c)
         const char *order = c->options.arguments[0];
         bool is_list = strcmp(order, "list") == 0;
         const char *file = c->options.secret_file;
-        char key[CONF_VALUE_MAX], secret[CTL_SECRET_SIZE];
+        char secret[CTL_SECRET_SIZE];
         enum ctl_exit exit_status;
         struct buffer form = { 0 };
         struct ctl_answer a;
@@ -467,10 +466,8 @@ enum ctl_exit ctl_keys(struct ctl *c)
         if (file && !ctl_read_secret(file, secret))
                 return CTL_USAGE;
         ctl_form_put_string(&form, "order", order);
-        if (!is_list) {
-                (void)typography_plain_text(file ? secret : c->options.arguments[1], key, sizeof(key)); /* as it was meant */
-                ctl_form_put_string(&form, "key", key);
-        }
+        if (!is_list)
+                ctl_form_put_string(&form, "key", file ? secret : c->options.arguments[1]);
         exit_status = send_order(c, "/v1/gossip/keys", &form, QUERY_TIMEOUT, &a);
         if (exit_status == CTL_YES && !c->options.json)
                 print_keys(a.body);

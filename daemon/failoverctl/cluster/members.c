@@ -38,6 +38,8 @@ static void print_standing(const json_t *listed, const json_t *status)
         if (!bool_at(listed, "joined") || bool_at(seen, "learning"))
                 state = "joining";
         printf(" role=%s votes=%s state=%s", text_at(listed, "role"), bool_at(listed, "votes") ? "true" : "false", state);
+        if (has_text(seen, "release"))
+                printf(" release=%s", text_at(seen, "release"));
 }
 
 /* One line for each member. It begins as that of etcdctl, for the scripts that read it. */
@@ -341,49 +343,9 @@ static enum ctl_exit update(struct ctl *c)
         return send_place(c, CTL_PUT, path, &p, "updated member");
 }
 
-static const char *name_of(const json_t *list, const char *id)
-{
-        const json_t *m;
-        size_t i;
-
-        json_array_foreach(json_object_get(list, "members"), i, m)
-                if (is_at(m, "id", id))
-                        return text_at(m, "name");
-        return id;
-}
-
 static enum ctl_exit remove_member(struct ctl *c)
 {
-        _cleanup_(ctl_answer_done) struct ctl_answer members = { 0 };
-        _cleanup_(ctl_answer_done) struct ctl_answer tls = { 0 };
-        struct plan plan = { .c = c, .is_of_node = true };
-        char path[CTL_URL_SIZE] = "/v2/members/", id[NAME_SIZE];
-        enum ctl_exit exit_status;
-
-        if (c->options.n_arguments != 2)
-                return complain_about("remove ID");
-        exit_status = find(c, c->options.arguments[1], id);
-        if (exit_status != CTL_YES)
-                return exit_status;
-        ctl_url_append(path, id, false);
-        ask_members(c, "/v1/members", &members);
-        if (!ctl_is_good(&members))
-                return ctl_complain(c, &members); /* the hazards are known only by its name */
-        (void)ctl_fetch_status(c); /* without it, the plan has a hazard */
-        plan_consult(&plan, (struct hazard_order){ .verb = "member-remove", .node = name_of(members.body, id) });
-        plan_step(&plan, "ask the leader, which may still refuse, to remove member %s", c->options.arguments[1]);
-        if (!c->options.keep_certificate)
-                plan_step(&plan, "revoke its certificate, if it has one");
-        if (!plan_approve(&plan, &exit_status))
-                return exit_status;
-        if (c->options.force)
-                ctl_url_add(path, "force", "true");
-        ask_members(c, "/v1/tls", &tls);
-        exit_status = change(c, &(struct ctl_question){ .method = CTL_DELETE, .path = path, .timeout = c->options.timeout },
-                             "removed member", c->options.arguments[1]);
-        if (exit_status == CTL_YES && !c->options.keep_certificate && tls.status != 404)
-                ctl_revoke_member(c, tls.body, name_of(members.body, id));
-        return exit_status;
+        return c->options.n_arguments == 2 ? ctl_remove_member(c) : complain_about("remove ID");
 }
 
 static enum ctl_exit promote(struct ctl *c)

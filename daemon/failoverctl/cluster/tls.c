@@ -49,6 +49,8 @@ static void print_status(const struct ctl *c, const json_t *status)
                text_at(status, "clients"),
                bool_at(status, "ca_key") ? "; this member has the CA's key" : "");
         print_members(c, json_object_get(status, "members"));
+        if (has_text(status, "ca_fingerprint"))
+                printf("\nThe CA's SHA-256 fingerprint is %s\n", text_at(status, "ca_fingerprint"));
         printf("\n%" PRId64 " handshakes", integer_at(status, "handshakes"));
         json_object_foreach(json_object_get(status, "refused"), reason, value)
                 if (json_integer_value(value) > 0)

@@ -9,13 +9,12 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
-#include "daemon/failoverctl/orders/plan.h"
 #include "election/base/memory.h"
 #include "system/io.h"
 
 #define LOCK "/v2/keys/_drill"
 #define LOCK_MARGIN (5 * USEC_PER_SEC)
-#define HISTORY_PATIENCE (3 * USEC_PER_SEC)
+#define HISTORY_TIMEOUT (3 * USEC_PER_SEC)
 
 #define OUTAGE_METHOD                                                                              \
         "The outage lasts from the fault until a master passes the health check /primary, and "    \
@@ -158,7 +157,7 @@ static bool record(struct drill *d, const json_t *report)
  * Two drills that begin together would both find the cluster well, and could take its quorum. The
  * lock need only last until the fault shows in the status.
  */
-static bool lock(struct drill *d, uint64_t *ret_index)
+static bool lock(struct drill *d)
 {
         _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
         char url[CTL_URL_SIZE];
@@ -173,17 +172,17 @@ static bool lock(struct drill *d, uint64_t *ret_index)
                                   LOCK_MARGIN / USEC_PER_SEC);
         if (!ctl_is_good(&a))
                 return drill_fail(d, "cannot write to the store: %s", trouble_of(&a));
-        *ret_index = (uint64_t)integer_at(a.body, "node.modifiedIndex");
+        d->lock_index = (uint64_t)integer_at(a.body, "node.modifiedIndex");
         return true;
 }
 
 /* If this fails, the lock expires. */
-static void unlock(struct drill *d, uint64_t index)
+static void unlock(struct drill *d)
 {
         _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
         char url[CTL_URL_SIZE];
 
-        (void)snprintf(url, sizeof(url), LOCK "?prevIndex=%" PRIu64, index);
+        (void)snprintf(url, sizeof(url), LOCK "?prevIndex=%" PRIu64, d->lock_index);
         ctl_ask_one(d->c, 0, &(struct ctl_question){ .method = CTL_DELETE, .path = url }, &a);
 }
 
@@ -202,11 +201,11 @@ static char *make_plan(struct drill *d)
 }
 
 /* The operator may have taken minutes to answer. */
-static bool still_holds(struct drill *d, const char *confirmed)
+static bool still_holds(struct drill *d)
 {
         _cleanup_(freep) char *plan = make_plan(d);
 
-        return plan && (strcmp(plan, confirmed) == 0 ||
+        return plan && (strcmp(plan, d->plan) == 0 ||
                         drill_fail(d, "the cluster has changed meanwhile; run the drill again"));
 }
 
@@ -223,37 +222,62 @@ static int catch_signals(void)
         return sigprocmask(SIG_BLOCK, &set, NULL) < 0 ? -1 : signalfd(-1, &set, SFD_CLOEXEC);
 }
 
-/* If this process is killed, the history still says why the service failed over. */
-static bool announce(struct drill *d)
+static enum ctl_exit take_lock(struct run *r)
 {
+        return lock(r->userdata) && still_holds(r->userdata) ? CTL_YES : CTL_REFUSED;
+}
+
+/* If this process is killed, the history still says why the service failed over. */
+static enum ctl_exit announce(struct run *r)
+{
+        struct drill *d = r->userdata;
         json_auto_t *report = json_pack("{s:s, s:s, s:s}", "fault", fault_names[d->fault],
                                         "outcome", "began", "text", "the fault is deliberate");
 
-        return record(d, report);
+        d->is_announced = record(d, report);
+        if (d->is_announced)
+                d->c->wakes[d->c->n_wakes++] = d->signals;
+        return d->is_announced ? CTL_YES : CTL_REFUSED;
 }
 
 /* Once this machine is cut off, its events no longer reach the history. */
-static bool await_history(struct drill *d)
+static enum step_state look_at_history(struct run *r)
 {
-        for (usec_t end = ctl_now() + HISTORY_PATIENCE; ctl_now() < end;) {
-                json_auto_t *status = drill_status(d);
+        json_auto_t *status = drill_status(r->userdata);
 
-                if (json_is_false(json_object_get(status, "history_pending")))
-                        return true;
-                ctl_pause(10 * USEC_PER_MSEC);
-        }
-        return drill_fail(d, "the history does not take events; see \"failoverctl status\"");
+        if (is_false_at(status, "history_pending"))
+                return STEP_DONE;
+        if (run_waited(r) < HISTORY_TIMEOUT)
+                return STEP_WAITS;
+        (void)drill_fail(r->userdata,
+                         "the history does not take events; see \"failoverctl status\"");
+        return run_end_told(r, CTL_REFUSED);
 }
 
-static enum ctl_exit run(struct drill *d, int signals)
+static enum ctl_exit cause_fault(struct run *r)
 {
-        enum ctl_exit exit_status = CTL_REFUSED;
+        return !ctl_is_woken(r->c) && drill_begin_fault(r->userdata) ? CTL_YES : CTL_REFUSED;
+}
+
+/* clang-format off */
+static const struct step steps[] = {
+        { "lock",     .act = take_lock },
+        { "announce", .act = announce },
+        { "history",  .look = look_at_history, .interval = 10 * USEC_PER_MSEC },
+        { "fault",    .act = cause_fault },
+        { "watch",    .look = drill_watch },
+};
+/* clang-format on */
+
+/* A measurement cannot be continued, and an isolation ends with this process. */
+const struct procedure drill_here = { "drill", "drill {service}", STEPS(steps),
+                                      .record = RECORD_NONE };
+
+static enum ctl_exit conclude(struct drill *d, enum ctl_exit exit_status)
+{
         json_auto_t *report = NULL;
         const char *outcome;
 
-        d->c->wakes[d->c->n_wakes++] = signals;
-        if (await_history(d) && !ctl_is_woken(d->c) && drill_begin_fault(d))
-                exit_status = drill_watch(d);
         drill_end_fault(d);
         outcome = exit_status == CTL_YES ? "passed" : d->began ? "failed" : "refused";
         if (exit_status != CTL_YES && ctl_is_woken(d->c)) {
@@ -269,18 +293,20 @@ static enum ctl_exit run(struct drill *d, int signals)
         return print_report(d, report, exit_status);
 }
 
-static enum ctl_exit run_alone(struct drill *d, const char *plan)
+static enum ctl_exit run(struct drill *d)
 {
         _cleanup_(closep) int signals = catch_signals();
         enum ctl_exit exit_status;
-        uint64_t index = 0;
 
-        if (signals < 0)
+        if (signals < 0) {
                 (void)drill_fail(d, "cannot catch signals: %s", strerror(errno));
-        if (signals < 0 || !lock(d, &index))
                 return refuse(d);
-        exit_status = still_holds(d, plan) && announce(d) ? run(d, signals) : refuse(d);
-        unlock(d, index);
+        }
+        d->signals = signals;
+        exit_status = procedure_run(d->c, &drill_here, d);
+        exit_status = d->is_announced ? conclude(d, exit_status) : refuse(d);
+        if (d->lock_index)
+                unlock(d);
         return exit_status;
 }
 
@@ -310,7 +336,7 @@ enum ctl_exit ctl_drill(struct ctl *c)
                 return CTL_USAGE;
         }
         if (geteuid() == 0)
-                plan = make_plan(&d);
+                d.plan = plan = make_plan(&d);
         else
                 (void)drill_fail(&d, "run it as root on the master");
         if (!plan)
@@ -318,15 +344,15 @@ enum ctl_exit ctl_drill(struct ctl *c)
         fputs(plan, c->options.json ? stderr : stdout);
         (void)fflush(stdout); /* before a complaint, where both go to one place */
         if (c->options.dry_run) {
-                struct plan steps = { .c = c, .risk = "this is a real fault" };
+                struct plan dry = { .c = c, .risk = "this is a real fault" };
 
-                plan_step(&steps, "cause the fault \"%s\" on %s", fault_names[d.fault], d.here);
-                plan_step(&steps,
+                plan_step(&dry, "cause the fault \"%s\" on %s", fault_names[d.fault], d.here);
+                plan_step(&dry,
                           "wait until the cluster is well, and record the outage and the loss");
-                return plan_judge(&steps);
+                return plan_judge(&dry);
         }
         if (ctl_is_confirmed(c, "Cause this fault now?", "this is a real fault"))
-                return run_alone(&d, plan);
+                return run(&d);
         (void)drill_fail(&d, "it was not confirmed");
         return refuse(&d);
 }

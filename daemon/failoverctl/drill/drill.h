@@ -7,7 +7,7 @@
 
 #include <sys/types.h>
 
-#include "daemon/failoverctl/ctl.h"
+#include "daemon/failoverctl/procedure/procedure.h"
 #include "netlink/gate.h"
 
 enum drill_fault { DRILL_CRASH, DRILL_ISOLATE, DRILL_BLIP, DRILL_FAULTS };
@@ -39,6 +39,10 @@ struct drill {
         enum drill_fault fault;
         const char *name; /* of the service that the operator has named */
         const char *here;
+        const char *plan; /* as it was confirmed */
+        int signals; /* a descriptor */
+        uint64_t lock_index; /* 0: it has no lock */
+        bool is_announced; /* in the history */
         struct drill_service services[SERVICES_MAX];
         size_t n_services;
         usec_t length; /* of an isolation, at most */
@@ -65,5 +69,5 @@ bool drill_begin_fault(struct drill *d);
 /* Ends an isolation, if there is one. */
 void drill_end_fault(struct drill *d);
 
-/* Follows the cluster until it is well again. CTL_YES: the drill has passed. */
-enum ctl_exit drill_watch(struct drill *d);
+/* The last step, which follows the cluster until it is well again. CTL_YES: the drill has passed. */
+enum step_state drill_watch(struct run *r);

@@ -95,12 +95,12 @@ static bool is_supported(struct drill *d, const struct drill_service *s, const j
 
 static bool can_fail_over(struct drill *d, const struct drill_service *s, const json_t *service)
 {
-        const json_t *prospect = json_object_get(service, "can_failover");
+        const json_t *readiness = json_object_get(service, "can_failover");
         const char *name = s->conf->name;
 
-        if (!bool_at(prospect, "possible") || has_value(prospect, "code"))
+        if (!bool_at(readiness, "possible") || has_value(readiness, "code"))
                 return drill_fail(d, "%s could not fail over: %s; see \"failoverctl why-not %s\"",
-                                  name, text_at(prospect, "reason"), name);
+                                  name, text_at(readiness, "reason"), name);
         if (has_value(service, "order"))
                 return drill_fail(d, "%s is switching over; wait until that has ended", name);
         return true;
@@ -321,9 +321,6 @@ static bool is_master_here(struct drill *d, const json_t *service)
                                   d->name,
                                   has_value(service, "holder") ? text_at(service, "holder")
                                                                : "the master, once there is one");
-        if (!has_value(service, "drills"))
-                return drill_fail(d, "failoverd on %s is too old for drills; restart or upgrade it",
-                                  d->here);
         if (bool_at(service, "paused"))
                 return drill_fail(d, "%s is paused; run \"failoverctl resume %s\" first", d->name,
                                   d->name);

@@ -206,22 +206,24 @@ static bool judge(struct drill *d, const json_t *status)
         return true;
 }
 
-enum ctl_exit drill_watch(struct drill *d)
+enum step_state drill_watch(struct run *r)
 {
+        struct drill *d = r->userdata;
         usec_t timeout = d->c->options.timeout ? d->c->options.timeout : TIMEOUT_DEFAULT;
+        json_auto_t *status = NULL;
+        bool are_served;
 
-        show(d, d->here, d->fault == DRILL_CRASH ? "has lost its database server" : "is cut off");
-        while (!ctl_is_woken(d->c)) {
-                json_auto_t *status = drill_status(d);
-                bool are_served = look(d, status);
-
-                if (!are_served)
-                        (void)drill_fail(d, "the outage has not ended; see \"failoverctl status\"");
-                else if (is_over(d, status))
-                        return judge(d, status) ? CTL_YES : CTL_NO;
-                if (elapsed(d) >= timeout)
-                        return CTL_TIMED_OUT;
-                ctl_pause(are_served ? POLL_RECOVERY : POLL_OUTAGE);
-        }
-        return CTL_NO;
+        if (!r->is_begun)
+                show(d, d->here,
+                     d->fault == DRILL_CRASH ? "has lost its database server" : "is cut off");
+        if (ctl_is_woken(d->c))
+                return run_end_told(r, CTL_NO);
+        status = drill_status(d);
+        are_served = look(d, status);
+        if (!are_served)
+                (void)drill_fail(d, "the outage has not ended; see \"failoverctl status\"");
+        else if (is_over(d, status))
+                return run_end_told(r, judge(d, status) ? CTL_YES : CTL_NO);
+        r->waiting.interval = are_served ? POLL_RECOVERY : POLL_OUTAGE;
+        return elapsed(d) >= timeout ? run_end_told(r, CTL_TIMED_OUT) : STEP_WAITS;
 }

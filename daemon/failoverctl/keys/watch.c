@@ -1,13 +1,12 @@
 /* watch and exec-watch: changes of a key as they come, without gap and without repetition. */
 #include <errno.h>
 #include <inttypes.h>
-#include <spawn.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "daemon/failoverctl/ctl.h"
+#include "system/program.h"
 
 #define RETRY_PAUSE (200 * USEC_PER_MSEC)
 /* Members say every second how far a stream has come; later than that they hang. */
@@ -231,18 +230,15 @@ static void set_environment(const struct ctl_answer *a)
 /* Runs the command and waits for it; how it ends is its own affair. */
 static enum ctl_exit run_program(struct ctl *c, const struct ctl_answer *event)
 {
-        pid_t pid;
         int r;
 
         set_environment(event);
-        r = posix_spawnp(&pid, c->options.program[0], NULL, NULL, c->options.program, environ);
-        if (r != 0) {
+        r = program_call(c->options.program, NULL);
+        if (r < 0) {
                 fprintf(stderr, "failoverctl: cannot run %s: %s\n", c->options.program[0],
-                        strerror(r));
+                        strerror(-r));
                 return CTL_NO;
         }
-        while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
-                ;
         return CTL_YES;
 }
 

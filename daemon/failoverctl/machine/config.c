@@ -213,6 +213,7 @@ static enum ctl_exit check(struct ctl *c, const char *path, bool here)
         if (r == 0)
                 warn_of_moved_members(conf, path);
         if (r == 0 && (here || candidate.place)) {
+                conf_recall_stage(conf);
                 machine.conf = conf;
                 machine_look(&machine);
                 look_for_rivals(c, conf, &machine);

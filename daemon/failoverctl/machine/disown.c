@@ -12,7 +12,9 @@
 #include <systemd/sd-daemon.h>
 #include <unistd.h>
 
+#include "daemon/executor/member-list.h"
 #include "daemon/failoverctl/host/host.h"
+#include "election/base/memory.h"
 #include "election/base/try.h"
 #include "election/base/words.h"
 #include "system/files.h"
@@ -26,6 +28,8 @@ struct edit {
         bool only_reads;
         bool has_server_id;
         unsigned server_id; /* failoverd has given one on the command line */
+        struct address listens[1 + CONF_VIPS_MAX]; /* likewise, unless bind_address has them */
+        size_t n_listens;
         char failed[PATH_MAX];
 };
 
@@ -40,6 +44,47 @@ static bool sets_one_of(const char *line, const char *names)
                 *dash = '_';
         words_print(word, sizeof(word), " %s ", name + (strncmp(name, "loose_", 6) == 0 ? 6 : 0));
         return strstr(names, word) != NULL;
+}
+
+/*
+ * Appends a comma and @a to @added, unless the value @list of bind_address has it, or may have it:
+ * by a wildcard or a host name.
+ */
+static void add_if_lacking(struct buffer *added, const char *list, const struct address *a)
+{
+        _cleanup_(freep) char *copy = must_copy(list, strlen(list));
+        char text[ADDRESS_SIZE], *rest;
+        struct address listed;
+
+        /* The server does not start with an address that the machine lacks. */
+        if (a->family == AF_UNSPEC || address_is_loopback(a) || !member_address_is_here(a))
+                return;
+        for (char *one = strtok_r(copy, ",", &rest); one; one = strtok_r(NULL, ",", &rest))
+                if (strcmp(one, "localhost") != 0 &&
+                    (address_parse(one, &listed) < 0 || address_equal(&listed, a) ||
+                     address_equal(&listed, &(struct address){ .family = listed.family })))
+                        return;
+        address_print(a, text, sizeof(text));
+        buffer_put_text(added, ",");
+        buffer_put_text(added, text);
+}
+
+/* Without those addresses, the unit's start would cut off the clients and the standbys. */
+static void put_bind_address(const struct edit *e, struct buffer *b, const char *line)
+{
+        _cleanup_(buffer_done) struct buffer added = { 0 };
+        size_t end = strcspn(line, "=");
+        char list[1024];
+
+        end += strspn(line + end, "= \t\"'");
+        if (sscanf(line + end, "%1023[^ \t\r\"'#]", list) == 1) {
+                end += strlen(list);
+                for (size_t i = 0; i < e->n_listens; i++)
+                        add_if_lacking(&added, list, &e->listens[i]);
+        }
+        buffer_put(b, line, end);
+        buffer_put(b, added.bytes, added.n);
+        buffer_put_text(b, line + end);
 }
 
 static void put_line(struct edit *e, struct buffer *b, const char *line)
@@ -57,7 +102,10 @@ static void put_line(struct edit *e, struct buffer *b, const char *line)
                     line,
                     " skip_slave_start skip_replica_start rpl_semi_sync_master_enabled rpl_semi_sync_source_enabled "))
                 buffer_put_text(b, "# until failoverctl remove: ");
-        buffer_put_text(b, line);
+        if (sets_one_of(line, " bind_address "))
+                put_bind_address(e, b, line);
+        else
+                buffer_put_text(b, line);
 }
 
 static int rewrite(const char *path, const char *text)
@@ -149,15 +197,22 @@ static enum ctl_exit restart_under(struct ctl *c, const char *unit, bool is_prim
         return exit_status;
 }
 
-static enum ctl_exit disown_mysql(struct ctl *c, const struct conf_mysql *m, bool is_primary,
+static enum ctl_exit disown_mysql(struct ctl *c, const struct conf_service *s, bool is_primary,
                                   char *ret_unit)
 {
+        const struct conf_mysql *m = (const struct conf_mysql *)s->database;
+        const struct conf_member *self = conf_member_by_id(c->conf, c->conf->self);
         struct edit e = { .is_primary = is_primary,
                           .only_reads = true,
                           .server_id = 7000U + c->conf->self };
         const char *unit = "mariadb.service";
-        int r = edit_all(&e, m);
+        int r;
 
+        if (self)
+                e.listens[e.n_listens++] = self->address;
+        for (size_t i = 0; i < s->n_vips; i++)
+                e.listens[e.n_listens++] = s->vips[i]->address;
+        r = edit_all(&e, m);
         e.only_reads = false;
         if (r == 0)
                 r = edit_all(&e, m);
@@ -229,10 +284,8 @@ enum ctl_exit disown_database(struct ctl *c, const struct conf_service *s, bool 
         ret_unit[0] = '\0';
         if (!conf_database_is_ours(s->database))
                 return CTL_YES;
-        exit_status = conf_service_postgres(s)
-                              ? disown_postgres(c, is_primary, ret_unit)
-                              : disown_mysql(c, (const struct conf_mysql *)s->database, is_primary,
-                                             ret_unit);
+        exit_status = conf_service_postgres(s) ? disown_postgres(c, is_primary, ret_unit)
+                                               : disown_mysql(c, s, is_primary, ret_unit);
         if (exit_status != CTL_YES || !ret_unit[0] || unit_is_active(ret_unit))
                 return exit_status;
         return restart_under(c, ret_unit, is_primary);

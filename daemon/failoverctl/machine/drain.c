@@ -9,10 +9,9 @@
 #include <systemd/sd-daemon.h>
 
 #include "daemon/executor/reading/fallback.h"
-#include "daemon/failoverctl/ctl.h"
 #include "daemon/failoverctl/machine/manager.h"
-#include "daemon/failoverctl/orders/plan.h"
-#include "daemon/problems/problems.h"
+#include "daemon/failoverctl/procedure/procedure.h"
+#include "election/base/status/outcome.h"
 #include "election/base/words.h"
 
 #define DRAIN_TIMEOUT (60 * USEC_PER_SEC)
@@ -21,8 +20,10 @@
 #define ABSENCE_MAX (500 * USEC_PER_MSEC) /* one that has died is started again at once */
 #define RESPITE_WAIT_MAX (4 * USEC_PER_SEC)
 #define FOLLOW_MAX (10 * USEC_PER_SEC) /* until the database here is a standby of the new master */
+#define NEWS_DELAY                                                                                 \
+        (250 * USEC_PER_MSEC) /* until the master knows of a maintenance, and we of its answer */
 #define PROGRESS_INTERVAL (3 * USEC_PER_SEC)
-#define POLL_INTERVAL (20 * USEC_PER_MSEC)
+#define DRAIN_INTERVAL (20 * USEC_PER_MSEC)
 
 /* On a busy machine, a restart of failoverd takes longer than a shorter lease allows by itself. */
 enum { RESTART_TTL_MIN_MSEC = 1000 };
@@ -32,9 +33,14 @@ struct draining {
         usec_t began;
         usec_t timeout; /* of all */
         usec_t shown; /* progress, last */
+        usec_t settled; /* since when the member has nothing left to do; 0: not yet */
+        usec_t awaited; /* when a service was last on its way here; 0: never */
+        struct ctl_answer status; /* before a restart */
         int64_t number; /* of this drain */
-        json_t *held; /* names of the services that were here, as an array */
+        json_t *held; /* the services that were here when it began, as an array */
         char only[CTL_SERVICE_LIST_SIZE]; /* the services to drain; empty: all */
+        bool is_maintenance;
+        bool may_stay; /* a restart of failoverd, for which services move only if they must */
         bool is_stop; /* what cannot move is shut down */
         bool is_shutdown; /* nobody needs a standby here */
 };
@@ -58,7 +64,7 @@ static void ask_here(const struct draining *d, enum ctl_method method, const cha
                 if (ret->status != 0 || ret->is_late || ctl_now() - began > ABSENCE_MAX)
                         return;
                 ctl_answer_done(ret);
-                ctl_pause(POLL_INTERVAL);
+                ctl_pause(DRAIN_INTERVAL);
         }
 }
 
@@ -71,9 +77,9 @@ static void announce(struct ctl *c, const char *path)
         ctl_answer_done(&a);
 }
 
-void ctl_announce_restart(struct ctl *c)
+void ctl_announce_return(struct ctl *c)
 {
-        announce(c, "/v1/maintenance/restart");
+        announce(c, "/v1/maintenance/restart?returning=true");
 }
 
 static bool is_held(const json_t *service)
@@ -85,27 +91,18 @@ static bool is_held(const json_t *service)
 
 static void note_held(struct draining *d, const json_t *answer)
 {
-        const json_t *service;
+        json_t *service;
         size_t i;
 
         json_array_foreach(json_object_get(answer, "services"), i, service) {
                 if (is_held(service))
-                        (void)json_array_append_new(d->held,
-                                                    json_string(text_at(service, "service")));
+                        (void)json_array_append(d->held, service);
         }
 }
 
 static bool was_held(const struct draining *d, const json_t *service)
 {
-        const char *name = text_at(service, "service");
-        const json_t *held;
-        size_t i;
-
-        json_array_foreach(d->held, i, held) {
-                if (strcmp(json_string_value(held), name) == 0)
-                        return true;
-        }
-        return false;
+        return find_by(d->held, "service", text_at(service, "service"));
 }
 
 /* Without a majority a lease cannot be given back, though all is closed. */
@@ -131,6 +128,13 @@ static bool has_followed(const struct draining *d, const json_t *answer, const j
                (!has_value(service, "database") || bool_at(service, "streaming"));
 }
 
+/* A service has not moved before it is served there. */
+static bool awaits_master(const struct draining *d, const json_t *answer, const json_t *service)
+{
+        return !d->is_stop && was_held(d, service) && has_moved(answer, service) &&
+               !is_at(service, "holder_state", "master");
+}
+
 /* Until another member has reached the new master, the service may still come back. */
 static bool is_on_trial(const struct draining *d, const json_t *answer)
 {
@@ -152,25 +156,37 @@ static bool awaits_trial(const struct draining *d, const json_t *answer)
                !find_by(services, "state", "promoting");
 }
 
-/* @since: when all was settled; 0: not yet. */
-static bool is_done(const struct draining *d, const json_t *answer, usec_t *since)
+static bool is_done(struct draining *d, const json_t *answer)
 {
         const json_t *service;
         size_t i;
 
         if (!bool_at(answer, "settled") || is_on_trial(d, answer)) {
-                *since = 0;
+                d->settled = 0;
                 return false;
         }
-        if (*since == 0)
-                *since = ctl_now();
-        if (d->is_shutdown || ctl_now() - *since > FOLLOW_MAX)
+        if (d->settled == 0)
+                d->settled = ctl_now();
+        if (d->is_shutdown)
                 return true;
         json_array_foreach(json_object_get(answer, "services"), i, service) {
-                if (!has_followed(d, answer, service))
+                if (ctl_now() - d->settled <= FOLLOW_MAX ? !has_followed(d, answer, service)
+                                                         : awaits_master(d, answer, service))
                         return false;
         }
         return true;
+}
+
+/* The master may have failed meanwhile. A stop has no time to ask, and a member of 1.2 names no epoch. */
+static bool may_have_lost(const struct draining *d, const json_t *answer, const json_t *service)
+{
+        const char *name = text_at(service, "service");
+        const json_t *before = find_by(d->held, "service", name);
+
+        return !d->is_stop && has_moved(answer, service) && has_value(service, "database") &&
+               has_value(before, "epoch") &&
+               integer_at(before, "epoch") < integer_at(service, "epoch") &&
+               !move_has_lost_nothing(d->c, name, integer_at(before, "epoch"));
 }
 
 static void print_service(const struct draining *d, const json_t *answer, const json_t *service)
@@ -178,10 +194,13 @@ static void print_service(const struct draining *d, const json_t *answer, const 
         const char *name = text_at(service, "service"), *stays = text_at(service, "stays");
 
         if (has_moved(answer, service)) {
-                ctl_print_colored(d->c, stdout, CTL_GREEN, "%s", name);
+                const char *flaw = bool_at(service, "may_have_lost")
+                                           ? "by a failover, and " OUTCOME_MAY_HAVE_LOST
+                                           : text_at(service, "unreachable");
+
+                ctl_print_colored(d->c, stdout, flaw[0] ? CTL_YELLOW : CTL_GREEN, "%s", name);
                 printf(" has moved to %s%s%s\n", text_at(service, "holder"),
-                       has_text(service, "unreachable") ? ", but " : "",
-                       text_at(service, "unreachable"));
+                       flaw[0] ? ", but " : "", flaw);
                 return;
         }
         ctl_print_colored(d->c, stdout, CTL_YELLOW, "%s", name);
@@ -195,13 +214,16 @@ static void print_service(const struct draining *d, const json_t *answer, const 
 static enum ctl_exit print_end(const struct draining *d, const json_t *answer)
 {
         enum ctl_exit exit_status = CTL_YES;
-        const json_t *service;
+        json_t *service;
         size_t i;
 
         json_array_foreach(json_object_get(answer, "services"), i, service) {
                 if (!was_held(d, service))
                         continue;
-                if ((d->is_stop ? !is_closed(service) : !has_moved(answer, service)) ||
+                if (may_have_lost(d, answer, service))
+                        (void)json_object_set(service, "may_have_lost", json_true());
+                if (bool_at(service, "may_have_lost") ||
+                    (d->is_stop ? !is_closed(service) : !has_moved(answer, service)) ||
                     (has_text(service, "unreachable") && !d->is_stop && !d->c->options.force))
                         exit_status = CTL_NO;
                 if (!d->c->options.json)
@@ -239,44 +261,87 @@ static void show_progress(struct draining *d, const json_t *answer)
         (void)fflush(stdout); /* for people who watch */
 }
 
-static enum ctl_exit follow(struct draining *d)
+static enum step_state look_drained(struct run *r)
 {
-        usec_t settled = 0;
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+        struct draining *d = r->userdata;
 
-        d->shown = ctl_now();
-        for (;;) {
-                enum ctl_exit exit_status = CTL_TIMED_OUT;
-                struct ctl_answer a;
-                bool ends;
-
-                ask_here(d, CTL_GET, "/v1/drain", &a);
-                if (bool_at(a.body, "flushing") || awaits_trial(d, a.body))
-                        extend(d);
-                show_progress(d, a.body);
-                ends = true;
-                if (a.status != 200)
-                        exit_status = ctl_complain(d->c, &a);
-                else if (integer_at(a.body, "number") != d->number)
-                        fputs("failoverctl: failoverd was restarted, or another drain has replaced this one\n",
-                              stderr);
-                else if (is_done(d, a.body, &settled))
-                        exit_status = print_end(d, a.body);
-                else if (elapsed(d) >= d->timeout)
-                        fputs("failoverctl: timed out; see \"failoverctl status\" for the state of the services\n",
-                              stderr);
-                else
-                        ends = false;
-                ctl_answer_done(&a);
-                if (ends)
-                        return exit_status;
-                ctl_pause(POLL_INTERVAL);
-        }
+        ask_here(d, CTL_GET, "/v1/drain", &a);
+        if (bool_at(a.body, "flushing") || awaits_trial(d, a.body))
+                extend(d);
+        show_progress(d, a.body);
+        if (a.status != 200)
+                return run_end_told(r, ctl_complain(d->c, &a));
+        if (integer_at(a.body, "number") != d->number)
+                return run_end(r, CTL_TIMED_OUT,
+                               "failoverd was restarted, or another drain has replaced this one");
+        if (is_done(d, a.body))
+                return run_end_told(r, print_end(d, a.body));
+        if (elapsed(d) >= d->timeout)
+                return run_end(
+                        r, CTL_TIMED_OUT,
+                        "timed out; see \"failoverctl status\" for the state of the services");
+        return STEP_WAITS;
 }
 
-static enum ctl_exit drain(struct draining *d)
+/* A service that has just arrived can leave only when its old master follows. */
+static bool lacks_successor(struct draining *d)
 {
-        enum ctl_exit exit_status = CTL_YES;
-        struct ctl_answer a;
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+        const json_t *service;
+        size_t i;
+
+        ask_here(d, CTL_GET, "/v1/status", &a);
+        json_array_foreach(json_object_get(a.body, "services"), i, service)
+                if (is_at(service, "holder", text_at(a.body, "node")) &&
+                    !bool_at(service, "paused") &&
+                    (has_value(service, "order") || hazards_drain_obstacle(service)))
+                        return true;
+        return false;
+}
+
+/* A drain ends at once on a standby, which a change of master that is under way would then promote. */
+static enum step_state look_arrivals(struct run *r)
+{
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+        struct draining *d = r->userdata;
+        const json_t *service;
+        size_t i;
+
+        ask_here(d, CTL_GET, "/v1/drain", &a);
+        if (a.status != 200)
+                return STEP_DONE; /* the order is next, and its refusal belongs in the audit log */
+        json_array_foreach(json_object_get(a.body, "services"), i, service) {
+                const char *name = text_at(service, "service");
+
+                if (!bool_at(service, "may_arrive"))
+                        continue;
+                if (d->awaited == 0 && !d->c->options.json)
+                        fprintf(stderr,
+                                "waiting for a change of master: %s may be moving to this node\n",
+                                name);
+                d->awaited = ctl_now();
+                if (elapsed(d) < d->timeout)
+                        return STEP_WAITS;
+                return run_end(
+                        r, CTL_TIMED_OUT,
+                        "timed out: %s may still move to this node; see \"failoverctl status\"",
+                        name);
+        }
+        if (d->is_maintenance && elapsed(d) < NEWS_DELAY)
+                return STEP_WAITS;
+        if (d->awaited != 0 && ctl_now() - d->awaited < FOLLOW_MAX && elapsed(d) < d->timeout &&
+            lacks_successor(d))
+                return STEP_WAITS;
+        if (!d->c->options.timeout)
+                d->began = ctl_now();
+        return STEP_DONE;
+}
+
+static enum ctl_exit send_order(struct run *r)
+{
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+        struct draining *d = r->userdata;
         char url[CTL_URL_SIZE];
 
         /* The core is through with it a little earlier than we, who want to say how it ended. */
@@ -294,18 +359,12 @@ static enum ctl_exit drain(struct draining *d)
         if (d->only[0])
                 ctl_url_add(url, "services", d->only);
         ask_here(d, CTL_POST, url, &a);
-        if (a.status == 202) {
-                d->number = integer_at(a.body, "number");
-                note_held(d, a.body);
-        } else {
-                exit_status = ctl_complain(d->c, &a);
-        }
-        ctl_answer_done(&a);
-        if (!d->is_stop)
-                ctl_on_interrupt(
-                        "the drain goes on in the background.\nTo follow it, repeat the command.\n"
-                        "To keep a service here, run \"failoverctl cancel\" before it shuts down");
-        return exit_status == CTL_YES ? follow(d) : exit_status;
+        if (a.status != 202)
+                return ctl_complain(d->c, &a);
+        d->number = integer_at(a.body, "number");
+        d->shown = ctl_now();
+        note_held(d, a.body);
+        return CTL_YES;
 }
 
 /* The executor closes all databases of this machine for that signal, those of standbys as well. */
@@ -396,24 +455,23 @@ static bool lacks_respite(const json_t *status)
         return false;
 }
 
-/* Replaces @status with the last one. Waiting costs nothing while the member answers and renews. */
-static void secure_respite(const struct draining *d, struct ctl_answer *status)
+/* Waiting costs nothing while the member answers and renews. */
+static enum step_state look_extended(struct run *r)
 {
-        usec_t began = ctl_now();
+        struct draining *d = r->userdata;
+        struct ctl_answer next;
 
-        announce(d->c, "/v1/maintenance/restart?respite=true");
-        while (lacks_respite(status->body) && ctl_now() - began < RESPITE_WAIT_MAX) {
-                struct ctl_answer next;
-
-                ctl_pause(POLL_INTERVAL);
-                ask_here(d, CTL_GET, "/v1/status", &next);
-                if (next.status != 200) {
-                        ctl_answer_done(&next);
-                        return;
-                }
-                ctl_answer_done(status);
-                *status = next;
+        if ((!r->is_begun && !has_text(d->status.body, "raft.leader")) ||
+            !lacks_respite(d->status.body) || run_waited(r) >= RESPITE_WAIT_MAX)
+                return STEP_DONE;
+        ask_here(d, CTL_GET, "/v1/status", &next);
+        if (next.status != 200) {
+                ctl_answer_done(&next);
+                return STEP_DONE;
         }
+        ctl_answer_done(&d->status);
+        d->status = next;
+        return lacks_respite(next.body) ? STEP_WAITS : STEP_DONE;
 }
 
 static void print_margins(const json_t *status)
@@ -430,34 +488,40 @@ static void print_margins(const json_t *status)
                                (double)integer_at(service, "restart_within_ms") / 1000);
 }
 
-/* Says what a restart does with the services, and returns whether they are to move. */
-static bool plan_restart(struct draining *d)
+static enum ctl_exit announce_restart(struct run *r)
 {
+        struct draining *d = r->userdata;
         struct conf_complaint ignored;
-        struct ctl_answer a;
         bool is_refused = d->c->is_config_refused ||
                           (d->c->conf && ctl_is_renamed(d->c->conf, &ignored));
         char fallback[PATH_MAX];
-        bool has_short_lease;
 
         if (is_refused && !fallback_find(fallback)) {
                 puts("failoverd would refuse to start with this configuration, so its services "
                      "are switched over first");
-                return true;
+                d->may_stay = false;
+                return CTL_YES;
         }
         /* A member that does not answer renews nothing, so the restart must not wait for it. */
         ctl_ask_one(d->c, 0,
                     &(struct ctl_question){
                             .method = CTL_GET, .path = "/v1/status", .timeout = ABSENCE_MAX },
-                    &a);
+                    &d->status);
         if (d->c->conf && !is_refused)
-                ctl_list_abandoned(a.body, d->c->conf, d->only);
-        if (has_text(a.body, "raft.leader"))
-                secure_respite(d, &a);
-        has_short_lease = ctl_restart_needs_drain(a.body);
+                ctl_list_abandoned(d->status.body, d->c->conf, d->only);
+        if (has_text(d->status.body, "raft.leader"))
+                announce(d->c, "/v1/maintenance/restart?respite=true");
+        return CTL_YES;
+}
+
+/* Says what a restart does with the services, and ends the procedure if they stay. */
+static enum step_state decide_restart(struct run *r)
+{
+        struct draining *d = r->userdata;
+        bool has_short_lease = ctl_restart_needs_drain(d->status.body);
+
         if (!has_short_lease)
-                print_margins(a.body);
-        ctl_answer_done(&a);
+                print_margins(d->status.body);
         d->is_stop = d->only[0] != '\0';
         if (has_short_lease) {
                 d->only[0] = '\0';
@@ -469,8 +533,47 @@ static bool plan_restart(struct draining *d)
         } else {
                 puts("failoverd is only restarting: services stay here, unless they are suspended");
         }
-        return has_short_lease || d->is_stop;
+        if (has_short_lease || d->is_stop)
+                return STEP_DONE;
+        d->is_shutdown = false;
+        return run_end_told(r, CTL_YES);
 }
+
+static bool may_stay(const struct run *r)
+{
+        return ((const struct draining *)r->userdata)->may_stay;
+}
+
+static bool is_stop(const struct run *r)
+{
+        return ((const struct draining *)r->userdata)->is_stop;
+}
+
+static bool is_by_operator(const struct run *r)
+{
+        return !r->c->options.for_stop;
+}
+
+#define NOT_BEGUN                                                                                  \
+        "nothing is drained yet, and a service may still move to this node; repeat the command"
+#define GOES_ON                                                                                    \
+        "the drain goes on in the background.\nTo follow it, repeat the command.\n"                \
+        "To keep a service here, run \"failoverctl cancel\" before it shuts down"
+
+/* clang-format off */
+static const struct step steps[] = {
+        { "announce", .applies = may_stay, .act = announce_restart },
+        { "extend",   .applies = may_stay, .look = look_extended, .interval = DRAIN_INTERVAL },
+        { "decide",   .applies = may_stay, .look = decide_restart },
+        { "arrivals", .applies = is_by_operator, .look = look_arrivals, .interval = DRAIN_INTERVAL, .leaves = NOT_BEGUN },
+        { "order",    .act = send_order },
+        { "stop",     .applies = is_stop, .look = look_drained, .interval = DRAIN_INTERVAL },
+        { "move",     .look = look_drained, .interval = DRAIN_INTERVAL, .leaves = GOES_ON },
+};
+/* clang-format on */
+
+const struct procedure drain_here = { "drain", "drain", STEPS(steps), .record = RECORD_NONE,
+                                      .tell_end = run_tell_failure };
 
 static void describe(struct plan *p, const json_t *status)
 {
@@ -524,11 +627,19 @@ static json_t *fetch_hazards(struct ctl *c, const char *verb)
 }
 
 /* Without consent the master keeps such a service, also if the member could not be asked here. */
-static bool is_loss_accepted(struct ctl *c)
+static bool is_loss_accepted(const struct draining *d)
 {
+        struct ctl *c = d->c;
         json_auto_t *hazards = fetch_hazards(c, "drain");
         json_auto_t *loss = hazards_to_accept(hazards);
+        const json_t *hazard;
+        size_t i;
 
+        /* "maintenance begin" has warned already. */
+        json_array_foreach(hazards, i, hazard)
+                if (is_at(hazard, "code", "earlier_order") && !c->options.json &&
+                    !d->is_maintenance)
+                        fprintf(stderr, "failoverctl: warning: %s\n", text_at(hazard, "text"));
         if (!loss)
                 return true;
         if (c->options.yes && !c->options.json)
@@ -550,7 +661,10 @@ static void warn_of_shutdowns(struct ctl *c)
 
 enum ctl_exit ctl_drain(struct ctl *c)
 {
-        struct draining d = { .c = c, .began = ctl_now(), .is_stop = c->options.for_stop };
+        struct draining d = { .c = c,
+                              .began = ctl_now(),
+                              .is_stop = c->options.for_stop,
+                              .is_maintenance = c->options.n_arguments > 0 };
         struct manager_intent intent = { 0 };
         enum ctl_exit exit_status;
         int r = c->options.for_stop && !c->options.dry_run ? manager_ask(&intent) : 0;
@@ -566,20 +680,20 @@ enum ctl_exit ctl_drain(struct ctl *c)
         }
         if (c->options.for_stop && !intent.is_restart && getenv("MAINPID")) /* nor is it a crash */
                 fallback_forbid();
-        if (intent.is_restart && !plan_restart(&d))
-                return CTL_YES;
         if (d.is_stop && !intent.is_restart && !intent.is_shutdown && !c->options.json)
                 warn_of_shutdowns(c);
-        if (!c->options.for_stop && !is_loss_accepted(c))
+        if (!c->options.for_stop && !is_loss_accepted(&d))
                 return CTL_REFUSED;
         if (!c->options.for_stop)
                 d.began = ctl_now(); /* the operator may have taken time to answer */
         d.timeout = timeout_of(c, &intent);
         d.is_shutdown = intent.is_shutdown;
+        d.may_stay = intent.is_restart;
         d.held = json_array();
-        exit_status = drain(&d);
+        exit_status = procedure_run(c, &drain_here, &d);
+        ctl_answer_done(&d.status);
         json_decref(d.held);
-        if (intent.is_shutdown)
+        if (d.is_shutdown)
                 announce_shutdown();
         return exit_status;
 }

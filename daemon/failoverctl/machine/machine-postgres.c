@@ -2,16 +2,15 @@
 #include <errno.h>
 #include <libgen.h>
 #include <pwd.h>
-#include <spawn.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "conf/upgraded.h"
 #include "daemon/failoverctl/machine/machine.h"
 #include "system/distribution.h"
+#include "system/program.h"
 
 #define DATABASE_SPARE (UINT64_C(1) << 30) /* its log may grow by that while a standby is away */
 
@@ -25,34 +24,20 @@ struct database {
         unsigned version; /* major, of the data directory or as configured; 0: not known */
 };
 
-/* The first line that "@program -V" prints. Returns 0 or a negative errno. */
+/* What "@program -V" prints. Returns 0 or a negative errno. */
 static int ask_version(const char *program, char *ret, size_t size)
 {
-        char *const argv[] = { (char *)(uintptr_t)program, (char[]){ "-V" }, NULL };
-        posix_spawn_file_actions_t actions;
-        ssize_t n = 0;
-        int fds[2], r;
-        pid_t pid;
+        const struct program p = { .path = program,
+                                   .argv = (const char *const[]){ program, "-V", NULL } };
+        _cleanup_(buffer_done) struct buffer output = { 0 };
+        int r = access(program, X_OK) < 0
+                        ? -errno
+                        : program_run(&p, &(struct program_io){ .output = &output });
 
-        if (pipe(fds) < 0)
-                return -errno;
-        r = posix_spawn_file_actions_init(&actions);
-        if (r == 0) {
-                r = posix_spawn_file_actions_adddup2(&actions, fds[1], STDOUT_FILENO);
-                if (r == 0)
-                        r = posix_spawn(&pid, program, &actions, NULL, argv, environ);
-                (void)posix_spawn_file_actions_destroy(&actions); /* cannot fail */
-        }
-        (void)close(fds[1]); /* the program has it, or nobody */
-        if (r == 0) {
-                n = read(fds[0], ret, size - 1); /* a short line comes in one piece */
-                while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
-                        ;
-        }
-        (void)close(fds[0]); /* read only */
-        ret[n < 0 ? 0 : n] = '\0';
-        ret[strcspn(ret, "\n")] = '\0';
-        return -r;
+        if (r < 0)
+                return r;
+        (void)snprintf(ret, size, "%s", (const char *)output.bytes); /* its beginning is enough */
+        return 0;
 }
 
 static void look_at_programs(struct machine *m, const struct database *d)

@@ -8,12 +8,12 @@
 
 enum {
         QUESTIONS = 3, /* any one of them may be lost */
-        PATIENCE_MSEC = 80, /* after each */
+        TIMEOUT_MSEC = 80, /* after each */
 };
 
 static bool hears_rival(int fd, const struct address *address, struct rival *ret)
 {
-        usec_t end = ctl_now() + PATIENCE_MSEC * USEC_PER_MSEC;
+        usec_t end = ctl_now() + TIMEOUT_MSEC * USEC_PER_MSEC;
         struct pollfd p = { .fd = fd, .events = POLLIN };
 
         while (ctl_now() < end && poll(&p, 1, (int)(ctl_time_until(end) / USEC_PER_MSEC)) > 0)

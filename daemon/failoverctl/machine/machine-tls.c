@@ -110,8 +110,9 @@ static void look_at_gossip(struct machine *m)
 {
         const struct conf_gossip *g = &m->conf->gossip;
 
-        if (g->enabled && !g->key[0] && !file_exists(g->keyring_file) &&
-            is_in_data_dir(m->conf, "raft/meta") && !is_in_data_dir(m->conf, CONF_GOSSIP_KEYS_FILE))
+        if (g->enabled && !conf_closes_itself(m->conf) && !g->key[0] &&
+            !file_exists(g->keyring_file) && is_in_data_dir(m->conf, "raft/meta") &&
+            !is_in_data_dir(m->conf, CONF_GOSSIP_KEYS_FILE))
                 machine_find(m, MACHINE_WRONG, CONF_GOSSIP_UNENCRYPTED);
 }
 
@@ -121,7 +122,7 @@ void machine_look_at_tls(struct machine *m)
         const struct conf_path key = conf_tls_path(conf, CONF_TLS_KEY);
         struct stat st;
 
-        if (!conf->tls.enabled)
+        if (!conf_tls_is_on(conf))
                 return;
         if (conf_tls_uses_cluster_ca(conf) && !file_exists(conf_tls_path(conf, CONF_TLS_CERT).s)) {
                 machine_find(m, MACHINE_UNKNOWN,

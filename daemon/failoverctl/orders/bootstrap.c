@@ -161,12 +161,7 @@ static enum step_state look_recovered(struct run *r)
 static enum step_state look_recorded(struct run *r)
 {
         const json_t *own = ctl_node_in(r->service, r->here);
-        usec_t half_ttl = (usec_t)integer_at(r->service, "ttl_ms") * USEC_PER_MSEC / 2;
 
-        if (!json_object_get(r->service, "recorded_timeline")) /* an earlier version */
-                return r->is_begun && r->deadline - ctl_now() < RECORD_LIMIT - half_ttl
-                               ? STEP_DONE
-                               : STEP_WAITS;
         if (is_at(own, "role", "primary") && is_at(own, "state", "master") &&
             has_value(own, "timeline") &&
             integer_at(r->service, "recorded_timeline") == integer_at(own, "timeline"))

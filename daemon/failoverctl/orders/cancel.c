@@ -161,7 +161,7 @@ enum ctl_exit ctl_cancel(struct ctl *c)
         enum ctl_exit exit_status;
         char url[CTL_URL_SIZE];
         const json_t *service;
-        bool is_moving;
+        bool is_moving, is_idle;
 
         w.before = move_result_number(&w);
         service = waiting_fetch(&w);
@@ -173,7 +173,7 @@ enum ctl_exit ctl_cancel(struct ctl *c)
                                : waiting_end_late(&w);
         if (!is_moving && is_cloning(c, service))
                 return cancel_clone(&w, service);
-        if (!is_moving && procedure_cancel_local(c, &exit_status))
+        if (!is_moving && procedure_cancel_local(c, RECORD_IN_FILE, &exit_status))
                 return exit_status;
         order_url(url, w.service, "cancel");
         if (c->options.force)
@@ -185,9 +185,12 @@ enum ctl_exit ctl_cancel(struct ctl *c)
                 return procedure_follow_cancel(c, value_at(a.body, "procedure"));
         if (is_moving && move_goes_on(&w))
                 return fail_too_late(&w);
-        exit_status = !is_moving && json_is_false(value_at(a.body, "changed"))
-                              ? check_nothing_goes_on(&w)
-                              : CTL_YES;
+        is_idle = !is_moving && is_false_at(a.body, "changed");
+        exit_status = is_idle ? check_nothing_goes_on(&w) : CTL_YES;
+        /* Such a record holds nothing up, so it comes last. */
+        if (is_idle && exit_status == CTL_YES &&
+            procedure_cancel_local(c, RECORD_IN_OWN_FILE, &exit_status))
+                return exit_status;
         if (exit_status == CTL_YES)
                 order_print_done(c, &a, "no longer has a pending operation");
         return exit_status;

@@ -3,7 +3,7 @@
 #include "daemon/failoverctl/procedure/procedure.h"
 #include "election/base/words.h"
 
-#define TROUBLE_PATIENCE (30 * USEC_PER_SEC) /* a longer wait is unlikely to help */
+#define TROUBLE_TIMEOUT (30 * USEC_PER_SEC) /* a longer wait is unlikely to help */
 #define ADMISSION_MAX (10 * USEC_PER_SEC) /* until the master's database lets a new member in */
 #define RETRY_PAUSE USEC_PER_SEC
 
@@ -33,7 +33,7 @@ static enum step_state admit_if_needed(struct run *r, const json_t *own)
                 return need_wait_for_cluster(r, "the service has no master");
         if (is_new || bool_at(own, "other_database") || is_at(own, "database", "absent"))
                 return STEP_READY;
-        return has_text(own, "reason") ? need_wait(r, TROUBLE_PATIENCE, unknown)
+        return has_text(own, "reason") ? need_wait(r, TROUBLE_TIMEOUT, unknown)
                                        : need_wait_for_cluster(r, unknown);
 }
 

@@ -2,11 +2,14 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "daemon/failoverctl/orders/orders.h"
+#include "daemon/failoverctl/procedure/procedure.h"
 #include "election/base/words.h"
 
-#define PROMOTION_PATIENCE (60 * USEC_PER_SEC) /* for a dead replication connection to end */
+#define PROMOTION_TIMEOUT (60 * USEC_PER_SEC) /* for a dead replication connection to end */
 #define PROMOTION_RETRY USEC_PER_SEC /* each attempt is in the audit log */
+
+#define SECEDE_URL "/v1/secede"
+#define STILL_FED "this database still replicates from the master"
 
 struct promotion {
         struct ctl_answer answer;
@@ -32,12 +35,12 @@ static bool is_answered(struct waiting *w, const json_t *service, void *promotio
 /* A leader takes some seconds to notice that its upstream is gone, and a lost leader to be replaced. */
 static enum ctl_exit request_promotion(struct waiting *w)
 {
-        struct waiting patience = waiting_at_most(w, PROMOTION_PATIENCE);
+        struct waiting limited = waiting_at_most(w, PROMOTION_TIMEOUT);
         struct promotion p = { 0 };
         enum ctl_exit exit_status;
 
-        patience.interval = PROMOTION_RETRY;
-        (void)waiting_until(&patience, is_answered, &p); /* the last answer stands */
+        limited.interval = PROMOTION_RETRY;
+        (void)waiting_until(&limited, is_answered, &p); /* the last answer stands */
         exit_status = order_was_accepted(&p.answer) ? CTL_YES : ctl_complain(w->c, &p.answer);
         ctl_answer_done(&p.answer);
         return exit_status;
@@ -131,27 +134,57 @@ static void tell_given_up(const json_t *status, const json_t *service)
                 puts("With replication = strict, commits wait until there is a standby again.");
 }
 
-static enum ctl_exit describe_secession(struct waiting *w, struct plan *p)
+/* A master that still feeds this database is not off. With a quorum that is as it should be, and the daemon refuses. */
+static bool is_fed(const struct run *r)
 {
-        enum ctl_exit exit_status = CTL_YES;
-        const json_t *service = waiting_fetch(w), *status = w->c->status.body;
-        const json_t *own = ctl_node_in(service, text_at(status, "node"));
+        const json_t *own = ctl_node_in(r->service, r->here);
 
-        if (w->c->status.status != 200)
-                exit_status = ctl_complain(w->c, &w->c->status);
-        else if (!own)
-                exit_status = waiting_end(w, CTL_REFUSED,
-                                          "this node is not a member of that service");
-        else if (is_at(own, "database", "absent"))
-                exit_status = waiting_end(w, CTL_REFUSED, "this node has no database");
-        else if (!w->c->options.json && !has_value(status, "raft.leader"))
-                tell_given_up(status, service);
-        plan_step(p, "remove all other members");
-        plan_step(p, "end any pause, and make %s the master of %s", text_at(status, "node"),
-                  w->service);
+        return bool_at(own, "streaming") && has_value(own, "upstream") &&
+               !has_value(r->status, "raft.leader");
+}
+
+static enum step_state admit(struct run *r)
+{
+        const json_t *own = run_fetch(r) ? ctl_node_in(r->service, r->here) : NULL;
+
+        if (r->c->status.status != 200)
+                return run_end_told(r, ctl_complain(r->c, &r->c->status));
+        if (!own)
+                return run_end(r, CTL_REFUSED, "this node is not a member of that service");
+        if (is_at(own, "database", "absent"))
+                return run_end(r, CTL_REFUSED, "this node has no database");
+        if (!is_fed(r))
+                return STEP_READY;
+        if (waiting_elapsed(&r->waiting) < PROMOTION_TIMEOUT)
+                return run_wait(r, STILL_FED); /* a dead connection takes some seconds to end */
+        return run_end(r, CTL_REFUSED, STILL_FED "; power the master off, and try again");
+}
+
+static void assess(struct run *r, struct plan *p)
+{
+        if (!r->c->options.json && !has_value(r->status, "raft.leader"))
+                tell_given_up(r->status, r->service);
         plan_consult(p, (struct hazard_order){ .verb = "secede" });
+        p->order = SECEDE_URL;
         p->question = "Are all other members off, and will they stay off?";
-        return exit_status;
+}
+
+static bool is_alone(const struct run *r, const json_t *record)
+{
+        (void)record;
+        return json_array_size(value_at(r->status, "members")) == 1;
+}
+
+static void resume(struct run *r)
+{
+        r->waiting.before = move_result_number(&r->waiting);
+}
+
+static enum ctl_exit remove_others(struct run *r)
+{
+        r->waiting.began = ctl_now();
+        resume(r);
+        return order_post(r->c, SECEDE_URL);
 }
 
 /* Whether the service needs an order now to come to this node, which is the only member; @url is that order. */
@@ -181,50 +214,44 @@ static bool needs_order(struct waiting *w, const json_t *status, char url[static
 }
 
 /* The node may take the free lease by itself before the order arrives, so only a lease that stays free is a failure. */
-static bool has_taken_over(struct waiting *w, const json_t *service, void *exit_status)
-{
-        const json_t *status = w->c->status.body;
-        char url[CTL_URL_SIZE], text[PROBLEM_TEXT_SIZE];
-        enum ctl_exit *ret = exit_status;
-
-        waiting_show_progress(w, service);
-        if (needs_order(w, status, url)) {
-                *ret = order_post(w->c, url);
-        } else if (has_value(status, "raft.leader") &&
-                   bootstrap_is_master_here(status, service, text)) {
-                *ret = waiting_end(w, CTL_YES, text);
-                return true;
-        }
-        return *ret != CTL_YES || (is_at(service, "lease", "free") && move_has_ended(w, ret));
-}
-
-static enum ctl_exit take_over_alone(struct waiting *w)
+static enum step_state look_taken_over(struct run *r)
 {
         enum ctl_exit exit_status = CTL_YES;
+        char url[CTL_URL_SIZE];
 
-        ctl_on_interrupt(
-                "the other members are removed, which cannot be undone.\nIf \"failoverctl status\" shows no master, resume the service, and run \"failoverctl failover\" to this node");
-        return waiting_until(w, has_taken_over, &exit_status) ? exit_status : waiting_end_late(w);
+        (void)run_fetch(r); /* or nothing has happened yet */
+        waiting_show_progress(&r->waiting, r->service);
+        if (needs_order(&r->waiting, r->status, url))
+                exit_status = order_post(r->c, url);
+        else if (has_value(r->status, "raft.leader") &&
+                 bootstrap_is_master_here(r->status, r->service, r->result))
+                return STEP_DONE;
+        if (exit_status != CTL_YES ||
+            (is_at(r->service, "lease", "free") && move_has_ended(&r->waiting, &exit_status)))
+                return run_end_told(r, exit_status);
+        return STEP_WAITS;
 }
 
-/*
- * A master that still feeds this database is not off, though a dead connection takes some seconds to end. With a
- * quorum that is as it should be, and the daemon refuses.
- */
-static bool is_master_gone(struct waiting *w, const json_t *service, void *userdata)
-{
-        const json_t *status = w->c->status.body;
-        const json_t *own = ctl_node_in(service, text_at(status, "node"));
+/* clang-format off */
+static const struct step steps[] = {
+        { "remove", "remove all other members", .act = remove_others, .binds = "the other members are removed" },
+        { "take",   "end any pause, and make {node} the master of {service}", .look = look_taken_over },
+};
+/* clang-format on */
 
-        (void)userdata;
-        return !bool_at(own, "streaming") || !has_value(own, "upstream") ||
-               has_value(status, "raft.leader");
-}
+const struct procedure secede_here = { "secede",
+                                       "secede {service}",
+                                       STEPS(steps),
+                                       .limit = SETUP_TIMEOUT,
+                                       .record = RECORD_IN_OWN_FILE,
+                                       .admit = admit,
+                                       .assess = assess,
+                                       .stands = is_alone,
+                                       .resume = resume };
 
 enum ctl_exit ctl_secede(struct ctl *c)
 {
-        struct waiting w = waiting_begin(c, SETUP_TIMEOUT), patience;
-        struct plan plan = { .c = c, .order = "/v1/secede" };
+        struct waiting w = waiting_begin(c, SETUP_TIMEOUT);
         enum ctl_exit exit_status;
 
         if (c->conf && conf_uses_etcd(c->conf))
@@ -232,22 +259,11 @@ enum ctl_exit ctl_secede(struct ctl *c)
                         &w, CTL_REFUSED,
                         "this cluster uses etcd, so its last node needs no secession; see docs/integrate/etcd.md");
         waiting_for_cluster(&w, false);
-        exit_status = describe_secession(&w, &plan);
-        if (exit_status != CTL_YES)
+        exit_status = procedure_run(c, &secede_here, NULL);
+        if (c->options.dry_run)
                 return exit_status;
-        w.began = ctl_now();
-        patience = waiting_at_most(&w, PROMOTION_PATIENCE);
-        if (!waiting_until(&patience, is_master_gone, NULL))
-                return waiting_end(
-                        &w, CTL_REFUSED,
-                        "this database still replicates from the master; power the master off, and try again");
-        if (!plan_approve(&plan, &exit_status))
-                return exit_status;
-        w.began = ctl_now();
-        w.before = move_result_number(&w);
-        exit_status = order_post(c, plan.order);
         return remind(
-                c, exit_status == CTL_YES ? take_over_alone(&w) : exit_status,
+                c, exit_status,
                 "Keep the former members off, or apart from clients, until they can reach this node. They stop for good\n"
                 "then; before that, a majority of them would elect a second master. To reuse one, move its\n"
                 "directory raft away, and run failoverctl member add.\n");

@@ -8,6 +8,7 @@
 #include "system/clock.h"
 
 #define MOVE_TIMEOUT (90 * USEC_PER_SEC) /* longer than the order itself lives */
+#define ENTRY_TIMEOUT (10 * USEC_PER_SEC) /* until the history has a change that is complete */
 #define QUICK USEC_PER_SEC /* a preparation that ends by then is not worth a line */
 
 static void get_result(struct waiting *w, struct ctl_answer *ret)
@@ -37,7 +38,61 @@ const json_t *move_find_result(struct waiting *w, struct ctl_answer *a)
                        : NULL;
 }
 
-/* @from is the master that was to go, or empty. A member of an earlier version can say "done" although it is back. */
+struct inquiry {
+        int64_t epoch;
+        bool is_harmless;
+};
+
+/* The new master writes its entry after its promotion. A change that cannot lose commits has no answer about loss. */
+static bool is_recorded(struct waiting *w, const json_t *service, void *inquiry)
+{
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+        struct inquiry *q = inquiry;
+        bool has_entry = false, has_doubt = false;
+        char url[CTL_URL_SIZE];
+        const json_t *change;
+        size_t i;
+
+        order_url(url, w->service, "history");
+        order_ask(w->c, CTL_GET, url, &a);
+        json_array_foreach(value_at(a.body, "history"), i, change) {
+                if (integer_at(change, "epoch") <= q->epoch)
+                        continue;
+                has_entry |= is_at(change, "node", text_at(service, "holder"));
+                has_doubt |= has_value(change, "loss") && !is_at(change, "loss.answer", "none");
+        }
+        q->is_harmless = has_entry && !has_doubt;
+        return has_entry;
+}
+
+bool move_has_lost_nothing(struct ctl *c, const char *service, int64_t epoch)
+{
+        struct waiting w = {
+                .c = c, .service = service, .began = ctl_now(), .timeout = ENTRY_TIMEOUT
+        };
+        struct inquiry q = { .epoch = epoch };
+
+        (void)waiting_until(&w, is_recorded, &q); /* the last look stands */
+        return q.is_harmless;
+}
+
+/* For a switchover that no result vouches for: there is none, or a master of 1.2 has called a failover done. */
+static bool may_have_lost(struct waiting *w, const char *verb)
+{
+        return strcmp(verb, "switchover") == 0 && bool_at(waiting_fetch(w), "database") &&
+               !move_has_lost_nothing(w->c, w->service, w->epoch);
+}
+
+static enum ctl_exit end_in_doubt(struct waiting *w)
+{
+        char text[2 * NAME_SIZE + 128];
+
+        words_print(text, sizeof(text), "failed: %s has become the master by a failover, and %s",
+                    text_at(waiting_fetch(w), "holder"), OUTCOME_MAY_HAVE_LOST);
+        return waiting_end(w, CTL_NO, text);
+}
+
+/* @from is the master that was to go, or empty. It may be back by now. */
 static enum ctl_exit print_arrival(struct waiting *w, const char *from, const char *detail)
 {
         const char *holder = text_at(waiting_fetch(w), "holder");
@@ -53,25 +108,29 @@ static enum ctl_exit print_arrival(struct waiting *w, const char *from, const ch
         return waiting_end(w, CTL_YES, text);
 }
 
-/* What was begun and had to be undone is a failure; what was not begun was refused. */
-static bool has_ended(struct waiting *w, const char *from, enum ctl_exit *ret)
+/* Only what was never begun counts as refused. */
+static bool has_ended(struct waiting *w, const char *verb, const char *from, enum ctl_exit *ret)
 {
         _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
         const json_t *result = move_find_result(w, &a);
         const char *text = text_at(result, "text"), *outage = strstr(text, ": ");
-        enum outcome outcome = outcome_parse(text);
-        bool was_begun = outcome == OUTCOME_UNDONE || outcome == OUTCOME_FAILED;
 
         if (!result)
                 return false;
-        *ret = bool_at(result, "ok") ? print_arrival(w, from, outage ? outage + 2 : "")
-                                     : waiting_end(w, was_begun ? CTL_NO : CTL_REFUSED, text);
+        if (!bool_at(result, "ok"))
+                *ret = waiting_end(w, outcome_parse(text) == OUTCOME_REFUSED ? CTL_REFUSED : CTL_NO,
+                                   text);
+        else if (strstr(text, WORDS_OF(failoverd_1_2, "by a failover, so see")) &&
+                 may_have_lost(w, verb))
+                *ret = end_in_doubt(w);
+        else
+                *ret = print_arrival(w, from, outage ? outage + 2 : "");
         return true;
 }
 
 bool move_has_ended(struct waiting *w, enum ctl_exit *ret)
 {
-        return has_ended(w, "", ret);
+        return has_ended(w, "failover", "", ret);
 }
 
 static const json_t *master_of(const json_t *service)
@@ -111,7 +170,8 @@ static bool show_preparation(struct waiting *w, const json_t *service)
 }
 
 /* The order has expired, or was cancelled too late. Then the next master does not know of it, and reports nothing. */
-static enum ctl_exit end_without_result(struct waiting *w, const json_t *service, const char *from)
+static enum ctl_exit end_without_result(struct waiting *w, const json_t *service, const char *verb,
+                                        const char *from)
 {
         const char *to = w->c->options.to;
 
@@ -121,10 +181,13 @@ static enum ctl_exit end_without_result(struct waiting *w, const json_t *service
         if (!master_is(service, "master") ||
             (to && !is_at(service, "holder", to) && !is_at(service, "holder", from)))
                 return waiting_end_late(w);
+        if (may_have_lost(w, verb))
+                return end_in_doubt(w);
         return print_arrival(w, from, "\"failoverctl history\" says how");
 }
 
 struct moving {
+        const char *verb;
         char from[NAME_SIZE]; /* the master that is to go, or empty */
         usec_t timeout; /* of the change itself, after its preparation */
         usec_t gone_since; /* the order; or 0 */
@@ -140,20 +203,20 @@ static bool has_moved(struct waiting *w, const json_t *service, void *moving)
         waiting_show_progress(w, service);
         if (show_preparation(w, service) && !w->c->options.timeout)
                 w->timeout = waiting_elapsed(w) + m->timeout;
-        if (has_ended(w, m->from, &m->exit_status))
+        if (has_ended(w, m->verb, m->from, &m->exit_status))
                 return true;
         /* The result is written behind the end of the order: it may still be on its way. */
         if (!gone || m->gone_since == 0)
                 m->gone_since = gone ? ctl_now() : 0;
         if (!gone || ctl_now() - m->gone_since <= RESULT_GRACE)
                 return false;
-        m->exit_status = end_without_result(w, service, m->from);
+        m->exit_status = end_without_result(w, service, m->verb, m->from);
         return true;
 }
 
 static enum ctl_exit follow_move(struct waiting *w, const char *verb, const char *from)
 {
-        struct moving m = { .timeout = w->timeout };
+        struct moving m = { .verb = verb, .timeout = w->timeout };
 
         words_print(m.from, sizeof(m.from), "%s", from);
         ctl_on_interrupt(

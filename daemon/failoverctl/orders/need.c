@@ -1,19 +1,19 @@
 /* What a bootstrap and a clone need before they begin. Scripts run them right after failoverd's start. */
 #include "daemon/failoverctl/procedure/procedure.h"
 
-#define START_PATIENCE (15 * USEC_PER_SEC) /* for a member that does not answer */
-#define JOIN_PATIENCE (300 * USEC_PER_SEC)
+#define START_TIMEOUT (15 * USEC_PER_SEC) /* for a member that does not answer */
+#define JOIN_TIMEOUT (300 * USEC_PER_SEC)
 
-enum step_state need_wait(struct run *r, usec_t patience, const char *why)
+enum step_state need_wait(struct run *r, usec_t timeout, const char *why)
 {
-        if (!r->c->options.timeout && waiting_elapsed(&r->waiting) >= patience)
+        if (!r->c->options.timeout && waiting_elapsed(&r->waiting) >= timeout)
                 return run_end(r, CTL_REFUSED, "%s", why);
         return run_wait(r, "%s", why);
 }
 
 enum step_state need_wait_for_cluster(struct run *r, const char *why)
 {
-        return need_wait(r, JOIN_PATIENCE, why);
+        return need_wait(r, JOIN_TIMEOUT, why);
 }
 
 enum step_state need_informed_member(struct run *r)
@@ -23,7 +23,7 @@ enum step_state need_informed_member(struct run *r)
         if (a->status != 0)
                 r->heard = waiting_elapsed(&r->waiting);
         else if (!waiting_is_late(&r->waiting) &&
-                 waiting_elapsed(&r->waiting) - r->heard <= START_PATIENCE)
+                 waiting_elapsed(&r->waiting) - r->heard <= START_TIMEOUT)
                 return run_wait(r, "failoverd does not answer here");
         if (!ctl_is_good(a))
                 return run_end_told(r, ctl_complain(r->c, a));

@@ -78,6 +78,8 @@ bool master_prepares(const json_t *service);
 const json_t *move_find_result(struct waiting *w, struct ctl_answer *a);
 /* The index of the last result of a move. */
 int64_t move_result_number(struct waiting *w);
+/* Whether the history rules out a loss in all changes from the mastership @epoch to the present master. Waits for its entry. */
+bool move_has_lost_nothing(struct ctl *c, const char *service, int64_t epoch);
 /* Returns whether the order has ended, with the exit status. */
 bool move_has_ended(struct waiting *w, enum ctl_exit *ret);
 

@@ -60,7 +60,6 @@ enum ctl_exit ctl_pause_service(struct ctl *c)
 {
         struct waiting w = waiting_begin(c, KEEP_TIMEOUT);
         enum ctl_exit exit_status;
-        const json_t *service;
 
         if (c->options.force && !c->options.keep_master)
                 return ctl_fail(c, CTL_USAGE, "pause takes --force only with --keep-master");
@@ -75,10 +74,6 @@ enum ctl_exit ctl_pause_service(struct ctl *c)
                          w.service);
         if (!waiting_until(&w, is_kept, NULL))
                 return waiting_end(&w, CTL_TIMED_OUT, PAUSE_NOT_KEPT);
-        service = ctl_service_in(c->status.body, w.service);
-        if (!bool_at(service, "master_independent"))
-                fputs("failoverctl: warning: the master may run an earlier version: then it shuts down if its failoverd stops, and its commits still wait for a synchronous standby\n",
-                      stderr);
         return waiting_end(&w, CTL_YES, "paused; the master continues even without a quorum");
 }
 

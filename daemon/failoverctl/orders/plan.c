@@ -9,10 +9,10 @@
 #include "daemon/failoverctl/orders/orders.h"
 #include "election/base/words.h"
 
-#define HAZARD_PATIENCE (10 * USEC_PER_SEC) /* a failed probe has run again by then */
+#define HAZARD_TIMEOUT (10 * USEC_PER_SEC) /* a failed probe has run again by then */
 #define CONSULT_TIMEOUT (2 * USEC_PER_SEC)
 #define HAZARD_INTERVAL (250 * USEC_PER_MSEC)
-#define ANSWER_PATIENCE (30 * USEC_PER_SEC)
+#define ANSWER_TIMEOUT (30 * USEC_PER_SEC)
 
 void plan_step(struct plan *p, const char *format, ...)
 {
@@ -59,7 +59,7 @@ json_t *plan_fetch_hazards(struct ctl *c, const struct hazard_order *order)
                     &(struct ctl_question){ .path = url, .timeout = CONSULT_TIMEOUT }, &a);
         if (ctl_is_good(&a) && json_is_array(value_at(a.body, "hazards")))
                 return json_incref(value_at(a.body, "hazards"));
-        return hazards_find(c->status.body, c->conf, order); /* such as for an earlier version */
+        return hazards_find(c->status.body, c->conf, order);
 }
 
 static void append(char *text, size_t size, const char *separator, const char *more)
@@ -126,13 +126,12 @@ enum ctl_exit plan_make(struct plan *p, void (*describe)(struct plan *p, const j
         struct waiting w = waiting_begin(p->c, CTL_FOREVER);
         struct drafting d = { .plan = p, .describe = describe };
 
-        w.timeout = MIN(HAZARD_PATIENCE, w.timeout / 2);
+        w.timeout = MIN(HAZARD_TIMEOUT, w.timeout / 2);
         w.interval = HAZARD_INTERVAL;
         (void)waiting_until(&w, is_drafted, &d); /* the hazard stays in the plan */
         return d.exit_status;
 }
 
-/* A GET, because an earlier version ignores the parameter, and would carry out a POST. */
 static enum ctl_exit try_order(const struct plan *p)
 {
         _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
@@ -143,11 +142,7 @@ static enum ctl_exit try_order(const struct plan *p)
         order_ask(p->c, CTL_GET, url, &a);
         if (a.status == 409 && has_value(a.body, "hazards") && p->hazard[0])
                 return CTL_YES; /* the plan has the same, and says it in the words of the command line */
-        if (a.status != 405)
-                return order_was_accepted(&a) ? CTL_YES : ctl_complain(p->c, &a);
-        if (p->c->options.dry_run)
-                fputs("failoverctl: warning: the member is too old to check the command\n", stderr);
-        return CTL_YES;
+        return order_was_accepted(&a) ? CTL_YES : ctl_complain(p->c, &a);
 }
 
 static void print_steps(const struct plan *p)
@@ -201,12 +196,12 @@ bool ctl_has_operator(const struct ctl *c)
 static bool operator_agrees(const struct ctl *c)
 {
         struct pollfd input = { .fd = STDIN_FILENO, .events = POLLIN };
-        usec_t patience = MIN(ANSWER_PATIENCE,
-                              c->options.timeout ? c->options.timeout : USEC_INFINITY);
+        usec_t timeout = MIN(ANSWER_TIMEOUT,
+                             c->options.timeout ? c->options.timeout : USEC_INFINITY);
         char line[16];
 
         fputs("Go on? Type \"yes\" or \"no\": ", stderr);
-        if (poll(&input, 1, (int)(patience / USEC_PER_MSEC)) <= 0) {
+        if (poll(&input, 1, (int)(timeout / USEC_PER_MSEC)) <= 0) {
                 fputs("\nfailoverctl: no answer; --yes skips the question\n", stderr);
                 return false;
         }

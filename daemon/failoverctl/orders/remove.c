@@ -9,7 +9,7 @@
 #include "system/files.h"
 
 #define REMOVE_TIMEOUT (60 * USEC_PER_SEC)
-#define RELEASE_PATIENCE (5 * USEC_PER_SEC)
+#define RELEASE_TIMEOUT (5 * USEC_PER_SEC)
 
 struct removal {
         const struct conf_service *conf;
@@ -105,7 +105,7 @@ static enum step_state look_released(struct run *r)
         struct removal *x = r->userdata;
 
         if (x->released_by == 0)
-                x->released_by = ctl_now() + RELEASE_PATIENCE;
+                x->released_by = ctl_now() + RELEASE_TIMEOUT;
         if (!bool_at(r->service, "master_kept"))
                 return STEP_DONE;
         if (ctl_now() < x->released_by)

@@ -9,6 +9,8 @@
 #define STANDS_BACK                                                                                \
         "        may_be_synchronous = false # until the handover from Patroni has ended\n"
 #define POSTGRES_BLOCK "        postgres {"
+#define SERVICE_BLOCK "service \""
+#define UNQUOTABLE "\"\\$\n"
 #define ENGINE_USER "failoverd"
 
 /* What the engine needs, and may not read where Patroni has it. The section "" is that of etcd. */
@@ -22,6 +24,7 @@ static const struct secret {
         { "",        "password", "passfile",  "patroni/etcd.password" },
         { "restapi", "certfile", "cert_file", "patroni/api.crt" },
         { "restapi", "keyfile",  "key_file",  "patroni/api.key" },
+        { "restapi", "cafile",   "ca_file",   "patroni/api-ca.crt" },
 };
 /* clang-format on */
 
@@ -47,6 +50,8 @@ static const char *source_of(struct handover *h, const struct secret *s)
         const json_t *section = s->section[0] ? value_at(h->local, s->section) : etcd_section(h);
         const char *source = handover_text(h, value_at(section, s->key));
 
+        if (streq(s->key, "cafile") && !rest_verifies_clients(h))
+                return "";
         if (!source[0] && strcmp(s->option, "key_file") == 0)
                 return source_of(h, s - 1);
         return source[0] && source[0] != '/' && !is_password(s)
@@ -147,21 +152,45 @@ static void put_cluster(struct handover *h, struct setup_text *t)
         setup_text_line(t, "tls { }\n");
 }
 
-static void put_watchdog(struct handover *h, struct setup_text *t)
+static bool has_watchdog_mode(struct handover *h, const char *pattern)
 {
-        const char *mode = handover_text(h, handover_setting(h, "watchdog.mode"));
-        const char *device = text_at(handover_setting(h, "watchdog.device"), "");
-        bool is_required = strncasecmp(mode, "require", strlen("require")) == 0;
+        return fnmatch(pattern, handover_text(h, handover_setting(h, "watchdog.mode")),
+                       FNM_EXTMATCH | FNM_CASEFOLD) == 0;
+}
 
-        if (!device[0] || strcmp(device, "/dev/watchdog") == 0)
-                device = "/dev/watchdog0"; /* the same one */
-        if (!is_required &&
-            (strncasecmp(mode, "auto", strlen("auto")) != 0 || !file_exists(device)))
-                return;
-        setup_text_line(t, "watchdog {");
-        setup_text_line(t, "mode = %s", is_required ? "required" : "automatic");
-        setup_text_option(t, "device", device);
-        setup_text_line(t, "}\n");
+bool configuration_requires_watchdog(struct handover *h)
+{
+        return has_watchdog_mode(h, "require?(d)");
+}
+
+/* Patroni's default is automatic, but most machines do not let its user open the device. */
+const char *configuration_watchdog(struct handover *h)
+{
+        const char *named = text_at(handover_setting(h, "watchdog.device"), "");
+        const char *device = named[0] ? named : "/dev/watchdog";
+        bool is_used = configuration_requires_watchdog(h) ||
+                       (has_watchdog_mode(h, "auto?(matic)") && file_exists(device));
+
+        if (has_watchdog_mode(h, "") && handover_has_server(h) && file_exists(device))
+                is_used = !h->state || HOST_RUN(h->host, h->process.user, "test", "-w", device);
+        if (!is_used)
+                return NULL;
+        return streq(device, "/dev/watchdog") ? "/dev/watchdog0" /* the same one */ : device;
+}
+
+static const char *watchdog_block(struct handover *h)
+{
+        _cleanup_(setup_text_done) struct setup_text t = { 0 };
+        const char *device = configuration_watchdog(h);
+
+        if (!device)
+                return "";
+        setup_text_line(&t, "watchdog {");
+        setup_text_line(&t, "mode = %s",
+                        configuration_requires_watchdog(h) ? "required" : "automatic");
+        setup_text_option(&t, "device", device);
+        setup_text_line(&t, "}\n");
+        return host_print(h->host, "%s", setup_text_get(&t));
 }
 
 static void put_callbacks(struct handover *h, struct setup_text *t)
@@ -183,7 +212,16 @@ static void put_callbacks(struct handover *h, struct setup_text *t)
                         t,
                         "# handler \"%s\" { command = '%.*s on_role_change %s %s'  user = \"%s\" }",
                         i == 0 ? "promoted" : "standby", (int)strcspn(command, "\n"), command,
-                        i == 0 ? "primary" : "replica", h->terms.service, h->server.db.user);
+                        i > 0                                              ? "replica"
+                        : handover_major(h) == 2 || handover_major(h) == 3 ? "master"
+                                                                           : "primary",
+                        h->terms.service, h->server.db.user);
+}
+
+bool configuration_can_copy_tag(struct handover *h, const json_t *value)
+{
+        return !json_is_object(value) && !json_is_array(value) &&
+               !strpbrk(handover_text(h, value), UNQUOTABLE);
 }
 
 static void put_gossip(struct handover *h, struct setup_text *t)
@@ -200,7 +238,7 @@ static void put_gossip(struct handover *h, struct setup_text *t)
 
                 if (fnmatch("@(nofailover|nosync|nostream|clonefrom|replicatefrom|*_priority|noloadbalance=false)?(=*)",
                             tag, FNM_EXTMATCH) != 0 &&
-                    !strpbrk(tag, "\"\\$\n"))
+                    configuration_can_copy_tag(h, value) && !strpbrk(key, UNQUOTABLE))
                         list = host_print(h->host, "%s%s\"%s\"", list, list[0] ? ", " : "", tag);
         }
         if (!list[0] && json_object_size(handover_setting(h, "postgresql.callbacks")) == 0)
@@ -277,7 +315,7 @@ static void put_service(struct handover *h, struct setup_text *t)
                 setup_text_line(t, "priority = %lld", 99 + (long long)priority);
         put_postgres(h, t);
         for (const struct moved_address *vip = h->terms.vips; vip; vip = vip->next) {
-                const struct moved_address *own = movers_find(h->mover.vips, vip->address);
+                const struct moved_address *own = vip_managers_find(h->mover.vips, vip->address);
 
                 setup_text_line(t, "vip {");
                 setup_text_line(t, "address = \"%s/%d\"", vip->address, (int)vip->prefix);
@@ -288,7 +326,7 @@ static void put_service(struct handover *h, struct setup_text *t)
         setup_text_line(t, "}");
 }
 
-const char *configuration_main(struct handover *h, bool is_trial)
+static const char *main_text(struct handover *h, bool is_trial, const char *watchdog)
 {
         _cleanup_(setup_text_done) struct setup_text t = { 0 };
 
@@ -298,10 +336,28 @@ const char *configuration_main(struct handover *h, bool is_trial)
         put_cluster(h, &t);
         if (h->terms.etcd_prefix[0])
                 put_etcd(h, &t, is_trial);
-        put_watchdog(h, &t);
         put_gossip(h, &t);
+        buffer_put_text(&t.lines, watchdog);
         put_service(h, &t);
         return host_print(h->host, "%s", setup_text_get(&t));
+}
+
+const char *configuration_main(struct handover *h, bool is_trial)
+{
+        return main_text(h, is_trial, watchdog_block(h));
+}
+
+const char *configuration_without_watchdog(struct handover *h)
+{
+        return main_text(h, false, "");
+}
+
+enum ctl_exit configuration_add_watchdog(struct handover *h)
+{
+        const char *after = host_print(h->host, "\n%s" SERVICE_BLOCK, watchdog_block(h));
+
+        return config_edit(h->host,
+                           &(struct config_edit){ "\n" SERVICE_BLOCK, after, "\nwatchdog {" });
 }
 
 const char *configuration_port(struct handover *h)
@@ -316,7 +372,10 @@ const char *configuration_port(struct handover *h)
                         "# Load balancers and monitoring find failoverd where they found Patroni.");
         setup_text_line(&t, "patroni_api {");
         setup_text_option(&t, "listen", listen);
+        setup_text_option(&t, "version", text_at(h->state, "patroni.version"));
         put_secrets(h, &t, "restapi", false);
+        if (has_text(h->local, "restapi.certfile"))
+                setup_text_line(&t, "require_tls = true");
         setup_text_line(&t, "}");
         return host_print(h->host, "%s", setup_text_get(&t));
 }

@@ -1,7 +1,10 @@
 /* The facts of a handover, and their file. */
 #include "daemon/failoverctl/patroni/internal.h"
+#include "election/base/words.h"
 
 #define FACTS_FILE "patroni/handover.json"
+
+enum { PATIENCE_SECONDS = 20, LOOP_WAIT_USUAL = 10 };
 
 /* clang-format off */
 static const struct field member_fields[] = {
@@ -26,10 +29,10 @@ static const struct field vip_fields[] = {
         FIELD(struct moved_address, interface), FIELD(struct moved_address, label), { 0 },
 };
 
-static const struct field mover_fields[] = {
-        FIELD(struct mover, kind),
-        FIELD_IN(struct mover, process, FIELD_PART, host_process_fields),
-        FIELD_OF(struct mover, vips, FIELD_LIST, vip_fields), { 0 },
+static const struct field vip_manager_fields[] = {
+        FIELD(struct vip_manager, kind),
+        FIELD_IN(struct vip_manager, process, FIELD_PART, host_process_fields),
+        FIELD_OF(struct vip_manager, vips, FIELD_LIST, vip_fields), { 0 },
 };
 
 static const struct field voter_fields[] = {
@@ -51,10 +54,15 @@ static const struct field fact_fields[] = {
         FIELD(struct handover, token),    FIELD(struct handover, lines),      FIELD(struct handover, primary),
         FIELD(struct handover, answers),  FIELD(struct handover, is_awaited), FIELD(struct handover, step_before),
         FIELD(struct handover, baseline), FIELD(struct handover, has_left),   FIELD(struct handover, is_sync),
-        FIELD(struct handover, changes),
+        FIELD(struct handover, changes),  FIELD(struct handover, has_paused), FIELD(struct handover, is_pinned),
+        FIELD(struct handover, may_adopt), FIELD(struct handover, has_stopped), FIELD(struct handover, has_stopped_mover),
+        FIELD(struct handover, addresses), FIELD(struct handover, reached),   FIELD(struct handover, reaction),
+        FIELD(struct handover, finding),  FIELD(struct handover, failure),    FIELD(struct handover, is_retreat),
+        FIELD(struct handover, has_lost), FIELD(struct handover, has_removed), FIELD(struct handover, has_rescued),
+        FIELD(struct handover, heir),
         FIELD_IN(struct handover, process, FIELD_STRUCT, host_process_fields),
         FIELD_IN(struct handover, server, FIELD_STRUCT, server_fields),
-        FIELD_IN(struct handover, mover, FIELD_STRUCT, mover_fields),
+        FIELD_IN(struct handover, mover, FIELD_STRUCT, vip_manager_fields),
         FIELD_IN(struct handover, terms, FIELD_STRUCT, terms_fields), { 0 },
 };
 /* clang-format on */
@@ -144,11 +152,29 @@ enum ctl_exit handover_enter(struct handover *h, const char *phase)
         return handover_save(h);
 }
 
+/* Each Patroni learns of a change only in its next round. */
+usec_t handover_patience(const struct handover *h)
+{
+        int64_t round = document_number(value_at(h->config, "loop_wait"), LOOP_WAIT_USUAL);
+
+        return (usec_t)(PATIENCE_SECONDS + 2 * (round > 0 ? round : 0)) * USEC_PER_SEC;
+}
+
+long handover_major(const struct handover *h)
+{
+        return strtol(text_at(h->state, "patroni.version"), NULL, 10);
+}
+
+/* Patroni merges the parameters one by one, but any other section of the node's replaces the cluster's as a whole. */
 const json_t *handover_setting(const struct handover *h, const char *path)
 {
+        const char *inner = text_after(path, "postgresql."), *section = inner ? inner : path;
         const json_t *own = value_at(h->local, path);
+        bool is_replaced = !text_after(section, "parameters.") &&
+                           value_of_key(value_at(h->local, inner ? "postgresql" : ""), section,
+                                        strcspn(section, "."));
 
-        return own ? own : value_at(h->config, path);
+        return own || is_replaced ? own : value_at(h->config, path);
 }
 
 bool handover_has_database(const struct run *r)
@@ -156,7 +182,7 @@ bool handover_has_database(const struct run *r)
         return handover_has_server(r->userdata);
 }
 
-bool handover_has_mover(const struct run *r)
+bool handover_has_vip_manager(const struct run *r)
 {
         const struct handover *h = r->userdata;
 
@@ -179,7 +205,7 @@ enum step_state handover_retry(struct run *r)
 {
         const struct handover *h = r->userdata;
 
-        ctl_pause(USEC_PER_SEC);
+        r->waiting.interval = USEC_PER_SEC;
         return run_wait(r, "%s", h->host->error);
 }
 

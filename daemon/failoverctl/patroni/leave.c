@@ -8,6 +8,8 @@
 
 #define STAGE_PAUSED "paused"
 #define STAGE_RELEASED "released"
+#define REPORT_DELAY_MAX                                                                           \
+        (4 * USEC_PER_SEC) /* by which a member that counts as current can be behind */
 
 static bool is_sync(const struct handover *h)
 {
@@ -40,7 +42,7 @@ static enum ctl_exit configure(struct run *r)
 
         CTL_TRY(handover_enter(h, "leaving"));
         CTL_TRY(configuration_copy_secrets(h));
-        return setup_config_install(r->c, configuration_main(h, false));
+        return setup_config_install(r->c, configuration_without_watchdog(h));
 }
 
 static enum ctl_exit certify(struct run *r)
@@ -57,12 +59,12 @@ static enum ctl_exit certify(struct run *r)
                        : CTL_YES;
 }
 
-/* Only the primary will be served, and only after the address's mover has been stopped. */
+/* Only the primary will be served, and only after the address's VIP manager has been stopped. */
 static enum ctl_exit start_daemon(struct run *r)
 {
         struct handover *h = r->userdata;
 
-        if (handover_has_mover(r))
+        if (handover_has_vip_manager(r))
                 CTL_TRY(host_write_file(r->c,
                                         &(struct host_file){ inheritance_of(h), "", NULL, 0644 }));
         return unit_start_daemon(r->c);
@@ -116,7 +118,6 @@ static enum step_state look_for_members(struct run *r)
 
         if (is_founder(r) && !r->has_acted)
                 return STEP_READY;
-        ctl_pause(ASKING_INTERVAL);
         if (!run_fetch(r))
                 return run_wait(r, "failoverd does not answer here");
         for (const struct config_member *m = h->terms.members; m; m = m->next) {
@@ -134,36 +135,95 @@ static enum step_state look_for_members(struct run *r)
 
 /* --- Patroni lets go */
 
+/* Nodes whose stand-ins answer are only slow, and their databases run. They get more time. */
+static bool is_out_of_patience(struct run *r)
+{
+        struct handover *h = r->userdata;
+
+        if (run_waited(r) < handover_patience(h))
+                return false;
+        for (const struct patroni_member *m = h->members; m; m = m->next)
+                if (!streq(m->name, h->name) && !rest_ask_stage(r, m->name)[0])
+                        return true;
+        return run_waited(r) > 3 * handover_patience(h);
+}
+
+/* From the pause to the adoption, no manager is in charge. So a node that waits for long takes the handover back. */
+static enum step_state within_patience(struct run *r, enum step_state state)
+{
+        struct handover *h = r->userdata;
+
+        if (state != STEP_WAITS || !h->has_paused || !is_out_of_patience(r))
+                return state;
+        if (agreement_abandon(h))
+                return run_give_up(r,
+                                   "the handover cannot go on, so Patroni gets the cluster back");
+        r->waiting.interval = 2 * USEC_PER_SEC;
+        return state;
+}
+
 /* Once this node's Patroni knows of the pause, it neither promotes nor stops its database. */
 static enum step_state look_at_pause(struct run *r)
 {
         struct handover *h = r->userdata;
         const struct rest_state state = rest_ask_state(h, "/patroni");
-        json_auto_t *cluster = rest_ask_here(h, "/cluster");
-        const json_t *leader = find_by(value_at(cluster, "json.members"), "role", "leader");
 
-        ctl_pause(ASKING_INTERVAL);
-        if (!state.is_json || !has_value(cluster, "json"))
-                return handover_retry(r);
-        if (!leader)
-                return run_wait(r, "Patroni has no leader");
+        if (!state.is_json)
+                return within_patience(r, handover_retry(r));
+        if (is_founder(r) && !r->has_acted && !(h->has_paused && state.is_paused))
+                return STEP_READY;
         if (!state.is_paused)
-                return is_founder(r) && !r->has_acted
-                               ? STEP_READY
-                               : run_wait(r, "Patroni is not paused here yet");
-        h->primary = host_text(h->host, text_at(leader, "name"));
+                return within_patience(r, run_wait(r, "Patroni is not paused here yet"));
+        h->has_paused = true;
         h->is_awaited = state.is_sync_standby || h->terms.any;
+        proof_note_before(h);
         return handover_save(h) == CTL_YES ? STEP_DONE : run_end_told(r, CTL_NO);
 }
 
 static enum ctl_exit pause_patroni(struct run *r)
 {
-        return rest_edit_config(r->userdata, json_pack("{s:b}", "pause", true));
+        struct handover *h = r->userdata;
+
+        h->has_paused = true;
+        CTL_TRY(handover_save(h));
+        return rest_edit_config(h, json_pack("{s:b, s:n}", "pause", true, AGREEMENT));
 }
 
+static const char *find_heir(struct handover *h, const json_t *members)
+{
+        const char *heir = "";
+        const json_t *m;
+        size_t i;
+
+        if (!is_sync(h) || (h->terms.any && handover_count_members(h) > 2))
+                return "";
+        json_array_foreach(members, i, m) {
+                if (!is_at(m, "role", "sync_standby") && !is_at(m, "role", "quorum_standby"))
+                        continue;
+                if (heir[0])
+                        return "";
+                heir = host_text(h->host, text_at(m, "name"));
+        }
+        return heir;
+}
+
+static enum step_state look_for_leader(struct run *r)
+{
+        struct handover *h = r->userdata;
+        json_auto_t *cluster = rest_ask_here(h, "/cluster");
+        const json_t *leader = find_by(value_at(cluster, "json.members"), "role", "leader");
+
+        if (!leader)
+                return within_patience(r, run_wait(r, "Patroni has no leader"));
+        h->primary = host_text(h->host, text_at(leader, "name"));
+        h->heir = find_heir(h, value_at(cluster, "json.members"));
+        return handover_save(h) == CTL_YES ? STEP_DONE : run_end_told(r, CTL_NO);
+}
+
+/* Exactly Patroni's value, so that its record stays true, and it can still fail over by that. */
 static enum ctl_exit pin(struct run *r)
 {
-        CTL_TRY(server_pin_for_failoverd(r->userdata));
+        CTL_TRY(server_pin_for_failoverd(r->userdata, true));
         return server_pin_for_patroni(r->userdata);
 }
 
@@ -171,32 +231,36 @@ static enum ctl_exit pin(struct run *r)
 static enum step_state look_at_turn(struct run *r)
 {
         struct handover *h = r->userdata;
+        enum step_state state;
 
         if (!stand_in_announce(h, STAGE_PAUSED))
-                return handover_retry(r);
-        ctl_pause(ASKING_INTERVAL);
-        for (const struct patroni_member *m = h->members; m; m = m->next) {
-                const char *name = m->name;
-
-                if (streq(h->name, name))
+                return within_patience(r, handover_retry(r));
+        /* Health checks that are under way get a moment in which Patroni still answers them. */
+        state = r->is_begun ? STEP_DONE : STEP_WAITS;
+        for (const struct patroni_member *m = h->members; m && state == STEP_DONE; m = m->next) {
+                if (streq(h->name, m->name))
                         continue;
-                if (handover_is_primary(r) && strcmp(rest_ask_stage(h, name), STAGE_RELEASED) != 0)
-                        return run_wait(r, "Patroni has not been stopped on %s yet", name);
-                if (streq(h->primary, name) && !rest_ask_stage(h, name)[0])
-                        return run_wait(r, "the command on %s has not come so far yet", name);
+                if (handover_is_primary(r))
+                        state = run_await(r, m->name, STAGE_RELEASED,
+                                          "Patroni has not been stopped on %s yet", m->name);
+                else if (streq(h->primary, m->name))
+                        state = run_await(r, m->name, NULL,
+                                          "the command on %s has not come so far yet", m->name);
         }
-        return STEP_DONE;
+        return within_patience(r, state);
 }
 
-static enum ctl_exit stop_mover(struct run *r)
+static enum ctl_exit stop_vip_manager(struct run *r)
 {
         struct handover *h = r->userdata;
 
+        h->has_stopped_mover = true;
+        CTL_TRY(handover_save(h));
         CTL_TRY(unit_retire(h->host, h->mover.process.unit, true));
         if (handover_is_primary(r))
                 return CTL_YES;
         for (const struct moved_address *vip = h->mover.vips; vip; vip = vip->next)
-                if (movers_is_here(vip))
+                if (vip_managers_is_here(vip))
                         return ctl_fail(r->c, CTL_REFUSED,
                                         "this standby has %s; remove it with \"ip address del\"",
                                         vip->address);
@@ -211,7 +275,9 @@ static enum ctl_exit stop_patroni(struct run *r)
         const struct rest_state state = rest_ask_state(h, "/patroni");
 
         if (state.is_json && !state.is_paused)
-                return ctl_fail(r->c, CTL_REFUSED, "Patroni has been resumed; pause it again");
+                return ctl_fail(r->c, CTL_REFUSED, "Patroni has been resumed");
+        h->has_stopped = true;
+        CTL_TRY(handover_save(h));
         return unit_retire(h->host, h->process.unit, false);
 }
 
@@ -242,12 +308,15 @@ static enum ctl_exit open_port(struct run *r)
         CTL_TRY(host_write_file(r->c,
                                 &(struct host_file){ handover_path(h, CONFIGURATION_PORT_FILE),
                                                      configuration_port(h), NULL, 0644 }));
-        return handover_reload(h);
+        if (!configuration_watchdog(h))
+                return handover_reload(h);
+        CTL_TRY(configuration_add_watchdog(h));
+        return unit_control(h->host, "restart", DAEMON_UNIT);
 }
 
 /* --- failoverd takes hold */
 
-static enum step_state look_at_adoption(struct run *r)
+static enum step_state look_at_lease(struct run *r)
 {
         const struct handover *h = r->userdata;
         const json_t *step;
@@ -268,12 +337,18 @@ static enum step_state look_at_adoption(struct run *r)
         return run_wait(r, "the adoption");
 }
 
+static enum step_state look_at_adoption(struct run *r)
+{
+        return within_patience(r, look_at_lease(r));
+}
+
 static enum ctl_exit adopt(struct run *r)
 {
         struct handover *h = r->userdata;
         char url[CTL_URL_SIZE];
 
         waiting_for_cluster(&r->waiting, true);
+        CTL_TRY(agreement_claim_adoption(h));
         (void)run_fetch(r); /* or the order fails */
         h->step_before = integer_at(r->service, "step_here.number");
         order_url(url, h->terms.service, "bootstrap");
@@ -281,30 +356,113 @@ static enum ctl_exit adopt(struct run *r)
         return run_post(r, url);
 }
 
+static enum step_state look_for_adopter(struct run *r)
+{
+        struct handover *h = r->userdata;
+
+        if (!run_fetch(r))
+                return within_patience(r, run_wait(r, "failoverd does not answer here"));
+        if (integer_at(r->service, "epoch") > 0)
+                return STEP_DONE;
+        if (bool_at(r->status, "raft.current"))
+                h->unadopted_at = ctl_now();
+        if (!stand_in_announce(h, STAGE_RELEASED))
+                return within_patience(r, handover_retry(r));
+        if (run_waited(r) > 2 * handover_patience(h))
+                return within_patience(
+                        r,
+                        run_wait(
+                                r,
+                                "%s may be adopting its database; if it is off for good, run: patronictl edit-config --set " AGREEMENT
+                                ".adopts=false",
+                                h->primary));
+        return within_patience(r, run_wait(r, "%s has not adopted its database yet", h->primary));
+}
+
+/*
+ * A master that dies just after the adoption leaves no record of a synchronous standby, so failoverd does not replace
+ * it. But it keeps the pin until the heir has passed this step, or its patience ends. Before that, the heir has all.
+ */
+static bool may_inherit(const struct run *r)
+{
+        const struct handover *h = r->userdata;
+
+        return streq(h->heir, h->name) && h->is_awaited && h->unadopted_at != 0 && !r->has_acted &&
+               ctl_now() + REPORT_DELAY_MAX < h->unadopted_at + handover_patience(h) &&
+               bool_at(r->status, "raft.current") && !has_text(r->service, "holder") &&
+               integer_at(r->service, "replication.copies") == 0;
+}
+
+static enum ctl_exit inherit(struct run *r)
+{
+        struct handover *h = r->userdata;
+        char url[CTL_URL_SIZE];
+
+        order_url(url, h->terms.service, "failover");
+        ctl_url_add(url, "to", h->name);
+        ctl_url_add(url, "force", "true");
+        return run_post(r, url);
+}
+
+static bool awaits_heir(struct handover *h)
+{
+        json_auto_t *answer = NULL;
+
+        if (!h->heir[0] || !streq(h->primary, h->name))
+                return false;
+        answer = rest_ask_member(h, h->heir);
+        return !has_value(answer, "epoch"); /* its stand-in has none */
+}
+
+static bool has_other_master(struct run *r)
+{
+        const struct handover *h = r->userdata;
+
+        return has_text(r->service, "holder") && !is_at(r->service, "holder", h->primary);
+}
+
+/* The pin must not block commits for a standby that is gone. What is still missing then, the test will find. */
 static enum step_state look_at_replication(struct run *r)
 {
         struct handover *h = r->userdata;
-        const char *slot;
+        const char *fault;
 
-        ctl_pause(ASKING_INTERVAL);
+        if (is_out_of_patience(r))
+                return STEP_DONE;
         if (!run_fetch(r))
                 return run_wait(r, "failoverd does not answer here");
-        if (integer_at(r->service, "epoch") == 0) {
-                if (!stand_in_announce(h, STAGE_RELEASED))
-                        return handover_retry(r);
-                return run_wait(r, "%s has not adopted its database yet", h->primary);
-        }
-        slot = server_ask(
-                h, "SELECT NOT pg_is_in_recovery() OR EXISTS (SELECT FROM pg_stat_wal_receiver"
-                   " WHERE status = 'streaming' AND slot_name ~ '^failoverd_')");
-        if (!slot)
-                return handover_retry(r);
-        if (strcmp(slot, "t") != 0)
-                return run_wait(r, "this standby does not follow failoverd's master yet: %s",
+        if (may_inherit(r))
+                return STEP_READY;
+        if (has_other_master(r))
+                return STEP_DONE;
+        fault = proof_test_stream(h);
+        if (fault)
+                return run_wait(r, "%s: %s", fault,
                                 text_at(ctl_node_in(r->service, r->here), "reason"));
         if (is_sync(h) && integer_at(r->service, "replication.copies") == 0)
                 return run_wait(r, "failoverd has no synchronous standby yet");
-        return STEP_DONE;
+        return awaits_heir(h) ? run_wait(r, "the command on %s has not come so far yet", h->heir)
+                              : STEP_DONE;
+}
+
+/* The old answers are no guide once the master is gone. */
+static enum step_state look_at_answers(struct run *r)
+{
+        const struct handover *h = r->userdata;
+
+        if (!r->has_acted && run_fetch(r) && !is_at(r->service, "holder", h->primary))
+                return STEP_READY;
+        return stand_in_look_for_end(r);
+}
+
+/* The test is about failoverd's own answers. */
+static enum step_state look_for_stand_ins(struct run *r)
+{
+        const struct handover *h = r->userdata;
+
+        if (handover_is_primary(r) || is_out_of_patience(r) || !rest_ask_stage(r, h->primary)[0])
+                return STEP_DONE;
+        return run_wait(r, "the command on %s has not come so far yet", h->primary);
 }
 
 static enum ctl_exit unpin(struct run *r)
@@ -332,20 +490,28 @@ static enum step_state look_at_slots(struct run *r)
                 "SELECT count(pg_drop_replication_slot(slot_name)) FROM pg_replication_slots"
                 " WHERE NOT active AND slot_name::text = ANY (%s)",
                 slots);
-        ctl_pause(ASKING_INTERVAL);
         return run_wait(r, "standbys still use the slots %s", left);
+}
+
+/* The way back compares with this. */
+static enum ctl_exit note_baseline(struct handover *h)
+{
+        h->baseline = host_keep(h->host, server_read_settings(h));
+        CTL_TRY(host_check(h->host, h->baseline));
+        return handover_save(h);
+}
+
+static enum ctl_exit settle(struct run *r)
+{
+        CTL_TRY(configuration_stand_back(r->userdata, false));
+        CTL_TRY(handover_reload(r->userdata));
+        return note_baseline(r->userdata);
 }
 
 static enum ctl_exit clean_settings(struct run *r)
 {
-        struct handover *h = r->userdata;
-
-        CTL_TRY(server_clean_settings(h));
-        h->baseline = host_keep(h->host, server_read_settings(h));
-        CTL_TRY(host_check(h->host, h->baseline));
-        CTL_TRY(handover_save(h));
-        CTL_TRY(configuration_stand_back(h, false));
-        return handover_reload(h);
+        CTL_TRY(server_clean_settings(r->userdata));
+        return note_baseline(r->userdata);
 }
 
 static enum ctl_exit finish(struct run *r)
@@ -355,6 +521,7 @@ static enum ctl_exit finish(struct run *r)
         (void)file_remove(inheritance_of(h)); /* or it goes at the next boot */
         h->lines = NULL;
         h->answers = NULL;
+        h->failure = "";
         words_print(
                 r->result, sizeof(r->result),
                 "%s is a member of failoverd's cluster; the way back is \"failoverctl to-patroni\"",
@@ -370,25 +537,33 @@ static const struct step steps[] = {
         { "start",     "start failoverd, which leaves the database alone", .act = start_daemon },
         { "gather",    "wait until the command runs on all nodes", .look = look_for_members, .act = print_lines, PATIENT },
         { "pause",     "pause Patroni", .applies = handover_has_database, .look = look_at_pause, .act = pause_patroni, PATIENT },
+        { "leader",    NULL, .applies = handover_has_database, .look = look_for_leader, PATIENT },
         { "pin",       "keep commits waiting for their standbys, whoever manages them", .applies = is_sync_primary, .act = pin },
         { "turn",      "stand in for Patroni's port, and wait for this node's turn", .applies = handover_has_database, .look = look_at_turn, PATIENT },
-        { "mover",     "stop and disable the mover of the virtual IP, which stays where it is", .applies = handover_has_mover, .act = stop_mover },
+        { "mover",     "stop and disable the mover of the virtual IP, which stays where it is", .applies = handover_has_vip_manager, .act = stop_vip_manager },
         { "stop",      "stop and disable Patroni; the database goes on", .applies = handover_has_database, .act = stop_patroni },
         { "copies",    "drop Patroni's copies of slots", .applies = handover_is_standby, .act = drop_copies },
         { "port",      "let failoverd listen at Patroni's port", .applies = handover_has_database, .act = open_port },
         { "adopt",     "adopt the running database, and its virtual IP", .applies = handover_is_primary, .look = look_at_adoption, .act = adopt, LIMITED },
-        { "follow",    "wait until replication runs under failoverd", .applies = handover_has_database, .look = look_at_replication, PATIENT },
+        { "await",     "wait until the primary is adopted", .applies = handover_is_standby, .look = look_for_adopter, PATIENT },
+        { "follow",    "wait until replication runs under failoverd", .applies = handover_has_database, .look = look_at_replication, .act = inherit, PATIENT },
         { "unpin",     NULL, .applies = is_sync_primary, .act = unpin },
-        { "answer",    "let failoverd answer the health checks", .applies = handover_has_database, .look = stand_in_look_for_end, .act = stand_in_end, LIMITED },
-        { "slots",     "drop the slots of Patroni's members", .applies = handover_has_database, .look = look_at_slots, LIMITED },
+        { "answer",    "let failoverd answer the health checks", .applies = handover_has_database, .look = look_at_answers, .act = stand_in_end, LIMITED, ASKING },
+        { "settle",    NULL, .applies = handover_has_database, .act = settle },
+        { "meet",      NULL, .applies = handover_has_database, .look = look_for_stand_ins, PATIENT },
+        { "test",      "test the addresses, the port and replication", .applies = handover_has_database, .look = proof_look, PATIENT },
+        { "verdict",   NULL, .applies = handover_has_database, .look = proof_look_for_verdict, PATIENT },
+        { "slots",     "drop the slots of Patroni's members", .applies = handover_has_database, .look = look_at_slots, LIMITED, ASKING },
         { "settings",  "remove Patroni's own lines from postgresql.conf", .applies = handover_has_database, .act = clean_settings },
         { "finish",    NULL, .act = finish },
 };
 /* clang-format on */
 
-const struct procedure from_patroni = {
-        .name = "from-patroni", .command = "from-patroni", STEPS(steps), .is_local = true
-};
+const struct procedure from_patroni = { .name = "from-patroni",
+                                        .command = "from-patroni",
+                                        STEPS(steps),
+                                        .record = RECORD_IN_FILE,
+                                        .ask_stage = rest_ask_stage };
 
 /* --- Before the first step */
 
@@ -431,12 +606,14 @@ static enum ctl_exit try_configuration(struct handover *h)
 
 static const char *read_join(struct handover *h)
 {
-        _cleanup_(freep) char *line = NULL;
+        const char *word = h->c->options.join;
+        char *line = NULL;
         size_t size = 0;
 
-        if (strcmp(h->c->options.join, "-") != 0 || getline(&line, &size, stdin) < 0)
-                return h->c->options.join; /* NOLINT(clang-analyzer-unix.Malloc): _cleanup_ */
-        return host_print(h->host, "%.*s", (int)strcspn(line, "\r\n"), line);
+        if (streq(word, "-") && getline(&line, &size, stdin) >= 0)
+                word = host_print(h->host, "%.*s", (int)strcspn(line, "\r\n"), line);
+        free(line);
+        return word;
 }
 
 static enum ctl_exit take_line(struct handover *h)
@@ -492,12 +669,40 @@ static enum ctl_exit prepare(struct handover *h)
                                         is_witness ? "" : configuration_port(h)));
 }
 
+/* An operator who repeats the command after a failed test keeps the result. */
+static void skip_to_cleaning(struct procedure *p)
+{
+        while (!streq(p->steps->name, "slots")) {
+                p->steps++;
+                p->n_steps--;
+        }
+}
+
+/* After the command has failed with @exit_status, Patroni gets the cluster back if that is possible. */
+static enum ctl_exit go_back(struct handover *h, enum ctl_exit exit_status)
+{
+        const char *config = h->c->options.config;
+
+        if (!handover_load(h) || !h->has_paused || !attendant_command(h) ||
+            (streq(attendant_command(h), "from-patroni") && !agreement_abandon(h)))
+                return exit_status;
+        if (host_run_self(h->host, ARGV("failoverctl", "--config", config, "to-patroni",
+                                        "--force")) == CTL_YES)
+                fputs("failoverctl: Patroni manages this node again; run \"failoverctl to-patroni\" on the witness, and on any node that was away\n",
+                      stderr);
+        else if (!h->is_retreat)
+                fputs("failoverctl: the way back has failed; repeat \"failoverctl to-patroni\", or stay with failoverd by \"failoverctl from-patroni\"\n",
+                      stderr);
+        return CTL_NO;
+}
+
 enum ctl_exit ctl_from_patroni(struct ctl *c)
 {
         _cleanup_(host_done) struct host host = { .c = c, .error = "" };
         struct handover h;
         struct procedure p = from_patroni;
         const struct ctl_options *o = &c->options;
+        enum ctl_exit exit_status;
 
         handover_init(&h, &host);
         if (!o->dry_run && geteuid() != 0)
@@ -519,6 +724,10 @@ enum ctl_exit ctl_from_patroni(struct ctl *c)
                         p.n_steps = 0;
                 else if (o->join)
                         CTL_TRY(take_line_again(&h));
+                if (h.failure[0])
+                        skip_to_cleaning(&p);
+        } else if (attendant_is_caller()) {
+                return CTL_YES;
         } else {
                 handover_init(&h, &host);
                 CTL_TRY(prepare(&h));
@@ -528,5 +737,7 @@ enum ctl_exit ctl_from_patroni(struct ctl *c)
         c->options.arguments[0] = h.terms.service;
         c->options.n_arguments = 1;
         CTL_TRY(setup_config_try(c, configuration_main(&h, false)));
-        return procedure_run(c, &p, &h);
+        CTL_TRY(attendant_start(&h));
+        exit_status = procedure_run(c, &p, &h);
+        return exit_status == CTL_YES || o->dry_run ? exit_status : go_back(&h, exit_status);
 }

@@ -12,11 +12,17 @@
 #include "netlink/diversion.h"
 #include "system/files.h"
 
-enum { TIMEOUT_MSEC = 10000, BODY_MAX = 1024 * 1024, PORT_USUAL = 8008 };
+enum {
+        TIMEOUT_MSEC = 10000,
+        CONNECT_MSEC = 4000,
+        BODY_MAX = 1024 * 1024,
+        PORT_USUAL = 8008,
+        EDITS_MAX = 3
+};
 
 struct transfer {
         struct buffer body;
-        char stage[NAME_SIZE];
+        char stage[NAME_SIZE], epoch[NAME_SIZE];
 };
 
 static size_t on_body(char *bytes, size_t size, size_t n, void *userdata)
@@ -29,15 +35,20 @@ static size_t on_body(char *bytes, size_t size, size_t n, void *userdata)
         return size * n;
 }
 
+static void take_header(const char *line, size_t n, const char *opening, char ret[static NAME_SIZE])
+{
+        const size_t n_opening = strlen(opening), n_end = strlen("\r\n");
+
+        if (n >= n_opening + n_end && strncasecmp(line, opening, n_opening) == 0)
+                words_print(ret, NAME_SIZE, "%.*s", (int)(n - n_opening - n_end), line + n_opening);
+}
+
 static size_t on_header(char *bytes, size_t size, size_t n, void *userdata)
 {
-        static const char name[] = STAND_IN_HEADER ": ";
-        const size_t n_name = sizeof(name) - 1;
         struct transfer *t = userdata;
 
-        if (size * n >= n_name + 2 && strncasecmp(bytes, name, n_name) == 0)
-                words_print(t->stage, sizeof(t->stage), "%.*s", (int)(size * n - n_name - 2),
-                            bytes + n_name);
+        take_header(bytes, size * n, STAND_IN_HEADER ": ", t->stage);
+        take_header(bytes, size * n, "X-Failoverd-Epoch: ", t->epoch);
         return size * n;
 }
 
@@ -61,6 +72,12 @@ static const char *file_of(struct handover *h, const char *section, const char *
         return path[0] == '/' ? path : host_print(h->host, "%s/%s", h->process.cwd, path);
 }
 
+bool rest_verifies_clients(const struct handover *h)
+{
+        return has_text(h->local, "restapi.certfile") &&
+               is_at(h->local, "restapi.verify_client", "required");
+}
+
 /* The certificate is not verified: it seldom names the address, and nothing secret is sent. */
 static void use_tls(struct handover *h, CURL *curl)
 {
@@ -68,7 +85,7 @@ static void use_tls(struct handover *h, CURL *curl)
 
         (void)curl_easy_setopt(curl, CURLOPT_SSL_VERIFYPEER, 0L);
         (void)curl_easy_setopt(curl, CURLOPT_SSL_VERIFYHOST, 0L);
-        if (!is_at(h->local, "restapi.verify_client", "required"))
+        if (!rest_verifies_clients(h))
                 return;
         (void)curl_easy_setopt(curl, CURLOPT_SSLCERT, file_of(h, section, "certfile"));
         (void)curl_easy_setopt(curl, CURLOPT_SSLKEY, file_of(h, section, "keyfile"));
@@ -87,6 +104,7 @@ static json_t *ask(struct handover *h, const char *url, bool is_here)
         (void)curl_easy_setopt(curl, CURLOPT_URL, url);
         (void)curl_easy_setopt(curl, CURLOPT_NOPROXY, "*");
         (void)curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, (long)TIMEOUT_MSEC);
+        (void)curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, (long)(is_here ? 0 : CONNECT_MSEC));
         (void)curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_body);
         (void)curl_easy_setopt(curl, CURLOPT_WRITEDATA, &t);
         (void)curl_easy_setopt(curl, CURLOPT_HEADERFUNCTION, on_header);
@@ -105,6 +123,8 @@ static json_t *ask(struct handover *h, const char *url, bool is_here)
                            json_string((const char *)t.body.bytes), "type", json_string(type),
                            "json", json_loads((const char *)t.body.bytes, 0, NULL), "stage",
                            json_string(t.stage));
+        if (t.epoch[0])
+                json_object_set_new(answer, "epoch", json_integer(strtoll(t.epoch, NULL, 10)));
         curl_easy_cleanup(curl);
         buffer_done(&t.body);
         return answer;
@@ -158,34 +178,35 @@ struct rest_state rest_ask_state(struct handover *h, const char *path)
 
         return (struct rest_state){ .status = integer_at(answer, "status"),
                                     .is_json = has_value(answer, "json"),
-                                    .is_patronis = has_value(answer, "json.patroni.version"),
+                                    .is_patronis = has_value(answer, "json.patroni.version") &&
+                                                   !has_value(answer, "epoch"),
                                     .is_paused = bool_at(answer, "json.pause"),
                                     .is_sync_standby = bool_at(answer, "json.sync_standby"),
-                                    .epoch = integer_at(answer, "json.epoch") };
+                                    .epoch = integer_at(answer, "epoch") };
 }
 
-const char *rest_ask_stage(struct handover *h, const char *name)
+json_t *rest_ask_member(struct handover *h, const char *name)
 {
         const struct patroni_member *m = handover_member(h, name);
         const char *url = m ? m->api_url : "";
-        json_auto_t *answer = strncmp(url, "http", strlen("http")) == 0 ? ask(h, url, false) : NULL;
+
+        return strncmp(url, "http", strlen("http")) == 0 ? ask(h, url, false) : NULL;
+}
+
+const char *rest_ask_stage(struct run *r, const char *name)
+{
+        struct handover *h = r->userdata;
+        json_auto_t *answer = rest_ask_member(h, name);
 
         return host_print(h->host, "%s", text_at(answer, "stage"));
 }
 
-const char *rest_patronictl(struct handover *h, const char *const *words, const char *input)
+static const char *add_exports(struct handover *h, const char *script, const json_t *variables)
 {
-        const char *program = h->process.program, *slash = strrchr(program, '/');
-        const char *beside = host_print(h->host, "%.*spatronictl",
-                                        slash ? (int)(slash + 1 - program) : 0, program);
-        const char *file = h->process.file;
-        const char *argv[CTL_ARGUMENTS_MAX] = { "-C", h->process.cwd, "sh", "-s" };
-        const char *script = "";
         const json_t *variable;
-        size_t i, n = 4;
+        size_t i;
 
-        /* The variables may hold passwords, so they come on the input, and not on the command line. */
-        json_array_foreach(h->process.variables, i, variable) {
+        json_array_foreach(variables, i, variable) {
                 script = host_print(h->host, "%sexport '", script);
                 for (const char *s = text_at(variable, ""); *s;
                      s += strcspn(s, "'"), s += *s != '\0')
@@ -193,25 +214,55 @@ const char *rest_patronictl(struct handover *h, const char *const *words, const 
                                             strchr(s, '\'') ? "'\\''" : "");
                 script = host_print(h->host, "%s'\n", script);
         }
-        argv[n++] = file_exists(beside) ? beside : "patronictl";
-        if (file[0]) {
+        return script;
+}
+
+/* The variables may hold passwords, so they come on the input, and not on the command line. */
+const char *rest_run_as_patroni(struct handover *h, const json_t *more, const char *const *words,
+                                const char *input)
+{
+        const char *argv[CTL_ARGUMENTS_MAX] = { "-C", h->process.cwd, "sh", "-s" };
+        const char *exports = add_exports(h, add_exports(h, "", h->process.variables), more);
+
+        for (size_t n = 4; *words; words++)
+                argv[n++] = *words;
+        return host_run(h->host, h->process.user, argv,
+                        host_print(h->host, "%sexec \"$@\" <<'END'\n%s\nEND\n", exports, input));
+}
+
+const char *rest_patronictl(struct handover *h, const char *const *words, const char *input)
+{
+        const char *program = h->process.program, *slash = strrchr(program, '/');
+        const char *beside = host_print(h->host, "%.*spatronictl",
+                                        slash ? (int)(slash + 1 - program) : 0, program);
+        const char *argv[CTL_ARGUMENTS_MAX] = { file_exists(beside) ? beside : "patronictl" };
+        size_t n = 1;
+
+        if (h->process.file[0]) {
                 argv[n++] = "-c";
-                argv[n++] = file;
+                argv[n++] = h->process.file;
         }
         for (; *words; words++)
                 argv[n++] = *words;
         argv[n] = handover_text(h, value_at(h->local, "scope"));
-        script = host_print(h->host, "%sexec \"$@\" <<'END'\n%s\nEND\n", script,
-                            input ? input : "");
-        return host_run(h->host, h->process.user, argv, script);
+        return rest_run_as_patroni(h, NULL, argv, input ? input : "");
 }
 
-enum ctl_exit rest_edit_config(struct handover *h, json_t *patch)
+/* It fails if another node has written in the meantime. */
+bool rest_try_edit(struct handover *h, json_t *patch)
 {
         static const char *const words[] = { "edit-config", "--force", "--quiet",
                                              "--apply",     "-",       NULL };
         _cleanup_(freep) char *text = json_dumps(patch, 0);
 
         json_decref(patch);
-        return host_check(h->host, rest_patronictl(h, words, text));
+        for (unsigned i = 0; i < EDITS_MAX; i++)
+                if (rest_patronictl(h, words, text))
+                        return true;
+        return false;
+}
+
+enum ctl_exit rest_edit_config(struct handover *h, json_t *patch)
+{
+        return host_check(h->host, rest_try_edit(h, patch));
 }

@@ -66,6 +66,7 @@ static void find_by_settings(struct handover *h, struct database *db)
 
         db->user = "postgres";
         db->data_dir = data_dir;
+        db->config_file = "";
         db->bin_dir = absolute(h, "postgresql.bin_dir");
         db->listen = host_print(h->host, "%.*s", n_listen - 2 * has_brackets,
                                 listen + has_brackets);
@@ -103,21 +104,24 @@ static bool find_running(struct handover *h, struct database *db)
 /* clang-format off */
 static const struct field answer_fields[] = {
         FIELD_AS(struct server, db.version, "version"), FIELD_AS(struct server, db.listen, "listen"),
+        FIELD_AS(struct server, db.system_id, "system_id"),
         FIELD(struct server, file), FIELD(struct server, pending), FIELD(struct server, has_citus), { 0 },
 };
 /* clang-format on */
 
-void server_survey(struct handover *h)
+bool server_survey(struct handover *h)
 {
         struct database *db = &h->server.db;
         const char *answer;
 
         find_by_settings(h, db);
         if (!h->state)
-                return;
+                return false;
         if (!find_running(h, db)) {
-                REFUSE(h, "PostgreSQL", "no server runs in %s", db->data_dir);
-                return;
+                REFUSE(h, "postgresql.data_dir",
+                       "no server runs in %s; if the database has moved, as in a major upgrade, correct this in %s",
+                       db->data_dir, h->process.file);
+                return false;
         }
         answer = server_ask(
                 h,
@@ -125,6 +129,7 @@ void server_survey(struct handover *h)
                 " 'listen', current_setting('listen_addresses'), 'file', current_setting('config_file'),"
                 " 'pending', (SELECT string_agg(name, ', ') FROM pg_settings WHERE pending_restart"
                 " AND name !~ '^recovery_target'),"
+                " 'system_id', (SELECT system_identifier::text FROM pg_control_system()),"
                 " 'has_citus', current_setting('shared_preload_libraries') ~ '\\mcitus\\M')");
         if (answer)
                 fields_read(h->host, answer_fields, host_keep(h->host, json_loads(answer, 0, NULL)),
@@ -133,6 +138,25 @@ void server_survey(struct handover *h)
                 REFUSE(h, "PostgreSQL",
                        "failoverd must log in as the superuser %s through the socket, without a password; put \"local all %s peer\" first in pg_hba. psql says: %s",
                        db->user, db->user, h->host->error);
+        return answer != NULL;
+}
+
+bool server_is_ready(struct handover *h, const char *host)
+{
+        const struct database *db = &h->server.db;
+
+        return HOST_RUN(h->host, db->user, host_print(h->host, "%s/pg_isready", db->bin_dir),
+                        "--timeout=5", "--dbname=postgres", "--host", host, "--port",
+                        host_print(h->host, "%d", (int)db->port)) != NULL;
+}
+
+enum server_role server_ask_role(struct handover *h)
+{
+        const char *recovers = server_ask(h, "SELECT pg_is_in_recovery()");
+
+        if (recovers)
+                return streq(recovers, "t") ? SERVER_STANDBY : SERVER_PRIMARY;
+        return server_is_ready(h, h->server.db.socket) ? SERVER_BUSY : SERVER_DOWN;
 }
 
 /* --- Slots */
@@ -146,6 +170,30 @@ const char *server_member_slots(struct handover *h)
                 list = host_print(h->host, "%s%stranslate(lower('%s'), '-.', '__')", list,
                                   list[0] ? ", " : "", m->name);
         return host_print(h->host, "ARRAY[%s]", list);
+}
+
+static void judge_limit(struct handover *h, const char *setting, const char *used)
+{
+        const char *needed = server_ask(
+                h,
+                "SELECT n FROM (SELECT count(*) + %zu AS n FROM %s) s WHERE n > current_setting('%s')::int",
+                handover_count_members(h) - 1, used, setting);
+
+        if (!needed)
+                REFUSE(h, "PostgreSQL", "%s", h->host->error);
+        else if (needed[0])
+                REFUSE(h, setting,
+                       "while the standbys change over, each needs a second one; raise it to %s and restart, or free some",
+                       needed);
+}
+
+void server_judge_room(struct handover *h, const char *theirs)
+{
+        judge_limit(h, "max_replication_slots",
+                    host_print(h->host,
+                               "pg_replication_slots WHERE slot_name::text <> ALL (%s::text[])",
+                               theirs));
+        judge_limit(h, "max_wal_senders", "pg_stat_replication");
 }
 
 /* --- Commits that keep waiting */
@@ -163,6 +211,8 @@ static const char *pinned_value(struct handover *h)
                 if (!document_is_on(json_object_get(m->tags, "nosync")))
                         names = host_print(h->host, "%s%s'%s'", names, names[0] ? ", " : "",
                                            m->name);
+        if (!names[0])
+                return "";
         value = server_ask(
                 h,
                 "SELECT '%s ' || least(%u, count(*)) || ' (' || string_agg('\"' || application_name || '\"', ', '"
@@ -181,21 +231,27 @@ static const char *pin_path(struct handover *h)
                           h->terms.service);
 }
 
-enum ctl_exit server_pin_for_failoverd(struct handover *h)
+enum ctl_exit server_pin_for_failoverd(struct handover *h, bool is_exact)
 {
         const char *value;
 
         if (file_exists(pin_path(h)))
                 return CTL_YES;
-        value = pinned_value(h);
-        CTL_TRY(host_check(h->host, value));
+        value = is_exact ? server_ask(h, "SHOW synchronous_standby_names") : pinned_value(h);
+        if (!value || !value[0])
+                return host_check(h->host, value);
         return server_write_file(h, &(struct source){ pin_path(h), value });
 }
 
 enum ctl_exit server_pin_for_patroni(struct handover *h)
 {
-        const char *value = server_read_file(h, pin_path(h));
+        const char *value;
 
+        if (!file_exists(pin_path(h)))
+                return CTL_YES;
+        h->is_pinned = true;
+        CTL_TRY(handover_save(h));
+        value = server_read_file(h, pin_path(h));
         return host_check(
                 h->host,
                 value && server_ask(h,
@@ -206,7 +262,9 @@ enum ctl_exit server_pin_for_patroni(struct handover *h)
 
 enum ctl_exit server_unpin_for_failoverd(struct handover *h)
 {
-        return host_check(h->host, HOST_RUN(h->host, h->server.db.user, "rm", "-f", pin_path(h)));
+        CTL_TRY(host_check(h->host, HOST_RUN(h->host, h->server.db.user, "rm", "-f", pin_path(h))));
+        h->is_pinned = false; /* the agent has cleaned postgresql.auto.conf */
+        return handover_save(h);
 }
 
 /* --- Settings */
@@ -244,14 +302,21 @@ enum ctl_exit server_clean_settings(struct handover *h)
 {
         const char *path = h->server.file, *text = server_read_file(h, path);
         _cleanup_(buffer_done) struct buffer b = { 0 };
+        bool is_among_settings = false;
 
         if (!text)
                 return host_check(h->host, false);
-        put_restore_command(h, text, &b);
-        for (const char *next = text; *next; next += strcspn(next, "\n") + 1)
-                if (!is_patronis_own(h,
-                                     host_print(h->host, "%.*s", (int)strcspn(next, "\n"), next)))
-                        buffer_put(&b, next, strcspn(next, "\n") + 1);
+        for (const char *next = text; *next; next += strcspn(next, "\n") + 1) {
+                const char *line = host_print(h->host, "%.*s", (int)strcspn(next, "\n"), next);
+
+                /* Patroni's settings begin after the include of the base file, which they override. */
+                if (!is_among_settings && fnmatch("?(#*|include *)", line, FNM_EXTMATCH) != 0) {
+                        is_among_settings = true;
+                        put_restore_command(h, text, &b);
+                }
+                if (!is_patronis_own(h, line))
+                        buffer_put(&b, next, strlen(line) + 1);
+        }
         buffer_put_u8(&b, '\0');
         CTL_TRY(server_write_file(h, &(struct source){ path, (const char *)b.bytes }));
         return SERVER_DO(h, "SELECT pg_reload_conf()");

@@ -1,7 +1,8 @@
 /*
  * The stand-in. Patroni and failoverd cannot both listen at one port, and in the middle of a handover neither has the
  * right answers. So the kernel diverts the port to a process that repeats the last ones, which stay true because both
- * managers are paused or idle. It outlives the command, and ends by itself if roles can have changed after all.
+ * managers are paused or idle. It outlives the command, and ends by itself if roles can have changed after all,
+ * or if the database has gone.
  *
  * It holds the lock of a file that has this node's stage, and ends when that file is removed.
  */
@@ -27,15 +28,14 @@
 
 #define STAGE_FILE "/run/failoverd-stand-in"
 #define LOOK_INTERVAL (500 * USEC_PER_MSEC)
-#define DETAILS_PATIENCE (30 * USEC_PER_SEC) /* for the answers about synchronous standbys */
+#define ALIKE_TIMEOUT (30 * USEC_PER_SEC) /* for the port to answer alike */
 
 enum {
         REQUEST_MAX = 8192,
         REQUEST_SECONDS = 10,
         CLIENTS_MAX = 64, /* at a time; more wait in the kernel */
         LOOKS_UNPAUSED_MAX = 20, /* a Patroni that starts does not know of the pause yet */
-        PATHS_VITAL = 4, /* the first ones */
-        PATHS_OF_ROLE = 7,
+        PATHS_OF_ROLE = 7, /* the first ones */
 };
 
 /* clang-format off */
@@ -50,7 +50,10 @@ static const char *const paths[] = {
 struct stand_in {
         struct handover *h;
         int listener, stage;
+        uint16_t port; /* Patroni's */
+        enum server_role role; /* of which the answers tell */
         SSL_CTX *tls; /* or NULL */
+        bool requires_tls;
 };
 
 /* --- One client */
@@ -93,6 +96,15 @@ static const char *answer_to(const struct stand_in *s, char *request)
                 strlen(body), stage, body);
 }
 
+/* The listener has a port of its own, at all addresses, and Patroni did not answer there. */
+static bool was_diverted(const struct stand_in *s, int fd)
+{
+        struct sockaddr_in at = { 0 };
+        socklen_t n = sizeof(at);
+
+        return getsockname(fd, (struct sockaddr *)&at, &n) == 0 && ntohs(at.sin_port) == s->port;
+}
+
 /* A client that fails has only itself to blame, and nobody to tell. */
 static void serve_client(const struct stand_in *s, int fd)
 {
@@ -107,6 +119,8 @@ static void serve_client(const struct stand_in *s, int fd)
                 if (!ssl || SSL_set_fd(ssl, fd) != 1 || SSL_accept(ssl) != 1)
                         return;
         }
+        if (!was_diverted(s, fd) || (s->requires_tls && !ssl))
+                return;
         for (size_t n = 0; !strstr(request, "\r\n\r\n") && !strstr(request, "\n\n");) {
                 size_t room = sizeof(request) - 1 - n;
                 ssize_t got = ssl ? SSL_read(ssl, request + n, (int)room)
@@ -165,10 +179,12 @@ static void await_end(const struct stand_in *s)
 
         while (fstat(s->stage, &st) == 0 && st.st_nlink > 0 && waitpid(-1, NULL, WNOHANG) == 0) {
                 const struct rest_state state = rest_ask_state(s->h, "/primary");
+                enum server_role role = server_ask_role(s->h);
 
                 first_epoch = first_epoch ? first_epoch : state.epoch;
                 n_unpaused = state.is_patronis && !state.is_paused ? n_unpaused + 1 : 0;
-                if (state.epoch > first_epoch || n_unpaused > LOOKS_UNPAUSED_MAX) {
+                if (state.epoch > first_epoch || n_unpaused > LOOKS_UNPAUSED_MAX ||
+                    (role != s->role && role != SERVER_BUSY)) {
                         (void)end_diversion(); /* it has no effect once we have ended */
                         break;
                 }
@@ -177,35 +193,12 @@ static void await_end(const struct stand_in *s)
         ctl_pause(USEC_PER_SEC); /* for clients that are in the middle of connecting */
 }
 
-/* It must not keep the command's terminal or its lock. */
-static void detach(const struct stand_in *s)
-{
-        int null = open("/dev/null", O_RDWR);
-
-        for (int fd = 0; fd < FD_SETSIZE; fd++) {
-                if (fd <= STDERR_FILENO)
-                        (void)dup2(null, fd);
-                else if (fd != s->listener && fd != s->stage)
-                        (void)close(fd); /* most are not open */
-        }
-        (void)setsid(); /* a child leads no group, so it cannot fail */
-        (void)signal(SIGINT, SIG_DFL);
-        (void)signal(SIGTERM, SIG_DFL);
-        (void)signal(SIGHUP, SIG_IGN);
-        (void)prctl(PR_SET_NAME, "stand-in");
-}
-
 static int spawn(const struct stand_in *s)
 {
-        pid_t child = fork();
-        int status;
+        int r = background_fork("stand-in", (const int[]){ s->listener, s->stage }, 2);
 
-        if (child != 0)
-                return child < 0 || waitpid(child, &status, 0) < 0 ? -errno : status ? -EAGAIN : 0;
-        detach(s);
-        child = fork();
-        if (child != 0)
-                _exit(child < 0);
+        if (r != 0)
+                return r < 0 ? r : 0;
         if (fork() == 0)
                 accept_clients(s);
         await_end(s);
@@ -263,27 +256,44 @@ static int listen_anywhere(int fd, uint16_t *ret_port)
         return 0;
 }
 
-static int start(struct handover *h, int stage)
+/* It is as closed as the port that it stands in for. */
+static int prepare_tls(struct handover *h, struct stand_in *s)
+{
+        const struct conf_patroni_api *ours = &h->c->conf->patroni_api;
+        bool is_patronis = !ours->listen[0];
+        const char *ca = !is_patronis               ? ours->ca_file
+                         : rest_verifies_clients(h) ? handover_path(h, "patroni/api-ca.crt")
+                                                    : "";
+
+        s->requires_tls = is_patronis || ours->require_tls || ca[0];
+        s->tls = SSL_CTX_new(TLS_server_method());
+        if (!s->tls ||
+            SSL_CTX_use_certificate_chain_file(s->tls, handover_path(h, "patroni/api.crt")) != 1 ||
+            SSL_CTX_use_PrivateKey_file(s->tls, handover_path(h, "patroni/api.key"),
+                                        SSL_FILETYPE_PEM) != 1)
+                return -EKEYREJECTED;
+        if (!ca[0])
+                return 0;
+        SSL_CTX_set_verify(s->tls, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
+        return SSL_CTX_load_verify_locations(s->tls, ca, NULL) == 1 ? 0 : -EKEYREJECTED;
+}
+
+static int start(struct handover *h, int stage, enum server_role role)
 {
         _cleanup_(netlink_filter_freep) struct netlink_filter *f = NULL;
         _cleanup_(closep) int listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-        const char *cert = handover_path(h, "patroni/api.crt");
+        struct stand_in s = { .h = h, .listener = listener, .stage = stage, .role = role };
         struct netlink_diversion d;
-        SSL_CTX *tls = NULL;
         int r = 0;
 
         TRY(plan_diversion(h, &d));
         TRY(listen_anywhere(listener, &d.port_substitute));
-        if (has_text(h->local, "restapi.certfile")) {
-                tls = SSL_CTX_new(TLS_server_method());
-                if (!tls || SSL_CTX_use_certificate_chain_file(tls, cert) != 1 ||
-                    SSL_CTX_use_PrivateKey_file(tls, handover_path(h, "patroni/api.key"),
-                                                SSL_FILETYPE_PEM) != 1)
-                        r = -EKEYREJECTED;
-        }
+        s.port = d.port;
+        if (has_text(h->local, "restapi.certfile"))
+                r = prepare_tls(h, &s);
         if (r == 0)
-                r = spawn(&(struct stand_in){ h, listener, stage, tls });
-        SSL_CTX_free(tls);
+                r = spawn(&s);
+        SSL_CTX_free(s.tls);
         TRY(r);
         TRY(netlink_filter_new(&f));
         return netlink_diversion_begin(f, &d);
@@ -316,10 +326,14 @@ bool stand_in_announce(struct handover *h, const char *stage)
 
         if (r == 0 && !is_new && pread(fd, text, 1, 0) <= 0)
                 return unlink(STAGE_FILE) == 0 && stand_in_announce(h, stage);
-        if (is_new && (ftruncate(fd, 0) < 0 || !note_answers(h)))
-                return false;
-        if (is_new)
-                r = start(h, fd);
+        if (is_new) {
+                enum server_role role = server_ask_role(h);
+
+                if (ftruncate(fd, 0) < 0 || role == SERVER_DOWN || role == SERVER_BUSY ||
+                    !note_answers(h))
+                        return false;
+                r = start(h, fd, role);
+        }
         memset(text, 0, sizeof(text));
         words_print(text, sizeof(text), "%s", stage);
         if (r == 0 && pwrite(fd, text, sizeof(text), 0) < 0)
@@ -339,23 +353,30 @@ static bool is_running(void)
         return fd >= 0 && flock(fd, LOCK_SH | LOCK_NB) < 0;
 }
 
+/* A check that the port itself answers differently, or NULL. */
+static const char *find_difference(struct handover *h)
+{
+        for (size_t i = 0; is_running() && i < PATHS_OF_ROLE; i++)
+                if (rest_ask_state(h, paths[i]).status !=
+                    integer_at(json_object_get(h->answers, paths[i]), "status"))
+                        return paths[i];
+        return NULL;
+}
+
+bool stand_in_is_outdated(struct handover *h)
+{
+        return find_difference(h) != NULL;
+}
+
+/* The new manager may choose another synchronous standby, or know better. */
 enum step_state stand_in_look_for_end(struct run *r)
 {
-        struct handover *h = r->userdata;
-        /* The new manager may choose another synchronous standby. */
-        bool is_patient = r->waits_since == 0 || ctl_now() - r->waits_since < DETAILS_PATIENCE;
+        const char *path;
 
         if (!file_exists(STAGE_FILE))
                 return STEP_DONE;
-        for (size_t i = 0; is_running() && i < (is_patient ? PATHS_OF_ROLE : PATHS_VITAL); i++) {
-                int64_t before = integer_at(json_object_get(h->answers, paths[i]), "status");
-
-                if (rest_ask_state(h, paths[i]).status != before) {
-                        ctl_pause(LOOK_INTERVAL);
-                        return run_wait(r, "%s does not answer with %d yet", paths[i], (int)before);
-                }
-        }
-        return STEP_READY;
+        path = run_waited(r) < ALIKE_TIMEOUT ? find_difference(r->userdata) : NULL;
+        return path ? run_wait(r, "%s does not answer as before yet", path) : STEP_READY;
 }
 
 enum ctl_exit stand_in_end(struct run *r)

@@ -2,11 +2,14 @@
 #include <fnmatch.h>
 #include <limits.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "daemon/failoverctl/patroni/internal.h"
+#include "election/base/words.h"
 #include "system/files.h"
 #include "system/io.h"
+#include "system/watchdog.h"
 
 enum {
         VERSION_MIN = 13,
@@ -31,7 +34,7 @@ static const char *file_of(struct handover *h, const struct host_process *proces
         return "";
 }
 
-static bool is_same_file(const char *a, const char *b)
+bool survey_is_same_file(const char *a, const char *b)
 {
         _cleanup_(freep) char *one = realpath(a, NULL), *other = realpath(b, NULL);
 
@@ -46,7 +49,7 @@ static enum ctl_exit find_process(struct handover *h, const char *file)
         char cwd[PATH_MAX];
 
         for (; process; process = process->next) {
-                if (file && !is_same_file(file, file_of(h, process)))
+                if (file && !survey_is_same_file(file, file_of(h, process)))
                         continue;
                 if (h->process.pid != 0)
                         return ctl_fail(
@@ -67,7 +70,7 @@ static enum ctl_exit find_process(struct handover *h, const char *file)
         return CTL_YES;
 }
 
-static enum ctl_exit read_settings(struct handover *h)
+enum ctl_exit survey_settings(struct handover *h)
 {
         static const char *const needed[] = { "scope", "name", "postgresql.data_dir",
                                               "restapi.listen" };
@@ -209,6 +212,26 @@ static void judge_unit(struct handover *h)
         }
 }
 
+static void judge_watchdog(struct handover *h)
+{
+        const char *name = configuration_watchdog(h);
+        char why[WATCHDOG_WHY_SIZE] = "";
+        struct watchdog_device device;
+        struct stat file;
+
+        if (name && watchdog_find(name, &device, why) && stat(device.path, &file) == 0 &&
+            file.st_uid != 0)
+                words_print(why, sizeof(why),
+                            "%s must belong to root; Patroni can have it by its group",
+                            device.path);
+        if (why[0])
+                note_add(h,
+                         (struct note){ configuration_requires_watchdog(h) ? NOTE_REFUSED
+                                                                           : NOTE_RISK,
+                                        "watchdog", NULL },
+                         "failoverd could not use it: %s", why);
+}
+
 static void judge_machine(struct handover *h)
 {
         const struct host_process *feeder = host_find_processes(h->host, "@(confd|consul-template)",
@@ -218,6 +241,7 @@ static void judge_machine(struct handover *h)
         int r = stand_in_check(h);
 
         judge_unit(h);
+        judge_watchdog(h);
         if (r < 0)
                 REFUSE(h, "restapi.listen",
                        "its checks can be kept up only with IPv4, and with nftables' tproxy: %s",
@@ -233,7 +257,7 @@ static void judge_machine(struct handover *h)
                 RISK(h, feeder->program,
                      "it may build a load balancer's list of servers from Patroni's keys, which will expire; stop and disable it, and keep the list as it is");
         for (const struct moved_address *vip = h->mover.vips; vip; vip = vip->next)
-                if (movers_is_here(vip) != leads)
+                if (vip_managers_is_here(vip) != leads)
                         REFUSE(h, vip->address,
                                leads ? "it is not on the leader" : "it is on a standby");
         if (file_exists(h->c->options.config))
@@ -247,12 +271,13 @@ enum ctl_exit survey_node(struct handover *h)
         bool is_running;
 
         CTL_TRY(find_process(h, o->n_arguments > 0 ? o->arguments[0] : NULL));
-        CTL_TRY(read_settings(h));
+        CTL_TRY(survey_settings(h));
         is_running = listens_here(h) && ask_cluster(h);
         if (!is_running)
                 guess_cluster(h);
-        server_survey(h);
-        movers_survey(h, o->arguments + 1, o->n_arguments > 1 ? o->n_arguments - 1 : 0);
+        if (server_survey(h) && handover_count_members(h) > 0)
+                server_judge_room(h, "ARRAY[]");
+        vip_managers_survey(h, o->arguments + 1, o->n_arguments > 1 ? o->n_arguments - 1 : 0);
         if (is_running) {
                 judge_cluster(h);
                 judge_machine(h);

@@ -102,6 +102,8 @@ static void put_replication(struct handover *h)
 
         /* Patroni, too, waits for no more standbys than it has. */
         count = count > n_standbys ? n_standbys : count;
+        /* Its strict mode promises one standby, and ours would block commits for lack of a second. */
+        count = is_strict ? 1 : count;
         h->terms.replication = !is_sync ? "async" : is_strict ? "strict" : "sync";
         h->terms.any = is_quorum;
         h->terms.count = count < 1 ? 1 : count;
@@ -116,8 +118,9 @@ enum ctl_exit terms_make(struct handover *h)
         h->terms.port = h->server.db.port;
         h->terms.data_dir = h->server.db.data_dir;
         for (const struct moved_address *vip = h->mover.vips; vip; vip = vip->next)
-                movers_append(h, &h->terms.vips,
-                              (struct moved_address){ NULL, vip->address, "", "", prefix_of(vip) });
+                vip_managers_append(
+                        h, &h->terms.vips,
+                        (struct moved_address){ NULL, vip->address, "", "", prefix_of(vip) });
         for (const struct patroni_member *m = h->members; m; m = m->next)
                 add_member(h, &(struct config_member){ .name = m->name, .address = m->host });
         put_replication(h);
@@ -184,12 +187,12 @@ void terms_compare(struct handover *h)
                 if (!config_find_member(h->terms.members, m->name))
                         REFUSE(h, m->name, "it was no member when the leader began");
         for (const struct moved_address *vip = h->mover.vips; vip; vip = vip->next)
-                if (!movers_find(h->terms.vips, vip->address))
+                if (!vip_managers_find(h->terms.vips, vip->address))
                         REFUSE(h, h->mover.kind,
                                "it moves %s here, but not on the leader; configure it alike on all nodes",
                                vip->address);
         for (const struct moved_address *vip = h->terms.vips; vip; vip = vip->next)
-                if (!movers_find(h->mover.vips, vip->address))
+                if (!vip_managers_find(h->mover.vips, vip->address))
                         RISK(h, vip->address,
                              "it is taken over on the leader, but no program here is known to move it; stop any that does");
 }

@@ -2,7 +2,6 @@
 #include <fnmatch.h>
 
 #include "daemon/failoverctl/patroni/internal.h"
-#include "system/files.h"
 
 struct rule {
         const char *
@@ -57,22 +56,40 @@ static bool is_kept_store(struct handover *h, const json_t *value)
         return h->terms.etcd_prefix[0];
 }
 
-static bool is_required(struct handover *h, const json_t *value)
+static bool is_true(struct handover *h, const json_t *value)
 {
         (void)h;
-        return is_at(value, "", "required");
+        return document_is_on(value);
 }
 
-static bool moves_address(struct handover *h, const json_t *value)
+static bool is_strict_with_several(struct handover *h, const json_t *value)
 {
-        const char *command = handover_text(h, value);
-        _cleanup_(freep) char *script = NULL;
+        return streq(h->terms.replication, "strict") && document_number(value, 1) > 1;
+}
 
-        if (file_read(host_print(h->host, "%.*s", (int)strcspn(command, " "), command), &script) <
-            0)
-                return fnmatch("*@(vip|patroni_aws)*", command, FNM_EXTMATCH) == 0;
-        return fnmatch("*@(ip a?(ddr|ddress) @(add|del)|ifconfig|arping|associate-address)*",
-                       script, FNM_EXTMATCH) == 0;
+static bool lacks_ca(struct handover *h, const json_t *value)
+{
+        (void)value;
+        return rest_verifies_clients(h) && !has_text(h->local, "restapi.cafile");
+}
+
+static bool verifies_clients(struct handover *h, const json_t *value)
+{
+        (void)value;
+        return rest_verifies_clients(h);
+}
+
+static bool is_default(struct handover *h, const json_t *value)
+{
+        (void)h;
+        return is_at(value, "", "default");
+}
+
+/* The section of a method of create_replica_methods, which has any name. */
+static bool is_clone_method(struct handover *h, const json_t *value)
+{
+        (void)h;
+        return has_value(value, "command");
 }
 
 #define SAME 0, NULL
@@ -91,12 +108,20 @@ static const struct rule rules[] = {
         { "tags.replicatefrom",      NOTE_RISK, "failoverd has no cascading replication: this node will stream from the master", is_set },
         { "tags.nostream",           NOTE_RISK, "this node will stream from the master", is_set },
         { "slots.*",                 NOTE_RISK, "this logical slot keeps its reader, but will not follow a failover, unless it is a failover slot of PostgreSQL 17 or later", translation_is_logical_slot },
-        { PG "callbacks.*",          NOTE_RISK, "it seems to move an address, and will no longer run; add a vip block or a handler afterwards", moves_address },
+        { PG "callbacks.*",          NOTE_RISK, "it will no longer run; if it moves an address, add a vip block afterwards, and otherwise see the draft of a handler in the configuration", is_set },
+        { PG "before_stop",          NOTE_RISK, "it will no longer run; add a before_demote hook afterwards", is_set },
         { PG "pre_promote",          NOTE_RISK, "it will no longer run; add a before_promote hook or a fence block afterwards", is_set },
+        { "synchronous_node_count",  NOTE_RISK, "with synchronous_mode_strict, Patroni makes do with one standby if the others are gone, but replication = strict never waits for fewer than sync_standbys; so that becomes 1, and commits wait for one standby only", is_strict_with_several },
+        { "pause",                   NOTE_RISK, "automatic failover is off now, and would be on afterwards; resume Patroni first", is_true },
+        { "restapi.verify_client",   NOTE_REFUSED, "failoverd needs restapi.cafile to verify clients", lacks_ca },
+        { "restapi.ciphers",         NOTE_RISK, "failoverd chooses the ciphers itself, from TLS 1.2 on", is_set },
+        { "watchdog.driver",         SAME, is_default },
+        { "watchdog.driver",         NOTE_RISK, "failoverd uses only the watchdog devices of Linux", NULL },
 
         /* Identity and places. */
-        { "@(name|scope|namespace|pause)", SAME, NULL },
-        { "restapi.@(listen|connect_address)", SAME, NULL },
+        { "@(name|scope|namespace|pause|" AGREEMENT ")", SAME, NULL },
+        { "restapi.connect_address", SAME, NULL },
+        { "restapi.listen",          NOTE_CHANGED, "failoverd answers the health checks, /patroni, /cluster and /metrics there, but takes no commands, and has no /config or /history", NULL },
         { PG "@(name|scope|listen|connect_address|data_dir|bin_dir|config_dir|custom_conf|use_unix_socket)", SAME, NULL },
         { "etcd?(3)",                NOTE_CHANGED, "failoverd keeps its log there, below a prefix of its own; etcd must compact its history", is_kept_store },
         { "@(etcd|etcd3|consul|zookeeper|exhibitor|raft)", NOTE_DROPPED, "failoverd has its own store; keep this one for as long as you may want to go back", NULL },
@@ -117,17 +142,15 @@ static const struct rule rules[] = {
         { "maximum_lag_on_syncnode", NOTE_DROPPED, "failoverd replaces a synchronous standby that stalls", NULL },
         { "check_timeline",          NOTE_DROPPED, "failoverd always compares timelines", NULL },
         { "max_timelines_history",   NOTE_DROPPED, "failoverd keeps its own history", NULL },
-        { "watchdog.mode",           SAME, is_unset },
-        { "watchdog.mode",           SAME, is_required },
-        { "watchdog.mode",           NOTE_CHANGED, "the watchdog is used only if its device exists now", NULL },
-        { "watchdog.device",         SAME, NULL },
-        { "watchdog.*",              NOTE_DROPPED, "failoverd fits the watchdog's timeout into its lease", NULL },
+        { "watchdog.@(mode|device)", SAME, NULL }, /* see note_watchdog() */
+        { "watchdog.safety_margin",  NOTE_DROPPED, "failoverd fits the watchdog's timeout into its lease", NULL },
 
         /* Tags. All others are copied. */
         { "tags.failover_priority",  NOTE_CHANGED, "priority only breaks ties between standbys with the same data", is_set },
         { "tags.sync_priority",      NOTE_DROPPED, "priority also chooses the synchronous standby", is_set },
         { "tags.clonefrom",          NOTE_DROPPED, "clones come from the master, or from clone_command", is_set },
-        { "tags.*",                  SAME, NULL },
+        { "tags.*",                  SAME, configuration_can_copy_tag },
+        { "tags.*",                  NOTE_DROPPED, "a tag must be a plain word or number", NULL },
 
         /* Slots. */
         { "slots.*",                 NOTE_CHANGED, "this slot follows the master as any physical slot does, but is not made again if you drop it", NULL },
@@ -140,7 +163,8 @@ static const struct rule rules[] = {
         { PG "parameters.wal_keep_segments", NOTE_CHANGED, "it stays as the wal_keep_size that Patroni has made of it", NULL },
         { PG "parameters",           SAME, is_unset },
         { PG "parameters.*",         SAME, NULL },
-        { PG "@(pg_hba|pg_ident)",   NOTE_CHANGED, "the rules stay in each node's file, which is yours to edit from now on", is_set },
+        { PG "@(pg_hba|pg_ident|pg_hosts)",   NOTE_CHANGED, "the rules stay in each node's file, which is yours to edit from now on", is_set },
+        { PG "recovery_conf.restore_command", NOTE_CHANGED, "it goes into each node's postgresql.conf; a standby that cannot stream runs it every 100 ms unless you set wal_retrieve_retry_interval there, and a former master only once it has rejoined", is_set },
         { PG "recovery_conf.restore_command", SAME, NULL },
         { PG "recovery_conf.recovery_target*", NOTE_DROPPED, "a standby always follows the master", NULL },
         { PG "recovery_conf.*",      NOTE_CHANGED, "it stays in postgresql.conf on the nodes that are standbys now", NULL },
@@ -149,20 +173,23 @@ static const struct rule rules[] = {
         { PG "remove_data_directory_*", NOTE_DROPPED, "failoverd clones if it cannot rewind, and keeps the old data; see rejoin", NULL },
         { PG "create_replica_method?(s)", NOTE_CHANGED, "clones use pg_basebackup; to restore a backup instead, set clone_command", is_set },
         { PG "basebackup",           NOTE_CHANGED, "only max-rate is kept, as clone_max_rate", NULL },
-        { PG "callbacks.*",          NOTE_DROPPED, "the configuration has a draft of a handler, as a comment", NULL },
-        { PG "before_stop",          NOTE_DROPPED, "use a before_demote hook", NULL },
+        { PG "+([!.])",              NOTE_DROPPED, "to clone by this method, set clone_command", is_clone_method },
         { AUTH "replication",        NOTE_CHANGED, "standbys use the new role failoverd, with a random password and the same sslmode; this role stays", NULL },
         { AUTH "superuser",          NOTE_CHANGED, "failoverd logs in through the socket, without a password", NULL },
         { AUTH "rewind",             NOTE_DROPPED, "the role failoverd rewinds too; this role stays", NULL },
+        { AUTH "replication.@(username|password|sslmode|sslrootcert)", SAME, NULL },
+        { AUTH "replication.@(ssl*|gssencmode|channel_binding)", NOTE_RISK, "the role failoverd logs in with its password, and without this option", is_set },
         { PG "@(pgpass|pg_ctl_timeout|use_unix_socket_repl|proxy_address|database)", NOTE_DROPPED, "failoverd does not need it", NULL },
 
         /* The API. */
         { "restapi.certfile",        NOTE_CHANGED, "it is copied, with its key; put a renewed one where patroni_api names it", is_set },
         { "restapi.keyfile",         SAME, NULL },
-        { "restapi.verify_client",   NOTE_CHANGED, "the port answers checks, /cluster and /metrics without a client certificate", is_required },
-        { "restapi.@(authentication|auth|allowlist*|verify_client|cafile|cacert)", NOTE_DROPPED, "this port takes no commands any more; those go to port 4001, and need a login", NULL },
+        { "restapi.@(verify_client|cafile)", SAME, verifies_clients },
+        { "restapi.@(authentication|auth|allowlist*|verify_client|cafile|cacert)", NOTE_DROPPED, "it guarded only commands, and this port takes none any more; those go to port 4001, and need a login", NULL },
+        { "restapi.http?(s)_extra_headers", NOTE_DROPPED, "the answers have no such headers", is_set },
+        { "?(restapi.)@(thread_*_size|request_queue_size|handshake_timeout|request_timeout|server_tokens)", NOTE_DROPPED, "failoverd has its own limits and headers", NULL },
         { "ctl",                     NOTE_DROPPED, "there is no patronictl any more", NULL },
-        { "log",                     NOTE_DROPPED, "failoverd writes to the journal", NULL },
+        { "log?(level|format|datefmt)", NOTE_DROPPED, "failoverd writes to the journal", NULL },
 };
 /* clang-format on */
 
@@ -170,7 +197,7 @@ static const struct rule rules[] = {
 #define ONLY_DYNAMIC                                                                               \
         "@(ttl|loop_wait|retry_timeout|synchronous_*|maximum_lag_*|failsafe_mode|standby_cluster|slots|pause|*_@(start|stop)_timeout)"
 #define SECTIONS                                                                                   \
-        "@(postgresql?(.authentication|.callbacks|.parameters|.recovery_conf|.bin_name)|restapi|tags|slots|watchdog|bootstrap)"
+        "@(postgresql?(.authentication?(.replication)|.callbacks|.parameters|.recovery_conf|.bin_name)|restapi|tags|slots|watchdog|bootstrap)"
 
 static const struct rule *find_rule(struct handover *h, const char *path, const json_t *value)
 {
@@ -179,6 +206,15 @@ static const struct rule *find_rule(struct handover *h, const char *path, const 
                     (!r->applies || r->applies(h, value)))
                         return r;
         return NULL;
+}
+
+/* A rule that has the name, but does not apply to the value, knows the setting all the same. */
+static bool is_known(const char *path)
+{
+        for (const struct rule *r = rules; r < rules + sizeof(rules) / sizeof(rules[0]); r++)
+                if (r->applies != is_clone_method && fnmatch(r->pattern, path, FNM_EXTMATCH) == 0)
+                        return true;
+        return false;
 }
 
 /* A value from the store has no line, unless a dry run takes it from bootstrap.dcs. */
@@ -204,12 +240,28 @@ static void note_tree(struct handover *h, const char *above, json_t *tree)
                 if (rule && rule->text)
                         note_add(h, (struct note){ rule->kind, path, place_of(h, path) }, "%s",
                                  rule->text);
-                else if (!rule && !is_section && is_set(h, value))
-                        note_add(h, (struct note){ NOTE_DROPPED, path, place_of(h, path) },
-                                 "failoverd has no such setting");
+                else if (!rule && !is_section && !is_known(path) && !json_is_null(value))
+                        note_add(h, (struct note){ NOTE_RISK, path, place_of(h, path) },
+                                 "failoverd does not know this setting, and would drop it");
                 if (is_section)
                         note_tree(h, host_print(h->host, "%s.", path), value);
         }
+}
+
+/* It is on by default, so it is worth a note even without a setting. */
+static void note_watchdog(struct handover *h)
+{
+        const char *device = configuration_watchdog(h);
+        const json_t *mode = handover_setting(h, "watchdog.mode");
+        const struct note note = { NOTE_CHANGED, "watchdog.mode", place_of(h, "watchdog.mode") };
+
+        if (device)
+                note_add(
+                        h, note,
+                        "failoverd takes %s over, and a master that stalls for 5 s is reset; see timeout in the watchdog block",
+                        device);
+        else if (is_set(h, mode))
+                note_add(h, note, "there is no device now, so failoverd will not use one later");
 }
 
 void translation_note(struct handover *h)
@@ -229,6 +281,7 @@ void translation_note(struct handover *h)
         }
         document_patch(effective, local);
         note_tree(h, "", effective);
+        note_watchdog(h);
         if (has_value(effective, "postgresql.parameters"))
                 note_add(
                         h, (struct note){ NOTE_CHANGED, "postgresql.parameters", NULL },

@@ -23,6 +23,7 @@ static const struct {
         { "superuser_*",                              "postgresql.authentication.superuser." },
         { "rewind_*",                                 "postgresql.authentication.rewind." },
         { "postgresql_@(listen|*_address|*_dir|pgpass)", "postgresql." },
+        { "postgresql_bin_*",                         "postgresql.bin_name." },
         { "restapi_*",                                "restapi." },
         { "ctl_*",                                    "ctl." },
         { "etcd_*",                                   "etcd." },
@@ -34,6 +35,7 @@ static const struct {
         { "raft_*",                                   "raft." },
         { "citus_*",                                  "citus." },
         { "log_*",                                    "log." },
+        { "!(configuration)",                         "" }, /* so that it is not overlooked */
 };
 
 /* Names of vip-manager before 1.0, which it still reads. */

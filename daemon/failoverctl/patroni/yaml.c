@@ -213,7 +213,7 @@ static int read_file(struct document *d, const char *path)
         int r = file_read_plain(path, &text);
 
         if (r < 0)
-                return document_fail(d, path, 0, "%s", strerror(-r));
+                return document_fail(d, path, 0, "%s", file_strerror(r));
         return yaml_read_text(d, &(struct source){ path, text });
 }
 

@@ -18,7 +18,7 @@ struct keeper {
         void (*leave)(struct run *r);
 };
 
-extern const struct keeper keeper_in_store, keeper_in_file;
+extern const struct keeper keeper_in_store, keeper_in_file, keeper_in_own_file;
 
 /* run.c */
 

@@ -6,6 +6,9 @@ extern const struct procedure bootstrap_initdb, bootstrap_adopt, bootstrap_adopt
 extern const struct procedure clone_here, restart_here, restart_all, remove_service, upgrade_major;
 extern const struct procedure setup_first, setup_joining;
 extern const struct procedure from_patroni, to_patroni;
+extern const struct procedure secede_here, remove_member;
+extern const struct procedure maintenance_begin, maintenance_end, drain_here, drill_here,
+        settings_change_all, upgrade_remove_old;
 
 static const struct procedure *const procedures[] = {
         &bootstrap_initdb,
@@ -24,6 +27,14 @@ static const struct procedure *const procedures[] = {
         &setup_joining,
         &from_patroni,
         &to_patroni,
+        &secede_here,
+        &remove_member,
+        &maintenance_begin,
+        &maintenance_end,
+        &drain_here,
+        &drill_here,
+        &settings_change_all,
+        &upgrade_remove_old,
         NULL,
 };
 

@@ -15,6 +15,7 @@ static const char *fill_in(const struct run *r, const char *text,
 {
         const char *const places[][2] = { { "{service}", r->waiting.service },
                                           { "{node}", r->node },
+                                          { "{member}", r->c->options.arguments[1] },
                                           { "{to}", r->c->options.to },
                                           { "{master}", text_at(r->service, "holder") } };
         size_t n = 0;
@@ -102,7 +103,8 @@ static void describe(struct plan *p, const json_t *service)
 /* Scripts read the lines of a procedure that has its own way to tell results. */
 static bool shows_progress(const struct run *r)
 {
-        return !r->c->options.json && (!r->procedure->tell_end || isatty(STDOUT_FILENO));
+        return !r->c->options.json && r->procedure->record != RECORD_NONE &&
+               (!r->procedure->tell_end || isatty(STDOUT_FILENO));
 }
 
 static void show_line(struct run *r, const char *opening, const char *text)
@@ -119,7 +121,7 @@ static void show_wait(struct run *r)
 {
         if (r->waits_since == 0)
                 r->waits_since = ctl_now();
-        if (ctl_now() - r->waits_since >= WAIT_QUIET)
+        if (run_waited(r) >= WAIT_QUIET)
                 show_line(r, "waiting: ", r->text);
 }
 
@@ -138,9 +140,9 @@ static void prepare_for_interrupt(const struct run *r)
                         ? "Once it has ended, that command begins anew.\n"
                         : "",
                 binds[0] ? "It cannot be cancelled: " : "To cancel it, run: failoverctl cancel ",
-                binds[0]                 ? binds
-                : r->procedure->is_local ? ""
-                                         : r->waiting.service);
+                binds[0]                  ? binds
+                : r->waiting.skips_status ? ""
+                                          : r->waiting.service);
 }
 
 /* --- One round */
@@ -177,13 +179,24 @@ static enum step_state record_step(struct run *r, const struct step *s, const ch
                 set_text(r->record, "text", fill_in(r, s->text, text));
         if (s->binds)
                 set_text(r->record, "binds", s->binds);
-        prepare_for_interrupt(r);
+        if (s->leaves || r->procedure->record == RECORD_NONE)
+                ctl_on_interrupt("%s", s->leaves ? s->leaves : "");
+        else
+                prepare_for_interrupt(r);
         state = save(r);
         if (state != STEP_READY)
                 (void)json_object_del(r->record, "step"); /* it is there */
         else if (s->text)
                 show_line(r, "", text);
         return state;
+}
+
+static usec_t limit_of(const struct run *r, const struct step *s)
+{
+        if (r->c->options.timeout && !r->procedure->limit &&
+            (s->limit || r->procedure->record != RECORD_NONE))
+                return r->c->options.timeout;
+        return s->limit ? s->limit : CTL_FOREVER;
 }
 
 static enum step_state take_step(struct run *r, const struct step *s, const char *key)
@@ -194,10 +207,8 @@ static enum step_state take_step(struct run *r, const struct step *s, const char
         r->is_begun = is_at(r->record, "step", key);
         r->has_acted &= r->is_begun;
         if (r->deadline == 0 || !r->is_begun)
-                r->deadline = ctl_now() + (r->c->options.timeout && !r->procedure->limit
-                                                   ? r->c->options.timeout
-                                           : s->limit ? s->limit
-                                                      : CTL_FOREVER);
+                r->deadline = ctl_now() + limit_of(r, s);
+        r->waiting.interval = s->interval;
         r->text[0] = '\0';
         state = s->look ? s->look(r) : r->has_acted ? STEP_DONE : STEP_READY;
         if (state == STEP_DONE || state == STEP_ENDS || (state == STEP_WAITS && r->is_begun))
@@ -230,7 +241,7 @@ static enum step_state take_steps(struct run *r)
                 if (has_text(r->record, "binds"))
                         (void)json_object_set(r->record, "is_bound", json_true());
                 r->waits_since = 0;
-                if (!r->procedure->is_local && !r->service)
+                if (!r->waiting.skips_status && !r->service)
                         return STEP_READY; /* the step has asked for the status in vain */
         }
         return run_end(r, CTL_YES, "%s", r->result[0] ? r->result : "done");
@@ -238,7 +249,7 @@ static enum step_state take_steps(struct run *r)
 
 static enum step_state advance(struct run *r)
 {
-        if (!r->procedure->is_local && !r->service)
+        if (!r->waiting.skips_status && !r->service)
                 return run_wait(r, "failoverd does not answer here");
         r->keeper->refresh(r);
         if (has_value(r->record, "end"))
@@ -345,7 +356,7 @@ static bool begin(struct run *r)
                 r->exit_status = ctl_fail(r->c, CTL_REFUSED, "refused: %s", text);
                 return false;
         }
-        if (r->procedure->is_local) {
+        if (r->waiting.skips_status) {
                 describe(&plan, NULL);
         } else {
                 r->exit_status = plan_make(&plan, describe);
@@ -406,18 +417,20 @@ enum ctl_exit procedure_run(struct ctl *c, const struct procedure *p, void *user
                          .procedure = p,
                          .userdata = userdata,
                          .waiting = waiting_begin(c, p->limit ? p->limit : CTL_FOREVER),
-                         .keeper = p->is_local ? &keeper_in_file : &keeper_in_store,
+                         .keeper = p->record == RECORD_IN_STORE  ? &keeper_in_store
+                                   : p->record == RECORD_IN_FILE ? &keeper_in_file
+                                                                 : &keeper_in_own_file,
                          .lock_fd = -1 };
         unsigned long long number = (unsigned long long)getpid();
         bool is_begun;
 
         (void)!getrandom(&number, sizeof(number), 0); /* the pid will do otherwise */
         words_print(r.runner, sizeof(r.runner), "r%llx", number);
-        r.waiting.skips_status = p->is_local;
+        r.waiting.skips_status = p->record != RECORD_IN_STORE;
         run_adopt(&r, new_record(&r));
-        is_begun = begin(&r);
+        is_begun = p->record == RECORD_NONE || begin(&r);
         if (is_begun) {
-                r.waiting.changed = json_true();
+                r.waiting.changed = p->record == RECORD_NONE ? NULL : json_true();
                 r.waiting.timeout = p->limit ? r.waiting.timeout : CTL_FOREVER;
                 r.exit_status = CTL_TIMED_OUT;
                 (void)waiting_until(&r.waiting, is_over, &r);

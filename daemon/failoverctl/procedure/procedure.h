@@ -37,12 +37,32 @@ struct step {
         enum ctl_exit (*act)(struct run *r);
         usec_t limit; /* of its waiting; 0: only that of the procedure */
         const char *binds; /* from this step on, why "cancel" cannot undo the procedure; or NULL */
+        usec_t interval; /* between two looks, unless the look sets that of @r->waiting; 0: POLL_INTERVAL */
+        const char *
+                leaves; /* what Ctrl-C says in this step, in place of the record's advice; or NULL */
+};
+
+enum record_place {
+        RECORD_IN_STORE,
+        /* The others need not name a service, and their looks get no status unless they call run_fetch(). */
+        RECORD_IN_FILE, /* it runs while no member does; the machine has one such record */
+        /*
+         * It takes no lock, and goes on without a record if it cannot write one. A repetition continues only if
+         * the record's first step @stands, and otherwise begins anew, with all checks and questions. local.c
+         * lists these names.
+         */
+        RECORD_IN_OWN_FILE,
+        /*
+         * The cluster itself shows how far it has come, so a repetition begins anew, and no other procedure can
+         * refuse it. The command makes its own plan and prints its own progress. --timeout only replaces limits.
+         */
+        RECORD_NONE,
 };
 
 struct procedure {
         const char *name; /* a format */
         const char *
-                command; /* what follows "failoverctl" to repeat it; {service} and {to} are filled in */
+                command; /* what follows "failoverctl" to repeat it; {service}, {member} and {to} are filled in */
         const struct step *steps;
         size_t n_steps;
         usec_t limit; /* of all steps together; 0: --timeout applies to each step */
@@ -50,8 +70,7 @@ struct procedure {
         bool covers_service; /* it conflicts with procedures on other nodes too */
         bool is_anywhere; /* it can be continued on another node */
         bool ends_alone; /* once it has its order, the member can finish without the command */
-        /* It runs while no member does, so its record is a file, and it need not name a service. */
-        bool is_local;
+        enum record_place record;
         const char *undoes; /* the name of a local procedure whose record it may replace; or NULL */
 
         /* Before a new run: STEP_READY, or a reason to wait or to end. NULL: it may always begin. */
@@ -60,11 +79,13 @@ struct procedure {
         void (*assess)(struct run *r, struct plan *p);
         /*
          * The member has just finished the work of @record while no command was waiting. If its result still stands,
-         * a repeated command only reports it. NULL: it begins anew.
+         * a repeated command only reports it. NULL: it begins anew. See also RECORD_IN_OWN_FILE.
          */
         bool (*stands)(const struct run *r, const json_t *record);
         /* Before this process takes an unfinished run up, which may be old; or NULL. */
         void (*resume)(struct run *r);
+        /* For run_await(): the stage that the command on @node has announced, or "". */
+        const char *(*ask_stage)(struct run *r, const char *node);
         /* Prints the result, and returns @exit_status. NULL: waiting_end(). */
         enum ctl_exit (*tell_end)(struct run *r, enum ctl_exit exit_status, const char *text);
 };
@@ -78,7 +99,7 @@ struct run {
         void *userdata;
         struct waiting waiting;
 
-        /* Of the last status. A local procedure gets these only if it calls run_fetch(). */
+        /* Of the last status. See enum record_place. */
         const json_t *status, *service;
         char here[NAME_SIZE];
 
@@ -120,6 +141,17 @@ enum step_state run_end(struct run *r, enum ctl_exit exit_status, const char *fo
 enum step_state run_give_up(struct run *r, const char *format, ...) RUN_PRINTF(2);
 /* The same after ctl_fail() or ctl_complain() has said why. */
 enum step_state run_end_told(struct run *r, enum ctl_exit exit_status);
+/*
+ * Waits for the command on another machine: STEP_DONE once @node has announced @stage, or any stage for NULL. If it
+ * has announced STAGE_FAILED and a reason, this procedure ends too.
+ */
+enum step_state run_await(struct run *r, const char *node, const char *stage, const char *format,
+                          ...) RUN_PRINTF(4);
+#define STAGE_FAILED "failed: "
+/* How long the step at hand has waited. */
+usec_t run_waited(const struct run *r);
+/* A @tell_end for a procedure whose steps print its result. */
+enum ctl_exit run_tell_failure(struct run *r, enum ctl_exit exit_status, const char *text);
 /* Renews the status. Returns whether the member here has answered, and knows the service. */
 bool run_fetch(struct run *r);
 /* Sends the order @url, which this procedure's own lock does not hinder. Complains if it is refused. */
@@ -140,9 +172,9 @@ void work_forget(struct run *r);
 
 /* Waits for a member that is starting, and has yet to catch up. */
 enum step_state need_informed_member(struct run *r);
-/* Like run_wait(), but refuses the command after some minutes, or after @patience; --timeout overrides both. */
+/* Like run_wait(), but refuses the command after some minutes, or after @timeout; --timeout overrides both. */
 enum step_state need_wait_for_cluster(struct run *r, const char *why);
-enum step_state need_wait(struct run *r, usec_t patience, const char *why);
+enum step_state need_wait(struct run *r, usec_t timeout, const char *why);
 /* The reason of a failure is one thing; there may be more. Returns @exit_status. */
 enum ctl_exit need_point_to_preflight(const struct ctl *c, enum ctl_exit exit_status);
 
@@ -156,7 +188,9 @@ enum ctl_exit procedure_follow_cancel(struct ctl *c, const json_t *record);
 
 /* local.c: for "status" and "cancel" */
 
-/* Appends the problem of a local procedure that is running or unfinished, if there is one. */
+/* Whether a command with RECORD_IN_FILE lives. */
+bool procedure_runs_here(const struct ctl *c);
+/* Appends a problem for each record in a file. */
 void procedure_add_local_problem(const struct ctl *c, json_t *problems);
 /* Returns whether there was one to cancel. If so, all is said, and @ret is the exit status. */
-bool procedure_cancel_local(struct ctl *c, enum ctl_exit *ret);
+bool procedure_cancel_local(struct ctl *c, enum record_place place, enum ctl_exit *ret);

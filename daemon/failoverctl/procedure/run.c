@@ -1,4 +1,6 @@
 /* What steps, and the keepers of records, do with a run. */
+#include <string.h>
+
 #include "daemon/failoverctl/procedure/internal.h"
 #include "election/base/words.h"
 
@@ -40,6 +42,37 @@ enum step_state run_end_told(struct run *r, enum ctl_exit exit_status)
         r->has_complained = true;
         return run_end(r, exit_status, "it has failed at this step: %s",
                        text_at(r->record, "text"));
+}
+
+enum step_state run_await(struct run *r, const char *node, const char *stage, const char *format,
+                          ...)
+{
+        const char *announced = r->procedure->ask_stage(r, node);
+        va_list ap;
+
+        if (strncmp(announced, STAGE_FAILED, strlen(STAGE_FAILED)) == 0)
+                return run_end_told(
+                        r,
+                        ctl_fail(
+                                r->c, CTL_NO,
+                                "the set-up has failed on %s: %s\nRepeat \"failoverctl %s\" there, and then here",
+                                node, announced + strlen(STAGE_FAILED), r->command));
+        if (stage ? strcmp(announced, stage) == 0 : announced[0] != '\0')
+                return STEP_DONE;
+        va_start(ap, format);
+        words_vprint(r->text, sizeof(r->text), format, ap);
+        va_end(ap);
+        return STEP_WAITS;
+}
+
+usec_t run_waited(const struct run *r)
+{
+        return r->waits_since ? ctl_now() - r->waits_since : 0;
+}
+
+enum ctl_exit run_tell_failure(struct run *r, enum ctl_exit exit_status, const char *text)
+{
+        return exit_status == CTL_YES ? CTL_YES : ctl_fail(r->c, exit_status, "%s", text);
 }
 
 void run_take_status(struct run *r)

@@ -1,5 +1,5 @@
 /*
- * The record of a procedure in the cluster's store. If the member is too old for that, or has no quorum when the
+ * The record of a procedure in the cluster's store. If the member has no quorum when the
  * procedure begins, the steps run without a record: a kept master can be restarted alone, and so must stay.
  */
 #include <fcntl.h>

@@ -62,7 +62,6 @@ enum step_state work_look(struct run *r, const char *name)
                         "failoverd has restarted here; see \"failoverctl status\", and repeat the command if necessary");
         if (!work || !is_same)
                 return note_work(r, is_working ? STEP_WAITS : STEP_READY);
-        /* An earlier version ends other work to make way, which counts too. */
         if (integer_at(step, "number") <= integer_at(work, "before") || !is_at(step, "name", name))
                 return is_working || r->has_acted ? STEP_WAITS : STEP_READY;
         if (bool_at(step, "ok"))

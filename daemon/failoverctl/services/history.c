@@ -38,27 +38,6 @@ static void ask_service(struct ctl *c, const char *service, const char *verb,
         ctl_ask(c, &(struct ctl_question){ .path = url, .timeout = c->options.timeout }, ret);
 }
 
-void ctl_fetch_recent(struct ctl *c, const struct ctl_answer *status)
-{
-        const struct instant deadline = instant_after(clock_now(), 2 * USEC_PER_SEC);
-        json_t *service;
-        size_t i;
-
-        json_array_foreach(value_at(status->body, "services"), i, service) {
-                _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
-                char url[CTL_URL_SIZE] = "/v1/services/";
-
-                if (has_value(service, "recent") || instant_reached(deadline, clock_now()))
-                        continue;
-                ctl_url_append(url, text_at(service, "name"), false);
-                ctl_url_append(url, "/history", true);
-                ctl_ask_one(c, status->endpoint, &(struct ctl_question){ .path = url, .timeout = USEC_PER_SEC }, &a);
-                if (!ctl_is_good(&a))
-                        return; /* the headline says what it lacks */
-                (void)json_object_set_new(service, "recent", problems_recent(a.body));
-        }
-}
-
 bool ctl_is_audit(const json_t *event)
 {
         return bool_at(event, "folded") || (is_at(event, "kind", "order") && !has_text(event, "label")) ||
@@ -116,6 +95,17 @@ static bool is_earlier(const json_t *entry, const json_t *other)
         return entry && strcmp(text_at(entry, "at"), text_at(other, "at")) < 0;
 }
 
+/* The member explains the whole history first, so a line keeps a cause that is older. Its times sort as text. */
+static void drop_earlier(json_t *entries, uint64_t since)
+{
+        char limit[WALL_TEXT_SIZE];
+
+        (void)clock_print_wall(since, limit); /* it returns its argument */
+        for (size_t i = json_array_size(entries); i-- > 0;)
+                if (strcmp(text_at(json_array_get(entries, i), "at"), limit) < 0)
+                        (void)json_array_remove(entries, i); /* it is there */
+}
+
 static void print_history(const struct ctl *c, const json_t *body)
 {
         const json_t *events = json_object_get(body, "events"), *change;
@@ -123,6 +113,8 @@ static void print_history(const struct ctl *c, const json_t *body)
         struct ctl_table t = { 0 };
         size_t i, next = 0;
 
+        drop_earlier(json_object_get(body, "history"), c->options.since);
+        drop_earlier(json_object_get(body, "events"), c->options.since);
         if (c->options.json) {
                 ctl_print_json(body);
                 return;
@@ -136,7 +128,7 @@ static void print_history(const struct ctl *c, const json_t *body)
         while (next < json_array_size(events))
                 print_entry(c, &t, json_array_get(events, next++));
         if (t.n_rows == 1)
-                puts("no changes of master on record");
+                puts(c->options.since ? "nothing on record since then" : "no changes of master on record");
         else
                 ctl_table_print(c, &t, 0, stdout);
         ctl_table_done(&t);

@@ -4,16 +4,20 @@
 #include <glob.h>
 #include <limits.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "daemon/failoverctl/ctl.h"
+#include "daemon/failoverctl/orders/orders.h"
 #include "daemon/failoverctl/services/services.h"
 #include "daemon/problems/problems.h"
 #include "election/base/buffer.h"
 #include "election/base/status/lost.h"
 #include "election/base/words.h"
 #include "system/io.h"
+
+#define SAVING_TIMEOUT (600 * USEC_PER_SEC)
 
 /* The files belong to the database's user, and we may be root: only a plain file will do. */
 FILE *lost_open_file(const char *path)
@@ -100,10 +104,36 @@ static bool print_file(const char *path)
         return is_read;
 }
 
+static bool is_unlocked(struct waiting *w, const json_t *service, void *list)
+{
+        (void)w;
+        (void)service;
+        return flock(fileno(list), LOCK_SH | LOCK_NB) == 0 || errno != EWOULDBLOCK;
+}
+
+/* A loss is told at once, but saving its rows can take minutes. Returns false if the time is up. */
+static bool wait_until_saved(struct ctl *c, const char *path)
+{
+        struct waiting w = waiting_begin(c, SAVING_TIMEOUT);
+        FILE *list = lost_open_file(path);
+        bool is_over;
+
+        if (!list)
+                return true;
+        if (!is_unlocked(&w, NULL, list))
+                fputs("waiting for rows that are still being saved\n", stderr);
+        w.skips_status = true;
+        is_over = waiting_until(&w, is_unlocked, list);
+        (void)fclose(list); /* read only */
+        return is_over;
+}
+
 static enum ctl_exit print_loss(struct ctl *c, const char *list)
 {
         char path[PATH_MAX];
 
+        if (!wait_until_saved(c, list))
+                return ctl_fail(c, CTL_TIMED_OUT, "the rows of %s are not saved yet", list);
         if (print_file(name_beside(list, LOST_SQL, path)))
                 return CTL_YES;
         if (print_file(name_beside(list, LOST_SQL_PART, path)))
@@ -133,7 +163,7 @@ enum ctl_exit lost_print_sql(struct ctl *c)
         _cleanup_(ctl_answer_done) struct ctl_answer history = { 0 };
         _cleanup_(globfree) glob_t lists = { 0 };
         char url[CTL_URL_SIZE] = "/v1/services/", path[PATH_MAX];
-        enum ctl_exit status = CTL_YES, elsewhere;
+        enum ctl_exit status = CTL_YES, printed, elsewhere;
         size_t n_printed = 0;
         int r;
 
@@ -155,8 +185,9 @@ enum ctl_exit lost_print_sql(struct ctl *c)
                         continue;
                 }
                 n_printed++;
-                if (print_loss(c, lists.gl_pathv[i]) != CTL_YES)
-                        status = CTL_NO;
+                printed = print_loss(c, lists.gl_pathv[i]);
+                if (printed != CTL_YES)
+                        status = printed;
         }
         if (fflush(stdout) != 0 || ferror(stdout))
                 return ctl_fail(c, CTL_UNKNOWN, "cannot write the rows: %s", strerror(errno));

@@ -7,9 +7,10 @@
 #include "daemon/failoverctl/services/services.h"
 #include "daemon/problems/problems.h"
 #include "election/base/charset.h"
+#include "election/base/memory.h"
 #include "system/clock.h"
 
-#define RECORD_PATIENCE (10 * USEC_PER_SEC)
+#define RECORD_TIMEOUT (10 * USEC_PER_SEC)
 
 /* NULL if it is not here. */
 static FILE *open_list(const struct ctl *c, const json_t *event)
@@ -37,12 +38,10 @@ static json_t *next_transaction(FILE *list)
 /* Any user of the database can name a table. */
 static void print_harmless(const char *text)
 {
-        for (size_t i = 0, n = strlen(text); i < n;) {
-                struct character c = character_read(text + i, n - i);
+        _cleanup_(freep) char *copy = must_copy(text, strlen(text));
 
-                printf("%.*s", (int)c.n, character_is_control(c.code) ? "?" : text + i);
-                i += c.n;
-        }
+        charset_make_printable(copy);
+        fputs(copy, stdout);
 }
 
 static void print_tables(const json_t *object, const char *separator)
@@ -81,6 +80,7 @@ static void print_loss(const struct ctl *c, const json_t *event, FILE *list)
         if (is_at(event, "label", "discarded"))
                 puts("  No client saw these succeed, unless it skipped or cancelled the wait for the standby.");
         print_field("found", text_at(event, "at"));
+        print_field("noted by", text_at(event, "acknowledged_by"));
         if (json_object_size(json_object_get(details, "tables")) > 0) {
                 printf("  tables     ");
                 print_tables(details, "\n             ");
@@ -149,6 +149,8 @@ static json_t *show_answers(const struct ctl *c, const json_t *changes)
                 ctl_print_colored(c, stdout, ctl_loss_color(change), "%s",
                                   has_value(change, "loss") ? text_at(change, "loss.text")
                                                             : "No answer is on record.");
+                if (has_text(change, "acknowledged_by"))
+                        printf("\n  Acknowledged by %s.", text_at(change, "acknowledged_by"));
                 putchar('\n');
         }
         return answers;
@@ -202,7 +204,7 @@ static bool is_recorded(struct waiting *w, const json_t *unused, void *last)
 static bool wait_until_recorded(struct ctl *c, const json_t *times)
 {
         int64_t last = json_integer_value(json_array_get(times, json_array_size(times) - 1));
-        struct waiting w = waiting_begin(c, RECORD_PATIENCE);
+        struct waiting w = waiting_begin(c, RECORD_TIMEOUT);
 
         w.skips_status = true;
         return waiting_until(&w, is_recorded, &last);
@@ -219,9 +221,6 @@ static enum ctl_exit acknowledge(struct ctl *c)
                 &(struct ctl_question){
                         .method = CTL_POST, .path = url, .timeout = c->options.timeout },
                 &a);
-        if (a.status == 404 && ctl_service_in(ctl_fetch_status(c), c->options.arguments[0]))
-                return ctl_fail(c, CTL_UNKNOWN,
-                                "this member runs an older version; ask an upgraded one");
         if (a.status != 200 && a.status != 202)
                 return ctl_complain(c, &a);
         if (a.status == 202 && !wait_until_recorded(c, value_at(a.body, "losses")))

@@ -13,13 +13,27 @@ static bool is_async_here(const json_t *replication)
         return is_at(replication, "mode", "async");
 }
 
-static void print_promise(const json_t *replication, const char *indent)
+static void print_names(const json_t *names)
 {
-        const json_t *standbys = json_object_get(replication, "standbys"), *name;
-        int64_t copies = integer_at(replication, "copies"),
-                awaited = integer_at(replication, "awaited");
+        const json_t *name;
         size_t i;
 
+        json_array_foreach(names, i, name)
+                printf("%s%s", i > 0 ? ", " : "", json_string_value(name));
+        printf(".\n");
+}
+
+static void print_promise(const json_t *replication, const char *indent)
+{
+        const json_t *standbys = json_object_get(replication, "standbys");
+        const json_t *upgrades = json_object_get(replication, "awaited_upgrades");
+        int64_t copies = integer_at(replication, "copies"),
+                awaited = integer_at(replication, "awaited");
+
+        if (upgrades) {
+                printf("%sReplication is async, and becomes sync after the upgrade of ", indent);
+                print_names(upgrades);
+        }
         if (copies == 0 || json_array_size(standbys) == 0)
                 return;
         printf("%sReplication is %s: commits wait for ", indent,
@@ -28,9 +42,7 @@ static void print_promise(const json_t *replication, const char *indent)
                 printf("%" PRId64 " standbys, more than ", awaited);
         else if ((size_t)copies != json_array_size(standbys))
                 printf("%" PRId64 " of ", copies);
-        json_array_foreach(standbys, i, name)
-                printf("%s%s", i > 0 ? ", " : "", json_string_value(name));
-        printf(".\n");
+        print_names(standbys);
 }
 
 void ctl_print_loss(FILE *file, const json_t *loss, const char *indent)

@@ -199,9 +199,9 @@ static unsigned fence_facts(const json_t *service, const json_t *member)
 
 static unsigned service_facts(const json_t *service)
 {
-        const json_t *prospect = json_object_get(service, "can_failover");
+        const json_t *readiness = json_object_get(service, "can_failover");
         const json_t *replication = json_object_get(service, "replication");
-        int64_t candidates = integer_at(prospect, "candidates");
+        int64_t candidates = integer_at(readiness, "candidates");
         const json_t *master = master_node(service);
         bool is_kept = bool_at(service, "master_kept");
 
@@ -209,7 +209,7 @@ static unsigned service_facts(const json_t *service)
                when(bool_at(service, "observed"), OBSERVED) |
                when(has_value(service, "elastic_ips"), ELASTIC) | when(is_kept, KEPT) |
                when(is_kept || bool_at(service, "paused"), IN_PAUSE) |
-               when(is_kept || !bool_at(prospect, "possible"), NO_SUCCESSOR) |
+               when(is_kept || !bool_at(readiness, "possible"), NO_SUCCESSOR) |
                when(candidates == 0 || is_at(service, "mode", "manual") ||
                             problems_restarts_in_place(service),
                     RESTARTS) |
@@ -220,7 +220,7 @@ static unsigned service_facts(const json_t *service)
                     IN_FORCE) |
                when(bool_at(service, "possible_loss.promised"), PROMISED) |
                when(bool_at(master, "transfers_tail") && !has_value(master, "unflushed") &&
-                            bool_at(ctl_node_in(service, text_at(prospect, "successor")),
+                            bool_at(ctl_node_in(service, text_at(readiness, "successor")),
                                     "transfers_tail"),
                     TAIL) |
                when(is_at(replication, "mode", "strict") &&
@@ -231,13 +231,11 @@ static unsigned service_facts(const json_t *service)
 /* Why the status proves nothing, or NULL. */
 static const char *find_doubt(const json_t *status, const json_t *service)
 {
-        const json_t *prospect = json_object_get(service, "can_failover");
+        const json_t *readiness = json_object_get(service, "can_failover");
         const json_t *master = master_node(service);
 
-        if (!prospect || (has_value(service, "holder") && !has_value(service, "lease_ttl_ms")))
-                return "the member runs an older version";
-        if (!has_value(prospect, "possible"))
-                return text_at(prospect, "reason");
+        if (!has_value(readiness, "possible"))
+                return text_at(readiness, "reason");
         if (!has_value(service, "holder"))
                 return "the service has no master";
         if (problems_node_is_silent(service, master) ||
@@ -252,7 +250,7 @@ static const char *find_doubt(const json_t *status, const json_t *service)
         if (!has_value(master, "gate") &&
             (json_array_size(json_object_get(service, "vips")) > 0 ||
              (bool_at(service, "database") && !bool_at(service, "custom_agent"))))
-                return "the master reports nothing of its gate, and may run an older version";
+                return "the master reports nothing of its gate";
         return NULL;
 }
 
@@ -275,12 +273,12 @@ static json_t *lag_words(const json_t *loss)
 
 static json_t *words_of(const json_t *service)
 {
-        const json_t *prospect = json_object_get(service, "can_failover");
+        const json_t *readiness = json_object_get(service, "can_failover");
         char ttl[32];
 
         return json_pack("{s:s, s:s, s:s, s:s, s:o}", "master", text_at(service, "holder"), "ttl",
                          ctl_print_msec(integer_at(service, "lease_ttl_ms"), ttl), "successor",
-                         text_at(prospect, "successor"), "obstacle", text_at(prospect, "reason"),
+                         text_at(readiness, "successor"), "obstacle", text_at(readiness, "reason"),
                          "lag", lag_words(json_object_get(service, "possible_loss")));
 }
 
@@ -367,6 +365,20 @@ static json_t *kernel_lacks(const json_t *status, const json_t *service)
         return list;
 }
 
+static json_t *unprotected_nodes(const json_t *service)
+{
+        json_t *list = json_array();
+        const json_t *node;
+        size_t i;
+
+        json_array_foreach(json_object_get(service, "nodes"), i, node)
+                if (has_value(node, "unprotected"))
+                        (void)json_array_append_new(list, json_pack("{s:s, s:s}", "node",
+                                                                    text_at(node, "node"), "text",
+                                                                    text_at(node, "unprotected")));
+        return list;
+}
+
 json_t *ctl_safety_report(const json_t *status, const json_t *service)
 {
         const json_t *member = master_member(status, service);
@@ -383,10 +395,11 @@ json_t *ctl_safety_report(const json_t *status, const json_t *service)
                         verdict = "gaps";
                 (void)json_array_append_new(failures, failure);
         }
-        return json_pack("{s:s, s:s, s:O?, s:s, s:s?, s:o, s:O?, s:o, s:b}", "service",
+        return json_pack("{s:s, s:s, s:O?, s:s, s:s?, s:o, s:O?, s:o, s:b, s:o}", "service",
                          text_at(service, "name"), "asked", text_at(status, "node"), "master",
                          json_object_get(service, "holder"), "verdict", verdict, "reason", doubt,
                          "failures", failures, "drills", json_object_get(service, "drills"),
                          "kernel_lacks", kernel_lacks(status, service), "passwordless",
-                         bool_at(master_node(service), "passwordless"));
+                         bool_at(master_node(service), "passwordless"), "unprotected",
+                         unprotected_nodes(service));
 }

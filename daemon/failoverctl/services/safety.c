@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "daemon/failoverctl/ctl.h"
+#include "daemon/problems/problems.h"
 
 /* clang-format off */
 static const struct {
@@ -67,6 +68,18 @@ static void print_drill(const char *words, const json_t *drill)
                 printf("%s: %s (%s).\n", words, date, text_at(drill, "fault"));
 }
 
+static void print_phrases(const char *before, const json_t *list, const char *after)
+{
+        const json_t *text;
+        size_t i;
+
+        json_array_foreach(list, i, text)
+                if (json_is_string(text))
+                        printf("%s%s", i == 0 ? before : ", ", json_string_value(text));
+        if (json_array_size(list) > 0)
+                puts(after);
+}
+
 static void print_report(const struct ctl *c, const json_t *report)
 {
         const json_t *drills = json_object_get(report, "drills"), *failure, *lack;
@@ -85,6 +98,12 @@ static void print_report(const struct ctl *c, const json_t *report)
         putchar('\n');
         json_array_foreach(json_object_get(report, "kernel_lacks"), i, lack)
                 puts(text_at(lack, "text"));
+        print_phrases("The network is declared trusted on ", value_at(report, "trusted_by"), ".");
+        print_phrases("The cluster is not closed: ", value_at(report, "open"),
+                      "; see protect/tls.md");
+        json_array_foreach(json_object_get(report, "unprotected"), i, lack)
+                printf("Replication from %s is not fully protected: %s.\n", text_at(lack, "node"),
+                       text_at(lack, "text"));
         if (bool_at(report, "passwordless"))
                 puts("Replication has no password: anyone who can connect from a member's address can copy the "
                      "database. Set passfile, or accept that with trust_members = true.");
@@ -102,6 +121,11 @@ static enum ctl_exit tell(const struct ctl *c, const json_t *status, const json_
         json_auto_t *report = ctl_safety_report(status, service);
         const char *verdict = text_at(report, "verdict");
 
+        if (has_value(status, "closing"))
+                (void)json_object_update_new(report,
+                                             json_pack("{s:O, s:o}", "trusted_by",
+                                                       value_at(status, "closing.trusted_by"),
+                                                       "open", problems_open_parts(status)));
         if (c->options.json)
                 ctl_print_json(report);
         else

@@ -20,9 +20,6 @@ bool ctl_has_silent_upstream(const json_t *service, const json_t *node);
 
 /* --- history.c */
 
-/* Gives each service of the @status its "recent", if the member is too old to have done so. */
-void ctl_fetch_recent(struct ctl *c, const struct ctl_answer *status);
-
 /* Whether an event says who has sent a command or was refused, and not what has happened. */
 bool ctl_is_audit(const json_t *event);
 enum ctl_color ctl_loss_color(const json_t *change);
@@ -59,15 +56,15 @@ enum ctl_exit settings_ask(struct ctl *c, json_t **ret);
 /* Says what is left to do on each node. Returns CTL_NO if a running database lacks the settings. */
 enum ctl_exit settings_tell_nodes(const struct ctl *c, const json_t *settings);
 
-/* Has the members try @wanted. @ret_revision is that of the proposal. */
-enum ctl_exit settings_check(struct ctl *c, const json_t *wanted, int64_t *ret_revision);
+struct settings_change {
+        const json_t *wanted; /* NULL: only wait until the running databases have @revision */
+        int64_t revision; /* the current one; the change fails if another has replaced it */
+        bool applies; /* or the members only try it */
+        char *draft; /* a path, or ""; the file is removed, and this emptied, once the change is stored */
+};
 
-/* Makes the proposal current, unless the current revision is no longer @replaces. */
-enum ctl_exit settings_apply(struct ctl *c, int64_t proposal, int64_t replaces,
-                             int64_t *ret_revision);
-
-/* Waits until the running databases have @revision, and says how it went. */
-enum ctl_exit settings_follow(struct ctl *c, int64_t revision);
+/* Has the members try the change, stores it, and says how it went on each node. */
+enum ctl_exit settings_carry_out(struct ctl *c, struct settings_change change);
 
 /*
  * --- settings-text.c: The settings of a service as one text with two sections, and edits of single

@@ -1,35 +1,23 @@
 /* Propose, wait for the members' trials, apply, and wait again. */
-#include "daemon/failoverctl/orders/orders.h"
-#include "daemon/failoverctl/services/services.h"
-
 #include <string.h>
+#include <unistd.h>
+
+#include "daemon/failoverctl/procedure/procedure.h"
+#include "daemon/failoverctl/services/services.h"
+#include "daemon/failoverctl/upgrade/survey.h"
 
 #define VERDICT_INTERVAL (200 * USEC_PER_MSEC)
 #define VERDICT_TIMEOUT (150 * USEC_PER_SEC)
 #define SIGN_TIMEOUT (10 * USEC_PER_SEC) /* a member of this version shows itself within a second */
 
-static void settings_url(const struct ctl *c, const char *verb, char ret[static CTL_URL_SIZE])
-{
-        ret[0] = '\0';
-        ctl_url_append(ret, "/v1/services/", true);
-        ctl_url_append(ret, c->options.arguments[0], false);
-        ctl_url_append(ret, "/settings", true);
-        ctl_url_append(ret, verb, true);
-}
+#define UNCHECKED "not every member has checked the settings, and nothing was changed"
+#define STORED                                                                                     \
+        "the settings are stored, and \"failoverctl status\" shows which nodes have not applied them"
 
-/* NULL during an election. It stays with one member: the others may not know us, and would refuse. */
-static json_t *poll_settings(struct ctl *c)
-{
-        char url[CTL_URL_SIZE];
-        struct ctl_answer a;
-        json_t *settings;
-
-        settings_url(c, "", url);
-        ctl_ask_one(c, c->preferred, &(struct ctl_question){ .path = url }, &a);
-        settings = ctl_is_good(&a) ? json_incref(a.body) : NULL;
-        ctl_answer_done(&a);
-        return settings;
-}
+struct changing {
+        struct settings_change change;
+        struct survey trial, result;
+};
 
 static enum ctl_exit request(struct ctl *c, const char *verb, const json_t *body, json_t **ret)
 {
@@ -38,7 +26,8 @@ static enum ctl_exit request(struct ctl *c, const char *verb, const json_t *body
         enum ctl_exit exit_status = CTL_YES;
         struct ctl_answer a;
 
-        settings_url(c, verb, url);
+        order_url(url, c->options.arguments[0], "settings");
+        ctl_url_append(url, verb, true);
         ctl_ask(c,
                 &(struct ctl_question){
                         .method = body ? CTL_POST : CTL_GET, .path = url, .json = text },
@@ -56,14 +45,15 @@ enum ctl_exit settings_ask(struct ctl *c, json_t **ret)
         return request(c, "", NULL, ret);
 }
 
-static enum ctl_exit post(struct ctl *c, const char *verb, const json_t *body,
-                          int64_t *ret_revision)
+/* The revision that this makes is the question of @s. */
+static enum ctl_exit post(struct ctl *c, const char *verb, const json_t *body, struct survey *s)
 {
         json_auto_t *answer = NULL;
         enum ctl_exit exit_status = request(c, verb, body, &answer);
 
-        if (exit_status == CTL_YES)
-                *ret_revision = integer_at(answer, "revision");
+        s->id = integer_at(answer, "revision");
+        s->endpoint = c->preferred;
+        s->asked = ctl_now();
         return exit_status;
 }
 
@@ -74,64 +64,24 @@ static bool is_in_state(const json_t *node, const char *key, const char *state)
 }
 
 /* If no database is running, a stopped one has to try a proposal: it may be the repair. */
-static bool awaits_verdict(const json_t *settings, const char *key, usec_t waited)
+static enum survey_state judge(struct survey *s)
 {
-        bool has_verdict = strcmp(key, "current") == 0, has_pending = false, is_awaited = false;
+        bool has_verdict = strcmp(s->id_path, "current.revision") == 0, has_pending = false,
+             is_awaited = false;
+        const char *key = has_verdict ? "current" : "proposed";
         const json_t *node;
         size_t i;
 
-        json_array_foreach(json_object_get(settings, "nodes"), i, node) {
+        json_array_foreach(s->nodes, i, node) {
                 bool may_answer = is_in_state(node, key, "pending") ||
-                                  (is_in_state(node, key, "unknown") && waited < SIGN_TIMEOUT);
+                                  (is_in_state(node, key, "unknown") &&
+                                   ctl_now() - s->asked < SIGN_TIMEOUT);
 
                 has_verdict |= is_in_state(node, key, "ok") || is_in_state(node, key, "failed");
                 has_pending |= may_answer;
                 is_awaited |= may_answer && bool_at(node, "running");
         }
-        return is_awaited || (has_pending && !has_verdict);
-}
-
-struct verdicts {
-        const char *key;
-        int64_t revision;
-        json_t *settings; /* the answer that has ended the wait */
-};
-
-static bool has_verdicts(struct waiting *w, const json_t *service, void *verdicts)
-{
-        struct verdicts *v = verdicts;
-        json_auto_t *settings = poll_settings(w->c);
-
-        (void)service;
-        if (!settings ||
-            (integer_at(json_object_get(settings, v->key), "revision") == v->revision &&
-             awaits_verdict(settings, v->key, waiting_elapsed(w))))
-                return false;
-        v->settings = TAKE_PTR(settings);
-        return true;
-}
-
-/* @ret is the last answer. It has another revision under @key if somebody else has come in between. */
-static enum ctl_exit wait_for_verdicts(struct ctl *c, const char *key, int64_t revision,
-                                       json_t **ret)
-{
-        const char *state =
-                strcmp(key, "current") == 0
-                        ? "the settings are stored, and \"failoverctl status\" shows which nodes have not applied them"
-                        : "not every member has checked the settings, and nothing was changed";
-        struct waiting w = waiting_begin(c, VERDICT_TIMEOUT);
-        struct verdicts v = { .key = key, .revision = revision };
-
-        w.skips_status = true;
-        w.interval = VERDICT_INTERVAL;
-        ctl_on_interrupt("%s", state);
-        if (!waiting_until(&w, has_verdicts, &v)) {
-                fprintf(stderr, "failoverctl: timed out; %s\n", state);
-                return CTL_TIMED_OUT;
-        }
-        ctl_on_interrupt("%s", "");
-        *ret = v.settings;
-        return CTL_YES;
+        return is_awaited || (has_pending && !has_verdict) ? SURVEY_WAITS : SURVEY_COMPLETE;
 }
 
 static enum ctl_exit tell_trials(const struct ctl *c, const json_t *settings)
@@ -152,35 +102,8 @@ static enum ctl_exit tell_trials(const struct ctl *c, const json_t *settings)
         if (c->options.json)
                 ctl_print_json(settings);
         fprintf(stderr, "failoverctl: %snothing was changed\n",
-                has_failed
-                        ? ""
-                        : "no database node can check the settings; do they all run an earlier version? ");
+                has_failed ? "" : "no database node has checked the settings; ");
         return CTL_REFUSED;
-}
-
-enum ctl_exit settings_check(struct ctl *c, const json_t *wanted, int64_t *ret_revision)
-{
-        json_auto_t *settings = NULL;
-        enum ctl_exit exit_status = post(c, "/propose", wanted, ret_revision);
-
-        if (exit_status == CTL_YES)
-                exit_status = wait_for_verdicts(c, "proposed", *ret_revision, &settings);
-        if (exit_status != CTL_YES)
-                return exit_status;
-        if (integer_at(settings, "proposed.revision") == *ret_revision)
-                return tell_trials(c, settings);
-        fputs("failoverctl: somebody else is changing the settings; nothing was changed, try again\n",
-              stderr);
-        return CTL_REFUSED;
-}
-
-enum ctl_exit settings_apply(struct ctl *c, int64_t proposal, int64_t replaces,
-                             int64_t *ret_revision)
-{
-        json_auto_t *body = json_pack("{s:I, s:I}", "revision", (json_int_t)proposal, "replaces",
-                                      (json_int_t)replaces);
-
-        return post(c, "/apply", body, ret_revision);
 }
 
 static void tell_node(const json_t *node)
@@ -194,8 +117,6 @@ static void tell_node(const json_t *node)
                 printf("not applied: %s\n", text_at(node, "current.error"));
         else if (!bool_at(node, "running"))
                 fputs("gets the settings when it is back in the service\n", stdout);
-        else if (is_in_state(node, "current", "unknown"))
-                fputs("not applied: upgrade failoverd there\n", stdout);
         else
                 fputs("not applied yet\n", stdout);
 }
@@ -221,10 +142,86 @@ enum ctl_exit settings_tell_nodes(const struct ctl *c, const json_t *settings)
         return is_applied ? CTL_YES : CTL_NO;
 }
 
-enum ctl_exit settings_follow(struct ctl *c, int64_t revision)
+static bool is_change(const struct run *r)
 {
-        json_auto_t *settings = NULL;
-        enum ctl_exit exit_status = wait_for_verdicts(c, "current", revision, &settings);
+        return ((const struct changing *)r->userdata)->change.wanted;
+}
 
-        return exit_status == CTL_YES ? settings_tell_nodes(c, settings) : exit_status;
+static enum ctl_exit propose(struct run *r)
+{
+        struct changing *x = r->userdata;
+
+        return post(r->c, "/propose", x->change.wanted, &x->trial);
+}
+
+static enum step_state look_tried(struct run *r)
+{
+        struct changing *x = r->userdata;
+        enum survey_state state = survey_collect(&x->trial, r->c);
+
+        if (state == SURVEY_WAITS)
+                return run_wait(r, UNCHECKED);
+        if (state == SURVEY_REPLACED)
+                return run_end(
+                        r, CTL_REFUSED,
+                        "somebody else is changing the settings; nothing was changed, try again");
+        if (tell_trials(r->c, x->trial.shown) != CTL_YES)
+                return run_end_told(r, CTL_REFUSED);
+        if (!x->change.applies && !r->c->options.json)
+                puts("The settings have passed the check. Nothing was changed.");
+        return x->change.applies ? STEP_DONE : run_end_told(r, CTL_YES);
+}
+
+static enum ctl_exit apply(struct run *r)
+{
+        struct changing *x = r->userdata;
+        json_auto_t *body = json_pack("{s:I, s:I}", "revision", (json_int_t)x->trial.id, "replaces",
+                                      (json_int_t)x->change.revision);
+        enum ctl_exit exit_status = post(r->c, "/apply", body, &x->result);
+
+        if (exit_status == CTL_YES && x->change.draft[0]) {
+                (void)unlink(x->change.draft); /* only we can read it */
+                x->change.draft[0] = '\0';
+        }
+        return exit_status;
+}
+
+static enum step_state look_applied(struct run *r)
+{
+        struct survey *s = &((struct changing *)r->userdata)->result;
+
+        return survey_collect(s, r->c) == SURVEY_WAITS
+                       ? run_wait(r, STORED)
+                       : run_end_told(r, settings_tell_nodes(r->c, s->shown));
+}
+
+#define ASKS_ALL .limit = VERDICT_TIMEOUT, .interval = VERDICT_INTERVAL
+
+/* clang-format off */
+static const struct step steps[] = {
+        { "propose", .applies = is_change, .act = propose },
+        { "try",     .applies = is_change, .look = look_tried, ASKS_ALL, .leaves = UNCHECKED },
+        { "apply",   .applies = is_change, .act = apply },
+        { "follow",  .look = look_applied, ASKS_ALL, .leaves = STORED },
+};
+/* clang-format on */
+
+/* A change may be what mends a restart or a clone that hangs, so it must not wait for their locks. */
+const struct procedure settings_change_all = { "settings", "settings {service}", STEPS(steps),
+                                               .record = RECORD_NONE,
+                                               .tell_end = run_tell_failure };
+
+enum ctl_exit settings_carry_out(struct ctl *c, struct settings_change change)
+{
+        struct changing x = {
+                .change = change,
+                .trial = { "settings", "proposed.revision", .judge = judge },
+                .result = { "settings", "current.revision", .judge = judge,
+                            .endpoint = c->preferred, .id = change.revision, .asked = ctl_now() },
+        };
+        enum ctl_exit exit_status = procedure_run(c, &settings_change_all, &x);
+
+        survey_done(&x.trial);
+        survey_done(&x.result);
+        return exit_status;
 }

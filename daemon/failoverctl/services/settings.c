@@ -1,7 +1,6 @@
 /* failoverctl settings: shows the settings that a service's databases share, and makes a new version of them. */
 #include <errno.h>
 #include <inttypes.h>
-#include <spawn.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -11,6 +10,7 @@
 #include "daemon/failoverctl/services/services.h"
 #include "election/base/memory.h"
 #include "system/files.h"
+#include "system/program.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_."
 #define REVISION_LINE "# revision "
@@ -27,15 +27,10 @@ struct edit {
 static int run(const char *const *argv)
 {
         int status;
-        pid_t pid;
 
         (void)fflush(stdout); /* it writes there, too */
-        if (posix_spawnp(&pid, argv[0], NULL, NULL, (char *const *)(uintptr_t)argv, environ) != 0)
-                return -1;
-        while (waitpid(pid, &status, 0) < 0)
-                if (errno != EINTR)
-                        return -1;
-        return WIFEXITED(status) ? WEXITSTATUS(status) : -1;
+        status = program_call((char *const *)(uintptr_t)argv, NULL);
+        return status >= 0 && WIFEXITED(status) ? WEXITSTATUS(status) : -1;
 }
 
 /* Making the new version. */
@@ -48,7 +43,7 @@ static enum ctl_exit take_file(struct edit *e, const char *path)
         unsigned line;
 
         if (r < 0) {
-                fprintf(stderr, "failoverctl: cannot read %s: %s\n", path, strerror(-r));
+                fprintf(stderr, "failoverctl: cannot read %s: %s\n", path, file_strerror(r));
                 return CTL_USAGE;
         }
         if (strncmp(text, REVISION_LINE, strlen(REVISION_LINE)) == 0)
@@ -209,21 +204,21 @@ static enum ctl_exit change(struct edit *e, const struct verb *verb)
 {
         _cleanup_(freep) char *before = settings_text_print(e->current);
         _cleanup_(freep) char *after = settings_text_print(e->wanted);
-        int64_t proposal, revision = integer_at(e->current, "revision");
+        struct settings_change x = { .revision = integer_at(e->current, "revision"),
+                                     .draft = e->draft };
         struct ctl *c = e->ctl;
-        bool applies = verb->applies && !c->options.dry_run;
-        enum ctl_exit exit_status;
 
+        x.applies = verb->applies && !c->options.dry_run;
         c->options.dry_run = false; /* the check stores a proposal */
         if (strcmp(before, after) == 0) {
                 drop_draft(e);
                 if (!c->options.json)
                         puts("There is nothing to change.");
-                return applies ? settings_follow(c, revision) : CTL_YES;
+                return x.applies ? settings_carry_out(c, x) : CTL_YES;
         }
         if (!c->options.json)
                 print_difference(before, after);
-        if (e->replaces != revision) {
+        if (e->replaces != x.revision) {
                 fprintf(stderr,
                         "failoverctl: the file was made from revision %" PRId64
                         ", but the settings have changed "
@@ -231,18 +226,10 @@ static enum ctl_exit change(struct edit *e, const struct verb *verb)
                         e->replaces);
                 return CTL_REFUSED;
         }
-        if (applies && !is_confirmed(e))
+        if (x.applies && !is_confirmed(e))
                 return CTL_NO;
-        exit_status = settings_check(c, e->wanted, &proposal);
-        if (exit_status == CTL_YES && !applies && !c->options.json)
-                puts("The settings have passed the check. Nothing was changed.");
-        if (exit_status != CTL_YES || !applies)
-                return exit_status;
-        exit_status = settings_apply(c, proposal, e->replaces, &revision);
-        if (exit_status != CTL_YES)
-                return exit_status;
-        drop_draft(e);
-        return settings_follow(c, revision);
+        x.wanted = e->wanted;
+        return settings_carry_out(c, x);
 }
 
 static const struct verb *find_verb(const struct ctl_options *o)

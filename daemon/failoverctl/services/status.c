@@ -50,16 +50,17 @@ static void put_member(struct ctl_table *t, const json_t *status, const json_t *
                 ctl_cell(&row[3], CTL_RED, "not responding");
         else
                 ctl_cell(&row[3], CTL_GREEN, "up%s", leads ? ", Raft leader" : "");
+        ctl_cell(&row[4], CTL_PLAIN, "%s", text_at(member, "release"));
 }
 
 static void print_members(const struct ctl *c, const json_t *status, const json_t *problems)
 {
-        static const char *const headings[] = { "MEMBER", "ADDRESS", "ROLE", "STATE" };
+        static const char *const headings[] = { "MEMBER", "ADDRESS", "ROLE", "STATE", "RELEASE" };
         struct ctl_table t = { 0 };
         const json_t *member;
         size_t i;
 
-        ctl_table_headings(&t, headings, 4);
+        ctl_table_headings(&t, headings, 5);
         json_array_foreach(json_object_get(status, "members"), i, member)
                 put_member(&t, status, member, problems);
         ctl_table_print(c, &t, 2, stdout);
@@ -210,8 +211,7 @@ static void put_node(struct ctl_table *t, const json_t *service, const json_t *n
 
 static void print_service_head(const struct ctl *c, const json_t *service, bool is_known)
 {
-        const json_t *order = json_object_get(service, "order"), *vip;
-        const json_t *scheduled = json_object_get(service, "scheduled_switchover");
+        const json_t *vip;
         char left[32];
         size_t i;
 
@@ -248,13 +248,6 @@ static void print_service_head(const struct ctl *c, const json_t *service, bool 
                 ctl_print_colored(c, stdout, CTL_YELLOW, ", %s",
                                   bool_at(service, "paused") ? "master kept"
                                                               : "no failover until the master confirms the resume");
-        if (json_is_object(order))
-                ctl_print_colored(c, stdout, CTL_YELLOW, ", %s%s%s under way",
-                                  text_at(order, "type"), has_value(order, "to") ? " to " : "",
-                                  text_at(order, "to"));
-        if (scheduled)
-                printf(", switchover%s%s scheduled for %s", has_value(scheduled, "to") ? " to " : "",
-                       text_at(scheduled, "to"), text_at(scheduled, "at"));
         putchar('\n');
 }
 
@@ -326,6 +319,9 @@ static void print_pending_restarts(const json_t *service)
         json_array_foreach(json_object_get(service, "nodes"), i, node)
                 if (has_value(node, "pending_restart"))
                         printf("  %s needs a restart to apply %s.\n", text_at(node, "node"), text_at(node, "pending_restart"));
+        json_array_foreach(json_object_get(service, "nodes"), i, node)
+                if (has_value(node, "unprotected"))
+                        printf("  Replication from %s is not fully protected: %s.\n", text_at(node, "node"), text_at(node, "unprotected"));
 }
 
 static void print_service(const struct ctl *c, const json_t *service, bool is_known)
@@ -360,7 +356,6 @@ static enum ctl_color color_of_evidence(const char *state)
         return strcmp(state, "failed") == 0 || strcmp(state, "missing") == 0 ? CTL_RED : CTL_YELLOW;
 }
 
-/* Computed here, because a daemon of an earlier version does not serve it. */
 static void print_evidence(const struct ctl *c, const json_t *status, const json_t *problems)
 {
         static const char *const headings[] = { "SERVICE", "NODE", "EVIDENCE", "STATE", "AGE", "" };
@@ -409,6 +404,23 @@ static void print_headline(const struct ctl *c, const json_t *headline, const ch
         print_sentences(c, CTL_PLAIN, text_at(headline, "text"), indent);
 }
 
+static void print_activities(const struct ctl *c, const json_t *services)
+{
+        const json_t *service, *activity;
+        size_t i, k;
+
+        json_array_foreach(services, i, service)
+                json_array_foreach(json_object_get(service, "activities"), k, activity) {
+                        putchar('\n');
+                        ctl_print_colored(c, stdout, CTL_YELLOW, "%s", text_at(activity, "text"));
+                        putchar('\n');
+                        if (has_text(activity, "progress"))
+                                printf("  Progress: %s\n", text_at(activity, "progress"));
+                        if (has_text(activity, "waits_for"))
+                                printf("  Waiting: %s\n", text_at(activity, "waits_for"));
+                }
+}
+
 static void print_status(const struct ctl *c, const json_t *status, const json_t *problems)
 {
         const json_t *service;
@@ -420,6 +432,8 @@ static void print_status(const struct ctl *c, const json_t *status, const json_t
                         print_headline(c, value_at(service, "headline"), "  ");
         printf("%s%s\n", json_array_size(problems) > 0 ? "\n" : "", text_at(status, "headline.verdict"));
         ctl_print_problems(c, problems);
+        print_activities(c, json_object_get(status, "services"));
+        print_activities(c, json_object_get(status, "removed_services"));
         /* The tables would show the cluster as it was before the removal. */
         if (has_problem(problems, PROBLEM_REMOVED, text_at(status, "node")))
                 return;
@@ -457,7 +471,7 @@ static json_t *complaints_of(const json_t *problems)
 }
 
 /*
- * The member that answers may not know: it is another one, or an earlier version, or the files are
+ * The member that answers may not know: it is another one, or the files are
  * unchanged and name a user that is gone. Only root is sure to be able to read them.
  */
 static void add_refused_files(const struct ctl *c, json_t *problems)
@@ -488,7 +502,6 @@ static enum ctl_exit show(struct ctl *c, json_t *status)
         }
         add_refused_files(c, problems);
         procedure_add_local_problem(c, problems);
-        ctl_fetch_recent(c, &c->status);
         problems_add_headlines(status, problems);
         complaints = complaints_of(problems);
         exit_status = json_array_size(complaints) > 0 ? CTL_NO : CTL_YES;

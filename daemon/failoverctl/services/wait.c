@@ -29,10 +29,14 @@ static bool tells_of_old_files(const json_t *problem)
                strcmp(code, "(old_files)") == 0;
 }
 
-/* Some proofs never come, for example without clients. Past crashes are nothing to wait for. */
+/*
+ * Some proofs never come, for example without clients. Past crashes are nothing to wait for,
+ * and a rolling upgrade must not wait for what follows it.
+ */
 static bool hinders_well(const json_t *problem)
 {
         return !problem_is(problem, PROBLEM_EVIDENCE_UNPROVED) &&
+               !problem_is(problem, PROBLEM_NOT_CLOSED) &&
                !problem_is(problem, PROBLEM_REPEATED_CRASHES) && !tells_of_old_files(problem);
 }
 

@@ -1,4 +1,10 @@
-/* The tests before the first change: of this machine, of its way to the others, and of its database. */
+/*
+ * The tests before the first change: of this machine, of its way to the others, and of its database.
+ *
+ * A new test belongs in setup_examine(), and not in the tables of steps.c, which a dry run only prints. It reports
+ * with setup_note() or setup_object(), and may leave its result in @s->own, which is saved with the configuration.
+ * machine/machine.h has ready-made tests, such as that of free space. A set-up that is resumed repeats no test.
+ */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -16,7 +22,7 @@
 #include "system/files.h"
 #include "system/io.h"
 
-#define CONNECT_PATIENCE                                                                           \
+#define CONNECT_TIMEOUT                                                                            \
         (5 * USEC_PER_SEC) /* for two lost packets, or a host that ARP does not find */
 #define STORE_ROOM (UINT64_C(64) << 20)
 
@@ -144,7 +150,7 @@ static enum ctl_exit examine_ports(struct setup *s)
 {
         const struct conf *conf = s->c->conf;
         struct probe probes[MEMBERS_MAX * PORTS_MAX];
-        usec_t deadline = ctl_now() + CONNECT_PATIENCE;
+        usec_t deadline = ctl_now() + CONNECT_TIMEOUT;
         char closed[TEXT_SIZE] = "";
         size_t n = 0;
 

@@ -39,7 +39,8 @@ struct setup_own {
 
 /*
  * One machine's set-up. @plan and @own are saved before the first change, so that a repeated command goes on with the
- * same answers. A new member of theirs needs a field in the tables of state.c.
+ * same answers. A new member of theirs needs a field in the tables of state.c, or it is silently not saved. FIELD()
+ * takes a const char *, a bool or an int64_t. In a state that an earlier version has saved, it is "", false or 0.
  */
 struct setup {
         struct ctl *c;
@@ -186,7 +187,7 @@ enum ctl_exit setup_examine_clock(struct setup *s, int64_t offset_ms);
 /* Prints a line about a test that has passed, or of which the operator should know. */
 void setup_note(const struct setup *s, bool is_good, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
-/* Refuses for that reason. With --force, it only warns. */
+/* Objects to going on: refuses for that reason. With --force, it only warns. */
 enum ctl_exit setup_object(const struct setup *s, const char *format, ...)
         __attribute__((format(printf, 2, 3)));
 

@@ -79,15 +79,24 @@ static const char *option_path(const struct setup *s, const char *name)
                           name);
 }
 
-/* The manual's example, without its heading. Under a new name for its binary log, MariaDB would forget its GTIDs. */
-static void put_options(const struct database *db, struct setup_text *t)
+/* Under a new name for its binary log, MariaDB would forget its GTIDs. */
+static bool keeps_own(const struct setup *s, const char *line)
 {
-        const char *line = strchr(db->is_mariadb ? setup_example_mariadb : setup_example_mysql,
-                                  '[');
+        return s->own.database->has_log && fnmatch("log_bin *", line, 0) == 0;
+}
+
+/* The manual's example, without its heading. */
+static void put_options(const struct setup *s, struct setup_text *t)
+{
+        const char *line = strchr(
+                s->own.database->is_mariadb ? setup_example_mariadb : setup_example_mysql, '[');
 
         for (const char *end; (end = strchr(line, '\n')); line = end + 1)
-                if (!db->has_log || fnmatch("log_bin *", line, 0) != 0)
+                if (!keeps_own(s, line))
                         setup_text_line(t, "%.*s", (int)(end - line), line);
+        /* A database that is in use goes on listening where it did. Its agent adds the addresses that failoverd needs. */
+        if (!s->plan.database->has_data)
+                setup_text_line(t, "\nbind_address = *");
 }
 
 /* The my.cnf of Oracle's RPM includes no folder. */
@@ -122,13 +131,12 @@ static void put_tls(const struct setup *s, struct setup_text *t)
 
 static enum ctl_exit write_options(struct setup *s)
 {
-        const struct database *db = s->own.database;
         _cleanup_(setup_text_done) struct setup_text t = { 0 };
         const char *path = option_path(s, OPTION_FILE);
 
         setup_text_line(&t,
                         "# The settings that failoverd needs. Written by \"failoverctl setup\".");
-        put_options(db, &t);
+        put_options(s, &t);
         put_tls(s, &t);
         CTL_TRY(host_write_file(s->c, &(struct host_file){ path, setup_text_get(&t), NULL, 0644 }));
         return include_options(s, path);
@@ -145,7 +153,7 @@ static enum ctl_exit try_options(struct setup *s)
         bool ignored;
 
         setup_text_line(&t, "!include %s", main_option_file());
-        put_options(s->own.database, &t);
+        put_options(s, &t);
         CTL_TRY(host_write_file(s->c, &(struct host_file){ path, setup_text_get(&t), NULL, 0644 }));
         exit_status = setup_preflight(s, path, &ignored);
         (void)unlink(path); /* it does no harm */

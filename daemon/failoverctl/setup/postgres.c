@@ -52,10 +52,8 @@ static enum ctl_exit match(struct setup *s, struct database *found)
         if (here && here == same && !is_kept)
                 db->has_data = true;
         db->port = first->port;
-        if (!is_kept) {
+        if (!is_kept)
                 db->socket = first->socket;
-                db->listen = first->listen;
-        }
         return CTL_YES;
 }
 
@@ -64,11 +62,6 @@ static enum ctl_exit match(struct setup *s, struct database *found)
 static bool is_inside(const char *path, const char *dir)
 {
         return strncmp(path, dir, strlen(dir)) == 0;
-}
-
-static bool listens_everywhere(const struct database *db)
-{
-        return strchr(db->listen, '*') || strstr(db->listen, "0.0.0.0");
 }
 
 static void describe(struct host *h, const struct database *db, struct setup_text *t)
@@ -88,9 +81,6 @@ static void describe(struct host *h, const struct database *db, struct setup_tex
                 setup_text_option(t, "config_file", db->config_file);
         if (!streq(db->socket, POSTGRES_SOCKET_DIR) && !streq(db->socket, "/run/postgresql"))
                 setup_text_option(t, "socket_dir", db->socket);
-        /* Another spelling of the same would ask for a restart. */
-        if (listens_everywhere(db) && !streq(db->listen, "*"))
-                setup_text_option(t, "listen", db->listen);
 }
 
 /* --- Testing and changing */
@@ -122,9 +112,7 @@ static enum ctl_exit examine(struct setup *s, bool *ret_restart)
         /* The clone tests the rest, against the master. */
         if (setup_clones(s))
                 return CTL_YES;
-        CTL_TRY(setup_preflight(s, NULL, ret_restart));
-        *ret_restart |= db->is_running && !listens_everywhere(db);
-        return CTL_YES;
+        return setup_preflight(s, NULL, ret_restart);
 }
 
 /* A server whose data go may have another port and socket than the service. The agent has not started yet. */
@@ -181,18 +169,6 @@ static enum ctl_exit admit_clients(struct setup *s)
         return CTL_YES;
 }
 
-/* Bootstrap leaves a server alone that the standbys can reach, but it must listen on the virtual IP, too. */
-static enum ctl_exit restart_to_listen(struct setup *s)
-{
-        const char *listens;
-
-        if (!s->own.restarts)
-                return CTL_YES;
-        CTL_TRY(ask(s, "SELECT current_setting('listen_addresses') ~ '[*]|0[.]0[.]0[.]0'",
-                    &listens));
-        return strcmp(listens, "t") == 0 ? CTL_YES : setup_order(s, ARGV("restart"));
-}
-
 #define HAS_CERTIFICATE                                                                            \
         "current_setting('ssl')::bool AND :'certificate' IN (current_setting('ssl_cert_file'),"    \
         " current_setting('data_directory') || '/' || current_setting('ssl_cert_file'))"
@@ -210,7 +186,6 @@ static enum ctl_exit complete(struct setup *s)
         const char *said;
 
         CTL_TRY(admit_clients(s));
-        CTL_TRY(restart_to_listen(s));
         CTL_TRY(ask(s, sql, &said));
         for (unsigned i = 0; i < QUERIES_MAX; i++, ctl_pause(100 * USEC_PER_MSEC)) {
                 const char *answer;

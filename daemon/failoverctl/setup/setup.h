@@ -1,5 +1,6 @@
 /*
- * "failoverctl setup" is the two tables at the top of steps.c; begin there.
+ * "failoverctl setup" asks (questions.c), tests the machine (examine.c), and only then changes it, by the two tables
+ * at the top of steps.c. begin() in command.c shows that order.
  *
  * This header has what a handover from Patroni needs too: a member's certificate, and the password for replication.
  * All need root, and each can be repeated. Those that return an enum ctl_exit have complained if it is not CTL_YES.

@@ -15,19 +15,22 @@
 #include "system/files.h"
 
 #define KEY_URL "/v2/keys/_failoverd-setup"
-#define KEY_WORKING "working"
-#define KEY_FAILED "failed: "
+#define STAGE_WORKING "working"
+#define STAGE_OPEN "open" /* there is a master, and the key is gone */
 
 #define MINUTES(n) (60 * USEC_PER_SEC * (n))
 #define HOURS(n) (MINUTES(60) * (n))
 #define JOINING_MAX HOURS(TLS_INVITATION_HOURS + 1)
 #define CLONING_MAX (HOURS(24) * 7)
-#define IDLE_PAUSE (300 * USEC_PER_MSEC) /* in waits that can take hours */
-#define PROTECTION_PATIENCE MINUTES(1)
+#define IDLE .interval = (300 * USEC_PER_MSEC) /* for waits that can take hours */
+#define PROTECTION_TIMEOUT MINUTES(1)
 
 /*
  * A row has its name in the record, its line for the operator, to whom it applies, what it waits for, and what it does:
  * see struct step. The functions follow the tables. An act is repeated if the command is killed.
+ *
+ * A step for all machines needs a row in both tables. The unit begins first_steps again from the top, so a row above
+ * "invite" runs twice unless its "applies" prevents that. A test that changes nothing belongs in examine.c.
  */
 typedef bool step_applies(const struct run *r);
 typedef enum step_state step_look(struct run *r);
@@ -39,9 +42,11 @@ static step_applies lacks_configuration, lacks_certificate, prepares_database, n
 static step_look look_at_front, look_for_quorum, look_for_second_database, look_for_master,
         look_for_standbys, look_for_cluster, look_at_first, look_for_copy, look_for_stream,
         look_for_protection;
-static step_act write_configuration, found, write_secrets, make_accounts, start, authenticate,
+static step_act write_configuration, found, write_secrets, make_accounts, start, add_token,
         bind_service, ask_others_to_wait, bootstrap, complete, let_others_clone, become_strict,
         enrol, release, move_data, clone;
+
+static const char *ask_stage(struct run *r, const char *node);
 
 #define TAKEN_OVER "failoverd has taken the database over"
 
@@ -53,9 +58,9 @@ static const struct step first_steps[] = {
         { "accounts",  "create failoverd's accounts in the database, if it lacks them", .applies = needs_accounts, .act = make_accounts },
         { "start",     "start failoverd, which leaves the database alone for now", .act = start },
         { "invite",    "print a line for each other machine, and do the rest in the background", .applies = is_in_front, .look = look_at_front },
-        { "quorum",    "wait for a quorum", .look = look_for_quorum, .limit = JOINING_MAX },
-        { "auth",      "turn authentication on, with a token for monitoring", .act = authenticate },
-        { "second",    "wait for a second node that can be the master", .look = look_for_second_database, .limit = JOINING_MAX },
+        { "quorum",    "wait for a quorum", .look = look_for_quorum, .limit = JOINING_MAX, IDLE },
+        { "auth",      "add a token for monitoring", .act = add_token },
+        { "second",    "wait for a second node that can be the master", .look = look_for_second_database, .limit = JOINING_MAX, IDLE },
         { "bind",      NULL, .act = bind_service, .binds = "other machines rely on it" },
         { "announce",  NULL, .applies = has_database, .act = ask_others_to_wait },
         { "adopt",     "make the database the master, without a restart", .applies = adopts,
@@ -67,7 +72,7 @@ static const struct step first_steps[] = {
         { "complete",  "turn TLS on in the database", .applies = needs_completion, .act = complete },
         { "open",      NULL, .applies = has_database, .act = let_others_clone },
         { "strict",    "change replication from sync to strict, once two standbys stream", .applies = wants_strict,
-          .look = look_for_standbys, .act = become_strict, .limit = CLONING_MAX },
+          .look = look_for_standbys, .act = become_strict, .limit = CLONING_MAX, IDLE },
 };
 
 static const struct step joining_steps[] = {
@@ -77,23 +82,25 @@ static const struct step joining_steps[] = {
         { "release",   "take the database server over from its unit", .applies = is_unreleased, .act = release, .binds = TAKEN_OVER },
         { "move",      "move its data away", .applies = moves_data, .act = move_data },
         { "start",     "start failoverd", .act = start },
-        { "cluster",   "join the cluster", .look = look_for_cluster, .limit = MINUTES(30) },
+        { "cluster",   "join the cluster", .look = look_for_cluster, .limit = MINUTES(30), IDLE },
         { "first",     "wait until the first machine has taken its database over", .applies = has_database,
           .look = look_at_first, .limit = MINUTES(60) },
         { "clone",     "replace the database here with a clone of the master's", .applies = clones,
           .look = look_for_copy, .act = clone, .limit = CLONING_MAX },
         { "stream",    "wait until the database here is a standby", .applies = has_database, .look = look_for_stream, .limit = MINUTES(10) },
         { "complete",  "turn TLS on in the database", .applies = needs_completion, .act = complete },
-        { "protect",   NULL, .look = look_for_protection, .limit = 2 * PROTECTION_PATIENCE },
+        { "protect",   NULL, .look = look_for_protection, .limit = 2 * PROTECTION_TIMEOUT },
 };
 /* clang-format on */
 
 const struct procedure setup_first = {
-        .name = "setup", .command = "setup", STEPS(first_steps), .is_local = true
+        .name = "setup", .command = "setup", STEPS(first_steps), .record = RECORD_IN_FILE
 };
-const struct procedure setup_joining = {
-        .name = "setup-join", .command = "setup", STEPS(joining_steps), .is_local = true
-};
+const struct procedure setup_joining = { .name = "setup-join",
+                                         .command = "setup",
+                                         STEPS(joining_steps),
+                                         .record = RECORD_IN_FILE,
+                                         .ask_stage = ask_stage };
 
 static struct setup *setup_of(const struct run *r)
 {
@@ -175,6 +182,7 @@ static bool clones(const struct run *r)
 
 /* --- Preparing a machine */
 
+/* The first change. Once the state is saved, a repeated command goes on without questions and tests. */
 static enum ctl_exit write_configuration(struct run *r)
 {
         CTL_TRY(setup_save(setup_of(r)));
@@ -274,7 +282,6 @@ static enum step_state await_others(struct run *r, bool with_witnesses)
 
         if (count_up(r, with_witnesses, missing) > 0 && is_quorate)
                 return STEP_DONE;
-        ctl_pause(IDLE_PAUSE);
         return missing[0] ? run_wait(r, "the printed line has yet to be run on %s", missing)
                           : run_wait(r, "there is no quorum yet");
 }
@@ -289,39 +296,24 @@ static enum step_state look_for_second_database(struct run *r)
         return await_others(r, false);
 }
 
-static bool has_authentication(struct ctl *c)
-{
-        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
-
-        ctl_ask(c, &(struct ctl_question){ .path = "/v1/auth" }, &a);
-        return bool_at(a.body, "enabled");
-}
-
 /* A token is shown only once, so one that was not saved is replaced. */
-static enum ctl_exit authenticate(struct run *r)
+static enum ctl_exit add_token(struct run *r)
 {
         const struct conf_path path = setup_path(r->c, SETUP_MONITORING_TOKEN);
-        _cleanup_(ctl_answer_done) struct ctl_answer removed = { 0 }, added = { 0 },
-                                                     enabled = { 0 };
+        _cleanup_(ctl_answer_done) struct ctl_answer removed = { 0 }, added = { 0 };
         const char *url = "/v1/auth/tokens/monitoring", *line;
 
-        if (!file_exists(path.s)) {
-                ctl_ask(r->c, &(struct ctl_question){ .method = CTL_DELETE, .path = url },
-                        &removed);
-                ctl_ask(r->c,
-                        &(struct ctl_question){
-                                .method = CTL_PUT, .path = url, .json = "{\"roles\":[\"read\"]}" },
-                        &added);
-                if (!has_text(added.body, "secret"))
-                        return ctl_complain(r->c, &added);
-                line = host_print(setup_of(r)->host, "%s\n", text_at(added.body, "secret"));
-                CTL_TRY(host_write_file(r->c, &(struct host_file){ path.s, line, NULL, 0600 }));
-        }
+        if (file_exists(path.s))
+                return CTL_YES;
+        ctl_ask(r->c, &(struct ctl_question){ .method = CTL_DELETE, .path = url }, &removed);
         ctl_ask(r->c,
                 &(struct ctl_question){
-                        .method = CTL_PUT, .path = "/v1/auth", .json = "{\"enabled\":true}" },
-                &enabled);
-        return enabled.status == 200 ? CTL_YES : ctl_complain(r->c, &enabled);
+                        .method = CTL_PUT, .path = url, .json = "{\"roles\":[\"read\"]}" },
+                &added);
+        if (!has_text(added.body, "secret"))
+                return ctl_complain(r->c, &added);
+        line = host_print(setup_of(r)->host, "%s\n", text_at(added.body, "secret"));
+        return host_write_file(r->c, &(struct host_file){ path.s, line, NULL, 0600 });
 }
 
 /* --- The first machine */
@@ -351,17 +343,18 @@ static enum ctl_exit tell_others(struct ctl *c, const char *text)
 
 void setup_tell_others(struct setup *s)
 {
-        const char *text = host_print(s->host, KEY_FAILED "%s", s->own.failure);
+        const char *text = host_print(s->host, STAGE_FAILED "%s", s->own.failure);
 
         if (s->own.database && !s->own.is_open)
-                (void)tell_others(s->c, s->own.failure[0]
-                                                ? text
-                                                : KEY_WORKING); /* or they wait until their limit */
+                (void)tell_others(s->c,
+                                  s->own.failure[0]
+                                          ? text
+                                          : STAGE_WORKING); /* or they wait until their limit */
 }
 
 static enum ctl_exit ask_others_to_wait(struct run *r)
 {
-        return tell_others(r->c, KEY_WORKING);
+        return tell_others(r->c, STAGE_WORKING);
 }
 
 static enum ctl_exit let_others_clone(struct run *r)
@@ -428,7 +421,6 @@ static enum step_state look_for_standbys(struct run *r)
                 n += bool_at(node, "streaming") && bool_at(node, "healthy");
         if (n >= 2)
                 return STEP_READY;
-        ctl_pause(IDLE_PAUSE);
         return run_wait(r, "fewer than two standbys stream");
 }
 
@@ -455,12 +447,7 @@ static enum step_state look_for_cluster(struct run *r)
         char missing[PROBLEM_TEXT_SIZE];
 
         if (has_quorum(r))
-                return has_authentication(r->c)
-                               ? STEP_DONE
-                               : run_wait(
-                                         r,
-                                         "%s has yet to go on; if this lasts, run \"failoverctl setup\" there",
-                                         first);
+                return STEP_DONE;
         if (!is_up(r, first))
                 return run_wait(r, "there is no connection to %s", first);
         if (!has_database(r) &&
@@ -470,27 +457,26 @@ static enum step_state look_for_cluster(struct run *r)
 }
 
 /* The key is written before there is a master, so it is read afterwards. */
-static enum step_state look_at_first(struct run *r)
+static const char *ask_stage(struct run *r, const char *node)
 {
         _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
-        const char *first = setup_of(r)->plan.first, *text;
         bool is_served = run_fetch(r) && has_master(r);
 
+        (void)node; /* only the first machine announces anything */
         ctl_ask(r->c, &(struct ctl_question){ .path = KEY_URL "?quorum=true" }, &a);
-        text = text_at(a.body, "node.value");
-        if (strncmp(text, KEY_FAILED, strlen(KEY_FAILED)) == 0)
-                return run_end_told(
-                        r,
-                        ctl_fail(
-                                r->c, CTL_NO,
-                                "the set-up has failed on %s: %s\nRepeat \"failoverctl setup\" there, and then here",
-                                first, text + strlen(KEY_FAILED)));
-        if (is_served && a.status == 404)
-                return STEP_DONE;
-        return run_wait(r,
-                        "%s is taking its database over; \"journalctl -u " SETUP_UNIT
-                        "\" there shows how",
-                        first);
+        return is_served && a.status == 404
+                       ? STAGE_OPEN
+                       : host_text(setup_of(r)->host, text_at(a.body, "node.value"));
+}
+
+static enum step_state look_at_first(struct run *r)
+{
+        const char *first = setup_of(r)->plan.first;
+
+        return run_await(r, first, STAGE_OPEN,
+                         "%s is taking its database over; \"journalctl -u " SETUP_UNIT
+                         "\" there shows how",
+                         first);
 }
 
 /* "clone --if-needed" cannot tell for a new MySQL, which has no account for the agent. Any clone refuses other data. */
@@ -537,7 +523,7 @@ static enum step_state look_for_protection(struct run *r)
                           (!s->kind || bool_at(r->service, "possible_loss.promised")) &&
                           (!wants_strict(r) || is_at(r->service, "replication.mode", "strict"));
 
-        if (s->is_protected || missing[0] || ctl_time_until(r->deadline) < PROTECTION_PATIENCE)
+        if (s->is_protected || missing[0] || ctl_time_until(r->deadline) < PROTECTION_TIMEOUT)
                 return STEP_DONE;
         return run_wait(r, "a failover is not possible yet");
 }

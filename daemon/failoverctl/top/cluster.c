@@ -10,6 +10,8 @@
 
 #define DAY (86400 * USEC_PER_SEC)
 
+enum { ACTIVITY_LINES = 8 }; /* of the screen, after which no other activity begins */
+
 const char *top_print_time(uint64_t wall, char ret[static 32])
 {
         time_t seconds = (time_t)(wall / USEC_PER_SEC);
@@ -54,6 +56,39 @@ static void draw_blindness(const struct top_feed *f, struct sheet *s)
                 sheet_put(s, CTL_RED, "NOT CURRENT: %s", text_at(top_feed_blinding(f), "text"));
 }
 
+static void draw_detail(const char *label, const char *text, struct sheet *s)
+{
+        if (!text[0])
+                return;
+        sheet_cell(s, CTL_DIM, 10, label);
+        sheet_wrap(s, CTL_PLAIN, text);
+}
+
+/* Those of @chosen, or of all @services. The rest of the screen must keep some room. */
+static void draw_activities(const json_t *services, const json_t *chosen, struct sheet *s)
+{
+        const json_t *service, *activity;
+        size_t n_hidden = 0, i, k;
+
+        json_array_foreach(services, i, service) {
+                if (chosen && service != chosen)
+                        continue;
+                json_array_foreach(json_object_get(service, "activities"), k, activity) {
+                        if (!chosen && s->line >= ACTIVITY_LINES) {
+                                n_hidden++;
+                                continue;
+                        }
+                        sheet_wrap(s, CTL_YELLOW, text_at(activity, "text"));
+                        draw_detail("Progress", text_at(activity, "progress"), s);
+                        draw_detail("Waiting", text_at(activity, "waits_for"), s);
+                }
+        }
+        if (n_hidden == 0)
+                return;
+        sheet_put(s, CTL_DIM, "and %zu more; each service shows its own", n_hidden);
+        sheet_end_line(s);
+}
+
 void top_draw_verdict(const struct top *t, struct sheet *s)
 {
         const struct top_feed *f = &t->feed;
@@ -73,6 +108,8 @@ void top_draw_verdict(const struct top *t, struct sheet *s)
                 sheet_put(s, CTL_RED, "NO ANSWER since %s. %s", at, f->is_silent ? f->problem : "");
         } else {
                 draw_headline(headline, s);
+                draw_activities(value_at(f->status, "services"), service, s);
+                draw_activities(value_at(f->status, "removed_services"), service, s);
                 if (top_feed_blinding(f))
                         draw_blindness(f, s);
                 else

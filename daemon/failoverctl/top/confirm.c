@@ -57,13 +57,24 @@ static const char *obstacle_on_target(const struct top *t)
         return NULL;
 }
 
-/* Why the command cannot work, or NULL. */
+static const char *verb_of(const struct top *t)
+{
+        if (t->order.run == ctl_switchover)
+                return "switchover";
+        return t->order.run == ctl_pause_service ? "pause" : "resume";
+}
+
+/* Why the command cannot work, or would disturb other work; or NULL. */
 static const char *obstacle(const struct top *t)
 {
+        const json_t *activity = problems_disturbed_activity(top_service(t), verb_of(t));
+
         if (top_feed_is_old(&t->feed) || top_feed_blinding(&t->feed))
                 return "no member with a quorum answers";
         if (t->feed.is_read_only)
                 return "this needs the role operate; start top with --token-file or --user";
+        if (activity)
+                return text_at(activity, "text");
         if (t->order.run != ctl_switchover)
                 return NULL;
         if (!is_at(top_service(t), "holder", t->order.master))
@@ -82,8 +93,7 @@ static void draw_obstacle(const struct top *t, struct sheet *s)
                 sheet_put(s, CTL_BOLD, "Cannot switch %s over to %s", t->order.service,
                           t->order.target[0] ? t->order.target : "another node");
         else
-                sheet_put(s, CTL_BOLD, "Cannot %s %s",
-                          t->order.run == ctl_pause_service ? "pause" : "resume", t->order.service);
+                sheet_put(s, CTL_BOLD, "Cannot %s %s", verb_of(t), t->order.service);
         sheet_end_line(s);
         sheet_wrap(s, CTL_YELLOW, obstacle(t));
 }
@@ -149,7 +159,7 @@ void top_draw_order(const struct top *t, struct sheet *s)
         sheet_wrap(
                 s, CTL_PLAIN,
                 pauses ? "Expected loss: none. Until you resume the service, no node takes over if its master fails."
-                       : "Failover and repairs start again. If the master has failed, a failover follows at once.");
+                       : text_at(top_service(t), "on_resume"));
 }
 
 static void wait_for_enter(void)

@@ -180,6 +180,7 @@ static bool ask_status(struct top_feed *f, struct ctl *c, size_t i)
         if (ctl_now() < f->spared_until[i])
                 return false;
         ctl_ask_one(c, i, &question, &a);
+        ctl_refuse_old_member(&a);
         is_refused = a.status == 401 || a.status == 403 || a.lacks_login;
         if (is_refused && i == 0) {
                 f->refusal = a;
@@ -199,16 +200,6 @@ static bool ask_status(struct top_feed *f, struct ctl *c, size_t i)
         return is_taken;
 }
 
-/* An older member does not sum up its history, but we have that of the open service. */
-static void add_headlines(struct top_feed *f, const char *name)
-{
-        json_t *service = find_by(value_at(f->status, "services"), "name", name);
-
-        if (service && !has_value(service, "recent") && is_at(f->history, "service", name))
-                (void)json_object_set_new(service, "recent", problems_recent(f->history));
-        problems_add_headlines(f->status, value_at(f->status, "problems"));
-}
-
 void top_feed_ask(struct top_feed *f, struct ctl *c, const char *service)
 {
         size_t i = choose(f, c);
@@ -221,5 +212,5 @@ void top_feed_ask(struct top_feed *f, struct ctl *c, const char *service)
                 ask_right(f, c);
                 ask_details(f, c, service);
         }
-        add_headlines(f, service);
+        problems_add_headlines(f->status, value_at(f->status, "problems"));
 }

@@ -45,27 +45,25 @@ static void draw_master(const json_t *service, struct sheet *s)
                           bool_at(service, "master_unknown") ? "master unknown" : "no master");
         if (bool_at(service, "paused"))
                 sheet_put(s, CTL_YELLOW, ", paused");
-        if (has_value(service, "order"))
-                sheet_put(s, CTL_YELLOW, ", %s under way", text_at(service, "order.type"));
         draw_addresses(json_object_get(service, "vips"), s);
         draw_addresses(json_object_get(service, "elastic_ips"), s);
         sheet_end_line(s);
 }
 
-static void draw_prospect(const json_t *service, struct sheet *s)
+static void draw_readiness(const json_t *service, struct sheet *s)
 {
-        const json_t *prospect = json_object_get(service, "can_failover");
+        const json_t *readiness = json_object_get(service, "can_failover");
         char loss[CTL_CELL_SIZE] = "";
         FILE *file;
 
         sheet_cell(s, CTL_DIM, LABEL_WIDTH, "Failover");
-        if (bool_at(prospect, "possible")) {
-                sheet_put(s, CTL_GREEN, "would work, to %s", text_at(prospect, "successor"));
+        if (bool_at(readiness, "possible")) {
+                sheet_put(s, CTL_GREEN, "would work, to %s", text_at(readiness, "successor"));
                 sheet_end_line(s);
         } else {
                 sheet_put(s, CTL_YELLOW, "%s",
-                          has_value(prospect, "possible") ? "would not work: " : "unknown: ");
-                sheet_wrap(s, CTL_PLAIN, text_at(prospect, "reason"));
+                          has_value(readiness, "possible") ? "would not work: " : "unknown: ");
+                sheet_wrap(s, CTL_PLAIN, text_at(readiness, "reason"));
         }
         if (!has_value(service, "possible_loss") || !(file = fmemopen(loss, sizeof(loss) - 1, "w")))
                 return;
@@ -205,7 +203,7 @@ void top_draw_service(const struct top *t, struct sheet *s)
         size_t i;
 
         draw_master(service, s);
-        draw_prospect(service, s);
+        draw_readiness(service, s);
         top_draw_quorum(t, s);
         draw_sites(service, s);
         json_array_foreach(json_object_get(service, "nodes"), i, entry)

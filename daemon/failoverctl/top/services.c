@@ -90,16 +90,16 @@ static void draw_state(const struct top *t, const json_t *service, struct sheet 
                            9, text_at(problem, "severity"));
 }
 
-static void draw_prospect(const json_t *service, struct sheet *s)
+static void draw_readiness(const json_t *service, struct sheet *s)
 {
-        const json_t *prospect = json_object_get(service, "can_failover");
+        const json_t *readiness = json_object_get(service, "can_failover");
         const json_t *loss = json_object_get(service, "possible_loss");
         const json_t *node = ctl_node_in(service, text_at(loss, "node"));
         const char *lost = "";
         char amount[32];
 
-        if (!bool_at(prospect, "possible")) {
-                sheet_cell(s, CTL_YELLOW, 23, has_value(prospect, "possible") ? "no" : "unknown");
+        if (!bool_at(readiness, "possible")) {
+                sheet_cell(s, CTL_YELLOW, 23, has_value(readiness, "possible") ? "no" : "unknown");
                 return;
         }
         if (node)
@@ -108,7 +108,7 @@ static void draw_prospect(const json_t *service, struct sheet *s)
                                ? "commits"
                                : top_print_lag(node, integer_at(loss, "amount"), amount);
         sheet_put(s, CTL_PLAIN, "to ");
-        sheet_cell(s, CTL_PLAIN, 10, text_at(prospect, "successor"));
+        sheet_cell(s, CTL_PLAIN, 10, text_at(readiness, "successor"));
         sheet_cell(s, CTL_PLAIN, 10, lost);
 }
 
@@ -147,7 +147,7 @@ int top_draw_services(const struct top *t, struct sheet *s)
                 draw_state(t, service, s);
                 sheet_cell(s, CTL_PLAIN, 11,
                            has_value(service, "holder") ? text_at(service, "holder") : "none");
-                draw_prospect(service, s);
+                draw_readiness(service, s);
                 sheet_put(s, CTL_PLAIN, "%-20s", text_at(problem_of(t, service), "code"));
                 sheet_end_line(s);
         }

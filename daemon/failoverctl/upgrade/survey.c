@@ -1,4 +1,4 @@
-/* Asks all nodes of a service about a major upgrade, and waits for their answers. */
+/* Asks all nodes of a service, and waits for their answers. */
 #include "daemon/failoverctl/upgrade/survey.h"
 
 #include "election/base/words.h"
@@ -9,28 +9,35 @@
 
 enum { HTTP_GONE = 404, HTTP_BUSY = 409 };
 
-void survey_init(struct survey *s, const struct ctl *c, const char *action, unsigned version)
-{
-        *s = (struct survey){ .question = json_pack("{s:s, s:o*, s:b}", "action", action, "to",
-                                                    version ? json_integer(version) : NULL, "force",
-                                                    c->options.force) };
-}
-
 void survey_done(struct survey *s)
 {
         json_decref(s->question);
-        json_decref(s->nodes);
+        json_decref(s->shown);
 }
 
-/* A GET without @body. */
+enum survey_state survey_collect(struct survey *s, struct ctl *c)
+{
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+        char url[CTL_URL_SIZE];
+
+        order_url(url, c->options.arguments[0], s->verb);
+        ctl_ask_one(c, s->endpoint, &(struct ctl_question){ .path = url }, &a);
+        if (!ctl_is_good(&a))
+                return SURVEY_WAITS;
+        json_decref(s->shown);
+        s->shown = json_incref(a.body);
+        s->nodes = value_at(s->shown, "nodes");
+        return integer_at(s->shown, s->id_path) == s->id ? s->judge(s) : SURVEY_REPLACED;
+}
+
 static void ask(struct ctl *c, const char *verb, const json_t *body, struct ctl_answer *ret)
 {
-        _cleanup_(freep) char *json = body ? json_dumps(body, JSON_COMPACT) : NULL;
+        _cleanup_(freep) char *json = json_dumps(body, JSON_COMPACT);
         char url[CTL_URL_SIZE];
 
         order_url(url, c->options.arguments[0], verb);
         ctl_ask_one(c, 0,
-                    &(struct ctl_question){ .method = body ? CTL_POST : CTL_GET,
+                    &(struct ctl_question){ .method = CTL_POST,
                                             .path = url,
                                             .json = json,
                                             .only_asks = !is_at(body, "action", "prepare") &&
@@ -87,14 +94,25 @@ static enum survey_state judge(struct survey *s)
                 words_print(s->text, sizeof(s->text), "%s: %s", name,
                             has_text(node, "answer.progress") ? text_at(node, "answer.progress")
                                                               : "no answer yet");
-                return ctl_now() - s->began < SURVEY_LIMIT ? SURVEY_WAITS : SURVEY_FAILED;
+                return SURVEY_WAITS;
         }
         return SURVEY_COMPLETE;
 }
 
+void survey_init(struct survey *s, const struct ctl *c, const char *action, unsigned version)
+{
+        *s = (struct survey){ .verb = "survey",
+                              .id_path = "request.id",
+                              .judge = judge,
+                              .question = json_pack("{s:s, s:o*, s:b}", "action", action, "to",
+                                                    version ? json_integer(version) : NULL, "force",
+                                                    c->options.force) };
+}
+
 enum survey_state survey_look(struct survey *s, struct ctl *c)
 {
-        _cleanup_(ctl_answer_done) struct ctl_answer begun = { 0 }, a = { 0 };
+        _cleanup_(ctl_answer_done) struct ctl_answer begun = { 0 };
+        enum survey_state state;
 
         if (s->began == 0)
                 s->began = s->renewed = ctl_now();
@@ -107,14 +125,11 @@ enum survey_state survey_look(struct survey *s, struct ctl *c)
                 s->id = integer_at(begun.body, "id");
                 s->asked = s->renewed = ctl_now();
         }
-        ask(c, "survey", NULL, &a);
-        if (!ctl_is_good(&a) || integer_at(a.body, "request.id") != s->id) {
-                words_print(s->text, sizeof(s->text), "the question has to be asked again");
-                return ctl_now() - s->began < SURVEY_LIMIT ? SURVEY_WAITS : SURVEY_FAILED;
-        }
-        json_decref(s->nodes);
-        s->nodes = json_incref(value_at(a.body, "nodes"));
-        return judge(s);
+        words_print(s->text, sizeof(s->text), "the question has to be asked again");
+        state = survey_collect(s, c);
+        if (state == SURVEY_COMPLETE || state == SURVEY_FAILED)
+                return state;
+        return ctl_now() - s->began < SURVEY_LIMIT ? SURVEY_WAITS : SURVEY_FAILED;
 }
 
 const json_t *survey_find_absent(const struct survey *s)

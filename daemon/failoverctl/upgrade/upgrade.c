@@ -13,7 +13,7 @@
 #define SERVE_TIMEOUT (300 * USEC_PER_SEC) /* until a master serves again after the outcome */
 #define PROTECT_TIMEOUT (120 * USEC_PER_SEC)
 
-enum { VERSION_MIN = 10, VERSION_MAX = 99, POOLER_PATIENCE_SEC = 60, HTTP_UNKNOWN_PATH = 404 };
+enum { VERSION_MIN = 10, VERSION_MAX = 99, POOLER_TIMEOUT_SEC = 60 };
 
 struct upgrade {
         unsigned version;
@@ -91,7 +91,7 @@ static enum step_state look_at_survey(struct run *r, struct survey *s)
         if (!u->has_told && !r->c->options.json)
                 printf("The checks have passed. Clients will pause for about %" PRId64 " s.%s\n",
                        u->pause_sec,
-                       u->pause_sec > POOLER_PATIENCE_SEC
+                       u->pause_sec > POOLER_TIMEOUT_SEC
                                ? " Make sure that your pooler and clients wait so long."
                                : "");
         u->has_told = true;
@@ -114,10 +114,6 @@ static enum step_state try_order(struct run *r)
         make_order_url(r, url);
         ctl_url_add(url, "dry_run", "true");
         order_ask(r->c, CTL_GET, url, &a);
-        if (a.status == HTTP_UNKNOWN_PATH && r->service)
-                return run_end(
-                        r, CTL_REFUSED,
-                        "refused: this member is too old; upgrade failoverd on all nodes first");
         return order_was_accepted(&a) ? STEP_READY : run_end_told(r, ctl_complain(r->c, &a));
 }
 
@@ -273,6 +269,30 @@ static enum step_state look_started(struct run *r)
         return run_wait(r, "the new version is starting");
 }
 
+/* What the nodes have found in the pause is in the history. */
+static void tell_warnings(struct run *r)
+{
+        struct upgrade *u = r->userdata;
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+        json_t *warnings = json_array();
+        char url[CTL_URL_SIZE];
+        const json_t *event;
+        size_t i;
+
+        order_url(url, r->waiting.service, "history");
+        ctl_ask(r->c, &(struct ctl_question){ .path = url }, &a);
+        json_array_foreach(value_at(a.body, "events"), i, event) {
+                if (!is_at(event, "kind", "upgrade_warning") ||
+                    integer_at(event, "details.upgrade") != integer_at(r->service, "upgrade.id"))
+                        continue;
+                (void)json_array_append(warnings, value_at(event, "text"));
+                if (!r->c->options.json)
+                        printf("%-8s %s: %s\n", "warning", text_at(event, "node"),
+                               text_at(event, "text"));
+        }
+        (void)json_object_set_new(u->details, "warnings", warnings);
+}
+
 static void write_result(struct run *r)
 {
         struct upgrade *u = r->userdata;
@@ -314,6 +334,7 @@ static enum step_state look_protected(struct run *r)
         if (has_standby && bool_at(r->notes, "was_protected") &&
             !bool_at(r->service, "replication.protected"))
                 return run_wait(r, "the new version serves, but no standby is synchronous yet");
+        tell_warnings(r);
         write_result(r);
         return STEP_DONE;
 }
@@ -331,10 +352,13 @@ static const struct step steps[] = {
 };
 /* clang-format on */
 
+/* By the store, because a member that has just started may not have heard the master yet. */
 static bool stands(const struct run *r, const json_t *record)
 {
+        const struct upgrade *u = r->userdata;
+
         (void)record;
-        return version_in_force(r) == ((const struct upgrade *)r->userdata)->version;
+        return integer_at(r->service, "upgrade.version") == (json_int_t)u->version;
 }
 
 const struct procedure upgrade_major = { "upgrade",           "upgrade {service} --to {to}",
@@ -366,10 +390,10 @@ enum ctl_exit ctl_upgrade(struct ctl *c)
         enum ctl_exit exit_status;
         uint64_t version;
 
-        if (c->options.remove_old && !c->options.to && !c->options.force)
+        if (c->options.remove_old && !c->options.to)
                 return upgrade_remove_old_files(c);
         if (c->options.remove_old)
-                return ctl_fail(c, CTL_USAGE, "--remove-old takes neither --to nor --force");
+                return ctl_fail(c, CTL_USAGE, "--remove-old takes no --to");
         if (!c->options.to || number_parse(c->options.to, &version) < 0 || version < VERSION_MIN ||
             version > VERSION_MAX || c->options.to[0] == '0')
                 return ctl_fail(c, CTL_USAGE,

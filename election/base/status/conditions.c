@@ -1,4 +1,4 @@
-/* The names of conditions, and the only place that reads them from a message. */
+/* The names of conditions. */
 #include "election/base/status/conditions.h"
 
 #include <string.h>
@@ -6,23 +6,6 @@
 const char *text_after(const char *text, const char *prefix)
 {
         return text && strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
-}
-
-unsigned conditions_from_texts(const char *reason, const char *checks_problem)
-{
-        unsigned conditions = 0;
-
-        if (strcmp(reason, REASON_REJOINING) == 0)
-                conditions |= CONDITION_REJOINING;
-        if (strcmp(reason, REASON_AHEAD) == 0)
-                conditions |= CONDITION_AHEAD;
-        if (text_after(reason, REASON_BARRED_PREFIX))
-                conditions |= CONDITION_BARRED;
-        if (text_after(reason, REASON_ADDRESS_PREFIX))
-                conditions |= CONDITION_ADDRESS;
-        if (text_after(checks_problem, PROBLEM_HOOK_PREFIX))
-                conditions |= CONDITION_HOOK_FAILED;
-        return conditions;
 }
 
 const char *condition_name(enum condition condition)

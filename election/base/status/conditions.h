@@ -32,18 +32,14 @@ enum condition {
         CONDITION_LAST = CONDITION_AWAITED,
 };
 
-/*
- * Members of earlier versions know no conditions. They recognize these texts instead, so the texts
- * are a format too.
- */
+/* Reasons that go with conditions. */
 #define REASON_REJOINING "rejoining"
 #define REASON_AHEAD "it has WAL that the master lacks; was the master restored from a backup?"
 #define REASON_STALE "its data predates the standby cluster, and must be cloned again"
 #define REASON_BARRED_PREFIX "before_promote failed: "
 #define REASON_ADDRESS_PREFIX "address "
-#define PROBLEM_HOOK_PREFIX "hook "
 
-/* Likewise, they find the cause of a change of master by these words in the history. */
+/* Old entries of the history have the cause of a change of master only in these words. */
 #define CHANGE_HANDED_OVER_BY "handed over by "
 #define CHANGE_RELEASED " released the lease"
 #define CHANGE_LEASE_OF "the lease of "
@@ -59,9 +55,6 @@ enum condition {
 
 /* The rest of @text if it begins with @prefix, which is one of those above; or NULL. */
 const char *text_after(const char *text, const char *prefix);
-
-/* The conditions of a member that sends only texts: its reason, and the problem of its checks. */
-unsigned conditions_from_texts(const char *reason, const char *checks_problem);
 
 /* As the status lists it. */
 const char *condition_name(enum condition condition);

@@ -38,6 +38,7 @@ struct database_facts {
         /* an estimate, for a standby's backlog or a crash recovery; 0: none, or not known */
         usec_t replay_left;
         usec_t since_commit; /* the last one known, while something is wrong with a primary; or 0 */
+        usec_t stall; /* for so long, commits have waited and no standby has acknowledged any; or 0 */
         /* since 1970: the master's database has crashed, and is neither primary nor streaming yet */
         usec_t crashed_at;
         uint64_t crashed_epoch; /* of that mastership */
@@ -45,6 +46,8 @@ struct database_facts {
         char tail_secret[FACT_TEXT_SIZE]; /* while it offers that */
         /* the setting by which a primary acknowledges commits before they are on its disk; or did, until it crashed */
         char unflushed[FACT_TEXT_SIZE];
+        char unprotected
+                [FACT_TEXT_SIZE]; /* why replication from it lacks the automatic password or verified TLS */
         char progress[FACT_TEXT_SIZE]; /* of a long step, for people */
         char pending_restart[FACT_TEXT_SIZE]; /* the settings that wait for one */
         char local_slots[FACT_TEXT_SIZE]; /* the logical slots that stay on this node */

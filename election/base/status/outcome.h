@@ -9,9 +9,11 @@ enum outcome {
         OUTCOME_OVERTAKEN, /* another node than the target became the master first */
         OUTCOME_UNDONE, /* the old master serves again */
         OUTCOME_FAILED,
-        OUTCOME_DONE,
+        OUTCOME_DONE, /* for a switchover, this also rules out a loss */
         OUTCOMES,
 };
+
+#define OUTCOME_MAY_HAVE_LOST "commits may have been LOST; see \"failoverctl lost\""
 
 const char *outcome_name(enum outcome outcome);
 

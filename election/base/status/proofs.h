@@ -51,6 +51,7 @@ struct proof {
         usec_t ttl; /* at this age it counts as missing */
         char text[PROOF_TEXT_SIZE];
         bool is_server_full; /* it has failed because a server had no free connection */
+        bool is_unanswered; /* or because none answered; only the agent knows that */
 };
 
 /* Whether a node in that role has to give the proof, if its agent offers it. */

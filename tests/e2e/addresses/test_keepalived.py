@@ -51,7 +51,8 @@ class Node(Store):
     def configure(self, service=""):
         node = 'node "%s" { data_dir = "{0}/lib"  run_dir = "{0}/run"  user = "nobody" }'.replace("{0}", self.dir)
         cluster = examples("The third vote")[0][1].replace('node "lb1" { }', node % self.name)
-        pathlib.Path(self.conf).write_text(cluster.replace('"prod" {', '"prod" { profile = cloud') + service)
+        options = '"prod" { profile = cloud' + self.trust
+        pathlib.Path(self.conf).write_text(cluster.replace('"prod" {', options) + service)
 
     def shell(self, commands):
         path = "%s/bin:%s:%s" % (self.lab.dir, self.lab.build, os.environ["PATH"])

@@ -11,7 +11,7 @@ from harness.labs import shared_lab
 from singlelab import NODE, running
 
 CONFIGURATION = """node "a" { data_dir = "DIR/lib"  run_dir = "DIR/run"  user = "nobody" }
-cluster "t" { member "a" { address = "%s" } }
+cluster "t" { trusted_network = true  member "a" { address = "%s" } }
 """ % NODE
 SERVICE = 'service "%s" { vip { address = "10.88.0.%d"  interface = "lo" } }\n'
 

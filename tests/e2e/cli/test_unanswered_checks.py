@@ -31,7 +31,7 @@ class Member(http.server.BaseHTTPRequestHandler):
     (None, [], True),
     (("/v1/status", 1), ["--yes"], False),
     (("/v1/status", 1), ["--force"], True),
-    (("/v1/members", 2), ["--yes"], False),
+    (("/v1/members", 1), ["--yes"], False),
 ])
 def test_no_member_is_removed_unchecked(build, sandbox, dropped, flags, is_removed):
     with http.server.HTTPServer(("127.0.0.1", 0), Member) as server:

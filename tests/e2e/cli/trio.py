@@ -53,7 +53,8 @@ class Member:
             os.mkdir(os.path.join(self.dir, name))
         pathlib.Path(self.conf).write_text(
             'node "m%d" { data_dir = "%s/lib"  run_dir = "%s/run"  user = "nobody" }\n'
-            'cluster "ctl" {\n  profile = %s\n%s}\n' % (i, self.dir, self.dir, cluster.profile, members))
+            'cluster "ctl" {\n  profile = %s\n  trusted_network = true\n%s}\n' %
+            (i, self.dir, self.dir, cluster.profile, members))
         self.process = None
 
     def start(self):

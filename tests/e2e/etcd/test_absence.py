@@ -33,6 +33,7 @@ def test_master_outlasts_etcd_although_its_standby_is_dead(lab):
     wait_for("the takeover", standby.is_primary, poll=0.1)
 
 
+@pytest.mark.asynchronous
 def test_absent_standby_takes_over_only_when_the_operator_vouches_for_the_master(lab):
     primary, standby = fit_pair(lab)
     standby.die()
@@ -46,6 +47,7 @@ def test_absent_standby_takes_over_only_when_the_operator_vouches_for_the_master
     wait_for("the takeover", standby.is_primary, limit=ABSENCE, poll=0.1)
 
 
+@pytest.mark.asynchronous
 def test_standby_that_reaches_only_etcd_is_not_absent(lab):
     primary, standby = fit_pair(lab)
     cut(primary, standby)

@@ -8,7 +8,8 @@ from harness.selection import databases
 
 def faults(*tests):
     def parameter(test):
-        marks = [getattr(pytest.mark, m.name)(*m.args) for m in test.pytestmark if m.name in ("alerts", "needs")]
+        marks = [getattr(pytest.mark, m.name)(*m.args) for m in test.pytestmark
+                 if m.name in ("alerts", "needs", "asynchronous")]
         return pytest.param(test, id=test.__name__[len("test_"):], marks=marks)
 
     return pytest.mark.parametrize("fault", [parameter(test) for test in tests])

@@ -214,7 +214,7 @@ def test_master_without_etcd_stops_until_the_standby_is_back(lab, outage):
 
 
 @databases("postgres")
-def test_standby_that_has_lost_its_memo_cannot_vouch_for_a_suspended_master(lab):
+def test_standby_that_has_lost_its_local_state_cannot_vouch_for_a_suspended_master(lab):
     """Without its tally, it cannot tell whether it has proposed the expiry of the lease (rule D9)."""
     primary, standby = fit_pair(lab)
     observer = Observer(lab)

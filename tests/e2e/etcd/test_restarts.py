@@ -38,6 +38,7 @@ def test_suspended_master_resumes_after_a_power_cycle_of_the_standby(lab):
     assert primary.postmaster() == server
 
 
+@pytest.mark.asynchronous
 def test_standby_remembers_how_far_it_is_behind(lab):
     """Only the master's direct renewals have told it that it lacks more than max_loss."""
     primary, standby = fit_pair(lab)

@@ -56,6 +56,7 @@ def lab(build, sandbox):
             lab.relay.shutdown()
 
 
+@pytest.mark.long
 def test_master_does_not_give_way_to_a_standby_with_a_slow_etcd(lab):
     primary, standby = fit_pair(lab)
     assert standby is lab.db2

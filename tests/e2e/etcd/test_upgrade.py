@@ -2,7 +2,9 @@
 
 import signal
 
-from earlier import build_of
+import pytest
+
+from earlier import OLDEST_MEMBER, build_of
 from etcdlab import PostgresLab
 from expect import now, wait_for
 from observer import PATIENT, Observer, whole_again
@@ -10,9 +12,9 @@ from pairlab import fit_pair
 from upgrade.test_mixed import replace
 
 
+@pytest.mark.long
 def test_old_and_new_members_are_one_cluster(build, sandbox):
-    """That commit knows neither test writes nor bystanders."""
-    with PostgresLab(build=build_of("3637c975"), extra="  ttl = 8s\n", etcd_options=["timeout = 3s"]) as lab:
+    with PostgresLab(build=build_of(OLDEST_MEMBER), extra="  ttl = 8s\n", etcd_options=["timeout = 3s"]) as lab:
         lab.build = build  # whose clients are used
         primary, standby = fit_pair(lab.start_pair())
         observer = Observer(lab, PATIENT)

@@ -2,6 +2,8 @@
 
 import socket
 
+import pytest
+
 import marialab
 from expect import LIMIT, check, equal, run, wait_for
 from harness.selection import databases
@@ -51,6 +53,7 @@ def wait_read_again(lab, node, database):
 
 
 @databases(long=["mariadb"])
+@pytest.mark.asynchronous
 def test_old_master_serves_no_reader_while_it_is_cloned(build, lab_class, database, sandbox):
     with lab_class(build=build, profile="cloud") as lab:
         old, new = fit_pair(lab.start_pair())
@@ -100,6 +103,7 @@ def test_standby_that_was_written_to_loses_its_readers(build, lab_class, databas
 
 
 @databases(long=["postgres"])
+@pytest.mark.asynchronous
 def test_standby_that_was_ahead_of_the_new_master_serves_no_reader(build, lab_class, database, sandbox):
     class ThreeLab(with_manual_rejoin(lab_class)):
         def database(self, node):

@@ -145,7 +145,7 @@ def test_unsafe_drills_are_refused(lab):
     assert primary.postmaster() == server and not has_table(primary) and events(primary, "drill") == recorded
 
 
-@databases("postgres", long=["mariadb"])
+@databases(long=["postgres", "mariadb"])
 def test_isolation_reports_the_outage_and_loss_that_clients_see(lab):
     primary, standby = replicate(lab, "async")
     predicts(primary, "cut_off", "unreplicated")
@@ -279,6 +279,8 @@ def test_isolation_spares_ssh_and_ends_though_everything_is_killed(addresses):
     wait_for("the kernel to end the isolation", lambda: reaches(addresses, master.address, RAFT_PORT))
     assert has_table(master) and not master.pids()
     wait_recorded(addresses, "began")
+    said = addresses.witness.ctl("status", check=False)
+    assert "drill on %s under way, ordered by local user root" % master.name in said, said
 
 
 def test_ctrl_c_ends_the_isolation(addresses):

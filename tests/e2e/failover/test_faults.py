@@ -60,6 +60,7 @@ def test_all_three_killed_at_once(lab):
 @pytest.mark.needs("nftables")
 @databases("postgres", "mariadb", long=["mysql"])
 @pytest.mark.alerts("unverified", "second_master")
+@pytest.mark.asynchronous
 def test_all_three_stopped_at_once(lab):
     """Nothing shuts the old primary down, so only the kernel's gate keeps it from clients that name both hosts."""
     primary, standby = fit_pair(lab)
@@ -85,6 +86,7 @@ def test_all_three_stopped_at_once(lab):
 @pytest.mark.own_lab
 @databases(long=["postgres"])
 @pytest.mark.alerts("unverified", "second_master")
+@pytest.mark.asynchronous
 def test_without_the_gate_a_hung_master_still_accepts_writes(lab):
     configure(lab, ["gate = off"])
     primary, standby = fit_pair(lab)
@@ -171,6 +173,7 @@ def test_killed_node_fails_over_and_comes_back(lab):
 
 
 @databases("mariadb", "mysql", "redis", quick=["postgres"])
+@pytest.mark.asynchronous
 def test_isolated_primary_lets_go_first(lab):
     """On its side of the cut, the address stops answering and the database stops acknowledging before the other
     accepts its first write. A suspended master keeps the address behind its gate, so only a client can tell."""

@@ -48,6 +48,7 @@ def test_kept_master_serves_alone_until_it_has_confirmed_the_resume(lab):
 
 
 @databases("postgres")
+@pytest.mark.asynchronous
 def test_kept_master_that_is_off_is_replaced_when_the_operator_says_so(lab):
     primary, standby = fit_pair(lab)
     writer = lab.write_by_address(unused_numbers(), patience_msec=2000)
@@ -173,7 +174,7 @@ def test_commits_without_a_standby_survive_a_power_failure_of_the_kept_master(la
 def test_switchover_during_the_pause_keeps_the_new_master(lab):
     primary, standby, writer = replicate(lab, "sync")
     standby.ctl("pause", SERVICE, "--keep-master")
-    standby.ctl("switchover", SERVICE)
+    standby.ctl("switchover", SERVICE, "--force")
     assert not primary.has_address() and not primary.is_primary()
     wait_for("the new master to be kept", lambda: service(standby).get("master_independent"), poll=0.2)
     standby.stop()

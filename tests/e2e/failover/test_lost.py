@@ -1,11 +1,13 @@
 """The history reports exactly what a failover has lost. To cause a loss, the standby's replication is cut while all
 members hear each other."""
 
+import fcntl
 import glob
 import os
 import re
 import shlex
 import shutil
+import signal
 import subprocess
 import time
 from contextlib import contextmanager
@@ -18,11 +20,11 @@ from expect import LIMIT, equal, kill_pids, run, wait_for
 from harness.selection import databases
 from lab import SERVICE, Node
 from observer import unused_numbers
-from pairlab import firewall
+from pairlab import firewall, in_background
 from safety import predicts
 from synclab import configure, wait_until_told
 
-pytestmark = pytest.mark.needs("nftables")
+pytestmark = [pytest.mark.needs("nftables"), pytest.mark.asynchronous]
 
 
 def is_postgres(node):
@@ -83,7 +85,7 @@ def test_switchover_loses_nothing(lab):
     assert "no lost transactions" in fit_pair(lab)[1].ctl("lost")
 
 
-@databases("postgres", "mariadb", "mysql")
+@databases("postgres", "mariadb", long=["mysql"])
 def test_unique_values_are_counted_exactly(lab):
     """Several clients, so that transactions overlap at the fork."""
     master, standby = fit_pair(lab)
@@ -118,7 +120,41 @@ def test_unique_values_are_counted_exactly(lab):
     assert "as root on " + master.name in refusal(lab.witness, "lost", SERVICE, "--sql")
 
 
+@contextmanager
+def held_up(path, user):
+    """Whoever opens @path for writing waits until the block ends, because we have a lease on it."""
+    path.parent.mkdir(exist_ok=True)
+    path.touch()
+    for made in (path.parent, path):
+        shutil.chown(made, user)
+    with path.open() as file:
+        fcntl.fcntl(file, fcntl.F_SETSIG, signal.SIGURG)  # which is ignored, whereas SIGIO would end the test
+        fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_RDLCK)
+        yield lambda: fcntl.fcntl(file, fcntl.F_GETLEASE) == fcntl.F_UNLCK
+
+
 @databases("postgres", long=["mariadb", "mysql"])
+def test_rows_that_are_still_being_saved_are_waited_for(lab):
+    """A loss is told before its rows are saved."""
+    master, standby = fit_pair(lab)
+    catch_up(master, standby)
+    master.ctl("lost", SERVICE, "--acknowledge")
+
+    def repair(node):
+        with held_up(Path(node.dir, "lib", "agents", SERVICE, "lost", ".new-sql"), node.user) as is_opening:
+            node.boot()
+            wait_for("the agent to begin with the rows", is_opening, 180, poll=0.1)
+            command = in_background(node, "lost", SERVICE, "--sql")
+            first = command.stdout.readline()
+            assert "still being saved" in first, first
+        script = command.communicate(timeout=LIMIT)[0]
+        assert command.returncode == 0 and re.search(r"^INSERT INTO .*\b77\b", script, re.MULTILINE), script
+
+    with losing(master, standby, repair=repair):
+        master.sql("INSERT INTO %s (n) VALUES (77)" % ledger(master))
+
+
+@databases(long=["postgres", "mariadb", "mysql"])
 def test_loss_is_told_once(lab):
     """Though a new agent repeats it."""
     node, standby = fit_pair(lab)
@@ -181,7 +217,7 @@ def tables_of(loss):
     return [{name: n for name, n in t["tables"].items() if "pg_catalog" not in name} for t in loss["transactions"]]
 
 
-@databases("postgres")
+@databases(long=["postgres"])
 def test_postgres_names_what_each_has_changed(lab):
     """Of a master that was cut off and has shut down."""
     master, standby = fit_pair(lab)

@@ -42,6 +42,7 @@ def wait_for_status_0(node):
 
 
 @databases("postgres", long=["mariadb"])
+@pytest.mark.asynchronous
 def test_lost_commits_reach_plugin_and_metrics_until_they_are_acknowledged(lab):
     old, new = fit_pair(lab)
     writer = lab.write_on(old, unused_numbers())
@@ -107,7 +108,7 @@ def restart_by_hand(lab, node):
 @pytest.mark.own_lab
 @pytest.mark.spoils_lab
 @pytest.mark.long_lease
-@databases("postgres", long=["mariadb", "mysql"])
+@databases(long=["postgres", "mariadb", "mysql"])
 def test_crashes_reach_metrics_headline_and_history(lab):
     """In manual mode, the database comes back in place however slow the machine is."""
     master, standby = fit_pair(lab)

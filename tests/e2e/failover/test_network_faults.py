@@ -28,10 +28,12 @@ def half_cut(lab, hook):
 
 
 @pytest.mark.long
+@pytest.mark.asynchronous
 def test_primary_that_cannot_receive(lab):
     half_cut(lab, "input")
 
 
+@pytest.mark.asynchronous
 def test_primary_that_cannot_send(lab):
     half_cut(lab, "output")
 
@@ -131,6 +133,7 @@ def test_link_flaps_for_less_than_the_lease(lab):
 
 
 @pytest.mark.long
+@pytest.mark.asynchronous
 def test_loss_of_packets(lab):
     """A third of the holder's packets is lost for 30 s: what moves may move, but never two write."""
     watch = Watch(lab)

@@ -1,4 +1,4 @@
-"""The other members test whether new connections reach the databases, and planned changes go by that."""
+"""The other members test whether new connections reach the databases, and changes of master go by that."""
 
 import os
 import re
@@ -6,24 +6,31 @@ from pathlib import Path
 
 import pytest
 
-from expect import check, equal, run, wait_for
+import firewalls
+from expect import check, equal, now, run, wait_for
+from harness.labs import shared_lab
 from harness.selection import databases
 from lab import SERVICE, VIP
 from observer import unused_numbers
-from pairlab import Journal, exit_of, firewall, fit_pair, reported
+from pairlab import Journal, exit_of, firewall, fit_pair, hold_fault, reported
 
-pytestmark = [pytest.mark.needs("nftables"), pytest.mark.long_lease]
+# A member that has just tested several changes of master takes a rest, so each test has a new lab.
+pytestmark = [pytest.mark.needs("nftables"), pytest.mark.long_lease, pytest.mark.own_lab]
+
+
+def port_of(node):
+    return int(re.search(r"\bport = (\d+)", node.lab.configuration(node)).group(1))
 
 
 def close_port(node, where="", verdict="drop"):
     """Replication goes on, because it has its connection."""
-    port = int(re.search(r"\bport = (\d+)", node.lab.configuration(node)).group(1))
-    firewall(node, 'input iifname != "lo" %s tcp dport %d tcp flags & (syn | ack) == syn %s' % (where, port, verdict))
+    firewall(node, 'input iifname != "lo" %s tcp dport %d tcp flags & (syn | ack) == syn %s'
+             % (where, port_of(node), verdict))
 
 
 def wait_reach(asked, node, state):
     wait_for("the test of %s to be %s" % (node.name, state),
-             lambda: reported(asked, node).get("reach", {}).get("state") == state, poll=0.1)
+             lambda: reported(asked, node).get("reach", {}).get("state") == state, 90, 0.1)
 
 
 def reached_pair(lab):
@@ -57,7 +64,6 @@ def test_switchover_does_not_go_to_a_standby_behind_a_firewall(lab):
     equal(exit_of(master, "can-failover")[0], 1)
 
     firewall(standby)
-    wait_reach(master, standby, "passed")
     master.ctl("switchover", SERVICE)
     equal(lab.master(), standby.name)
 
@@ -144,7 +150,6 @@ def test_failover_goes_to_the_only_standby_although_nobody_reaches_it(lab):
 
 
 @pytest.mark.long
-@pytest.mark.spoils_lab
 @pytest.mark.skipif(not os.path.exists("/proc/net/if_inet6"), reason="this kernel has no IPv6")
 @databases("postgres")
 def test_switchover_goes_back_if_only_ipv6_is_closed(lab):
@@ -163,27 +168,172 @@ def test_switchover_goes_back_if_only_ipv6_is_closed(lab):
     check(status == 1 and "at [fd77::100]" in said and "is the master again" in said, said)
 
 
-def wait_for_knocks(node):
+def headline(node):
+    return node.ctl("status", check=False).split("\n")[0]
+
+
+def reconfigure(node, old, new):
+    Path(node.conf).write_text(node.lab.configuration(node).replace(old, new), encoding="ascii")
+    node.ctl("reload")
+
+
+@pytest.mark.long
+@pytest.mark.needs("iptables")
+@databases("postgres", "mariadb")
+def test_steady_cluster_stays_below_the_rate_of_ufw_limit(lab):
+    master, standby = reached_pair(lab)
+    writes_again(lab.write_by_address(unused_numbers(), patience_msec=10000))
+    hold_fault(15)  # the logins that follow a clone
+    firewalls.limit(lab, exempt=[])
+    hold_fault(70, until=lambda: firewalls.n_rejected(master) + firewalls.n_rejected(standby))
+    equal((firewalls.n_rejected(master), firewalls.n_rejected(standby)), (0, 0))
+    check("is served by" in headline(lab.witness), headline(lab.witness))
+
+
+@pytest.mark.long
+@pytest.mark.needs("iptables")
+@databases("postgres", "mariadb")
+def test_probes_do_not_keep_a_standby_locked_out(lab):
+    master, standby = reached_pair(lab)
+    firewalls.limit(lab, exempt=[])
+
+    def is_locked_out():
+        run(*standby.inside("bash", "-c", ": </dev/tcp/%s/%d" % (master.address, port_of(master))), check=False)
+        return "credentials_fail" in master.ctl("status", check=False)
+
+    wait_for("the warning", is_locked_out, poll=1)
+    wait_for("its end", lambda: "credentials_fail" not in master.ctl("status", check=False), 150, 1)
+
+
+@databases(long=["postgres", "mariadb"])
+def test_virtual_ip_that_closes_to_the_members_is_not_known_until_a_client_connects(lab):
+    master, standby = reached_pair(lab)
+    firewalls.applications(lab)
+    master.ctl("switchover", SERVICE)
+    wait_reach(lab.witness, standby, "unknown")
+    check("not known" in headline(lab.witness), headline(lab.witness))
+
+    # It is gone again before any listing of connections.
+    wait_for("a short connection to count", poll=1, condition=lambda: (
+        run("ip", "netns", "exec", lab.client, "bash", "-c", ": </dev/tcp/%s/%s" % (VIP, port_of(master))),
+        "is served by" in headline(lab.witness))[1], limit=10)
+    lab.wait_whole()
+    equal(lab.master(), standby.name)
+
+
+@shared_lab
+def walled_lab(build, lab_class, lease):
+    with lab_class(build=build, extra=lease) as lab:
+        firewalls.applications(lab)
+        yield lab.start_pair()
+
+
+@databases(long=["postgres"])
+def test_virtual_ip_that_no_member_has_reached_is_not_known_and_raises_no_alarm(walled_lab):
+    lab = walled_lab
+    master, standby = fit_pair(lab)
+    wait_reach(lab.witness, master, "unproved")
+    said = master.ctl("switchover", SERVICE)
+    check("not known whether clients reach it" in said.strip().split("\n")[-1], said)
+    wait_for("a status without an alarm", poll=0.2, condition=lambda: (
+        (status := lab.witness.ctl_json("status"))["headline"]["level"] == "ok" and
+        status["headline"]["title"] == "It is not known whether clients reach %s on %s." % (SERVICE, standby.name) and
+        [e["state"] for e in status["evidence"] if (e["kind"], e["node"]) == ("reach", standby.name)] == ["unproved"]
+        and exit_of(lab.witness, "check", "service")[0] == 0))
+
+    wait_for("a short connection to count", poll=1, condition=lambda: (
+        run("ip", "netns", "exec", lab.client, "bash", "-c", ": </dev/tcp/%s/%s" % (VIP, port_of(master))),
+        "is served by" in headline(lab.witness))[1])
+    equal(lab.master(), standby.name)
+
+
+@pytest.mark.long
+@databases("postgres", "mariadb")
+def test_new_master_stays_if_clients_reach_it_and_the_members_do_not(lab):
+    master, standby = reached_pair(lab)
+    writer = lab.write_by_address(unused_numbers(), patience_msec=1000)
+    writes_again(writer)
+    close_port(standby, "ip saddr %s ip daddr %s" % (firewalls.addresses(lab.nodes.values()), VIP))
+    master.ctl("switchover", SERVICE)
+    lab.outlast_lease()
+    equal(lab.master(), standby.name)
+    wait_for("all to be well", lambda: "All is well" in lab.witness.ctl("status", check=False), poll=0.2)
+
+
+@pytest.mark.long
+@databases("postgres")
+def test_old_master_judges_the_virtual_ip_behind_the_firewall_of_the_manual(lab):
+    master, standby = reached_pair(lab)
+    firewalls.manual(lab)
+    close_port(standby, "ip daddr " + VIP)
+    status, said = exit_of(master, "switchover", SERVICE, timeout=120)
+    check(status == 1 and "is the master again" in said, said)
+
+
+@databases(long=["postgres", "mariadb"])
+def test_service_comes_back_to_a_red_master_and_stays_there(lab):
+    master, standby = reached_pair(lab)
+    for node in master, standby:
+        Path(node.dir, "well").touch()
+        block = '  check "well" { file = "%s/well"  interval = 1s  timeout = 1s }\n' % node.dir
+        reconfigure(node, "  vip {", block + "  vip {")
+    writer = lab.write_by_address(unused_numbers(), patience_msec=1000)
+    writes_again(writer)
+    close_port(standby, "ip daddr " + VIP)
+    journal = Journal(standby)
+    Path(master.dir, "well").unlink()
+    journal.wait("going back to " + master.name)
+    writes_again(writer)
+    equal(lab.wait_whole()[0], master)
+    journal = Journal(master)
+    lab.outlast_lease(terms=1.5)  # a red master tries its standby again after 10 s
+    check("switching" not in journal.text(), journal.text())
+    equal(lab.missing(writer.acks()), [])
+
+
+@databases("postgres", long=["mariadb"])
+def test_mistyped_virtual_ip_gets_no_switchover_and_keeps_no_failover(lab):
+    master, standby = reached_pair(lab)
+    reconfigure(standby, VIP, "10.77.0.109")
+    wait_for("the warning", lambda: "addresses_differ" in master.ctl("status", check=False), poll=0.2)
+    status, said = exit_of(master, "switchover", SERVICE)
+    check(status != 0 and "virtual IPs in the configuration of %s differ" % standby.name in said, said)
+
+    writer = lab.write_by_address(unused_numbers(), patience_msec=1000)
+    writes_again(writer)
+    journal = Journal(standby)
+    master.die()
+    journal.wait("although it cannot be reached")
+    check("is NOT served" in headline(standby), headline(standby))
+    since = now()
+    master.boot()
+    wait_for("a write on the old master", lambda: writer.last_ack() > since, 120)
+    equal(lab.missing(writer.acks()), [])
+
+
+def wait_for_syn_probes(node):
     def count():
         return int(re.search(r"packets (\d+)", run(*node.inside("nft", "list", "table", "inet", "adverse"))).group(1))
 
     close_port(node, "ip saddr " + node.lab.witness.address, "counter")
-    wait_for("some knocks of the witness", lambda: count() >= 6, poll=0.5)
+    node.lab.witness.stop()
+    node.lab.witness.start()
+    wait_for("the first SYN probes of the witness", lambda: count() >= 2, poll=0.5)
+    node.lab.outlast_lease()
 
 
 @pytest.mark.long
 @databases("mariadb", "mysql")
-def test_knocks_do_not_count_towards_max_connect_errors(lab):
+def test_syn_probes_do_not_count_towards_max_connect_errors(lab):
     master, _ = reached_pair(lab)
     aborted = master.sql("SHOW GLOBAL STATUS LIKE 'Aborted_connects'")
-    wait_for_knocks(master)
+    wait_for_syn_probes(master)
     equal(master.sql("SHOW GLOBAL STATUS LIKE 'Aborted_connects'"), aborted)
 
 
 @pytest.mark.long
-@pytest.mark.spoils_lab
 @databases("postgres")
-def test_knocks_are_not_in_the_log_of_connections(lab):
+def test_syn_probes_are_not_in_the_log_of_connections(lab):
     def log():
         return Path("/proc/%d/fd/2" % master.postmaster()).read_text(errors="replace")
 
@@ -191,5 +341,5 @@ def test_knocks_are_not_in_the_log_of_connections(lab):
     master.sql("ALTER SYSTEM SET log_connections = on")
     master.sql("SELECT pg_reload_conf()")
     wait_for("a login in the log", lambda: master.sql("SELECT 1") and "connection received" in log(), poll=0.2)
-    wait_for_knocks(master)
+    wait_for_syn_probes(master)
     check(lab.witness.address not in log(), log())

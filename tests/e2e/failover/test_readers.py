@@ -103,6 +103,26 @@ def test_the_address_for_readers_leaves_a_standby_that_lags(lab, database):
 
 
 @databases(long=["postgres"])
+def test_planned_work_moves_the_address_for_readers_without_a_failover(lab, database):
+    def changes():
+        return lab.witness.ctl_json("history", "readers")["history"]
+
+    def last_failovers():
+        return [s["last_failover"] for s in lab.witness.ctl_json("status")["services"]]
+
+    wait_until_read_on(lab, lab.wait_whole()[1])
+    n_before, before = len(changes()), last_failovers()
+    for words in (["restart", SERVICE, "--all", "--yes"], ["switchover", SERVICE]):
+        lab.witness.ctl("wait", "well", "--timeout", "1min")
+        lab.db1.ctl(*words)
+        wait_until_read_on(lab, lab.wait_whole()[1])
+    standby = lab.wait_whole()[1]
+    wait_for("the history", lambda: changes()[-1]["node"] == standby.name)
+    assert {change["cause"] for change in changes()[n_before:]} == {"handover"}
+    assert last_failovers() == before
+
+
+@databases(long=["postgres"])
 def test_a_reader_gets_an_error_when_the_address_moves(lab, database):
     master, standby = lab.wait_whole()
     wait_until_read_on(lab, standby)

@@ -32,6 +32,7 @@ def test_primary_dies_while_the_other_rejoins(lab):
     watch.settle(4, since, 120)
 
 
+@pytest.mark.asynchronous
 def test_nobody_is_promoted_with_unbounded_loss(lab):
     """While one is down the other writes more than max_loss, and dies when the first comes back: only
     the one that has it all may be master again."""
@@ -162,6 +163,7 @@ def clone_again(lab, standby):
     lab.allow_clients()
 
 
+@pytest.mark.long
 def test_failed_clone_is_told_though_the_old_copy_streams(lab):
     primary, standby = lab.wait_whole()
     role = primary.sql("SELECT usename FROM pg_stat_replication LIMIT 1")
@@ -236,6 +238,7 @@ def test_server_killed_while_it_rejoins_is_not_copied_anew(lab):
 @pytest.mark.long
 @pytest.mark.timing
 @pytest.mark.alerts("unverified", "second_master")
+@pytest.mark.asynchronous
 def test_machine_stands_still(lab):
     """Every process stops for a while and goes on. What writes over the address is fenced by the
     kernel; what is connected locally is closed as soon as the hands run again."""

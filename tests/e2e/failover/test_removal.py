@@ -132,7 +132,7 @@ def test_removal_is_completed_after_a_power_failure_and_both_servers_start_by_th
     assert not standby.is_primary()
 
 
-@databases("postgres", long=["mariadb"])
+@databases(long=["postgres", "mariadb"])
 def test_removed_service_comes_back_and_fails_over(lab):
     primary, standby, writer = begin(lab)
     primary.ctl("remove", SERVICE, "--yes")

@@ -14,7 +14,7 @@ from observer import unused_numbers
 from pairlab import Journal, exit_of, firewall, fit_pair, in_background, switch_to
 from synclab import configure, events, get, service, wait_for_writes, wait_protected, wait_until_told
 
-pytestmark = pytest.mark.needs("nftables")
+pytestmark = [pytest.mark.needs("nftables"), pytest.mark.asynchronous]
 everywhere = databases("postgres", long=["mariadb", "mysql"])
 
 
@@ -165,10 +165,12 @@ def test_synchronous_failover_loses_nothing_that_was_acknowledged(lab):
     wait_for("a commit that waits", poll=0.1, condition=(
         lambda: old.sql("SELECT 1 FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND usename = 'app'"))
         if is_postgres(old) else old.waits_for_standby)
-    old.die()
+    # MariaDB can vouch for stuck commits only if its agent sees the server end.
+    fail, repair = (old.die, old.boot) if is_postgres(old) else (old.isolate, old.heal)
+    fail()
     firewall(new)
     equal(change_to(new)["loss"]["basis"], "sync")
-    old.boot()
+    repair()
     wait_for("the comparison", lambda: any(e.get("change") == change_to(new)["epoch"]
                                            for e in events(new, "lost", "compared")), 180, 0.5)
     fit_pair(lab)
@@ -176,11 +178,13 @@ def test_synchronous_failover_loses_nothing_that_was_acknowledged(lab):
     new.ctl("wait", "well")
     equal(service(new)["headline"]["level"], "ok")
     equal(lab.missing(writer.acks()), [])
+    assert "provisional" not in change_to(new)["loss"]
     if is_postgres(old):  # the others may roll it back in their crash recovery
         assert "unacknowledged transaction" in new.ctl("lost")
         told_everywhere(new, "only if a client skipped or cancelled that wait")
 
 
+@pytest.mark.long
 @pytest.mark.own_lab
 @pytest.mark.long_lease
 @everywhere

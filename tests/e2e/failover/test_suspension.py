@@ -150,6 +150,7 @@ def test_blip_of_the_whole_network_moves_nothing(lab):
 
 
 @databases("postgres", "mariadb", long=["mysql"])
+@pytest.mark.asynchronous
 def test_master_that_is_replaced_acknowledges_nothing_on_any_path(lab):
     primary, standby = fit_pair(lab)
     paths = direct_paths(lab, primary, standby)
@@ -179,6 +180,7 @@ def test_switchover_resets_a_client_that_waits(lab):
 
 
 @databases("postgres", long=["mariadb", "mysql"])
+@pytest.mark.asynchronous
 def test_successor_of_a_killed_executor_lets_no_late_answer_reach_a_member(lab):
     primary, standby = fit_pair(lab)
     writer = session(lab, standby.namespace, primary, primary.address)
@@ -236,6 +238,7 @@ def test_suspension_that_cannot_go_on_ends_in_a_shutdown(lab, end):
 @pytest.mark.parametrize("option", ["suspend_timeout = 1s", pytest.param("gate = off", marks=pytest.mark.long)],
                          ids=["suspended", "no_gate"])
 @databases("postgres", "mariadb", long=["mysql"])
+@pytest.mark.asynchronous
 def test_outage_that_shuts_the_master_down_loses_no_commit(lab, option):
     """The master commits unheard until its lease ends. The standby must let it start again."""
     primary, standby = fit_pair(lab)
@@ -243,7 +246,7 @@ def test_outage_that_shuts_the_master_down_loses_no_commit(lab, option):
     lab.outlast_lease(primary, terms=0.2)  # the option takes effect with the next renewal
     writer, server = session(lab, lab.client, primary, VIP), primary.postmaster()
     if is_postgres(primary):
-        primary.sql("CHECKPOINT")  # the standby's patience with crash recovery is limited
+        primary.sql("CHECKPOINT")  # the standby's wait for crash recovery is limited
     cut(standby, primary, lab.witness)
     cut(lab.witness, primary)
     wait_for("the server to end", lambda: server not in primary.database_pids(), poll=0.1)

@@ -41,16 +41,23 @@ def check_old_masters_writes(lab, watch):
 
 
 def test_target_dies_in_a_switchover(lab):
-    """The old master serves again, with all that it had acknowledged."""
+    """The old master serves again, unless the target was promoted first and may have commits of its own."""
+    barred = []
 
     def recover(primary, standby):
-        wait_for("somebody to be master again", lambda: lab.master() == primary.name, poll=0.1)
+        def is_decided():
+            if reported(primary, primary).get("state") == "master":  # it holds the lease while it hands over, too
+                return True
+            if "may lack commits that %s" % standby.name in primary.ctl("why-not", SERVICE, check=False):
+                barred.append(primary)
+            return barred
+
+        wait_for("the old master to serve again, or to be barred", is_decided, poll=0.1)
         standby.boot()
 
-    watch, primary, _, after, _ = disturbed_switchover(
-        lab, lambda p, s: s.die(), recover=recover)
-    assert after is primary
-    check_old_masters_writes(lab, watch)
+    watch, primary, standby, after, _ = disturbed_switchover(lab, lambda p, s: s.die(), recover=recover)
+    assert after is (standby if barred else primary)
+    watch.nothing_missing()
 
 
 def test_targets_postmaster_dies_in_a_switchover(lab):
@@ -128,6 +135,7 @@ def test_switchover_with_long_transactions(lab):
     watch.nothing_missing()
 
 
+@pytest.mark.asynchronous
 def test_cut_off_primary_with_long_transactions(lab):
     """Whoever holds a transaction open does not delay the letting go."""
     primary, standby = lab.wait_whole()

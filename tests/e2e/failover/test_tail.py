@@ -14,7 +14,7 @@ from observer import unused_numbers
 from pairlab import Journal, exit_of, firewall, fit_pair, pick_moment
 from synclab import configure, get, wait_for_writes, wait_protected, wait_until_told
 
-pytestmark = pytest.mark.needs("nftables")
+pytestmark = [pytest.mark.needs("nftables"), pytest.mark.asynchronous]
 
 ROUNDS = int(os.environ.get("ROUNDS", 3))
 REPAIR = re.compile("rewinding|flashback|clon(e|ing)|diverged")

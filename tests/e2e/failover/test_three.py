@@ -7,10 +7,10 @@ import pytest
 
 from expect import kill_pids, now, wait_for
 from harness.labs import shared_lab
-from lab import PORT, SERVICE
-from observer import Observer
+from lab import PORT, SERVICE, VIP
+from observer import Observer, unused_numbers
 from pairlab import firewall, reported
-from synclab import wait_until_told
+from synclab import wait_protected, wait_until_told
 from threelab import Three
 
 pytestmark = pytest.mark.needs("postgresql-common", "nftables")
@@ -31,8 +31,31 @@ def test_firewall_between_the_standbys_is_named(lab):
     wait_for("the end of the warning", lambda: "standby_closed" not in first.ctl("status", check=False), poll=0.2)
 
 
+@pytest.mark.long
+@pytest.mark.own_lab
+@pytest.mark.parametrize("where", ["", "ip daddr " + VIP], ids=["port", "virtual-ip"])
+def test_failover_ends_on_the_standby_that_clients_reach(lab, where):
+    """A closed port is noticed beforehand. A closed virtual IP shows only when that standby has taken over."""
+    first, second, third = lab.wait_whole()
+    closed = lab.nodes[wait_protected(first)["standbys"][0]]
+    other = third if closed is second else second
+    wait_for("both standbys to reach the master", poll=0.1,
+             condition=lambda: len(reported(first, first).get("reach", {}).get("reached_by", [])) == 2)
+    writer = lab.write_by_address(unused_numbers(), patience_msec=1000)
+    wait_for("a write", writer.last_ack)
+    firewall(closed, 'input iifname != "lo" %s tcp dport %d tcp flags & (syn | ack) == syn drop' % (where, PORT))
+    if not where:
+        wait_for("commits to wait for the other", lambda: wait_protected(first)["standbys"] == [other.name], 90, 0.2)
+    first.die()
+    wait_for("its promotion", other.is_primary, 90, 0.2)
+    since = now()
+    wait_for("another write", lambda: writer.last_ack() > since)
+    assert not lab.missing(writer.acks())
+
+
 @pytest.mark.timing
 @pytest.mark.alerts("unverified", "second_master")
+@pytest.mark.asynchronous
 def test_lease_passes_on_unseen(lab):
     """The master stands still while another one follows it, and a third one that."""
     first, second, third = lab.wait_whole()
@@ -68,6 +91,7 @@ def lab_master(*nodes):
 
 
 @pytest.mark.own_lab
+@pytest.mark.asynchronous
 def test_the_one_with_the_most_takes_over(lab):
     """One gets no WAL, though all members hear it: it has less at first, and is then on an older timeline."""
     first, behind, other = lab.wait_whole()
@@ -92,6 +116,7 @@ def test_the_one_with_the_most_takes_over(lab):
 
 
 @pytest.mark.own_lab
+@pytest.mark.asynchronous
 def test_a_delayed_standby_is_not_promoted_though_it_has_more(lab):
     first, other, late = lab.wait_whole()
     with open(other.conf, encoding="ascii") as file:

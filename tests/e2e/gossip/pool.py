@@ -40,7 +40,7 @@ class Member(Store):
                        'gossip {\n  tags = { "role=db", "rack=%s" }\n  %s\n  %s\n'
                        '  rpc_listen = "127.0.0.1:%d"\n'
                        '  handler "all" { events = { "*" }  command = "%s" }\n}\n' %
-                       (self.name, self.dir, self.dir, members, self.name, join, key, RPC, self.script))
+                       (self.name, self.dir, self.dir, members + self.trust, self.name, join, key, RPC, self.script))
 
     def members(self):
         return json.loads(self.ctl("members", "-o", "json"))["members"]

@@ -25,7 +25,7 @@ from threelab import Three
 VERSIONS = (15, 17, 18)
 AS_POSTGRES = ("setpriv", "--reuid", "postgres", "--regid", "postgres", "--clear-groups")
 PROGRAMS = ("initdb", "postgres", "psql", "vacuumdb", "pg_*")
-LEASE = "  ttl = 20s\n"  # no master may change by itself on a busy machine
+TTL = 20  # no master may change by itself on a busy machine
 
 
 def all_programs(versions=VERSIONS):
@@ -98,9 +98,9 @@ class MajorLab(Machines):
     make_node = MajorNode
     wait_whole = Three.wait_whole
 
-    def __init__(self, build, postgreses, first=15, n_databases=2, replication="sync", has_disks=False):
+    def __init__(self, build, postgreses, first=15, n_databases=2, replication="sync", has_disks=False, ttl=TTL):
         super().__init__(build, replication, profile="cloud")
-        self.extra += LEASE
+        self.extra += "  ttl = %ds\n" % ttl
         self.postgreses, self.has_disks = postgreses, has_disks
         self.first = self.version = first
         self.bin = postgreses[first]

@@ -77,7 +77,7 @@ def moments_of(lab, gates, master, standby):
         at_gate("restoring the schema", gates.pg_restore),
         at_gate("pg_upgrade has linked", gates.pg_upgrade),
         filtered("fetching the bundle", [standby], "output tcp dport %d drop" % PORT, is_linking),
-        # The standby reaches the courier and links its files, but no member hears of that.
+        # The standby reaches the transfer server and links its files, but no member hears of that.
         filtered("before the commit", [master, lab.witness], unheard, lambda: phase_of(standby) == "link"),
         Moment("after the commit", lambda: None, is_committed, lambda: None),
         at_gate("resuming", gates.after_promote),

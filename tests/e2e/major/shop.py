@@ -96,6 +96,8 @@ class Shop:
 
     def check_data(self):
         """All nodes run the lab's version, and have the same data. Returns the master and the standbys."""
+        # For some seconds after a power failure, the others still have that node's last report.
+        wait_for("all servers to answer", lambda: all(node.major() for node in self.lab.databases()), LIMIT, 0.2)
         master, *standbys = nodes = self.lab.wait_safe()
         assert [node.major() for node in nodes] == [int(self.lab.version)] * len(nodes)
         self.check_commits(master)

@@ -12,6 +12,7 @@ from major.gates import Gates
 from major.majorlab import lab_with
 from major.moments import ALL, moments_of
 from major.shop import Shop
+from pairlab import firewall
 from procedures.commands import LIMIT
 
 pytestmark = [pytest.mark.needs("postgresql-common"), pytest.mark.timeout(1500)]
@@ -62,7 +63,7 @@ class Attempt:
 
 def go_through(lab, plan):
     """@plan names a fault for each moment. The attempt goes on after it if it can; otherwise a new one begins."""
-    shop, gates, waiting = Shop(lab), Gates(lab), dict(plan)
+    shop, gates, waiting = Shop(lab, has_tablespace=True), Gates(lab), dict(plan)
     for _ in range(len(plan) + 2):
         attempt, is_committed = Attempt(shop, gates), False
         for number, moment in enumerate(attempt.moments):
@@ -105,6 +106,7 @@ def master_stays_off(attempt):
     attempt.lab.cut_power(attempt.master)
     since = now()
     yield
+    firewall(attempt.witness)  # the next moment may hide the standby from it, and the two must form a quorum
     wait_for("the standby to take over", lambda: attempt.shop.clients.have_written(attempt.standby, since), LIMIT, 0.2)
     attempt.lab.restore_power(attempt.master)
 

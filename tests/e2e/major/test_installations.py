@@ -110,7 +110,9 @@ def test_clients_of_pgbouncer_see_no_error_whether_it_goes_back_or_forward(lab):
     kill_pids(lab.db1.pids_of("pg_upgrade"))
     gate.open()
     command.expect(1)
+    kill_pids([bench.process.pid], signal.SIGSTOP)  # the tables are compared one node after the other
     shop.check_undone(18)
+    kill_pids([bench.process.pid], signal.SIGCONT)
     wait_for_visits()
     lab.upgrade(18)
     wait_for_visits()

@@ -2,6 +2,7 @@
 
 import os
 import re
+import signal
 from pathlib import Path
 
 import pytest
@@ -11,7 +12,7 @@ from lab import PORT, SERVICE
 from major.gates import Gates
 from major.majorlab import lab_with
 from major.shop import Shop, wait_replayed
-from pairlab import exit_of, firewall, wait_refused
+from pairlab import cut, exit_of, firewall, wait_refused
 from procedures.commands import LIMIT, Command, service_of
 from synclab import events
 
@@ -46,6 +47,7 @@ def test_a_pair_is_rehearsed_upgraded_and_rid_of_its_old_files(lab):
     shop.check_failover()
 
 
+@pytest.mark.long
 @lab_with(n_databases=3, replication="strict")
 def test_a_standby_that_has_missed_one_commit_is_cloned_and_the_other_is_not(lab):
     shop, gate = Shop(lab), Gates(lab).before_restart
@@ -104,5 +106,27 @@ def test_an_upgrade_can_be_cancelled_until_it_is_committed(lab):
     assert Command(lab.db2, "cancel " + SERVICE).wait() != 0
     gates.after_promote.open()
     command.expect(0)
+    lab.follow(18)
+    shop.check_upgraded(15)
+
+
+@pytest.mark.long
+def test_a_member_that_has_not_heard_the_master_yet_finishes_an_interrupted_command(lab):
+    """As after a reboot. The members have ended the upgrade meanwhile."""
+    shop, gates = Shop(lab), Gates(lab)
+    gates.pg_upgrade.close()
+    command = lab.begin_upgrade(18)
+    gates.pg_upgrade.wait(command)
+    command.send(signal.SIGKILL)
+    gates.pg_upgrade.open()
+    wait_for("the end of the command's record", lambda: all(
+        record["state"] == "ended" for record in service_of(lab.db2)["procedures"]), LIMIT, 0.2)
+    lab.witness.die()
+    cut(lab.db1, lab.witness)
+    lab.witness.boot()
+    assert lab.record(lab.witness)["stage"] == "done"
+    command = lab.begin_upgrade(18, node=lab.witness).wait_to_say("has finished meanwhile")
+    firewall(lab.db1)
+    command.expect(0, "runs PostgreSQL 18")
     lab.follow(18)
     shop.check_upgraded(15)

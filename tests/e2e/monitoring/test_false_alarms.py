@@ -36,6 +36,7 @@ ALLOWED = {
     ("rejoining", "new"): HEARD,  # the same, while it still counts as a passing state
     ("cannot_fail_over", None): HEARD,
     ("rejoining", "old"): REJOINED,
+    ("unprotected", None): REJOINED,  # a pair has no other standby
     ("evidence_pending", "new"): PROBED,
     ("evidence_pending", "old"): REJOINED + PROBED,
     ("evidence_unproved", "new"): REJOINED + PROBED + HEARD,  # until it has logged in to the old master

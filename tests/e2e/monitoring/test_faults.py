@@ -27,6 +27,7 @@ def wait_for_event(node, name):
     return wait_for(name, last, poll=0.1)
 
 
+@pytest.mark.long
 def test_a_stall_is_measured(lab):
     with stopped(lab.witness.processes("engine")):
         time.sleep(STALL)
@@ -51,6 +52,8 @@ def test_a_witness_that_stands_still_forbids_a_failover(lab):
     lab.turns(standby, "can-failover", "OK")
 
 
+@pytest.mark.long
+@pytest.mark.asynchronous
 def test_a_standby_that_receives_nothing_lags(lab):
     primary, standby = lab.wait_whole()
     with stopped([standby.sql("SELECT pid FROM pg_stat_wal_receiver")]):
@@ -62,6 +65,7 @@ def test_a_standby_that_receives_nothing_lags(lab):
     wait_for_event(primary, "failover-possible")
 
 
+@pytest.mark.long
 def test_disks_fill(lab):
     for disk, whose in zip(lab.disks, ("failoverd's", "database's")):
         disk.fill(left=20 << 20)
@@ -126,8 +130,8 @@ def test_synchronous_replication_is_undermined(lab):
             kill_pids([standby.postmaster()], signal.SIGINT)
             lab.turns(lab.witness, "service", "CRITICAL", "[commits_blocked]")
             lab.prometheus.alerts("CommitsBlocked")
-    lab.turns(lab.witness, "service", "OK")
     lab.wait_whole()[0].sql("ALTER ROLE app RESET synchronous_commit")
+    lab.turns(lab.witness, "service", "OK")
 
 
 @pytest.mark.own_lab

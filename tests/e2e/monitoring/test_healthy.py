@@ -109,6 +109,7 @@ def test_a_switchover_is_no_failover(lab):
     lab.turns(lab.witness, "service", "OK")
 
 
+@pytest.mark.long
 def test_every_panel_of_the_board_has_data(lab):
     text = Path(lab.share, "grafana-dashboard.json").read_text()
     board = json.loads(text.replace("$cluster", "lab").replace("$service", SERVICE))

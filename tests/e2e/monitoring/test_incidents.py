@@ -42,10 +42,9 @@ def strict_standby_is_shut_down(lab, primary, standby):
 
 
 def role_commits_asynchronously(lab, primary, standby):
-    with configured(lab, "replication = sync"):
-        primary.sql("ALTER ROLE app SET synchronous_commit = off")
-        yield
-        primary.sql("ALTER ROLE app RESET synchronous_commit")
+    primary.sql("ALTER ROLE app SET synchronous_commit = off")
+    yield
+    primary.sql("ALTER ROLE app RESET synchronous_commit")
 
 
 def replay_is_paused(lab, primary, standby):
@@ -56,7 +55,7 @@ def replay_is_paused(lab, primary, standby):
 
 
 def standby_has_another_replication_mode(lab, primary, standby):
-    write(standby.conf, lab.configuration(standby).replace("  max_loss", "  replication = sync\n  max_loss"))
+    write(standby.conf, lab.configuration(standby).replace("  max_loss", "  replication = async\n  max_loss"))
     standby.ctl("reload")
     yield standby
     write(standby.conf, lab.configuration(standby))
@@ -213,8 +212,8 @@ def standby_lacks_a_needed_hook(lab, primary, standby):
         equal(said[0], "cannot take over now")
 
 
-def long(incident, codes):
-    return pytest.param(incident, codes, marks=pytest.mark.long)
+def long(incident, codes, *marks):
+    return pytest.param(incident, codes, marks=[pytest.mark.long, *marks])
 
 
 INCIDENTS = [
@@ -225,7 +224,7 @@ INCIDENTS = [
     (replay_is_paused, "replay_stalled"),
     (standbys_settings_have_a_typo, "settings_invalid"),
     (master_rejects_replication, "credentials_fail"),
-    (synchronous_standby_does_not_exist, "commits_blocked"),
+    pytest.param(synchronous_standby_does_not_exist, "commits_blocked", marks=pytest.mark.asynchronous),
     long(masters_library_is_missing, "settings_invalid"),
     long(standbys_wal_level_is_minimal, "settings_invalid"),
     long(standbys_tls_key_is_public, "settings_invalid"),
@@ -238,7 +237,7 @@ INCIDENTS = [
     long(standby_is_behind_a_firewall, "standby_closed"),
     long(master_has_no_password_for_the_standby, "standby_closed"),
     long(replay_is_delayed, "cannot_fail_over"),
-    long(receiver_hangs_without_test_commits, "standby_stalled"),
+    long(receiver_hangs_without_test_commits, "standby_stalled", pytest.mark.asynchronous),
     long(standby_lacks_a_needed_hook, "hook_unusable cannot_fail_over"),
     long(receiver_hangs, "standby_stalled"),
     long(replay_hangs, "replay_stalled"),
@@ -252,6 +251,7 @@ def test_all_name_the_problem_until_it_is_repaired(lab, incident, codes, record_
 
 
 @pytest.mark.long
+@pytest.mark.asynchronous
 def test_a_cancelled_test_commit_neither_passes_nor_counts_as_a_clients(lab):
     primary = lab.wait_whole()[0]
     wait_quiet(primary)
@@ -340,6 +340,7 @@ def test_probes_create_nothing_and_keep_an_idle_database_nearly_idle(lab):
 
 
 @pytest.mark.long
+@pytest.mark.asynchronous
 def test_no_test_commit_is_written_if_nothing_may_be_lost(lab):
     primary = lab.wait_whole()[0]
     write(primary.conf, lab.configuration(primary).replace(lab.max_loss, "0"))

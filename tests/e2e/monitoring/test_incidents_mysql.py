@@ -16,7 +16,8 @@ from monitoring.incidents import POLL, added, get, live_through, table, wait_com
 from pairlab import firewall
 from synclab import wait_until_told
 
-pytestmark = pytest.mark.needs("curl")
+# Under sync, an idle master proves its commits again only when a client commits.
+pytestmark = [pytest.mark.needs("curl"), pytest.mark.asynchronous]
 
 
 @shared_lab

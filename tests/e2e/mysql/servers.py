@@ -128,6 +128,7 @@ class World(agents.World):
         self.read_only = "super_read_only = ON" if self.is_mysql else "read_only = ON"
         self.duplicate_error = "failed executing transaction" if self.is_mysql else "Duplicate entry"
         super().__init__(program)
+        mysqls.install_library(os.path.dirname(program), self.dir)
         self.clients = []
         self.options = os.path.join(self.dir, "my.cnf")
         with open(self.options, "w", encoding="ascii") as f:
@@ -147,6 +148,7 @@ class World(agents.World):
         codes = [a.process.returncode for a in self.agents]
         kill_pids(pid for node in self.nodes for pid in node.processes())
         wait_for("the servers' end", lambda: not any(n.processes() for n in self.nodes))
+        self.disks.close()
         shutil.rmtree(self.dir)
         assert all(code in (0, -signal.SIGKILL) for code in codes), codes
 

@@ -40,7 +40,7 @@ def test_settings_are_listed_and_overridden_only_while_needed(w):
         wait_for("%s = %s" % (name, value), lambda: node.sql("SELECT @@" + name, ok=False) == value, poll=POLL)
 
     timeout = "replica_net_timeout" if w.is_mysql else "slave_net_timeout"
-    patience = "rpl_semi_sync_%s_timeout" % ("source" if w.is_mysql else "master")
+    ack_timeout = "rpl_semi_sync_%s_timeout" % ("source" if w.is_mysql else "master")
     w.nodes[1].configure("sync-relay-log = 77\n%s = 33" % timeout)
     one, a1, two, a2 = w.pair()
     listed = str([line for line in ask(two, "preflight") if "overrides" in line["text"]])
@@ -49,11 +49,11 @@ def test_settings_are_listed_and_overridden_only_while_needed(w):
         two.sql("SET PERSIST sync_relay_log = 78")
     order(1, number=1, standbys=["db-2"])
     wait_value(two, "sync_relay_log", "1")
-    wait_value(one, patience, "4294967295")
+    wait_value(one, ack_timeout, "4294967295")
     wait_for("the answers", lambda: all(agent.status().get("sync", {}).get("id") == 1 for agent in (a1, a2)))
     order(0)
     wait_value(two, "sync_relay_log", "78" if w.is_mysql else "77")
-    wait_value(one, patience, "10000")
+    wait_value(one, ack_timeout, "10000")
     wait_value(two, timeout, "4")
     switch_over(one, two, 2)
     wait_value(two, timeout, "33")

@@ -12,13 +12,13 @@ from expect import LIMIT, kill_pids, wait_for
 from harness.selection import databases
 from mysql.servers import POLL, has_told, on_both, on_mariadb, on_mysql
 from mysql.steps import insert, kill, numbers_in, order, wait_reason
-from mysql.strangers import Reader
+from mysql.unknown_clients import Reader
 
 STRICT = {"id": 1, "number": 1, "standbys": ["db-2"]}
 UNKNOWN = 2**53 - 1  # the id that an agent reports until it knows the order
 
 
-def jam(node, numbers, user="root"):
+def block_commits(node, numbers, user="root"):
     """Clients whose commits wait."""
     clients = [node.client("INSERT INTO test.t VALUES (%d)" % n, user) for n in numbers]
     wait_reason(node.agent, "commits wait for a standby", healthy=True)
@@ -51,7 +51,7 @@ def test_commits_wait_as_the_order_says(w):
     """At first the standby receives and does not acknowledge, as when an acknowledgement is lost."""
     one, a1, two, a2 = w.pair()
     order(a1, STRICT)
-    clients = jam(one, range(5))
+    clients = block_commits(one, range(5))
     assert all(client.poll() is None for client in clients)
     order(a2, STRICT)
     assert len(acknowledged(clients)) == 5
@@ -59,9 +59,36 @@ def test_commits_wait_as_the_order_says(w):
     wait_for("the escape", lambda: "was off" in a1.status()["sync"]["escape"])
     assert a1.status()["sync"]["number"] == 0
     a2.run("freeze", 1, sync=STRICT)
-    clients = jam(one, [5])
+    clients = block_commits(one, [5])
     order(a1, {"id": 2, "number": 0})
     assert acknowledged(clients)
+
+
+@on_both
+def test_standby_that_begins_to_acknowledge_covers_what_it_has_already(w):
+    """The master got the order first. The standby's agent is killed, so that no later run of its job can help."""
+    one, a1, two, a2 = w.pair()
+    order(a1, STRICT)
+    clients = block_commits(one, [1])
+    wait_for("the commit on the standby", lambda: numbers_in(two) == [1], poll=POLL)
+    order(a2, STRICT)
+    a2.kill()
+    assert acknowledged(clients)
+
+
+@databases(long=["mariadb"])
+def test_repeated_acknowledgement_leaves_no_dump_thread_on_an_idle_master(w):
+    """About every second one waits for the next acknowledgement, or for its client, whose timeout is 10 s."""
+    dumps = "SELECT count(*) FROM information_schema.processlist WHERE command = 'Binlog Dump'"
+    one, a1, two, a2 = w.pair()
+    for n in range(1, 11):
+        order(a2, {**STRICT, "id": 2 * n, "standbys": []})
+        order(a1, {**STRICT, "id": 2 * n})
+        client = one.client("INSERT INTO test.t VALUES (%d)" % n, "root")
+        wait_for("the commit on the standby", lambda n=n: n in numbers_in(two), poll=POLL)
+        a2.send({"type": "sync", "sync": {**STRICT, "id": 2 * n + 1}})
+        assert acknowledged([client])
+        wait_for("only the standby's dump thread", lambda: one.sql(dumps) == "1", 7, POLL)
 
 
 @on_mysql
@@ -70,7 +97,7 @@ def test_commit_that_waits_is_no_errant_transaction_of_a_standby_that_has_it(w):
     one, a1, two, a2 = w.pair()
     before = a1.run("position", 1)["lsn"]
     order(a1, STRICT)
-    jam(one, [1])
+    block_commits(one, [1])
     a2.wait_status(replayed=before + 1)
     a2.run("rejoin", 1, primary=one.member())
     assert not has_told(a2, "new copy")
@@ -87,7 +114,7 @@ def test_older_plugins_keep_the_order_through_a_failover(w):
     one, a1, two, a2 = w.pair()
     assert one.sql("SELECT @@rpl_semi_sync_master_enabled") == "0"
     order(a1, STRICT)
-    clients = jam(one, [1])
+    clients = block_commits(one, [1])
     order(a2, STRICT)
     assert acknowledged(clients)
 
@@ -97,7 +124,7 @@ def test_older_plugins_keep_the_order_through_a_failover(w):
     back = {"id": 2, "number": 1, "standbys": ["db1"]}
     a2.hold(2)
     a2.run("promote", 2, sync=back)
-    clients = jam(two, [2])
+    clients = block_commits(two, [2])
     a1.run("rejoin", 2, primary=two.member(), sync=back)
     assert acknowledged(clients)
     w.caught_up(two, one)
@@ -114,7 +141,7 @@ def test_repeated_acknowledgements_count_once_for_each_standby(w):
     one.sql("SET GLOBAL log_output = 'TABLE', GLOBAL general_log = ON")
     order(two.agent, both)
     order(one.agent, both)
-    clients = jam(one, [1])
+    clients = block_commits(one, [1])
     wait_for("two repeats by the first standby", lambda: repeats() >= 2, poll=POLL)
     assert clients[0].poll() is None
     order(three.agent, both)
@@ -166,7 +193,7 @@ def test_job_from_before_the_order_does_not_undo_it(w):
 def test_new_agent_lets_commits_wait_until_it_hears_that_there_is_no_order(w):
     node, agent, _ = w.primary()
     order(agent, STRICT)
-    clients = jam(node, [1])
+    clients = block_commits(node, [1])
     agent = replace_agent(node)
     agent.hold(1)
     agent.wait_status(role="primary", writable=True)
@@ -226,7 +253,7 @@ def test_acknowledged_commits_outlive_both_servers(w):
     wait_for("its whole position", lambda: "has_more" not in a2.status())
     a2.hold(2)
     a2.run("promote", 2, sync={"id": 2, "number": 1, "standbys": ["db1"]})
-    clients = jam(two, range(8))
+    clients = block_commits(two, range(8))
     assert two.sql("SELECT id FROM test.t") == "100"
     a2.let_go()
     closed_at(two)
@@ -306,7 +333,7 @@ def test_copy_is_made_while_commits_take_all_connections(w):
     one.sql("CREATE USER games@localhost; GRANT INSERT ON test.* TO games@localhost")
     a2.run("freeze", 1)
     order(a1, STRICT)
-    clients = jam(one, range(14), user="games")
+    clients = block_commits(one, range(14), user="games")
     inode = os.stat(two.data).st_ino
     number = a2.begin("clone", 1, primary=one.member(), sync=STRICT)
 
@@ -362,7 +389,7 @@ def answer_after_a_look(agent, sync):
 
 @databases("mariadb", "mysql")
 @pytest.mark.per_version
-def test_only_a_stranger_that_acknowledges_ends_the_promise(w):
+def test_only_an_unknown_client_that_acknowledges_ends_the_promise(w):
     """db3 does not acknowledge, so there are as many semi-synchronous replicas as members."""
     def is_acknowledging():
         return "ON" in two.sql("SHOW STATUS WHERE variable_name RLIKE 'semi_sync_(slave|replica)_status'")
@@ -399,7 +426,7 @@ def test_commit_that_is_killed_while_it_waits_ends_the_promise(w):
     node, agent, _ = w.primary()
     agent.run("slots", 1)
     order(agent, STRICT)
-    clients = jam(node, [1])
+    clients = block_commits(node, [1])
     assert agent.status()["sync"]["number"] == 1
     node.sql("KILL QUERY " + node.sql(
         "SELECT id FROM information_schema.processlist WHERE state LIKE '%semi-sync ACK%'"))

@@ -6,10 +6,11 @@ from pathlib import Path
 
 import pytest
 
+from agents import STEP_SECONDS
 from expect import wait_for
 from loopdisk import LoopDisk
 from mysql.servers import POLL, has_told, on_mariadb
-from mysql.steps import insert, numbers_in, order
+from mysql.steps import insert, numbers_in, order, wait_reason
 
 # The deletion stands for the rollback of what could not be logged.
 ROLLED_BACK = ("BEGIN; INSERT INTO test.t VALUES (2); SAVEPOINT s; UPDATE test.t SET id = 22 WHERE id = 2; COMMIT;"
@@ -40,35 +41,28 @@ def remove_signs_of_shutdown(node):
         log.write(b"\1")
 
 
-def is_deadlocked(master):
-    """MariaDB can hang so before it reports a tear to its only semi-synchronous standby."""
-    return master.sql("SELECT count(*) FROM information_schema.processlist"
-                      " WHERE state = 'Waiting to finalize termination' AND time >= 3") != "0"
-
-
-def leave_strict(master, standby):
-    """The manual's remedy for that deadlock."""
-    order(master.agent, {"id": 2, "number": 0, "standbys": []})
-    wait_for("the report of the tear", lambda: "1236" in standby.sql("SHOW SLAVE STATUS").split("\t"), poll=POLL)
-    standby.agent.run("rejoin", 2, primary=master.member())
-
-
-def go_on(master, standby, rows=(1, 3), keeps_tear=False):
-    def has_same_rows():
-        return numbers_in(standby) == numbers_in(master) == list(rows)
-
+def go_on(master, standby, rows=(1, 3), waiting=()):
+    """The commits of the rows in @waiting begin before the standby rejoins. Returns their clients."""
     master.agent.run("start", 2)
     master.agent.hold(2)
     master.agent.run("promote", 2)
     insert(master, 3)
     strict = {"id": 1, "number": 1, "standbys": [standby.name]}
     order(master.agent, strict)
+    clients = [master.client("INSERT INTO test.t VALUES (%d)" % n) for n in waiting]
+    if clients:
+        wait_reason(master.agent, "commits wait for a standby", healthy=True)
     standby.agent.send({"type": "sync", "sync": strict})
     standby.agent.run("rejoin", 2, primary=master.member())
-    wait_for("the same rows", lambda: has_same_rows() or (keeps_tear and is_deadlocked(master)), poll=POLL)
-    if not has_same_rows():
-        leave_strict(master, standby)
-        wait_for("the same rows", has_same_rows, poll=POLL)
+
+    def has_caught_up():
+        # It may meet the tear only after the step has ended. The engine repeats the step if a standby stops streaming.
+        if "error 1236" in standby.agent.status()["reason"]:
+            standby.agent.run("rejoin", 2, primary=master.member())
+        return numbers_in(standby) == numbers_in(master) == list(rows)
+
+    wait_for("the same rows", has_caught_up, poll=POLL)
+    return clients
 
 
 @on_mariadb
@@ -87,7 +81,7 @@ def test_standby_gets_past_the_tear_without_a_clone(w, event, n_bytes):
 @pytest.mark.parametrize("event, n_bytes", [("Query", 25), ("Gtid", 7)])
 def test_standby_is_cloned_if_the_torn_change_has_taken_effect(w, event, n_bytes):
     one, _, two, _ = torn_pair(w, "CREATE TABLE test.new (id int PRIMARY KEY)", event, n_bytes)
-    go_on(one, two, keeps_tear=True)
+    go_on(one, two)
     assert two.sql("SELECT count(*) FROM test.new") == "0"
 
 
@@ -106,7 +100,15 @@ def test_standby_is_cloned_if_the_commit_may_have_outlived_its_log(w):
     """After a power failure, InnoDB can have a commit of which the unsynced log has only a part."""
     w.nodes[0].configure("sync_binlog = 1000")
     one, _, two, _ = torn_pair(w, "INSERT INTO test.t VALUES (2)", "Xid", 7)
-    go_on(one, two, rows=(1, 2, 3), keeps_tear=True)
+    go_on(one, two, rows=(1, 2, 3))
+
+
+@on_mariadb
+def test_no_waiting_commit_is_acknowledged_while_the_standby_is_behind_the_tear(w):
+    w.nodes[0].configure("sync_binlog = 1000")
+    one, _, two, _ = torn_pair(w, "INSERT INTO test.t VALUES (2)", "Xid", 7)
+    clients = go_on(one, two, rows=(1, 2, 3, 4, 5, 6), waiting=(4, 5, 6))
+    assert all(client.wait(STEP_SECONDS) != 0 for client in clients)
 
 
 @on_mariadb

@@ -10,7 +10,7 @@ from expect import wait_for
 from harness.selection import databases
 from mysql.servers import POLL, has_told, on_both
 from mysql.steps import insert, keep_writing, record_statements
-from mysql.strangers import Reader
+from mysql.unknown_clients import Reader
 
 on_both_long = databases(long=["mariadb", "mysql"])
 TEN = "(SELECT 0 n" + "".join(" UNION SELECT %d" % n for n in range(1, 10)) + ")"
@@ -122,7 +122,7 @@ def test_queries_small_transactions_and_steady_writes_are_not_awaited(w):
 
 @on_both_long
 def test_a_wait_that_runs_out_calls_the_change_off_and_kills_nothing(w):
-    """The step's deadline shortens the patience."""
+    """The step's deadline shortens the timeout."""
     one, a1, two, _ = w.pair()
     one.sql("%s; %s" % (CREATE, FILL))
     w.caught_up(one, two)
@@ -156,7 +156,7 @@ def test_a_running_statement_has_no_limit_but_yields_to_cancel_and_force(w):
 
 @on_both_long
 def test_force_and_a_stop_roll_a_large_statement_back_while_clients_are_served(w):
-    """The rollback would hold up read_only. The step's deadline shortens the stop's patience."""
+    """The rollback would hold up read_only. The step's deadline shortens the stop's timeout."""
     one, a1, two, _ = w.pair()
     one.sql("%s; %s" % (CREATE, FILL))
     w.caught_up(one, two)

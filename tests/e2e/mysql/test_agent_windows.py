@@ -11,7 +11,7 @@ from expect import LIMIT, wait_for
 from harness.selection import databases
 from mysql.servers import POLL, on_both, on_mariadb
 from mysql.steps import hold_log_reader, insert, numbers_in, order, record_statements
-from mysql.strangers import Reader
+from mysql.unknown_clients import Reader
 from sequences import Syncs, check_order
 
 STRICT = {"id": 1, "number": 1, "standbys": ["db-2"]}

@@ -114,6 +114,7 @@ def test_events_of_root_run_on_no_standby(lab):
 
 @pytest.mark.own_lab
 @on_both
+@pytest.mark.asynchronous
 def test_semi_synchronous_master_does_not_wait_for_itself(lab, database):
     """With a time-out of an hour, as people set it who want to lose nothing."""
     source, replica = ("source", "replica") if database == "mysql" else ("master", "slave")
@@ -139,6 +140,7 @@ def test_semi_synchronous_master_does_not_wait_for_itself(lab, database):
 
 @pytest.mark.own_lab
 @databases(long=["mariadb"])
+@pytest.mark.asynchronous
 def test_new_agent_releases_commits_that_wait_by_the_administrators_setting(lab):
     """It may do so only after the engine has told it that the service is asynchronous."""
     master, _ = lab.wait_whole()

@@ -46,6 +46,7 @@ def fail_over(lab, primary, standby):
     watch.check_one_writer(1)
 
 
+@pytest.mark.long
 def test_failover_with_a_far_witness(lab):
     primary, standby = fit_pair(lab)
     lab.cable("witness").set(round_trip_ms=150)
@@ -53,6 +54,7 @@ def test_failover_with_a_far_witness(lab):
     fail_over(lab, primary, standby)
 
 
+@pytest.mark.long
 def test_failover_while_the_link_to_the_witness_flaps(lab):
     """The link is never up for a whole TTL."""
     primary, standby = fit_pair(lab)
@@ -70,6 +72,7 @@ def test_failover_while_the_link_to_the_witness_loses_packets(lab):
     watch.check_one_writer(1)
 
 
+@pytest.mark.long
 def test_witness_behind_a_tunnel_catches_up_and_votes(lab):
     """What it has missed does not fit into one packet."""
     primary, standby = fit_pair(lab)
@@ -84,6 +87,7 @@ def test_witness_behind_a_tunnel_catches_up_and_votes(lab):
     fail_over(lab, primary, standby)
 
 
+@pytest.mark.long
 @pytest.mark.long_lease
 def test_packet_loss_is_named_while_it_lasts(lab):
     def is_named():

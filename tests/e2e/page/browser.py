@@ -4,11 +4,24 @@ import json
 import os
 import shutil
 
-from expect import check, wait_for
+from expect import check, equal, wait_for
 
 PACKAGES = ("chromium", "chromium-driver", "python3-selenium")
 FLAGS = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
          "--disable-component-update", "--disable-sync", "--no-proxy-server", "--hide-scrollbars"]
+
+LAYOUT_FAULTS = """
+const faults = () => [...document.querySelectorAll("#page *:not(svg *), dialog[open], dialog[open] *")].flatMap(e => {
+  const box = e.getBoundingClientRect(), frame = e.parentElement.closest(".card, .verdict, dialog");
+  const isText = e.childElementCount === 0 && e.textContent.length > 12;
+  const fault = box.width === 0 ? null
+    : box.left < 0 || box.right > Math.min(innerWidth, frame?.getBoundingClientRect().right ?? Infinity) ? "sticks out"
+    : isText && box.width < 60 && box.height > 30 ? "is squeezed"
+    : getComputedStyle(e).position === "sticky" && box.height > innerHeight / 2 ? "covers the screen"
+    : e.matches("button, .foot summary") && box.height < 32 ? "is too small for a finger" : null;
+  return fault ? [`${e.tagName}.${e.getAttribute("class")} ${fault}: ${e.textContent.slice(0, 40)}`] : [];
+}).slice(0, 5);
+"""
 
 
 class Browser:
@@ -78,6 +91,14 @@ class Browser:
         self.element("#account button", "Sign in").send_keys("\n")
         self.element("dialog[open] input[name=secret]")
         self.driver.switch_to.active_element.send_keys(secret, "\t", user, "\n")
+
+    def check_fits_a_phone(self, script="return faults()"):
+        """Upright and on its side. Another @script can change the page before it calls faults()."""
+        for size in ((320, 568), (390, 844), (667, 375)):
+            self.resize(*size)
+            self.run("return new Promise(done => requestAnimationFrame(() => setTimeout(done)))")
+            equal(self.run(LAYOUT_FAULTS + script), [], "faults of the layout at %d by %d" % size)
+        self.resize(1360, 900)
 
     def requests(self):
         """The URLs that were requested since the last call."""

@@ -4,7 +4,6 @@ these tests, so that a master changes only where a test says so."""
 import os
 import re
 import subprocess
-import time
 
 import pytest
 
@@ -22,6 +21,7 @@ pytestmark = pytest.mark.needs("nftables")
 in_chromium = pytest.mark.needs(*browser.PACKAGES)
 
 MARKUP = "<script>document.title = 'run'</script><img src=x onerror=alert(1)> größer"
+LOST_TABLE = "order_items_of_the_web_shop"
 CLOCK = r"since .*\d\d:\d\d:\d\d"
 
 
@@ -52,17 +52,15 @@ def test_a_healthy_cluster_is_seen_at_a_glance(lab):
     page.sees("#overview h2", "1 of 4")
     page.element(".services a", SERVICE).send_keys("\n")
     page.sees(".back:focus")
-    page.sees(".facts", master.name, "Ready, to " + standby.name, "It can lose", "The latest commits", VIP)
-    page.sees(".site", SITES[standby.name], standby.name, "asynchronous", "lag")
-    page.sees(".arrows .asynchronous")
+    page.sees(".facts", master.name, "Ready, to " + standby.name, "It can lose", "that was acknowledged", VIP)
+    page.sees(".site", SITES[standby.name], standby.name, "synchronous", "lag")
+    page.sees(".arrows .synchronous")
     page.sees(".lag", standby.name, "peak")
     equal(page.texts(".orders"), [], "commands without credentials")
     equal({url.split("#")[0] for url in page.requests() if not url.startswith(("about:", "data:", "chrome"))},
           {"http://%s:4001%s" % (master.address, path) for path in ["/ui", *requests_of_a_page(SERVICE)]})
 
-    page.resize(360, 700)
-    wait_for("the page to fit a phone", lambda: page.run("return document.documentElement.scrollWidth <= 360"))
-    page.resize(1360, 900)
+    page.check_fits_a_phone()
 
 
 @in_chromium
@@ -114,6 +112,29 @@ STORIES = [
     ("""Object.assign(m.feed, { isLive: false, error: { status: 401, message: "expired" } });
         return m.banner(m.verdict())""", ["Sign in again", "Expired"]),
 ]
+
+
+# Draws the page with names of the greatest length, as the table of all services and as one of them.
+LONG_NAMES = """
+return import("./feed.js").then(({ feed }) => {
+  const { view } = feed, long = name => name.padEnd(63, "x");
+  const drawn = hash => {
+    history.replaceState(null, "", hash);
+    dispatchEvent(new Event("hashchange"));
+    return faults();
+  };
+  feed.view = JSON.parse(JSON.stringify(view).replace(/\\b(db[12]|orders|pooler|paris|frankfurt)\\b/g, long));
+  try { return [...drawn("#"), ...drawn(`#${long("orders")}`)] } finally { feed.view = view }
+})"""
+
+
+@pytest.mark.long
+@in_chromium
+def test_long_names_fit_a_phone(lab):
+    lab.wait_well()
+    page = lab.open_service(lab.db1)
+    page.sees(".checks", "pooler")
+    page.check_fits_a_phone(LONG_NAMES)
 
 
 @in_chromium
@@ -201,13 +222,17 @@ def test_another_site_cannot_send_a_command(lab):
     equal(orders(lab)["paused"], False)
 
 
+@pytest.mark.long
 @in_chromium
+@pytest.mark.asynchronous
 def test_a_failover_opens_into_its_steps_and_losses(lab):
     master, standby = lab.wait_well()
     page = lab.open_service(lab.witness)
     page.sees(".facts .master", master.name)
+    master.sql("CREATE TABLE IF NOT EXISTS %s (n int)" % LOST_TABLE)
+    wait_for("the table on the standby", lambda: standby.sql("SELECT to_regclass('%s')" % LOST_TABLE), poll=0.1)
     firewall(standby, "input tcp sport 5432 drop")
-    master.sql("INSERT INTO ledger (n) VALUES (%d)" % time.time_ns())
+    master.sql("INSERT INTO %s VALUES (1)" % LOST_TABLE)
     master.die()
     page.sees(".facts .master", standby.name)
     firewall(standby)
@@ -215,7 +240,9 @@ def test_a_failover_opens_into_its_steps_and_losses(lab):
     page.click("#history summary", "Failover to " + standby.name, until="#history [open]")
     steps = page.sees(".steps", "Acquire lease", "Promote " + standby.name, "Address add")
     check(re.search(r"Promote \w+\s+[\d.]+ m?s", steps), steps)
-    page.sees("#history [open] .opened .lost", master.name, "1 transaction lost", "ledger")
+    page.sees("#history [open] .opened .lost", master.name, "1 transaction lost", LOST_TABLE)
+    page.click("#history summary", "Lost transactions", until="#history .loss [open]")
+    page.sees("#history .loss .fields dt", "postgres.public." + LOST_TABLE)
 
     lab.wait_well()
     headline = "orders is served by %s. 1 transaction was LOST" % standby.name
@@ -226,17 +253,25 @@ def test_a_failover_opens_into_its_steps_and_losses(lab):
     check(said.startswith("FAILOVERD WARNING: orders: 1 transaction was LOST"), said)
     equal(page.texts(".orders"), [])
     page.sign_in(lab.token("dora", "operate"))
+    page.click(".foot summary", "Evidence", until=".evidence")
+    page.click(".foot summary", "All fields", until=".foot .fields")
+    page.sees(".orders", "Acknowledge loss", "Pause")
+    page.check_fits_a_phone()
     page.click(".orders button", "Acknowledge loss", until="dialog[open]")
     page.sees("dialog", "1 transaction was LOST", "restores nothing")
     page.click("dialog .primary", until="dialog [role]")
     page.sees("dialog", "Done")
     page.click("dialog button", "Close", until="dialog:not([open])")
     check("Acknowledge" not in page.sees(".orders", "Pause"), "the button is still there")
+    page.sees("#history .loss", "Acknowledged by token dora via witness")
+    page.sees("#history .event", "token dora via witness has taken note")
+    check("token dora via witness" in lab.witness.ctl("lost", SERVICE), "who has acknowledged it")
     check("LOST" not in lab.witness.ctl("status"), "the loss is still in the headline")
     wait_for("the others to know", lambda: "LOST" not in master.ctl("status", check=False), poll=0.2)
     page.sees("#verdict", "All is well")
 
 
+@pytest.mark.long
 @in_chromium
 def test_a_blip_comes_and_goes(lab):
     master, _ = lab.wait_well()
@@ -262,6 +297,7 @@ def test_old_data_never_look_current(lab):
         check(re.search(CLOCK, verdict) and "db1" in verdict, verdict)
         equal(page.texts(".service .mark.ok"), [], "signs that all is well")
         page.sees(".facts", "Last known master", "Unknown")
+        page.check_fits_a_phone()
 
     page.sees("#verdict", "All is well")
     cut(lab.witness, lab.db1, lab.db2)
@@ -292,8 +328,10 @@ def test_the_page_needs_the_role_read(lab):
     wait_for("all to let us in", lambda: all("raft" in lab.status(node) for node in lab.nodes.values()), poll=0.1)
 
 
+@pytest.mark.long
 @in_chromium
 @pytest.mark.needs("tmux")
+@pytest.mark.asynchronous
 def test_a_skipped_probe_is_no_fault(lab):
     master, _ = lab.wait_well()
     write(master.conf, lab.configuration(master).replace(lab.max_loss, "0"))  # which rules out test commits
@@ -308,6 +346,7 @@ def test_a_skipped_probe_is_no_fault(lab):
     page.sees("#verdict", "All is well")
 
 
+@pytest.mark.long
 @pytest.mark.needs("tmux")
 def test_top_shows_a_switchover_that_it_has_ordered(lab):
     master, standby = lab.wait_well()
@@ -316,8 +355,8 @@ def test_top_shows_a_switchover_that_it_has_ordered(lab):
         terminal.press("/", "ord", "Enter")
         terminal.sees("Filter: ord", SERVICE, without="web3")
         terminal.press("Enter")
-        terminal.sees("All is well", "master " + master.name, "would work, to " + standby.name, "can lose",
-                      SITES[standby.name], "<--async-- " + master.name, "Lag, 1 h", "3 of 3 up", "History")
+        terminal.sees("All is well", "master " + master.name, "would work, to " + standby.name, "lose no acknowledged",
+                      SITES[standby.name], "<==sync== " + master.name, "Lag, 1 h", "3 of 3 up", "History")
         terminal.press("s")
         terminal.sees("from %s to %s?" % (master.name, standby.name), "Expected loss: none")
         terminal.press("y")

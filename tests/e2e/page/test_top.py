@@ -4,7 +4,6 @@ import http.server
 import json
 import os
 import threading
-import time
 
 import pytest
 
@@ -146,18 +145,3 @@ def test_a_dead_master_is_one_problem_and_feeds_nobody(build, members):
     said = run(build + "/failoverctl", "--endpoint", "127.0.0.1:%d" % own.server_port, "status", check=False)
     assert "critical: cannot reach db1" in said and "  [node_silent] db1 does not report; power it on" in said, said
     assert "warning" not in said and "streams from" not in said, said
-
-
-def test_the_headline_of_an_older_member_comes_from_its_history(build, members):
-    own, _ = members
-    shop = service("shop")
-    shop["nodes"][0].update(state="master", database="running")
-    own.status.update(services=[shop], time_ms=int(time.time() * 1000), raft={"leader": "db1"})
-    own.history = {"service": "shop", "events": [
-        {"kind": "lost", "at": time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime()), "details": {"transactions": 7}}]}
-    for command, start in (["status"], "shop is served by db1."), (["check", "service"], "FAILOVERD WARNING: shop:"):
-        wait_for("the headline", lambda: start + " 7 transactions were LOST" in run(
-            os.path.join(build, "failoverctl"), "--endpoint", "127.0.0.1:%d" % own.server_port, *command, check=False),
-            poll=0.2)
-    with watch(build, own) as terminal:
-        terminal.sees("shop is served by db1.", "7 transactions were LOST", without="All is well")

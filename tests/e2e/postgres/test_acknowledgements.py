@@ -1,4 +1,4 @@
-"""Only a member's running standby counts as a synchronous copy: no base backup, and no stranger with its name."""
+"""Only a member's running standby counts as a synchronous copy: no base backup, and no unknown client with its name."""
 import os
 import signal
 import subprocess
@@ -58,7 +58,7 @@ def test_a_clone_of_the_only_standby_acknowledges_nothing(lab):
 
 
 @pytest.mark.own_lab
-def test_no_standby_takes_over_after_a_stranger_has_acknowledged(lab):
+def test_no_standby_takes_over_after_an_unknown_client_has_acknowledged(lab):
     primary, standby = lab.wait_whole()
     wait_protected(primary, [standby])
     folder = os.path.join(lab.memory, "stranger")
@@ -93,18 +93,18 @@ def ordered(w):
     return one, a1, two, a2
 
 
-def test_the_promise_returns_with_a_position_behind_the_stranger(w):
+def test_the_promise_returns_with_a_position_behind_the_unknown_client(w):
     one, a1, two, _ = ordered(w)
     command = one.inside(BIN + "/pg_receivewal", "--synchronous", "-n", "-D", own_folder(w.dir + "/stranger"),
                          "-h", w.dir, "-p", str(one.port), "-d", "application_name=" + two.name.upper())
-    with subprocess.Popen(command, cwd="/") as stranger:
+    with subprocess.Popen(command, cwd="/") as unknown_client:
         try:
             wait_for("no promise", lambda: answer(a1)["number"] == 0)
             assert "at this machine acknowledges commits as DB-2" in answer(a1)["escape"]
             one.sql("INSERT INTO t VALUES (1)")
             end = int(one.sql("SELECT pg_current_wal_flush_lsn() - '0/0'"))
         finally:
-            stranger.kill()
+            unknown_client.kill()
     left = clock()
     wait_for("the promise", lambda: answer(a1)["number"] == 1)
     first = next(m for m in a1.all("status") if m["received"] > left and m["sync"]["number"] == 1)
@@ -112,7 +112,7 @@ def test_the_promise_returns_with_a_position_behind_the_stranger(w):
     assert first["received"] - left > 5e6, "a stranger that reconnects would make it flap"
 
 
-def test_a_members_standby_is_no_stranger(w):
+def test_a_members_standby_is_no_unknown_client(w):
     """Not without a slot, not beside a sender that it has left behind, and not when it reconnects."""
     one, a1, two, _ = ordered(w)
 
@@ -136,7 +136,7 @@ def test_a_members_standby_is_no_stranger(w):
     assert answer(a1)["number"] == 1
 
 
-def test_a_second_standby_with_the_same_name_is_a_stranger(w):
+def test_a_second_standby_with_the_same_name_is_an_unknown_client(w):
     """As one that was restored from a backup for a test, on the member's own machine."""
     one, a1, two, _ = ordered(w)
     copy = back_up(w, one)

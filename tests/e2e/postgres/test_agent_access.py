@@ -22,6 +22,7 @@ def uses(agent, database):
     return said and "the database %s," % database in said[-1]
 
 
+@pytest.mark.long
 def test_database_postgres_is_dropped(w):
     """Another one has its part, and all goes on: a takeover, a rewind, and its return."""
     one, a1, two, a2 = w.pair()

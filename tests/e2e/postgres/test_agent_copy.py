@@ -5,6 +5,8 @@ import os
 import shutil
 import subprocess
 
+import pytest
+
 from agents import BIN, USER
 from expect import run
 from postgres.situations import copies, diverged, follows, own_folder
@@ -31,6 +33,7 @@ def leftovers(*places):
     return [path for place in places for path in glob.glob(place + "/**/failoverd-copy.*", recursive=True)]
 
 
+@pytest.mark.long
 def test_tablespaces_are_copied_again_and_again(w):
     disk = own_folder(os.path.join(w.dir, "disk"), 0o755)
     own = [own_folder(see_own(node, disk) + "/a=b") for node in w.nodes]
@@ -185,6 +188,7 @@ def test_standby_of_a_restored_primary_is_copied(w):
     assert two.sql("SELECT count(*) FROM t") == "2"
 
 
+@pytest.mark.long
 def test_refused_connection_is_waited_for(w):
     one, a1, two, a2 = diverged(w)
     # Like a server that is full of clients: "too many connections", but not for replication.

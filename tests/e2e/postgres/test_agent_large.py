@@ -60,6 +60,7 @@ def test_a_rewind_keeps_the_wal_that_the_server_starts_from(w):
     assert one.sql("SELECT sum(id) FROM t") == "4"
 
 
+@pytest.mark.long
 def test_a_rewound_server_that_lacks_wal_is_cloned(w):
     one, a1, two, redo = diverged_behind_a_spread_checkpoint(w)
     # Zeros stand in the place of the file, so that it is not put back.

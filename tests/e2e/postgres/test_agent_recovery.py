@@ -90,6 +90,7 @@ def recover_one_file(startup):
     os.kill(startup, signal.SIGSTOP)
 
 
+@pytest.mark.long
 @pytest.mark.skipif(VERSION < 14, reason="PostgreSQL 13 first syncs each file, which shows no progress in such slices")
 @pytest.mark.per_version
 def test_slow_recovery_is_waited_for_and_one_that_stands_still_is_not(w):

@@ -69,7 +69,7 @@ def test_receiver_with_full_buffers_does_not_keep_the_server_open(w):
 
 
 def test_slow_agent_waits_no_longer_for_a_receiver(w):
-    """Its patience is a second by the clock, however few turns its event loop makes in that time."""
+    """Its timeout is a second by the clock, however few turns its event loop makes in that time."""
     node, agent, _ = w.primary()
     with receiver_that_hangs(w, node):
         fill_buffers(node)
@@ -121,7 +121,7 @@ def test_hand_over_waits_for_its_target(w):
         number = a1.begin("demote", 1, mode="fast", target="db-2")
         a1.wait_status(state="stopping")
         wait_for("the last checkpoint", lambda: "shut down" in run(BIN + "/pg_controldata", one.data))
-        a1.wait_reports(8)  # longer than its patience with any receiver
+        a1.wait_reports(8)  # longer than its timeout for any receiver
         assert not [m for m in a1.all("done") if m["id"] == number], "it did not wait"
         w.signal([receiver], signal.SIGCONT)
         done = a1.done(number)
@@ -198,7 +198,7 @@ def test_archiver_that_hangs_does_not_end_the_wait_for_the_target(w):
     w.signal([receiver], signal.SIGSTOP)
     number = a1.begin("demote", 1, mode="fast", target="db-2")
     wait_for("the last checkpoint", lambda: "shut down" in run(BIN + "/pg_controldata", one.data))
-    a1.wait_reports(8)  # longer than its patience with the archiver
+    a1.wait_reports(8)  # longer than its timeout for the archiver
     assert not a1.logged("an immediate shutdown")
     w.signal([receiver], signal.SIGCONT)
     assert a1.done(number)["ok"]

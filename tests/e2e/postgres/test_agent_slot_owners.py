@@ -117,6 +117,7 @@ def wait_moved(node, name, end):
     wait_for("%s to move on %s" % (name, node.name), lambda: slots(node)[name] >= end)
 
 
+@pytest.mark.long
 def test_dropped_slot_stays_dropped(w):
     one, _, two, _ = w.pair()
     for node in one, two:
@@ -208,6 +209,7 @@ def test_old_master_needs_no_wal_that_the_reader_has_fetched(w):
     assert tag(one, "backup") == "copy *" and not a1.logged("lacks WAL")
 
 
+@pytest.mark.long
 def test_drop_is_known_to_a_master_that_never_had_the_slot(w):
     three = Node(w, "db3")
     w.nodes.append(three)

@@ -42,6 +42,7 @@ def test_slot_without_a_member_is_dropped(w):
     assert said == ["dropped slot failoverd_gone: it belongs to no member"], said
 
 
+@pytest.mark.long
 def test_slot_that_nobody_reads_is_named(w):
     """On the primary, and on a standby, where that of a former primary's backups may be left."""
     for node, agent in zip(*[iter(w.pair())] * 2):
@@ -60,6 +61,7 @@ def finding(agent, code):
     return next((f["text"] for f in agent.status().get("findings", []) if f["code"] == code), "")
 
 
+@pytest.mark.long
 @pytest.mark.per_version
 def test_slots_that_hold_up_vacuum_or_were_invalidated_are_named(w):
     one, a1, two, a2 = w.pair()

@@ -3,6 +3,7 @@ import contextlib
 import os
 import signal
 import socket
+import threading
 from pathlib import Path
 
 import pytest
@@ -36,6 +37,15 @@ def offer(agent):
 
 def current_segment(node):
     return node.sql("SELECT pg_walfile_name(pg_current_wal_insert_lsn())")
+
+
+def test_offer_waits_for_a_port_that_the_killed_server_still_has(w):
+    one, a1, _, a2 = frozen_pair(w)
+    crash(one, a1)
+    holder = socket.create_server(("127.0.0.1", one.port))
+    assert "cannot listen" in a1.run("send_tail", 1, ok=False)["error"]  # the wait has a limit
+    threading.Timer(0.3, holder.close).start()
+    a2.run("fetch_tail", 1, primary=one.member(), secret=offer(a1))
 
 
 def test_only_who_knows_secret_and_password_gets_the_wal(w):
@@ -77,6 +87,18 @@ def test_a_segment_that_a_switch_has_ended_arrives_as_it_is(w):
     a2.hold(2)
     a2.run("promote", 2)
     assert two.sql("SELECT count(*) FROM t") == "2"
+
+
+def test_a_primary_that_has_lost_its_wal_does_not_say_that_nothing_is_missing(w):
+    one, a1, two, a2 = w.pair()
+    one.sql("CREATE TABLE earlier (); SELECT pg_switch_wal()")
+    w.caught_up(one, two)
+    a2.run("freeze", 1)
+    one.sql("INSERT INTO t VALUES (1)")
+    crash(one, a1)
+    for segment in Path(one.data, "pg_wal").glob("?" * 24):
+        segment.unlink()
+    assert "is gone" in a2.run("fetch_tail", 1, ok=False, primary=one.member(), secret=offer(a1))["error"]
 
 
 def test_wal_that_does_not_continue_the_standbys_is_refused(w):

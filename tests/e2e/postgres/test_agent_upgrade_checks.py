@@ -131,13 +131,14 @@ def traces(node):
             "segments": [pid for pid in segments if pid in node.world.scratch_servers]}
 
 
+@pytest.mark.long
 def test_check_finds_nothing_and_leaves_nothing(lab):
     lab.one.sql("CREATE UNLOGGED TABLE u (v text PRIMARY KEY); SELECT lo_create(0)")
     before = [traces(node) for node in lab.nodes]
     requests = [begin(node) for node in lab.nodes]
     master, standby = (end(node, request) for node, request in zip(lab.nodes, requests))
-    assert [f["level"] for f in master["findings"]] == ["note"] and standby["findings"] == []
-    expect(master, ("note", "take a base backup"))
+    assert [f["level"] for f in master["findings"]] == ["note", "note"] and standby["findings"] == []
+    expect(master, ("note", "take a base backup"), ("note", "defaults", "effective_io_concurrency 1 -> 16"))
     assert master["from"] == VERSION
     assert master["pause_usec"] > 0 and "pause_usec" not in standby
     assert [traces(node) for node in lab.nodes] == before
@@ -454,6 +455,15 @@ def icu_of(bin_dir):
     return re.findall(r"libicui18n\.so\.\d+", run("ldd", os.path.realpath(bin_dir + "/postgres")))[:1]
 
 
+def test_words_that_the_new_version_stems_differently_are_found(lab):
+    lab.one.sql("CREATE TABLE letters AS SELECT 'Schuelerinnen' AS german, 'running' AS english;"
+                "CREATE INDEX changes ON letters USING gin (to_tsvector('german', german));"
+                "CREATE INDEX stays ON letters USING gin (to_tsvector('english', english))")
+    expect(ask(lab.one), ("refusal", "german_stem", "schuelerinnen", "public.changes"))
+    lab.one.sql("DROP TABLE letters")
+
+
+@pytest.mark.needs("pgbackrest")
 @pytest.mark.spoils_lab
 def test_all_mistakes_are_found_in_one_run(lab):
     one, two = lab.one, lab.two
@@ -496,6 +506,7 @@ def test_all_mistakes_are_found_in_one_run(lab):
            ("refusal", "ALTER ROLE app IN DATABASE shop RESET force_parallel_mode"),
            ("refusal", 'VIEW "public.timed" in database postgres', "checkpoints_timed does not exist"),
            ("note", "pgBackRest", "stanza-upgrade"),
+           *[("refusal", "not know PostgreSQL 18")] * (run("pgbackrest", "version") < "pgBackRest 2.55"),
            ("note", "in database shop: ALTER EXTENSION pg_stat_statements UPDATE"))
     expect(end(two, requests[1]), *everywhere,
            ("refusal", "of %s/postgresql.conf" % two.data, "promote_trigger_file"),

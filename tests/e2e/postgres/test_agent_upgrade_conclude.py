@@ -167,7 +167,7 @@ def test_both_nodes_move_to_the_new_version_and_the_old_files_go_on_request(w):
         assert wait_for("the note", lambda node=node: node.finding("old_files"))["note"]
         disk = Path(node.configured).parent
         paths = node.request("measure")["paths"]
-        assert paths == [str(next(disk.glob("space/PG_15_*"))), str(disk / "wal"), str(kept[node])]
+        assert paths == [str(next(disk.glob("space.failoverd-pg15/PG_15_*"))), str(disk / "wal"), str(kept[node])]
         spare = sum(map(used_by, paths))
         shared = int(one.sql("SELECT pg_relation_size('large')"))
         assert spare - shared - (1 << 20) < node.request("remove")["bytes"] <= spare - shared

@@ -250,6 +250,28 @@ def test_a_write_after_the_last_checkpoint_fails_the_conversion(w):
 
 
 @pytest.mark.long
+def test_what_changes_after_the_checks_is_compared_in_the_pause(w):
+    """The agent's last look at the running server is too early for a file, and for a slot that it does not see."""
+    one, a1, two, a2 = w.pair()
+    configure(w, one, wal_level="logical")
+    one.sql("SELECT pg_create_logical_replication_slot('late', 'pgoutput')")
+    w.prepare(force=True)
+    for phase in "ready", "stop":
+        w.phase(phase, force=True)
+    assert "the logical slot late would be lost" in w.phase("convert", ok=False)["error"]
+    w.conclude(committed=False)
+    one.sql("SELECT pg_drop_replication_slot('late')")
+
+    w.stop()
+    with open(one.data + "/postgresql.auto.conf", "a", encoding="ascii") as file:
+        file.write("vacuum_defer_cleanup_age = 5\n")
+    error = w.phase("convert", ok=False)["error"]
+    assert "the files have changed" in error and "vacuum_defer_cleanup_age" in error
+    w.conclude(committed=False)
+    follows(w, one, two, 1)
+
+
+@pytest.mark.long
 def test_the_error_quotes_the_cause_and_the_log_is_kept(w):
     one, a1, two, a2 = w.pair()
     w.prepare()
@@ -336,7 +358,7 @@ def test_a_late_consumer_keeps_its_slot_and_an_absent_one_needs_force(w, force):
 
 @pytest.mark.long
 @pytest.mark.needs("openssl")
-def test_the_courier_admits_only_who_may_replicate(w):
+def test_the_transfer_server_admits_only_who_may_replicate(w):
     tls = pair_with_certificates(w)
     one, two = w.nodes
     run(*one.inside("cp", tls["sslcert"], tls["sslkey"], one.data))

@@ -93,6 +93,7 @@ def test_a_standby_with_every_commit_takes_over_from_a_recovery(lab):
     equal((change["node"], change["loss"]["basis"]), (standby.name, "sync"))
 
 
+@pytest.mark.asynchronous
 def test_a_hung_server_keeps_its_last_commit_where_the_log_cannot_be_fetched(lab):
     """The server stops itself, so that no health check sees that commit."""
     primary, standby = pair_with(lab, NO_LIMIT)

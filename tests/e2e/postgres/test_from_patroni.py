@@ -28,6 +28,34 @@ def open_patronis_port(node):
     return ask
 
 
+def check_port_in_patronis_manner(node, standby, ask):
+    """As from-patroni sets it up for Patroni 3 with client certificates."""
+    def plain(path):
+        return run(*node.inside("curl", "-s", "--noproxy", "*", "-w", "%{http_code}",
+                                "http://%s:8008%s" % (node.address, path)), check=False)[-3:]
+
+    pem, conf = node.dir + "/api.pem", Path(node.conf)
+    conf.write_text(conf.read_text().replace("patroni_api {", 'patroni_api { version = "3.0.2"  require_tls = true '))
+    node.ctl("reload")
+    wait_for("plain HTTP to be refused", lambda: plain("/cluster") == "403", poll=0.1)
+    for path, status in ("/patroni", 200), ("/master/", 200), ("/replica", 503):
+        answer = ask(path)
+        assert answer[0] == status and '"role": "master"' in answer[1] and '"state": "running"' in answer[1]
+    body = json.loads(ask("/patroni")[1])
+    assert body["xlog"]["location"] > 0 and body["patroni"]["version"] == "3.0.2"
+    assert body["database_system_identifier"] == node.sql("SELECT system_identifier FROM pg_control_system()")
+    assert [(r["application_name"], r["sync_state"]) for r in body["replication"]] == [(standby.name, "sync")]
+    assert {(m["role"], m["state"], m["api_url"]) for m in json.loads(ask("/cluster")[1])["members"]} == {
+        (role, "running", "https://%s:8008/patroni" % n.address) for role, n in [("leader", node),
+                                                                                 ("sync_standby", standby)]}
+    assert all(line.startswith(("#", "patroni_")) for line in ask("/metrics")[1].splitlines())
+
+    conf.write_text(conf.read_text().replace("patroni_api {", 'patroni_api { ca_file = "%s" ' % pem))
+    node.ctl("reload")
+    wait_for("a certificate to be needed", lambda: [ask("/primary")[0], ask("/primary", "--cert", pem)[0]] == [0, 200],
+             poll=0.1)
+
+
 def test_clients_notice_neither_removal_nor_adoption(sandbox, build):
     with Lab(build=build, extra="  replication = sync\n") as lab:
         lab.start()
@@ -39,6 +67,7 @@ def test_clients_notice_neither_removal_nor_adoption(sandbox, build):
         assert json.loads(ask("/patroni")[1])["role"] == "primary"
         assert [ask("/replica")[0], ask("/v1/status")[0]] == [503, 404]
         assert ask("/v1/services/%s/pause" % SERVICE, "-XPOST")[0] == 405
+        check_port_in_patronis_manner(master, standby, ask)
 
         pin = Path(master.dir, "lib/agents", SERVICE, "keep-waiting")
         pin.write_text('FIRST 1 ("%s")' % standby.name)

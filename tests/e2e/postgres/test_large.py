@@ -1,8 +1,7 @@
 """What only a large, busy database shows. A small one stands in for it: the process that would take long is slowed."""
 import contextlib
 import signal
-import threading
-import time
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -14,7 +13,7 @@ from observer import unused_numbers
 from pairlab import Journal, fit_pair, hold_fault, in_background, reported
 from synclab import POLL, configure, get, service, wait_for_writes, wait_protected
 
-pytestmark = [pytest.mark.needs("postgresql-common"), pytest.mark.own_lab]
+pytestmark = [pytest.mark.needs("postgresql-common", "strace"), pytest.mark.own_lab]
 
 
 @shared_lab
@@ -34,27 +33,17 @@ def process(node, title):
 
 
 @contextlib.contextmanager
-def slowed(pid, share):
-    """The process runs for @share of the time. On a busy machine each turn lasts longer than asked, so the pause
-    after it is longer too, but stays short of what would count as standing still."""
-    is_over = threading.Event()
-
-    def brake():
-        began = now()
-        while not is_over.is_set():
-            kill_pids([pid], signal.SIGSTOP)
-            is_over.wait(min((now() - began) / share, 1))
-            began = now()
-            kill_pids([pid], signal.SIGCONT)
-            time.sleep(0.1 * share)
-
-    thread = threading.Thread(target=brake)
-    thread.start()
+def slowed(pid, kib_per_second):
+    """Delays each read of a page of 8 KiB. A signal could stop the process with a spinlock that the WAL receiver
+    needs, and so hold up synchronous commits."""
+    tracer = subprocess.Popen(["strace", "-qq", "-o/dev/null", "-etrace=pread64", "-p", str(pid),
+                               "-einject=pread64:delay_enter=%d" % (8e6 / kib_per_second)], start_new_session=True)
     try:
+        wait_for("strace", lambda: "TracerPid:\t%d\n" % tracer.pid in Path("/proc/%d/status" % pid).read_text())
         yield
     finally:
-        is_over.set()
-        thread.join()
+        tracer.kill()
+        tracer.wait()
 
 
 def send_wal(primary, standby, mib):
@@ -83,7 +72,7 @@ def kill_backend(node):
 def test_a_switchover_serves_clients_while_its_target_replays(lab):
     primary, standby = fit_pair(lab)
     writer = write(lab)
-    with slowed(process(standby, "startup"), 0.002):
+    with slowed(process(standby, "startup"), 160):
         send_wal(primary, standby, 80)
         command = in_background(primary, "switchover", SERVICE)
         wait_for("the progress", lambda: command.poll() is not None or
@@ -122,7 +111,7 @@ def test_cancel_says_when_it_comes_too_late(lab):
 def test_a_switchover_outlasts_its_order_and_ends_if_the_target_stops_gaining(lab):
     primary, standby = fit_pair(lab)
     replay = process(standby, "startup")
-    with slowed(replay, 0.0005):
+    with slowed(replay, 80):
         send_wal(primary, standby, 400)
         command = in_background(primary, "switchover", SERVICE)
         hold_fault(100, lambda: command.poll() is not None)
@@ -134,6 +123,7 @@ def test_a_switchover_outlasts_its_order_and_ends_if_the_target_stops_gaining(la
     check(primary.is_primary() and "demote begins" not in primary.log(), "the master was shut down")
 
 
+@pytest.mark.long
 def test_a_slow_reinitialization_is_no_hang(lab):
     """The postmaster answers nobody while it sets up a large shared memory anew."""
     primary, _ = fit_pair(lab)
@@ -155,7 +145,7 @@ def test_a_slow_reinitialization_is_no_hang(lab):
 def test_a_short_recovery_goes_before_a_long_replay(lab):
     primary, standby = fit_pair(lab)
     n_changes = len(changes(primary))
-    with slowed(process(standby, "startup"), 0.002):
+    with slowed(process(standby, "startup"), 160):
         send_wal(primary, standby, 120)
         primary.sql("CHECKPOINT")
         wait_for("the estimate", lambda: reported(primary, standby).get("replay_left_ms", 0) > 20000, poll=POLL)
@@ -166,6 +156,7 @@ def test_a_short_recovery_goes_before_a_long_replay(lab):
         wait_for_writes(write(lab))
 
 
+@pytest.mark.long
 def test_the_history_counts_the_time_to_notice_a_hang(lab):
     primary, standby = fit_pair(lab)
     configure(lab, ["replication = sync"])

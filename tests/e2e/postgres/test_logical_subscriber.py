@@ -16,7 +16,8 @@ from observer import unused_numbers
 from pairlab import firewall
 from threelab import Three
 
-pytestmark = [pytest.mark.long, pytest.mark.needs("postgresql-common", "nftables")]
+# Only then does why-not judge both standbys by their slots.
+pytestmark = [pytest.mark.long, pytest.mark.asynchronous, pytest.mark.needs("postgresql-common", "nftables")]
 
 AS_POSTGRES = ("setpriv", "--reuid", "postgres", "--regid", "postgres", "--clear-groups")
 READY = "1 failover slot is ready"
@@ -140,6 +141,7 @@ def test_subscriber_survives_switchovers(lab):
     wait_for("no old feedback on the former primary", lambda: second.sql(holding, check=False) == "0", poll=0.5)
 
 
+@pytest.mark.asynchronous
 def test_subscriber_gets_nothing_that_a_failover_loses(lab):
     master, *standbys = all_ready(lab)
     writer = lab.write_by_address(unused_numbers(), 2000)

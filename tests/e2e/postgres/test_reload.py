@@ -88,6 +88,7 @@ def test_reading_the_same_again_changes_nothing(lab):
     equal(lab.db1.processes("engine"), engine, "the engine lives")
 
 
+@pytest.mark.asynchronous
 def test_loss_limit_is_what_why_not_goes_by(lab):
     """With the receiver of the standby held, it falls behind; only the limit decides whether that is too much."""
     receiver = wait_for("a receiver", lambda: lab.db2.sql("SELECT pid FROM pg_stat_wal_receiver"), poll=0.1)

@@ -43,6 +43,7 @@ def wait_for_endpoints(node, *wanted):
              lambda: {name for name in names if get(node, "/" + name)[0] == 200} == set(wanted), poll=POLL)
 
 
+@pytest.mark.long
 def test_the_possible_loss_is_told_in_bytes_and_seconds(lab):
     primary, *standbys = lab.wait_whole()
     began = now()
@@ -146,6 +147,7 @@ def test_a_quorum_waits_for_the_standby_that_may_have_more(lab):
     primary.boot()
 
 
+@pytest.mark.long
 def test_commits_that_wait_for_replay_are_told(lab):
     primary, *standbys = lab.wait_whole()
     for node in standbys:  # one that replays would be chosen instead

@@ -24,6 +24,7 @@ def configure_one(lab, node, options):
     node.ctl("reload")
 
 
+@pytest.mark.long
 def test_a_member_tells_that_its_mode_is_not_the_masters(lab):
     primary, standby, _ = lab.wait_whole()
     configure_one(lab, standby, ["replication = strict"])
@@ -69,6 +70,7 @@ def test_a_standby_that_is_cut_off_promises_nothing(lab):
     standby.heal()
 
 
+@pytest.mark.long
 def test_the_lack_of_another_site_is_told(lab):
     primary, near, far = lab.wait_whole()
     configure(lab, ["replication = sync", "sync_site = other"], {primary: "east", near: "east", far: "west"})

@@ -105,6 +105,10 @@ def test_a_restore_waits_at_its_target_and_then_takes_the_standby_along(lab):
     master.sql("INSERT INTO ledger VALUES (3)")
     wait_for("the standby to follow", lambda: rows(standby) == "3", poll=0.1)
     assert lab.wait_whole()[0] is master
+    history = wait_until_told(master, "transaction", "history", SERVICE)
+    assert history.count("was restored from a backup on %s; ordered by" % master.name) == 1, history
+    counts = master.ctl_json("status")["services"][0]["unacknowledged"]
+    assert counts["losses"] + counts["doubts"] == 1, history
 
 
 @pytest.mark.long

@@ -6,10 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from earlier import build_of
 from expect import kill_pids, run, wait_for
 from harness.labs import shared_lab
-from lab import SERVICE, trust_line
+from lab import SERVICE
 from postgres.settingslab import OPTION, SettingsLab
 from synclab import service, wait_until_told
 
@@ -223,24 +222,3 @@ def test_restart_all_raises_and_lowers_limits(lab):
         told = lab.witness.ctl("restart", SERVICE, "--all", timeout=200)
         assert [line.split(":")[0] for line in told.splitlines()] == [node.name for node in order], told
         assert shown(lab, "max_connections") == [value, value]
-
-
-@pytest.mark.long
-@pytest.mark.own_lab
-def test_a_member_of_an_earlier_version_gets_the_settings_after_its_upgrade(lab):
-    def run_with(build, configuration):
-        standby.stop()
-        Path(standby.conf).write_text(configuration)
-        standby.install(build)
-        standby.start()
-        lab.wait_whole()
-
-    primary, standby = lab.wait_whole()
-    today = Path(standby.conf).read_text()
-    run_with(build_of("be3d06c"), today.replace(OPTION, "").replace(trust_line(lab.build), ""))
-    wait_until_told(primary, "No fault is known", "status")
-    assert standby.name + ": not applied: upgrade failoverd" in load(lab, "work_mem = 5MB", exits=NOT_APPLIED)
-    wait_until_told(primary, "may be of an earlier version", "status")
-    run_with(lab.build, today)
-    wait_for("the settings", lambda: shown(lab, "work_mem") == ["5MB", "5MB"], poll=0.5)
-    wait_until_told(primary, "All is well", "status")

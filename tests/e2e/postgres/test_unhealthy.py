@@ -83,6 +83,7 @@ def health_of(node, name):
     return next((n["healthy"] for n in nodes if n["node"] == name), None)
 
 
+@pytest.mark.long
 @pytest.mark.own_lab
 def test_primary_that_stays_unhealthy_gives_way_if_it_may(lab):
     primary, standby = lab.wait_whole()

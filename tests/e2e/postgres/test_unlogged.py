@@ -192,6 +192,7 @@ def test_a_standby_that_is_started_first_waits_for_the_master(lab):
     check_kept(lab, master)
 
 
+@pytest.mark.asynchronous
 def test_a_standby_that_lacks_commits_waits_although_it_could_fetch_them(lab):
     master, standby = pair_with_table(lab, "recovery_timeout = 0s")
     power_off(standby)

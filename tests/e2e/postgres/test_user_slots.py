@@ -137,6 +137,8 @@ def test_switchover_takes_along_a_slot_of_the_last_moment(lab):
     check(slots(new).get("fresh"), slots(new))
 
 
+@pytest.mark.long
+@pytest.mark.asynchronous
 def test_rewound_and_cloned_nodes_have_their_copies_at_once(lab):
     """Either removes all slots, and the next failover can come at any moment."""
     old, new = fit_pair(lab)

@@ -16,10 +16,11 @@ LIMIT = 240  # seconds; enough for a clone on a busy machine
 
 @functools.cache
 def all_commands(build, place="member"):
-    """Those that need a "member", or the "local" ones. Tests are also collected where nothing is built; the
-    placeholder fails if it runs."""
+    """Those whose record a "member" keeps, the "local" ones, or those with "none". Tests are also collected where
+    nothing is built; the placeholder fails if it runs."""
     tool = os.path.join(build, "e2e/procedures")
-    lines = run(tool).format(service=SERVICE, to=18).splitlines() if os.path.exists(tool) else ["member unbuilt"]
+    text = run(tool) if os.path.exists(tool) else "member unbuilt"
+    lines = text.format(service=SERVICE, to=18, member="NAME").splitlines()
     return [line.partition(" ")[2] for line in lines if line.startswith(place)]
 
 

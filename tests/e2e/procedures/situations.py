@@ -265,12 +265,20 @@ SITUATIONS = {
     "remove orders": Removal,
     "upgrade orders --to 18": Upgrade,
 }
-# A local procedure needs booted machines. This names the test that interrupts it there, as "FILE::TEST";
-# commands.with_shim() works on them too.
+# Each procedure whose record no member keeps has a test of its own that kills it, named here as "FILE::TEST".
+# commands.with_shim() works on booted machines too.
 LOCAL_TESTS = {
     "setup": "tests/machines/test_setup.py::test_three_databases_become_strict_although_each_step_is_killed",
     "from-patroni": "tests/machines/test_patroni.py::test_commands_that_are_killed_at_each_step_end_the_same",
     "to-patroni": "tests/machines/test_patroni.py::test_commands_that_are_killed_at_each_step_end_the_same",
+    "secede orders": "tests/e2e/procedures/test_killed.py::test_a_secession_is_continued_only_once_it_has_happened",
+    "member remove NAME": "tests/e2e/security/test_tls_members.py::test_a_killed_removal_revokes_when_it_is_repeated",
+    "maintenance begin": "tests/e2e/procedures/test_killed.py::test_a_node_is_emptied_and_given_back",
+    "maintenance end": "tests/e2e/procedures/test_killed.py::test_a_node_is_emptied_and_given_back",
+    "drain": "tests/e2e/procedures/test_killed.py::test_a_node_is_emptied_and_given_back",
+    "settings orders": "tests/e2e/procedures/test_killed.py::test_settings_reach_all_nodes",
+    "upgrade orders --remove-old": "tests/e2e/procedures/test_killed.py::test_old_files_are_removed",
+    "drill orders": "tests/e2e/failover/test_drill.py::test_isolation_spares_ssh_and_ends_though_everything_is_killed",
 }
 
 

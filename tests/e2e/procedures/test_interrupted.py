@@ -7,20 +7,18 @@ from pathlib import Path
 
 import pytest
 
-from earlier import build_of
 from expect import kill_pids, wait_for
 from failover.test_cancelled_clone import partial_copies, set_option
 from harness.selection import databases
-from lab import PORT, SERVICE, Lab
+from lab import PORT, SERVICE
 from pairlab import Journal, reported
 from procedures.commands import LIMIT, Command, acts_of, acts_since, hold, post, record_of, service_of, status_of
-from procedures.situations import LONG_LEASE, Pair, Recovered, Running
+from procedures.situations import Pair, Recovered, Running
 from synclab import get, wait_until_told
 
 ADOPT = "bootstrap orders --adopt --restart"
 CLONE, RESTART, RESTART_ALL, CANCEL = "clone orders", "restart orders", "restart orders --all", "cancel orders"
 REFUSED = 4
-VERSION_1_1 = "6ace4868"
 
 pytestmark = pytest.mark.needs("curl", "postgresql-common")
 
@@ -240,22 +238,3 @@ def test_a_kept_master_is_restarted_without_a_quorum(situation):
     master.ctl("wait", "quorum")
     master.ctl("resume", SERVICE)
     situation.end()
-
-
-@pytest.fixture(scope="module")
-def earlier():
-    return build_of(VERSION_1_1)
-
-
-@pytest.mark.long
-def test_members_without_records_run_the_steps_all_the_same(earlier, build, sandbox):
-    with Lab(build=earlier, profile="cloud", extra=LONG_LEASE) as lab:
-        master, standby = lab.start_pair().wait_whole()
-        lab.build = build  # for the commands
-        for node, command, acts in (standby, CLONE, [0, 1]), (master, RESTART, [1, 0]), (standby, RESTART_ALL, [1, 1]):
-            before = acts_of(lab)
-            Command(node, command).expect(0)
-            assert acts_since(lab, before) == acts
-        Command(master, "bootstrap orders --adopt").expect(REFUSED, "already done")
-        Command(master, "remove orders").expect(0, "removed")
-        assert master.is_primary()

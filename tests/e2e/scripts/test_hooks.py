@@ -73,7 +73,7 @@ def test_each_point_waits_for_the_one_before(lab):
     write(new.dir + "/before_promote", "sleep 0.3")
     old.ctl("switchover", SERVICE)
     expect(lab, *change(old, new)[:2], "a", *change(old, new)[2:])
-    found = event(lab, "before_demote succeeded: für you")
+    found = event(lab, "before_demote succeeded: f\ufffdr you")
     check(found["took_ms"] >= 300 and old.name in found["details"]["output"], "the history has %s" % found)
 
 

@@ -267,6 +267,7 @@ def test_next_master_resumes_if_the_master_dies_during_the_pause(lab, command):
     equal((queued.process.wait(LIMIT), queued.lines), (0, ["f"]), "what the queued client gets")
 
 
+@pytest.mark.long
 @ON_NODES
 def test_restart_is_only_a_pause(lab):
     assert_only_pauses(lab, restart)

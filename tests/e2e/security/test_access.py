@@ -13,10 +13,10 @@ from unittest.mock import ANY
 
 import pytest
 
-from earlier import ROOT, build_of
+from earlier import ROOT
 from expect import LIMIT, check, equal, now, run, wait_for
 from harness.labs import shared_lab
-from storelab import API, FORM, NETWORK, Store, StoreLab, takes_writes
+from storelab import API, FORM, NETWORK, Store, StoreLab
 
 # Before any test runs: those of the clouds load a version of cryptography that Debian's python3-etcd cannot use.
 with contextlib.suppress(ImportError):
@@ -136,20 +136,6 @@ def basic(pair):
     return "Basic " + base64.b64encode(pair.encode()).decode()
 
 
-@pytest.fixture(scope="module")
-def old_build():
-    return build_of("0448447")
-
-
-def test_an_older_member_is_upgraded_first(old_build, lab):
-    old = lab.stores[2]
-    old.kill()
-    old.spawn(old_build + "/failoverd", "-c", old.conf)
-    wait_for("it to take part", lambda: takes_writes(old.address), poll=0.1)
-    for line in "auth enable", "user add early":
-        says(lab.first.attempt(*line.split(), text="x\n"), 4, "upgrade it first")
-
-
 def test_local_orders_need_root_or_the_group(lab):
     says(lab.first.attempt("pause", "web", uid=BOB), 4, "in the group failoverd")
     says(lab.first.attempt("who-is-master", uid=BOB), 0, NETWORK)
@@ -186,9 +172,11 @@ def test_a_token_gives_orders_from_elsewhere(lab):
     remote = [lab.failoverctl, "--endpoint", lab.first.address]
     says(outcome([*remote, "pause", "web"]), 4, "needs the role operate")
     says(outcome([*remote, "token", "add", "mine", "admin"]), 4, "needs the role admin")
-    for verb, encoding in ("pause", "utf-8-sig"), ("resume", "utf-16"):
+    for verb, encoding in ("pause", "utf-8-sig"), ("resume", "utf-8"):
         saved = lab.write("token", (token + "\r\n").encode(encoding))
         says(outcome([*remote, "--token-file", saved, verb, "web"]), 0, "")
+    saved = lab.write("token", token.encode("utf-16"))
+    says(outcome([*remote, "--token-file", saved, "status"]), 2, "line 1: the text is not UTF-8")
     says(outcome([*remote, "--token-file", lab.first.conf, "status"]), 2, "failoverd.conf: expected one token")
     equal(lab.status("POST", PAUSE, "Bearer " + token, Origin="http://page.example"), 403)
     equal(lab.status("POST", "/v1/services/web/failover", "Bearer " + token, "to=x%0Ay"), 400)

@@ -9,7 +9,7 @@ from expect import LIMIT, check, equal, run, wait_for
 from harness.labs import shared_lab
 from patronis import SCOPE, Database
 from storelab import NETWORK, Machine
-from tlslab import SERVICE, TlsLab, read, replace
+from tlslab import SERVICE, Silent, TlsLab, read, replace
 
 
 class ClosedLab(TlsLab):
@@ -21,7 +21,7 @@ class ClosedLab(TlsLab):
         replace(first.dir + "/my.token", self.token)
         run("ip", "netns", "exec", first.name, self.build + "/failoverctl", "-c", first.conf, "--timeout", "30s",
             "user", "add", "patroni", "keys:/service/" + SCOPE, input="PASSWORD\n")
-        for line in "client-cert add alice operate", "auth enable", "auth anonymous none":
+        for line in "client-cert add alice operate", "auth anonymous none":
             first.ctl(*line.split())
         for member in self.stores:
             member.ctl("ls")  # by quorum: it has applied the policy
@@ -37,7 +37,7 @@ class ClosedLab(TlsLab):
 
 @shared_lab
 def lab(build):
-    with ClosedLab(build) as lab:
+    with ClosedLab(build, kind=Silent) as lab:
         lab.start()
         yield lab
 

@@ -20,6 +20,7 @@ def example(lab, client):
     n1 = lab.stores[0]
     if not os.path.exists(n1.dir + "/app.key"):
         shutil.chown(n1.issue("app") + ".key", "postgres")
+        n1.ctl("auth", "client-cert", "add", "app", "keys")
     section = (ROOT / "docs/protect/tls.md").read_text().split("### %s\n" % client)[1].split("\n#")[0]
     text = "".join(re.findall(r"^```\w+\n(.*?)^```", section, re.M | re.S))
     return re.sub(r"\bdb(\d)", r"n\1", text).replace("10.0.0.", NETWORK + "1").replace("/etc/app", n1.dir)

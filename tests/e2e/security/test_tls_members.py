@@ -3,10 +3,12 @@
 import os
 import re
 import shutil
+import signal
 
 import pytest
 
 from expect import check, equal, wait_for
+from procedures.commands import Command
 from tlslab import SERVICE, Member, read, serial_of, token_in
 
 EX_USAGE = 64
@@ -73,3 +75,24 @@ def test_removal_revokes_the_certificate_even_of_a_member_that_is_long_gone(lab)
     n4.wait_said("has gone on without this member")
     said = n1.ctl("member", "remove", "n2" if lab.mastership()[0] == "n3" else "n3", "--keep-certificate")
     check("revoked" not in said, said)
+
+
+@pytest.mark.long
+@pytest.mark.own_lab
+def test_a_killed_removal_revokes_when_it_is_repeated(lab):
+    n1, command = lab.stores[0], "member remove n4"
+    n4 = add_observer(lab)
+    n4.wait_said("has caught up with the cluster")
+    serial = serial_of(n4.identity).removeprefix("serial=").lstrip("0")
+    Command(n1, command, "after", 1).expect(-signal.SIGKILL)
+    check("name=n4" in n1.ctl("member", "list"), "it is removed before that is recorded")
+    Command(n1, "cancel " + SERVICE).expect(0, "cancelled")
+    Command(n1, command, "before", 2).expect(-signal.SIGKILL)
+    wait_noted(n1, "n4", False)
+    check('"%s"' % command in n1.ctl("status", check_status=False), "the status does not tell of it")
+    for moment in ("after", 1), ("after", 2), ("after", 3):
+        Command(n1, command, *moment).expect(-signal.SIGKILL, "continuing")
+    Command(n1, command).expect(0, "revoked its certificate " + serial)
+    for member in lab.stores[:3]:
+        member.wait_said(serial + " is revoked")
+    Command(n1, command).expect(1, "unknown member")

@@ -10,7 +10,7 @@ import tempfile
 import lab as postgres
 import marialab
 from expect import kill_pids, run, wait_for
-from mysql.strangers import Reader
+from mysql.unknown_clients import Reader
 
 POLL = 0.1
 CLOSED = """table inet closed {

@@ -12,7 +12,7 @@ from expect import run
 from fence.fencelab import Script, Supply, fence_block, write_secrets
 from lab import VIP
 from matrixlab import Machines
-from mysql.strangers import Reader
+from mysql.unknown_clients import Reader
 from netlab import WithTls
 from scripts.scriptlab import write
 

@@ -16,6 +16,7 @@ SHORT_TTL = 2
 
 CUT_OFF = """node "a" { data_dir = "DIR/lib"  run_dir = "DIR/run"  user = "nobody" }
 cluster "t" {
+  trusted_network = true
   member "a" { address = "%s" }
   member "b" { address = "10.88.0.3" }
   member "w" { address = "10.88.0.4"  role = witness }
@@ -24,7 +25,7 @@ service "x" { ttl = 2s  vip { address = "%s"  interface = "lo" } }
 """ % (NODE, MASTER_VIP)
 
 WITNESS = """node "w" { data_dir = "DIR/lib"  run_dir = "DIR/run"  user = "nobody" }
-cluster "t" { member "w" { address = "%s" } }
+cluster "t" { trusted_network = true  member "w" { address = "%s" } }
 """ % NODE
 
 

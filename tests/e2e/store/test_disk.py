@@ -40,7 +40,8 @@ class DiskStore(Store):
         with open(path or self.conf, "w", encoding="ascii") as file:
             file.write('node "%s" { data_dir = "%s"  run_dir = "%s/%s"  user = "nobody"  snapshot_size = %s }\n'
                        'cluster "%s" {\n  profile = %s\n%s}\n' %
-                       (name or self.name, self.lib, self.dir, run_dir, self.snapshot_size, cluster, STEADY, members))
+                       (name or self.name, self.lib, self.dir, run_dir, self.snapshot_size, cluster, STEADY,
+                        members + self.trust))
 
     def fill(self):
         """Takes all the room there is, and all that becomes free, until free()."""
@@ -559,6 +560,7 @@ def test_damaged_log_is_refused_with_the_place(lab):
         store.kill()
         store.start()
         follows(store, lab.leader())
+        wait_for("a record in the segment", lambda: used(store.segments()[-1]) > SEGMENT_HEADER, poll=0.05)
     write_much(lab.leader(), 2 << 20)
     follows(store, lab.leader())
     store.kill()

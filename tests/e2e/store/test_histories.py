@@ -21,7 +21,7 @@ from store.linear import ANY, Op, Undecided, linearizable
 from storelab import API, StoreLab, key, read_by_quorum
 
 ROUNDS = int(os.environ.get("ROUNDS", 10))  # of random faults under load
-PATIENCE = 3.0  # of a client for one answer; a store without a majority refuses within 2 s
+TIMEOUT = 3.0  # of a client for one answer; a store without a majority refuses within 2 s
 CLIENTS = 8
 KEYS = 4
 
@@ -48,7 +48,7 @@ class Connection:
 
     def _connect(self):
         try:
-            self.socket = socket.create_connection((self.address, API), timeout=PATIENCE)
+            self.socket = socket.create_connection((self.address, API), timeout=TIMEOUT)
         except OSError as problem:
             raise Unsent() from problem
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -244,7 +244,7 @@ class Counter(threading.Thread):
                 return
             with contextlib.suppress(OSError, http.client.HTTPException, ValueError):
                 status, _, body = key(self.random.choice(self.addresses), "PUT", "/count",
-                                      {"value": str(number)}, timeout=PATIENCE)
+                                      {"value": str(number)}, timeout=TIMEOUT)
                 if status == 200:
                     self.acknowledged.append((body["node"]["modifiedIndex"], number))
             time.sleep(0.02)
@@ -336,7 +336,7 @@ class Bulk(threading.Thread):
             value = "%x" % self.random.getrandbits(16000)
             with contextlib.suppress(OSError, http.client.HTTPException, ValueError):
                 status, _, body = key(self.random.choice(self.addresses), "PUT", name, {"value": value},
-                                      timeout=PATIENCE)
+                                      timeout=TIMEOUT)
                 if status in (200, 201):
                     self.acknowledged[name] = (body["node"]["modifiedIndex"], value)
             time.sleep(0.01)

@@ -11,7 +11,7 @@ from storelab import StoreLab, ask, key
 
 WATCHERS = 10000  # documented
 MORE_THAN_ANY = 17000  # connections than one member has
-PATIENCE = 15  # seconds; after 30 the member hangs up on slow senders, which would make room, too
+TIMEOUT = 15  # seconds; after 30 the member hangs up on slow senders, which would make room, too
 FEW_FILES = 1024
 WAIT = request("/v2/keys/news?wait=true")
 HALF_A_REQUEST = b"PUT /v2/keys/half HTTP/1.1\r\nHost: store\r\nContent-Length: 100\r\n\r\nvalue="
@@ -27,9 +27,9 @@ def lab(build, sandbox):
 def who_asks_gets_through(store):
     """A load balancer elsewhere, and people on the machine itself."""
     for path in ("/health", "/readiness", "/liveness", "/version"):
-        equal(ask(store.address, "GET", path, timeout=PATIENCE)[0], 200, path)
-    store.ctl("set", "/by-hand", "1", timeout=PATIENCE)
-    wait_for("a good status", lambda: "All is well" in store.ctl("status", check_status=False, timeout=PATIENCE))
+        equal(ask(store.address, "GET", path, timeout=TIMEOUT)[0], 200, path)
+    store.ctl("set", "/by-hand", "1", timeout=TIMEOUT)
+    wait_for("a good status", lambda: "All is well" in store.ctl("status", check_status=False, timeout=TIMEOUT))
 
 
 def people_wait_there_all_the_same(store):

@@ -13,8 +13,12 @@ void memory_end(size_t size)
 
 int main(void)
 {
+        static const char *const places[] = { [RECORD_IN_STORE] = "member",
+                                              [RECORD_IN_FILE] = "local",
+                                              [RECORD_IN_OWN_FILE] = "local",
+                                              [RECORD_NONE] = "none" };
+
         for (size_t i = 0; procedure_at(i); i++)
-                printf("%s %s\n", procedure_at(i)->is_local ? "local" : "member",
-                       procedure_at(i)->command);
+                printf("%s %s\n", places[procedure_at(i)->record], procedure_at(i)->command);
         return 0;
 }

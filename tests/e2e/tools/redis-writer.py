@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """A client of Redis that adds numbers to the set "ledger" one after the other, and says which were accepted:
-redis-writer.py ADDRESS PORT FIRST PAUSE-MSEC PATIENCE-MSEC. "ack N USEC" and "error USEC TEXT", as build/e2e/writer."""
+redis-writer.py ADDRESS PORT FIRST PAUSE-MSEC TIMEOUT-MSEC. "ack N USEC" and "error USEC TEXT", as build/e2e/writer."""
 
 import socket
 import sys
@@ -12,12 +12,12 @@ def usec():
 
 
 def main():
-    address, port, number, pause, patience = sys.argv[1], *map(int, sys.argv[2:])
+    address, port, number, pause, timeout = sys.argv[1], *map(int, sys.argv[2:])
     link = None
     while True:
         try:
             if not link:
-                link = socket.create_connection((address, port), patience / 1000)
+                link = socket.create_connection((address, port), timeout / 1000)
                 link.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             link.sendall(b"SADD ledger %d\r\n" % number)
             answer = link.recv(1000)

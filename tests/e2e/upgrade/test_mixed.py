@@ -1,6 +1,6 @@
-"""Members of an earlier commit and of today are one cluster while they are replaced.
+"""Members of version 1.2 and of today are one cluster while they are replaced.
 
-Three members of that commit keep a database, to which clients write. Program by program and machine by
+Three members of 1.2 keep a database, to which clients write. Program by program and machine by
 machine today's take their places; the master goes back to the old ones once. Nothing may move by that, and
 a switchover works in both directions. Then the old failoverctl gives all of its commands to today's members."""
 
@@ -12,20 +12,20 @@ import subprocess
 
 import pytest
 
-from earlier import COMMITS, build_of
+from earlier import OLDEST_MEMBER, build_of
 from expect import LIMIT, Failure, check, equal, kill_pids, now, run, wait_for
 from harness.labs import shared_lab
 from lab import SERVICE, Lab
 from observer import Observer
 
-# Exit status and words, as the old members answer them; 124: it goes on until it is ended. A commit is given the
-# commands that it has.
+# Exit status and words, as the old members answer them; 124: it goes on until it is ended.
 COMMANDS = """
 0 who-is-master orders
 0 status
 0 why-not orders
 0 history orders
 0 pause orders
+4 drill orders crash --dry-run
 0 resume orders
 0 cancel orders
 4 bootstrap orders --adopt
@@ -83,7 +83,6 @@ COMMANDS = """
 2 top
 0 wait master orders
 1 safety
-4 drill orders crash --dry-run
 0 settings orders
 0 remove orders --dry-run
 4 verify orders
@@ -103,9 +102,9 @@ COMMANDS = """
 NEED_A_FIT_STANDBY = ("status", "can-failover", "switchover", "failover", "restart", "drain")
 
 
-@pytest.fixture(scope="module", params=COMMITS)
-def old_build(request):
-    return build_of(request.param)
+@pytest.fixture(scope="module")
+def old_build():
+    return build_of(OLDEST_MEMBER)
 
 
 @shared_lab
@@ -149,12 +148,10 @@ def masters(lab):
 
 
 def nobody_complains(lab, *expected):
-    """Except about the agents that we have ended, and the trust that the earlier version has set up unasked."""
-    allowed = "|".join(["the agent of orders has ended", "has no password: anyone who can connect", *expected])
+    """Except about the agents that we have ended."""
+    allowed = "|".join(["the agent of orders has ended", *expected])
     for node in lab.nodes.values():
-        # Between the end of the first agent's link and the end of its process, be3d06c takes it for one that starts.
-        first, ended, later = node.log().partition("the agent of orders has ended")
-        for line in (re.sub(r".*it did not become ready\n", "", first) + ended + later).splitlines():
+        for line in node.log().splitlines():
             if re.search(r"\] (warning|error|ALARM):", line) and not re.search(allowed, line):
                 raise Failure("%s says: %s" % (node.name, line))
 
@@ -176,14 +173,13 @@ def login_probe_passes(standby):
 def replace_members(lab, old, new):
     observer = Observer(lab, patience_msec=5000)
     before, since = masters(lab), now()
-    old_renewals = lab.witness.ctl_json("status")["raft"].get("renewals", "logged")
     for node in (lab.witness, lab.db2, lab.db1):
         replace(lab, node, new, signal.SIGKILL)
-        wait_renewals(lab, "direct" if node is lab.db1 else old_renewals)
+        wait_renewals(lab, "direct")
         if node is lab.db2:
             login_probe_passes(node)
     replace(lab, lab.db1, old, signal.SIGTERM)  # a way back begins in good order
-    wait_renewals(lab, old_renewals)
+    wait_renewals(lab, "direct")
     equal(masters(lab), before, "epochs of masters behind replacements")
     equal(observer.client.errors(since), [], "what the client complains about")
     nobody_complains(lab)
@@ -200,8 +196,8 @@ def replace_members(lab, old, new):
 def old_commands_work(lab, old):
     program = os.path.join(old, "failoverctl")
     names = set(re.findall(r"^  ([a-z-]+) ", run(program, "--help").split("Options:")[0], re.M))
-    commands = [line.split(" ", 1) for line in COMMANDS.strip().splitlines() if line.split()[1] in names]
-    equal({words.split()[0] for _, words in commands}, names, "commands")
+    commands = [line.split(" ", 1) for line in COMMANDS.strip().splitlines()]
+    equal(names - {words.split()[0] for _, words in commands}, set(), "commands that are not tried")
     master, standby = lab.wait_whole()
     for status, words in commands:
         if words.split()[0] in NEED_A_FIT_STANDBY:

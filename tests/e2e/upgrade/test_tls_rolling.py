@@ -1,10 +1,10 @@
-"""A cluster of commit 0448447 goes over to TLS member by member while clients write, and back."""
+"""A cluster of version 1.2 goes over to TLS member by member while clients write, and back."""
 
 import shutil
 
 import pytest
 
-from earlier import build_of
+from earlier import OLDEST_MEMBER, build_of
 from expect import equal
 from harness.labs import shared_lab
 from storelab import StoreLab, ask
@@ -14,7 +14,7 @@ pytestmark = pytest.mark.own_lab
 
 
 class OldMember(Member):
-    tls_block = None
+    tls_block, trust = None, ""  # 1.2 refuses that line, and the anonymous writers keep the cluster open
 
     def __init__(self, lab, name, number):
         super().__init__(lab, name, number)
@@ -32,7 +32,7 @@ class OldLab(TlsLab):
 
 @pytest.fixture(scope="module")
 def old_build():
-    return build_of("0448447")
+    return build_of(OLDEST_MEMBER)
 
 
 @shared_lab

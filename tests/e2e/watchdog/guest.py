@@ -14,10 +14,10 @@ import pytest
 from alerts import watched_log
 from expect import check, now, run, wait_for
 from lab import PORT, SERVICE, VIP, Lab, Node
-from serial_shell import PATIENCE, SerialShell
+from serial_shell import TIMEOUT, SerialShell
 
 TOP = pathlib.Path(__file__).resolve().parents[3]
-NEEDS = [pytest.mark.needs("busybox-static", "cpio", "qemu-system-x86", "systemd"), pytest.mark.timeout(3 * PATIENCE),
+NEEDS = [pytest.mark.needs("busybox-static", "cpio", "qemu-system-x86", "systemd"), pytest.mark.timeout(3 * TIMEOUT),
          pytest.mark.skipif(platform.machine() != "x86_64", reason="the guest runs this machine's programs"),
          pytest.mark.alerts("unverified", "second_master", "early_expiry")]  # the guest hangs past its lease
 
@@ -123,11 +123,11 @@ class Guest(SerialShell, Node):
         """The kernel hangs for good. Only the guest's shell gets these words."""
         self.stands_still = True
         self.send("echo 0 >/proc/sys/kernel/panic; echo c >/proc/sysrq-trigger")
-        wait_for("the panic", lambda: "Kernel panic" in self.log(), PATIENCE, 0.1)
+        wait_for("the panic", lambda: "Kernel panic" in self.log(), TIMEOUT, 0.1)
 
     def tell_hypervisor(self, command):
         with socket.socket(socket.AF_UNIX) as monitor, monitor.makefile("rb") as answers:
-            monitor.settimeout(PATIENCE)
+            monitor.settimeout(TIMEOUT)
             monitor.connect(self.monitor_path)
             monitor.sendall(command.encode() + b"\ninfo status\n")
             return next(line for line in answers if b"VM status" in line)
@@ -190,15 +190,15 @@ class GuestLab(Emulation, Lab):
                     return self.nodes.get(service["holder"])
             return None
 
-        return wait_for("a master and its standby", whole, PATIENCE, 0.5)
+        return wait_for("a master and its standby", whole, TIMEOUT, 0.5)
 
     def make_master(self, node):
         def is_there():
             if self.wait_master() is not node:
-                self.db1.ctl("switchover", SERVICE, "--to", node.name, check=False, timeout=PATIENCE)
+                self.db1.ctl("switchover", SERVICE, "--to", node.name, check=False, timeout=TIMEOUT)
             return self.wait_master() is node
 
-        wait_for("%s to be master" % node.name, is_there, PATIENCE, 0.5)
+        wait_for("%s to be master" % node.name, is_there, TIMEOUT, 0.5)
 
 
 class AddressGuestLab(GuestLab):

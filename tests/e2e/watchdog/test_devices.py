@@ -8,7 +8,7 @@ from expect import check, equal, now, wait_for
 from lab import SERVICE
 from observer import unused_numbers
 from safety import predicts
-from watchdog.guest import NEEDS, PATIENCE, AddressGuestLab, GuestLab, HangingGuestLab
+from watchdog.guest import NEEDS, TIMEOUT, AddressGuestLab, GuestLab, HangingGuestLab
 
 pytestmark = [*NEEDS, pytest.mark.timing]
 
@@ -44,7 +44,7 @@ def lose_quorum(lab, number):
     lab.db2.ctl("reload")
     lab.witness.isolate()
     lab.db2.isolate()
-    wait_for("the watchdog to be disarmed", lambda: not lab.db2.is_armed(), PATIENCE, 0.5)
+    wait_for("the watchdog to be disarmed", lambda: not lab.db2.is_armed(), TIMEOUT, 0.5)
     lab.db2.heal()
     lab.witness.heal()
 
@@ -66,7 +66,7 @@ def wait_until_guarded(lab):
         lab.make_master(lab.db2)
         return lab.db2.is_armed()
 
-    wait_for("the master to arm it", is_guarded, PATIENCE, 0.5)
+    wait_for("the master to arm it", is_guarded, TIMEOUT, 0.5)
 
 
 def survive(lab, rounds):
@@ -87,7 +87,7 @@ def test_restarts_switchovers_and_losses_of_quorum_reset_nothing_but_a_failing_s
     survive(lab, ROUNDS)
     lab.db2.shell("rm /run/failoverd/fallback")  # or it would start with the previous configuration
     lab.db2.send("echo nonsense >>/etc/failoverd/failoverd.conf; systemctl kill --kill-who=main -s KILL failoverd")
-    wait_for("the address on the standby", lab.db1.has_address, PATIENCE, 0.1)
+    wait_for("the address on the standby", lab.db1.has_address, TIMEOUT, 0.1)
     check(lab.db2.reset_at, "the standby has taken over before the reset")
 
 
@@ -99,10 +99,10 @@ def test_a_master_that_hangs_is_reset_before_the_standby_accepts_a_write(lab):
     wait_until_guarded(lab)
     predicts(lab.witness, "processes_hung", "watchdog")
     old, new = lab.write_to(guest, unused_numbers()), lab.write_on(lab.db1, unused_numbers())
-    wait_for("a write on the master", old.last_ack, PATIENCE)
+    wait_for("a write on the master", old.last_ack, TIMEOUT)
     guest.send("kill -STOP " + guest.shell("pgrep -d ' ' '^failoverd'"))
     stopped_at = now()
-    _, served_at = wait_for("a write on the standby", new.acks, PATIENCE)[0]
+    _, served_at = wait_for("a write on the standby", new.acks, TIMEOUT)[0]
     check(guest.reset_at and guest.reset_at < served_at, "the standby has accepted a write before the reset")
     check(old.last_ack() > stopped_at + 1, "the database had stopped anyway, so this shows nothing")
     equal("Initiating system reboot" in guest.log(), not lab.hardware, "whether softdog has reset it")

@@ -93,6 +93,7 @@ def fenced(build, kernel, sandbox, failure):
 
 
 @failures(SILENT)
+@pytest.mark.asynchronous
 def test_the_standby_takes_over_after_the_lease_and_loses_what_it_lacks(pair, failure):
     lab = pair()
     predicts(lab.witness, failure, "lease", "unreplicated")
@@ -154,6 +155,7 @@ def write_after_takeover(lab, stop, go_on):
 
 
 @failures(["machine_paused"])
+@pytest.mark.asynchronous
 def test_a_paused_master_serves_for_up_to_a_ttl_when_it_resumes(pair, failure):
     lab = pair()
     predicts(lab.witness, failure, "nothing")
@@ -162,6 +164,7 @@ def test_a_paused_master_serves_for_up_to_a_ttl_when_it_resumes(pair, failure):
 
 
 @failures(["kernel_hung"])
+@pytest.mark.asynchronous
 def test_a_master_whose_kernel_recovers_serves_briefly_at_most(pair, failure):
     """A stopped emulator handles no interrupt, while the guest's clock goes on. Whether a write then comes before the
     overdue timers is a race."""

@@ -4,7 +4,7 @@ import pytest
 
 from expect import equal, wait_for
 from safety import predicts
-from watchdog.guest import NEEDS, PATIENCE, AddressGuestLab
+from watchdog.guest import NEEDS, TIMEOUT, AddressGuestLab
 
 pytestmark = [*NEEDS, pytest.mark.long, pytest.mark.timing]
 
@@ -19,5 +19,5 @@ def test_only_hardware_resets_a_kernel_that_hangs(build, kernel, sandbox, driver
         predicts(lab.witness, "processes_hung", "watchdog")
         predicts(lab.witness, "kernel_hung", claim)
         guest.panic()
-        wait_for("the address on the standby", lab.db1.has_address, PATIENCE, 0.1)
+        wait_for("the address on the standby", lab.db1.has_address, TIMEOUT, 0.1)
         equal(guest.reset_at is not None, bool(hardware), "whether it was reset before the takeover")

@@ -27,7 +27,7 @@
 #include "tests/lib/skip.h"
 
 enum {
-        PATIENCE_MSEC = 20000,
+        TIMEOUT_MSEC = 20000,
         ANSWER = 42,
 };
 
@@ -316,7 +316,7 @@ static void on_closed(struct link *l, int error, void *userdata)
 static void wait_for(struct rig *r, bool (*condition)(const struct rig *r))
 {
         const struct timeval moment = { .tv_usec = 5000 };
-        uint64_t late = deadline_now_msec() + PATIENCE_MSEC;
+        uint64_t late = deadline_now_msec() + TIMEOUT_MSEC;
 
         while (!condition(r)) {
                 assert_true(deadline_now_msec() < late);

@@ -7,59 +7,59 @@
 
 #include <cmocka.h>
 
-#include "actions/cloud/mandate.h"
+#include "actions/cloud/lease-state.h"
 #include "actions/cloud/pace.h"
 
 #define SEC(n) ((n) * USEC_PER_SEC)
 #define AT(n) ((struct instant){ SEC(n) })
 
 /* A lease of 10 s, whose last two are for closing. */
-static void hold(struct mandate *m, uint64_t epoch, unsigned demote_sec)
+static void hold(struct lease_state *m, uint64_t epoch, unsigned demote_sec)
 {
-        mandate_hold(m,
-                     &(struct mandate_term){ epoch, AT(demote_sec), AT(demote_sec + 2), SEC(10) });
+        lease_state_hold(
+                m, &(struct lease_term){ epoch, AT(demote_sec), AT(demote_sec + 2), SEC(10) });
 }
 
 static void the_margin_follows_the_lease(void **state)
 {
-        struct mandate m = { 0 };
+        struct lease_state m = { 0 };
 
         (void)state;
-        mandate_hold(&m, &(struct mandate_term){ 7, AT(2), AT(3), SEC(3) });
-        assert_true(mandate_allows_write(&m, 7, AT(1)));
+        lease_state_hold(&m, &(struct lease_term){ 7, AT(2), AT(3), SEC(3) });
+        assert_true(lease_state_allows_write(&m, 7, AT(1)));
         hold(&m, 8, 2);
-        assert_false(mandate_allows_write(&m, 8, AT(1)));
+        assert_false(lease_state_allows_write(&m, 8, AT(1)));
 }
 
 static void a_change_needs_this_epoch_and_the_margin(void **state)
 {
-        struct mandate m = { 0 };
+        struct lease_state m = { 0 };
 
         (void)state;
-        assert_false(mandate_allows_write(&m, 0, AT(1)));
+        assert_false(lease_state_allows_write(&m, 0, AT(1)));
         hold(&m, 7, 8);
-        assert_true(mandate_allows_write(&m, 7, AT(5)));
-        assert_false(mandate_allows_write(&m, 7, AT(6)));
-        assert_false(mandate_allows_write(&m, 6, AT(1)));
+        assert_true(lease_state_allows_write(&m, 7, AT(5)));
+        assert_false(lease_state_allows_write(&m, 7, AT(6)));
+        assert_false(lease_state_allows_write(&m, 6, AT(1)));
         hold(&m, 6, 80);
-        assert_int_equal(mandate_deadline(&m, 7, AT(6)).usec, SEC(8));
+        assert_int_equal(lease_state_deadline(&m, 7, AT(6)).usec, SEC(8));
         hold(&m, 8, 80);
-        assert_int_equal(mandate_deadline(&m, 7, AT(6)).usec, 0);
+        assert_int_equal(lease_state_deadline(&m, 7, AT(6)).usec, 0);
 }
 
 static void who_leaves_may_only_release(void **state)
 {
-        struct mandate m = { 0 };
+        struct lease_state m = { 0 };
 
         (void)state;
         hold(&m, 7, 8);
-        mandate_leave(&m, AT(2));
-        assert_false(mandate_allows_write(&m, 7, AT(1)));
+        lease_state_leave(&m, AT(2));
+        assert_false(lease_state_allows_write(&m, 7, AT(1)));
         m.is_releasing = true;
-        assert_true(mandate_allows_write(&m, 7, AT(1)));
-        assert_false(mandate_allows_write(&m, 7, AT(2)));
+        assert_true(lease_state_allows_write(&m, 7, AT(1)));
+        assert_false(lease_state_allows_write(&m, 7, AT(2)));
         hold(&m, 7, 8);
-        assert_false(mandate_allows_write(&m, 7, AT(1)));
+        assert_false(lease_state_allows_write(&m, 7, AT(1)));
 }
 
 static struct pace master(uint64_t seed)

@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -126,6 +127,67 @@ static void an_encrypted_log_stays(void **state)
         assert_int_equal(log_tail_find(b.bytes, b.n), b.n);
 }
 
+static void a_relay_log_loses_only_a_torn_last_event(void **state)
+{
+        _cleanup_(buffer_done) struct buffer b = new_log();
+        const uint8_t rows[500] = { 0 };
+        size_t whole;
+
+        (void)state;
+        begin(&b, TRANSACTIONAL);
+        whole = b.n;
+        put(&b, ROWS, rows, sizeof(rows));
+        for (size_t n = whole; n < b.n; n++)
+                assert_int_equal(log_tail_find_torn_event(b.bytes, n), whole);
+        assert_int_equal(log_tail_find_torn_event(b.bytes, b.n), b.n);
+
+        b.bytes[0] = 0375; /* as MySQL marks an encrypted file */
+        assert_int_equal(log_tail_find_torn_event(b.bytes, b.n - 1), b.n - 1);
+        b.bytes[0] = 0376;
+
+        b.n -= 400;
+        begin(&b, TRANSACTIONAL);
+        assert_int_equal(log_tail_find_torn_event(b.bytes, b.n), b.n);
+}
+
+static void a_relay_log_ends_where_the_disk_has_missed_a_write(void **state)
+{
+        _cleanup_(buffer_done) struct buffer b = new_log();
+        const uint8_t rows[600] = { 1 };
+        size_t synced;
+
+        (void)state;
+        begin(&b, TRANSACTIONAL);
+        put(&b, ROWS, rows, sizeof(rows));
+        PUT(&b, XID, "12345678");
+        synced = b.n;
+        put(&b, ROWS, rows, sizeof(rows));
+        begin(&b, TRANSACTIONAL);
+        memset(b.bytes + synced, 0, 1024 - synced);
+        assert_int_equal(log_tail_find_torn_event(b.bytes, b.n), synced);
+
+        memset(b.bytes + 512, 0, 512); /* a whole sector is damage */
+        assert_int_equal(log_tail_find_torn_event(b.bytes, b.n), b.n);
+}
+
+static void mysql_loses_its_unfinished_transaction_and_no_whole_one(void **state)
+{
+        enum { MYSQL_GTID = 33, NUMBER = 17, SIZE = 49 }; /* the last two are offsets */
+        const uint8_t gtid[SIZE + 1] = { [NUMBER] = 1, [SIZE] = 2 * LOG_HEAD_SIZE + SIZE + 1 + 8 };
+        _cleanup_(buffer_done) struct buffer b = new_log();
+        size_t whole = 0;
+
+        (void)state;
+        for (unsigned i = 0; i < 2; i++) {
+                whole = b.n;
+                put(&b, MYSQL_GTID, gtid, sizeof(gtid));
+                PUT(&b, XID, "12345678");
+        }
+        for (size_t n = whole; n < b.n; n++)
+                assert_int_equal(log_tail_find_torn_event(b.bytes, n), whole);
+        assert_int_equal(log_tail_find_torn_event(b.bytes, b.n), b.n);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -134,6 +196,9 @@ int main(void)
                 cmocka_unit_test(a_torn_event_between_transactions_goes),
                 cmocka_unit_test(commits_behind_a_tear_stay),
                 cmocka_unit_test(an_encrypted_log_stays),
+                cmocka_unit_test(a_relay_log_loses_only_a_torn_last_event),
+                cmocka_unit_test(a_relay_log_ends_where_the_disk_has_missed_a_write),
+                cmocka_unit_test(mysql_loses_its_unfinished_transaction_and_no_whole_one),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

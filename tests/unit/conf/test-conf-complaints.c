@@ -113,7 +113,7 @@ static const struct bad bad[] = {
         { HEAD "service \"orders\" {\n ttl =\n # some\n max_loss = 1MB }", 3, "ttl: a value is missing after \"=\"" },
         { HEAD "service \"orders\" { vip {\n address = 10.0.0.9 eth0 } }", 3,
           "unknown option \"eth0\" in vip; accepted are address, interface, label, routes, rules; if it is a part of the value before it, put the whole value in quotes" },
-        { "node “db1\" {\n user = \"root” }", 2, "the string is not closed; write \"" },
+        { "node \"db1\" {\n user = \"root” }", 2, "the string is not closed; write \"" },
 
         /* What is given twice */
         { HEAD "service \"orders\" {\n ttl = 3s\n\n ttl = 4s }", 5, "ttl is already given in FILE:3; write it once" },

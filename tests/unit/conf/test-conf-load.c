@@ -144,7 +144,7 @@ static void what_is_not_given_has_the_documented_default(void **state)
         assert_int_equal(pg->database.port, 5432);
         assert_string_equal(pg->config_file, "");
         assert_string_equal(pg->socket_dir, "/var/run/postgresql");
-        assert_string_equal(pg->listen, "*");
+        assert_string_equal(pg->listen, "");
         assert_string_equal(pg->replication_user, "failoverd");
         assert_string_equal(pg->passfile, "");
         assert_string_equal(pg->database.start_command, "");
@@ -590,7 +590,7 @@ static void what_is_doubtful_is_warned_of(void **state)
 static void serf_commands_for_everybody_are_warned_of(void **state)
 {
         assert_warning(state, HEAD "gossip {\n rpc_listen = 10.0.0.1:7373 }", 4,
-                       "rpc_listen: anyone who can reach 10.0.0.1:7373 can send commands to the pool");
+                       "rpc_listen: without an rpc_key, 10.0.0.1:7373 refuses other hosts");
         assert_warning(state, HEAD "gossip { rpc_listen = 10.0.0.1:7373 rpc_key = x }", 0, NULL);
         assert_warning(state, HEAD "gossip { rpc_listen = \"[::1]:7373\" }", 0, NULL);
 }
@@ -684,6 +684,36 @@ static void files_that_cannot_be_read_are_refused(void **state)
         assert_null(conf);
 }
 
+static void replication_is_synchronous_where_it_can_be(void **state)
+{
+        static const struct {
+                const char *service;
+                enum conf_replication mode;
+                bool is_sync_by_default;
+        } cases[] = {
+                { POSTGRES, CONF_SYNC, true },
+                { "mysql { data_dir = /my }", CONF_SYNC, true },
+                { POSTGRES " members = { db1 }", CONF_SYNC, true },
+                { POSTGRES " replication = sync", CONF_SYNC, false },
+                { POSTGRES " replication = async", CONF_ASYNC, false },
+                { "mysql_cluster { }", CONF_ASYNC, false },
+                { "agent { command = /bin/guard user = redis }", CONF_ASYNC, false },
+                { "vip { address = 10.0.0.100/24 }", CONF_ASYNC, false },
+        };
+
+        for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+                struct conf *conf;
+                char text[1024];
+
+                snprintf(text, sizeof(text), HEAD "service s { %s }", cases[i].service);
+                conf = load_text(*state, text);
+                assert_int_equal(conf->services[0]->replication, cases[i].mode);
+                assert_int_equal(conf->services[0]->is_sync_by_default,
+                                 cases[i].is_sync_by_default);
+                conf_free(conf);
+        }
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, tempdir_setup, tempdir_teardown)
@@ -711,6 +741,7 @@ int main(void)
                 TEST(members_may_share_an_address_with_other_ports),
                 TEST(what_a_complaint_advises_is_accepted_and_less_is_not),
                 TEST(files_that_cannot_be_read_are_refused),
+                TEST(replication_is_synchronous_where_it_can_be),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

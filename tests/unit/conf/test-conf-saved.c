@@ -78,7 +78,7 @@ static char *replace(const char *text, const char *old, const char *new)
 
 static void line_ends_and_marks_mean_nothing(void **state)
 {
-        static const char *const ends[] = { "\r\n", "\r", "\r\r\n", "\n\n" };
+        static const char *const ends[] = { "\r\n", "\r\r\n", "\n\n" };
         _cleanup_(freep) char *marked = replace("\xef\xbb\xbf" CLEAN, "\n", "\r\n");
 
         for (size_t i = 0; i < sizeof(ends) / sizeof(ends[0]); i++) {
@@ -90,73 +90,45 @@ static void line_ends_and_marks_mean_nothing(void **state)
         assert_means(*state, CLEAN, strlen(CLEAN) - 1, CLEAN);
 }
 
-/* CLEAN in UTF-16, all of whose characters have one unit. Returns the number of bytes. */
-static size_t make_utf16(bool is_big, bool is_marked, uint8_t ret[static 4 * sizeof(CLEAN)])
+#define BYTES(text) text, sizeof(text) - 1
+
+static void other_encodings_and_typographic_characters_are_refused_with_their_line(void **state)
 {
-        const uint8_t *s = (const uint8_t *)CLEAN;
-        size_t n = 0;
+        static const struct {
+                const char *bytes;
+                size_t n;
+                unsigned line;
+                const char *cause;
+        } files[] = {
+                { BYTES("\xff\xfen\0o\0"), 1, "probably UTF-16" },
+                { BYTES("\0n\0o"), 1, "probably UTF-16" },
+                { BYTES(HEAD "gossip { tags = \"ort=K\xf6ln\" }"), 3, "this line is not UTF-8" },
+                { BYTES(CLUSTER "node \x93x\x94 { }"), 2, "this line is not UTF-8" },
+                { BYTES(CLUSTER "node “db1” { }"), 2, "“ is a typographic quote" },
+                { BYTES(CLUSTER "node ‘db1’ { }"), 2, "‘ is a typographic quote" },
+                { BYTES(CLUSTER "node\u00a0\"db1\" { }"), 2, "invisible character U+00A0" },
+                { BYTES(HEAD "service \"a\" { max_loss = \"16\u00a0MB\" }"), 3, "16<U+00A0>MB" },
+                { BYTES("# ours\r" HEAD), 1, "a carriage return stands alone" },
+        };
+        _cleanup_(freep) char *commented = replace(CLEAN, "ü", "\xfc");
+        char path[TEMPDIR_PATH_SIZE];
+        struct conf_complaint complaint;
+        struct conf *conf;
 
-        if (is_marked) {
-                ret[n++] = is_big ? 0xfe : 0xff;
-                ret[n++] = is_big ? 0xff : 0xfe;
+        for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
+                tempdir_write(*state, "failoverd.conf", files[i].bytes, files[i].n);
+                assert_int_equal(
+                        conf_load(tempdir_path(*state, "failoverd.conf", path), &conf, &complaint),
+                        -EINVAL);
+                if (complaint.line != files[i].line || !strstr(complaint.text, files[i].cause))
+                        fail_msg("file %zu, line %u: %s", i, complaint.line, complaint.text);
         }
-        while (*s) {
-                uint8_t low = *s++, high = 0;
-
-                if (low >= 0x80) {
-                        high = (uint8_t)((low & 0x1f) >> 2);
-                        low = (uint8_t)(low << 6 | (*s++ & 0x3f));
-                }
-                ret[n++] = is_big ? high : low;
-                ret[n++] = is_big ? low : high;
-        }
-        return n;
-}
-
-static void utf16_is_read_with_and_without_a_mark(void **state)
-{
-        uint8_t bytes[4 * sizeof(CLEAN)];
-
-        for (unsigned i = 0; i < 4; i++) {
-                size_t n = make_utf16(i & 1, i & 2, bytes);
-
-                assert_means(*state, bytes, n, CLEAN);
-        }
-}
-
-static void latin1_is_read_and_named(void **state)
-{
-        _cleanup_(freep) char *first = replace(CLEAN, "ü", "\xfc");
-        _cleanup_(freep) char *text = replace(first, "ö", "\xf6");
-        struct conf *conf = load(*state, first, strlen(first));
-
-        assert_int_equal(conf->n_warnings, 0); /* only a comment */
-        conf_free(conf);
-        assert_means(*state, text, strlen(text), CLEAN);
-        conf = load(*state, text, strlen(text));
-        assert_int_equal(conf->n_warnings, 1);
-        assert_int_equal(conf->warnings[0].line, 9);
-        assert_non_null(strstr(conf->warnings[0].text, "save the file as UTF-8"));
-        conf_free(conf);
+        assert_means(*state, commented, strlen(commented), CLEAN); /* comments are not read */
 }
 
 /* Typed or pasted, and clean. */
 static const char *const typed[][2] = {
-        { "node “db1” { }\n" CLUSTER, HEAD },
-        { "node „db1“ { }\n" CLUSTER, HEAD },
-        { "node ‘db1’ { }\n" CLUSTER, HEAD },
-        { "node «db1» { }\n" CLUSTER, HEAD },
-        { "node “db1\" { }\n" CLUSTER, HEAD },
-        { "node \x93"
-          "db1\x94 { }\n" CLUSTER,
-          HEAD },
-        { "node \" db1\u00a0\" { }\n" CLUSTER, HEAD },
-        { "\u00a0\u00a0node\u00a0\"db1\"\u202f{\u200b }\n" CLUSTER, HEAD },
         { HEAD "service \"a\" { max_loss = 16 MB }", HEAD "service \"a\" { max_loss = 16MB }" },
-        { HEAD "service \"a\" { max_loss = 16\u00a0MB # some\n}",
-          HEAD "service \"a\" { max_loss = 16MB }" },
-        { HEAD "service \"a\" { max_loss = \"16\u00a0MB\" }",
-          HEAD "service \"a\" { max_loss = 16MB }" },
         { HEAD "service \"a\" { ttl = 4 s\n priority = 7 mode = manual }",
           HEAD "service \"a\" { ttl = 4s priority = 7 mode = manual }" },
         { HEAD "service \"a\" {\n ttl = 4s;\n mode = \"manual\" ; # so\n members = { db1 };\n};\n",
@@ -166,18 +138,14 @@ static const char *const typed[][2] = {
         { HEAD "gossip { enabled = False }", HEAD "gossip { enabled = false }" },
         { HEAD "service \"a\" { priority = 7 vip { address = ::9 } }",
           HEAD "service \"a\" { priority = 7\n vip { address = ::9 } }" },
-        { HEAD "service \"a\" { members = [ \"db1\", “db2” ] }",
+        { HEAD "service \"a\" { members = [ \"db1\", \"db2\" ] }",
           HEAD "service \"a\" { members = { db1, db2 } }" },
         { HEAD "service \"a\" { members = [db1,db2] }",
-          HEAD "service \"a\" { members = { db1, db2 } }" },
-        { HEAD "service \"a\" { members = { \"db1 \", \"db2\u00a0\" } }",
           HEAD "service \"a\" { members = { db1, db2 } }" },
         { HEAD "gossip { join = [fd00::7] }", HEAD "gossip { join = \"[fd00::7]\" }" },
         { HEAD "gossip { join = [fd00::7]:7000 }", HEAD "gossip { join = \"[fd00::7]:7000\" }" },
         { HEAD "gossip { join = [ [fd00::7]:7000, web1 ] }",
           HEAD "gossip { join = { \"[fd00::7]:7000\", web1 } }" },
-        { HEAD "service \"a\" { vip { address = \"10.0.0.9/24 \" } }",
-          HEAD "service \"a\" { vip { address = 10.0.0.9/24 } }" },
 };
 
 static void what_was_typed_is_what_was_meant(void **state)
@@ -229,10 +197,9 @@ int main(void)
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test_setup_teardown(line_ends_and_marks_mean_nothing, tempdir_setup,
                                                 tempdir_teardown),
-                cmocka_unit_test_setup_teardown(utf16_is_read_with_and_without_a_mark,
-                                                tempdir_setup, tempdir_teardown),
-                cmocka_unit_test_setup_teardown(latin1_is_read_and_named, tempdir_setup,
-                                                tempdir_teardown),
+                cmocka_unit_test_setup_teardown(
+                        other_encodings_and_typographic_characters_are_refused_with_their_line,
+                        tempdir_setup, tempdir_teardown),
                 cmocka_unit_test_setup_teardown(what_was_typed_is_what_was_meant, tempdir_setup,
                                                 tempdir_teardown),
                 cmocka_unit_test_setup_teardown(

@@ -316,6 +316,24 @@ static void the_lag_is_that_of_replay(void **state)
         assert_true(passes(f, health_is_ready, "mode=write"));
 }
 
+static void a_standby_that_may_be_stale_gets_no_readers(void **state)
+{
+        struct fixture *f = *state;
+
+        be_standby(f);
+        f->view.is_position_stale = true;
+        assert_true(health_is_replica(&f->q, f->reason)); /* only the master's failoverd is silent */
+        f->q.has_leader = false;
+        assert_false(health_is_replica(&f->q, f->reason));
+        f->view.is_kept = true;
+        assert_true(health_is_replica(&f->q, f->reason));
+        f->view.reports[SELF].streaming = false;
+        f->q.has_leader = true;
+        assert_false(health_is_replica(&f->q, f->reason));
+        f->view.lease = FAILOVER_LEASE_FREE; /* nobody has anything newer to offer */
+        assert_true(health_is_replica(&f->q, f->reason));
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -335,6 +353,7 @@ int main(void)
                 cmocka_unit_test_setup(parameters_are_read_from_the_query, setup),
                 cmocka_unit_test_setup(tags_filter_all_but_the_leader, setup),
                 cmocka_unit_test_setup(the_lag_is_that_of_replay, setup),
+                cmocka_unit_test_setup(a_standby_that_may_be_stale_gets_no_readers, setup),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -78,6 +78,7 @@ static void expect_no_doubt(const struct store_rig *r)
         assert_int_equal(json_array_size(doubts), 0);
         json_decref(recent.json);
         json_decref(recent.summary);
+        json_decref(recent.events);
 }
 
 /* The list has each epoch from its first one to @last, in order. */
@@ -93,6 +94,7 @@ static void expect_no_gap(const struct store_rig *r, uint64_t last)
                                  last - (n - 1 - i));
         json_decref(recent.json);
         json_decref(recent.summary);
+        json_decref(recent.events);
 }
 
 static void late_entry_is_no_failover_in_doubt(void **state)

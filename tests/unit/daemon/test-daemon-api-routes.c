@@ -18,8 +18,10 @@ static const struct {
         const char *paths;
 } expected[] = {
         { "keys", "keys", "/v2/keys /v2/keys/ /v2/keys/a/b" },
-        { "open", "closed", "/version /version/ /v2/machines /ui /ui/ /ui/main.js" },
-        { "open", "order admin", "/v2/members /v2/members/ /v2/members/1f /v2/auth/enable" },
+        { "open", "closed", "/version /version/ /ui /ui/ /ui/main.js" },
+        { "open", "order admin", "/v2/auth/enable" },
+        { "members", "closed", "/v2/machines" },
+        { "members", "order admin", "/v2/members /v2/members/ /v2/members/1f" },
         { "ask none", "order admin", "/v1/auth /v1/auth/" },
         { "ask health", "closed",
           "/ /primary /primary/ /read-write /leader /master /replica /read-only /health /liveness /readiness "
@@ -66,6 +68,8 @@ static const char *word_for(struct demand d, char ret[static NAME_SIZE])
                 return d.kind == DEMAND_UNKNOWN_PATH ? "unknown" : "closed";
         case DEMAND_OPEN:
                 return "open";
+        case DEMAND_MEMBERS:
+                return "members";
         case DEMAND_KEYS:
                 return "keys";
         case DEMAND_QUESTION:

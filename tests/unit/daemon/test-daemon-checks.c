@@ -14,15 +14,15 @@
 static const struct conf_check web = { .name = "web", .rise = 2, .fall = 3 };
 
 /* A digit for each result; "e" is a CRITICAL that is excused. */
-static struct tally after(const char *results)
+static struct counter after(const char *results)
 {
-        struct tally t = { .conf = &web };
+        struct counter t = { .conf = &web };
 
         for (const char *c = results; *c; c++) {
                 const struct result r = { .status = *c == 'e' ? RESULT_CRITICAL
                                                               : (enum result_status)(*c - '0') };
 
-                tally_add(&t, &r, *c == 'e');
+                counter_add(&t, &r, *c == 'e');
         }
         return t;
 }
@@ -39,17 +39,17 @@ static void votes_in_a_row_decide(void **state)
 
         (void)state;
         for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-                const struct tally t = after(cases[i][0]);
+                const struct counter t = after(cases[i][0]);
 
-                assert_string_equal(failover_color_name(tally_color(&t)), cases[i][1]);
+                assert_string_equal(failover_color_name(counter_color(&t)), cases[i][1]);
         }
 }
 
 static void a_lasting_warning_is_reported_but_passes(void **state)
 {
         static const char *const quiet[] = { "11", "11011", "1110" };
-        struct tally t = after("0111");
-        struct failover_checks sum = tally_sum((const struct tally *[]){ &t }, 1);
+        struct counter t = after("0111");
+        struct failover_checks sum = counter_sum((const struct counter *[]){ &t }, 1);
 
         (void)state;
         assert_int_equal(sum.color, FAILOVER_GREEN);
@@ -57,7 +57,7 @@ static void a_lasting_warning_is_reported_but_passes(void **state)
         assert_string_equal(sum.problem, "check web keeps returning WARNING");
         for (size_t i = 0; i < sizeof(quiet) / sizeof(quiet[0]); i++) {
                 t = after(quiet[i]);
-                sum = tally_sum((const struct tally *[]){ &t }, 1);
+                sum = counter_sum((const struct counter *[]){ &t }, 1);
                 assert_int_equal(sum.conditions, 0);
                 assert_string_equal(sum.problem, "");
         }
@@ -65,15 +65,15 @@ static void a_lasting_warning_is_reported_but_passes(void **state)
 
 static enum failover_color sum_of(const char *first, const char *second)
 {
-        const struct tally a = after(first), b = after(second);
+        const struct counter a = after(first), b = after(second);
 
-        return tally_sum((const struct tally *[]){ &a, &b }, 2).color;
+        return counter_sum((const struct counter *[]){ &a, &b }, 2).color;
 }
 
 static void a_node_is_green_only_without_doubt(void **state)
 {
         (void)state;
-        assert_int_equal(tally_sum(NULL, 0).color, FAILOVER_UNCHECKED);
+        assert_int_equal(counter_sum(NULL, 0).color, FAILOVER_UNCHECKED);
         assert_int_equal(sum_of("0", "3"), FAILOVER_GREEN);
         assert_int_equal(sum_of("3", "3"), FAILOVER_UNDECIDED);
         assert_int_equal(sum_of("0", ""), FAILOVER_UNDECIDED);
@@ -112,7 +112,7 @@ static void assert_plain(struct result r)
         for (const char *s = r.text; *s;) {
                 struct character c = character_read(s, strlen(s));
 
-                assert_false(c.is_guess || c.code < ' ' || character_is_control(c.code));
+                assert_false(c.is_invalid || c.code < ' ' || character_is_control(c.code));
                 s += c.n;
         }
 }

@@ -171,7 +171,7 @@ static void a_user_event_looks_as_in_serf(void **state)
         assert_string_equal(variable(f, 0, "SERF_SELF_ROLE"), "db");
         assert_string_equal(variable(f, 0, "SERF_TAG_ROLE"), "db");
         assert_string_equal(variable(f, 0, "SERF_TAG_DATA_CENTER"), "a b");
-        assert_string_equal(variable(f, 0, "SERF_TAG_ZON__1"), "?!");
+        assert_string_equal(variable(f, 0, "SERF_TAG_ZON__1"), "\ufffd!");
         assert_int_equal(n_variables(f, 0), 8);
         assert_input(f, 0, "v1\n");
         assert_input(f, 1, "v2\n");

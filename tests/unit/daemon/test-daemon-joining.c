@@ -93,7 +93,7 @@ static void token_says_all_again(void **state)
 static void token_is_read_through_what_surrounds_it(void **state)
 {
         static const char *const ways[] = {
-                "%.40s%s\n", "%.40s\r\n%s\r\n", " %.40s\n\t%s ", "\ufeff%.40s%s", "“%.40s%s”", "%.40s\u200b\u00a0%s",
+                "%.40s%s\n", "%.40s\r\n%s\r\n", " %.40s\n\t%s ", "\ufeff%.40s%s",
         };
         struct joining j = joining_of(3, 2), again;
         char token[JOINING_TOKEN_SIZE], text[2 * JOINING_TOKEN_SIZE], complaint[JOINING_COMPLAINT_SIZE];

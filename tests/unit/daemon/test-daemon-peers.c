@@ -1165,7 +1165,7 @@ static void bulk_is_bounded_and_holds_up_no_other_message(void **state)
         unsigned n_sent = 0;
         uint64_t first;
 
-        f->members[1].takes_bulk = f->members[2].takes_bulk = true;
+        f->members[1].takes_bulk = f->members[2].takes_bulk = f->members[3].takes_bulk = true;
         start_all(f);
         assert_int_equal(peers_send_bulk(f->members[1].p, 2, bytes, 1), -ENOTCONN);
         assert_true(wait_until(f, has_bulk, 1, 2));
@@ -1188,19 +1188,19 @@ static void bulk_is_bounded_and_holds_up_no_other_message(void **state)
         assert_int_not_equal(peers_open_bulk(f->members[1].p, 2), first);
 }
 
-/* An earlier version would give up its first connection for it. */
-static void member_that_offers_no_bulk_connection_gets_none(void **state)
+static void member_that_offers_no_bulk_connection_is_refused_as_too_old(void **state)
 {
         struct fixture *f = *state;
         struct peers_greeting answer = greeting_from(3);
-        int listener = raw_listen(f, 3);
+        int listener = raw_listen(f, 3), fd;
 
         f->members[1].takes_bulk = true;
         start(f, 1);
-        raw_greet(raw_accept(f, listener), &answer);
-        assert_true(wait_until(f, is_up, 1, 3));
-        assert_int_equal(peers_open_bulk(f->members[1].p, 3), 0);
-        assert_false(has_visitor(f, &(struct wait){ .fd = listener })); /* on loopback, it would be there */
+        raw_greet(fd = raw_accept(f, listener), &answer);
+        assert_true(wait_until_closed(f, fd));
+        assert_int_equal(f->members[1].n_events[PEERS_UP][3], 0);
+        raw_greet(fd = raw_visit(f, 3), &answer);
+        assert_non_null(strstr(raw_answer(f, fd).reason, "to 1.2 first"));
 }
 
 static void bulk_connection_needs_a_first_one_from_the_same_machine(void **state)
@@ -1264,7 +1264,7 @@ int main(void)
                 TEST(wrong_configuration_is_refused),
                 TEST(taken_port_is_waited_for),
                 TEST(bulk_is_bounded_and_holds_up_no_other_message),
-                TEST(member_that_offers_no_bulk_connection_gets_none),
+                TEST(member_that_offers_no_bulk_connection_is_refused_as_too_old),
                 TEST(bulk_connection_needs_a_first_one_from_the_same_machine),
         };
 

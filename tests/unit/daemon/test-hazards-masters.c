@@ -10,6 +10,7 @@ static void a_switchover_is_judged_by_its_own_target(void **state)
 #define TO(target) .order = { .verb = "switchover", .node = (target) }
         static const struct example rows[] = {
                 { "outage:target_unfit", TO("b"), .status = PROBLEM("standby_stalled"), .service = NO_STANDBY },
+                { "outage:target_unfit", TO(NULL), .status = PROBLEM("standby_stalled"), .service = NO_STANDBY },
                 { "outage:target_unfit", TO("b"), .status = PROBLEM("cannot_promote") },
                 { "",                    TO("b"), .status = PROBLEM("standby_lags") },
                 { "",                    TO("c"), .status = PROBLEM("cannot_promote"), .third = THIRD },

@@ -62,6 +62,40 @@ static void a_change_is_put_down_to_the_last_fitting_command_of_the_epoch_before
         EXPECT(rows);
 }
 
+static void a_scheduled_command_counts_only_when_it_is_due_and_no_other_order_stands(void **state)
+{
+#define GIVEN(who, second) ORDER("switchover", who, second, 5, OF_SERVICE)
+#define SCHEDULED(who, index, due) \
+        "{'kind': 'order', 'node': 'a', 'service': 's', 'at': " AT(11) ", 'details': {'command': 'switchover', 'who': '" who "'," \
+        " 'index': " #index ", 'what': 'POST /v1/services/s/switchover at=" #due "'}}"
+#define SETBACK(second) "," EVENT("result", "a", second, "")
+        static const struct example rows[] = {
+                { AUTHOR, "ann via a", PLANNED("switchover"), GIVEN("ann", 10) "," SCHEDULED("bob", 9, 3600) },
+                { AUTHOR, "ann via a", PLANNED("switchover"), GIVEN("ann", 10) "," SCHEDULED("bob", 9, 15) },
+                { AUTHOR, "bob via a", PLANNED("switchover"), SCHEDULED("bob", 2, 15) "," GIVEN("ann", 12) SETBACK(13) },
+                { AUTHOR, "ann via a", PLANNED("switchover"), SCHEDULED("bob", 2, 15) "," GIVEN("ann", 17) SETBACK(17) },
+                { AUTHOR, "ann via a", PLANNED("switchover"), SCHEDULED("bob", 2, 15) "," GIVEN("ann", 12) SETBACK(30) },
+                { AUTHOR, "bob via a", PLANNED("switchover"), SCHEDULED("ann", 2, 15) "," SCHEDULED("bob", 3, 18) },
+                { AUTHOR, "",          PLANNED("switchover"), SCHEDULED("bob", 2, 3600) },
+        };
+
+        (void)state;
+        EXPECT(rows);
+}
+
+static void a_loss_and_a_doubt_name_who_has_acknowledged_them(void **state)
+{
+#define NOTED(who, time) EVENT("acknowledged", "b", 40, "'by': '" who "', 'losses': [" #time "]")
+        static const struct example rows[] = {
+                { "history.1.acknowledged_by", "ann", ASYNC, NOTED("ann", 20000) "," NOTED("bob", 30000) },
+                { "events.0.acknowledged_by",  "bob", ASYNC, LOST(16) "," NOTED("ann", 20000) "," NOTED("bob", 30000) },
+                { "events.0.acknowledged_by",  "",    ASYNC, LOST(16) "," NOTED("ann", 20000) },
+        };
+
+        (void)state;
+        EXPECT(rows);
+}
+
 static void a_stop_explains_a_return_only_of_a_master_that_has_left(void **state)
 {
         static const struct example rows[] = {
@@ -153,6 +187,9 @@ static void a_crash_is_blamed_only_for_the_change_that_follows_it_soon(void **st
 int main(void)
 {
         const struct CMUnitTest tests[] = {
+                cmocka_unit_test(
+                        a_scheduled_command_counts_only_when_it_is_due_and_no_other_order_stands),
+                cmocka_unit_test(a_loss_and_a_doubt_name_who_has_acknowledged_them),
                 cmocka_unit_test(
                         a_change_is_put_down_to_the_last_fitting_command_of_the_epoch_before),
                 cmocka_unit_test(a_stop_explains_a_return_only_of_a_master_that_has_left),

@@ -47,15 +47,6 @@ static void a_no_keeps_its_details_unless_the_member_cannot_judge(void **state)
         expect_answers(rows, sizeof(rows) / sizeof(rows[0]));
 }
 
-static void a_member_that_gives_no_answer_leaves_it_unknown(void **state)
-{
-        json_auto_t *service = parse("{", "'name': 's'", "}");
-        json_auto_t *answer = problems_can_failover(NULL, service);
-
-        (void)state;
-        assert_true(json_is_null(value_at(answer, "possible")));
-}
-
 static void a_crashed_master_restarts_in_place_if_a_failover_would_lose_something(void **state)
 {
         static const struct {
@@ -95,7 +86,6 @@ int main(void)
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(only_a_fault_of_the_successor_itself_qualifies_a_yes),
                 cmocka_unit_test(a_no_keeps_its_details_unless_the_member_cannot_judge),
-                cmocka_unit_test(a_member_that_gives_no_answer_leaves_it_unknown),
                 cmocka_unit_test(
                         a_crashed_master_restarts_in_place_if_a_failover_would_lose_something),
                 cmocka_unit_test(

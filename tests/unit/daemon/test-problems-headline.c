@@ -60,6 +60,7 @@ static void each_of_these_alone_forbids_to_say_that_clients_are_served(void **st
                 { "unknown warning",     .service = "'master_unknown': true, 'holder': null" },
                 { "unknown warning",     .master = "'database': 'unknown'" },
                 { "unknown warning",     .status = "'node': 'b', 'members': [{'name': 'a', 'connected': false}]" },
+                { "unknown ok",          .master = "'reach': {'state': 'unproved'}" },
                 /* These do not. */
                 { "served ok well",      .status = "'members': [{'name': 'a', 'connected': false}]" }, /* to itself */
                 { "served ok well",      .service = "'database': false, 'recent': null", .master = "'database': null" },
@@ -90,12 +91,8 @@ static void a_member_that_is_behind_can_vouch_only_for_a_master_that_it_keeps_it
 
 static void all_is_well_only_if_a_loss_is_ruled_out(void **state)
 {
-#define UNEXPLAINED "'recent': {'change': {'kind': 'failover', 'node': 'a', 'from': 'b', 'time_ms': 0}}"
 #define OLD_DOUBT .status = "'time_ms': 86400000", .service = "'recent': {'doubts': [{'time_ms': 0, 'lasting': true}]}"
         static const struct example rows[] = {
-                { "served ok",           .service = UNEXPLAINED },
-                { "served ok well",      .service = UNEXPLAINED ", 'database': false" },
-                { "served ok well",      .service = UNEXPLAINED ", 'standby_cluster': true" },
                 { "served warning loss", OLD_DOUBT },
                 { "served ok well",      OLD_DOUBT ", 'custom_agent': true" }, /* which never compares */
         };
@@ -111,8 +108,9 @@ static void a_service_answers_for_itself_and_the_cluster_for_the_worst(void **st
                 const char *second;
         } rows[] = {
                 { { "served ok well, served ok well, served ok well",             .status = "" }, "" },
-                { { "served ok, served ok well, served ok",                       .status = "" }, "'recent': null" },
                 { { "unknown warning, served ok well, unknown warning",           .status = "" }, "'master_unknown': true" },
+                { { "unknown ok, unknown ok, unknown ok",                         .master = "'reach': {'state': 'unproved'}" }, "" },
+                { { "unknown warning, unknown ok, unknown warning",               .master = "'reach': {'state': 'unproved'}" }, "'master_unknown': true" },
                 { { "not_served critical, not_served critical, unknown warning",  .service = "'deposed': true" }, "'master_unknown': true" },
                 { { "not_served critical, served ok well, not_served critical",   .status = ONLY("commit_fails", "critical", OF_T) }, "" },
                 { { "served critical loss, served ok well, served critical loss", .status = ONLY("two_masters", "critical", OF_T) }, "" },

@@ -92,6 +92,9 @@ static void only_commits_that_waited_for_a_standby_may_be_discarded(void **state
                 { "none:sync~3 | 0 0 0", SYNC, LOST(16) },
                 { "none:sync~3 | 0 0 0", SYNC, LOST(21) }, /* the clocks may differ by a second */
                 { "lost=3 | 1 3 0",      SYNC, LOST(22) },
+                { "lost=3 | 1 3 0",      SYNC, EVENT("lost", "a", 30, "'mastership': 1, 'bypass': 'how', " COMMITS(3, 16)) },
+                { "unknown~3 | 0 0 1",   SYNC, EVENT("lost", "a", 30, "'mastership': 1, 'unwatched': 'why', " COMMITS(3, 16)) },
+                { "unknown | 0 0 1",     SYNC, EVENT("lost", "a", 30, "'mastership': 1, 'bypass': 'how', 'incomplete': 'why'") },
                 { "lost=3 | 1 3 0",      ASYNC, LOST(16) },
                 { "lost=3 | 1 3 0",      PLANNED("drain"), LOST(16) },
                 { "lost=3 | 1 3 0",      ASYNC, EVENT("lost", "a", 30, "'mastership': 1, 'incomplete': 'why', " COMMITS(3, 16)) },

@@ -32,6 +32,9 @@ static const struct example examples[] = {
         { "gossip_port@w",           .witness = "'gossip_gap': {'state': 'failed', 'port': 7946}" },
         { "gossip_port@w?",          .witness = "'gossip_gap': {'state': 'unknown', 'port': 7946}" },
         { "former_member@a?",        .status = "'raft': {'leader': 'a', 'current': true, 'former_members': ['10.0.0.9']}" },
+        { "not_closed?",             .status = "'closing': {'due': true, 'awaited': ['b'], 'anonymous': ['10.0.0.9 (/metrics)']}" },
+        { "not_closed",              .status = "'closing': {'due': true, 'awaited': [], 'anonymous': ['10.0.0.9 (/metrics)']}" },
+        { "",                        .status = "'closing': {'due': false, 'anonymous': ['10.0.0.9 (/metrics)']}" },
         { "repeated_crashes?",       .service = CRASHES(-3594999) },
         { "",                        .service = CRASHES(-3595000) },
         { "procedure_running@b?",    .service = "'procedures': [{'state': 'running', 'node': 'b'}]" },
@@ -153,6 +156,7 @@ static const struct example examples[] = {
         { "master_unreachable@a!",   .master = "'reach': {'state': 'failed', 'text': 'x'}" },
         { "master_unreachable@a",    .master = "'reach': {'state': 'disputed', 'text': 'x'}" },
         { "",                        .master = "'reach': {'state': 'pending'}" },
+        { "evidence_unproved@a?",    .master = "'reach': {'state': 'unproved', 'text': 'x'}" },
         { "standby_closed@b",        .standby = PROOF("standbys", "failed", 0) },
         { "",                        .service = "'database': false", .master = "'group_id': 7", .standby = "'group_id': 7" },
         { "",                        .service = "'database': false", .standby = "'group_id': 8" },
@@ -278,6 +282,7 @@ static const struct example examples[] = {
         /* So does the maintenance of a member. */
         { "member_unreachable@b? node_silent@b? cannot_fail_over? unprotected? maintenance@b", .status = AWAY("b", "maintenance"), .service = NO_STANDBY ", 'replication': {'copies': 0}", .standby = "'known': false" },
         { "member_unreachable@b? cannot_fail_over?", .status = AWAY("b", "restarting"), .service = NO_STANDBY },
+        { "member_unreachable@b? paused unprotected", .status = AWAY("b", "restarting"), .service = "'paused': true, 'master_kept': true, 'replication': {'copies': 0}" },
         { "member_unreachable@b? commits_blocked! maintenance@b", .status = AWAY("b", "maintenance"), .service = "'replication': {'waits': true}" },
         { "member_unreachable@a? node_silent@a! maintenance@a", .status = AWAY("a", "maintenance"), .master = "'known': false" },
         { "member_unreachable@w? cannot_fail_over? maintenance@w", .status = AWAY("w", "maintenance"), .service = "'can_failover': {'possible': false}" },
@@ -289,11 +294,8 @@ static const struct example examples[] = {
         { "no_quorum@a? maintenance@w", .status = "'raft': {'leader': null, 'leaderless_since_ms': 4000}", .witness = "'maintenance': true" },
         { "no_quorum@a! maintenance@w", .status = "'raft': {'leader': null, 'leaderless_since_ms': 3000}", .witness = "'maintenance': true" },
 
-        /* The wording decides nothing, unless the daemon is too old to list conditions. */
+        /* The wording decides nothing. */
         { "database_warning@b",      .standby = "'reason': 'address already in use'" },
-        { "address@b",               .standby = "'reason': 'address 192.0.2.1: x', 'conditions': null" },
-        { "rejoining@b?",            .standby = "'reason': 'rejoining', 'streaming': false, 'conditions': null" },
-        { "hook_failed@b",           .standby = "'reason': 'before_promote failed: x', 'conditions': null" },
 };
 /* clang-format on */
 
@@ -616,7 +618,6 @@ static void texts_name_their_service_once_if_there_are_several(void **state)
 /* Each is STATE|TITLE|LOSS|TEXT|VERDICT, or the beginning of that. */
 static const struct example headlines[] = {
         { "served|s is served by a.|||All is well.", .service = QUIET },
-        { "served|s is served by a.||This member's older version cannot rule out a loss.|No fault is known.", .service = "" },
         { "served|s is served by a.||It failed over 15 s ago, after 3.4 s without a commit. None.|All is well.", .service = FAILED_OVER },
         { "served|s is served by a.||It failed over 15 s ago, after 3.4 s without a commit. None. "
           "There is no standby now.|1 critical problem, 1 warning.", .service = FAILED_OVER ", " NO_STANDBY, .standby = "'age_ms': 9000, 'streaming': false" },

@@ -23,6 +23,8 @@ static const struct {
         { "lost",    1, SYNC,  LOST(25) }, /* somebody has started the old master by hand */
         { "none",    1, SYNC,  EVENT("lost", "c", 31, COMMITS(2, 16)) }, /* written on a standby */
         { "lost",    1, PLANNED("drain"), LOST(16) },
+        /* Two standbys have the same commits, as after a restore. */
+        { "none",    1, SYNC,  EVENT("lost", "c", 31, COMMITS(2, 16)) "," EVENT("lost", "d", 32, COMMITS(2, 16)) },
         /* The promotion of c has failed in between. */
         { "unknown", 0, FIRST CHANGE(20, "c", "b", "step", "sync"), COMPARED("c", 10) },
 };

@@ -228,8 +228,8 @@ static inline void reload(struct cluster *c, struct sync_policy policy)
 
 /* The policies of docs/databases/replication.md. */
 /* clang-format off */
-#define SYNC(n, ...) { SYNC_SYNC, n, __VA_ARGS__ }
-#define STRICT(n, ...) { SYNC_STRICT, n, __VA_ARGS__ }
+#define SYNC(n, ...) { SYNC_SYNC, .number = n, __VA_ARGS__ }
+#define STRICT(n, ...) { SYNC_STRICT, .number = n, __VA_ARGS__ }
 #define CHOSEN .any = false
 #define ANY .any = true
 #define SPANS .spans_sites = true

@@ -221,7 +221,6 @@ static void the_agent_is_told_how_and_gets_hours_for_a_recovery_or_a_clone(void 
 
                 setup(&w);
                 w.view.lease = FAILOVER_LEASE_UNUSED;
-                w.view.reports[2].can_follow = true;
                 order(&w, how);
                 step = find_step(&w, FAILOVER_STEP_BOOTSTRAP);
                 assert_int_equal(step->bootstrap, how);
@@ -302,7 +301,6 @@ static void a_standby_cluster_gets_no_leader_until_the_store_has_all_of_it(void 
 
         (void)state;
         setup(&w);
-        w.view.reports[2].can_follow = true;
         order(&w, FAILOVER_BOOTSTRAP_FOLLOW_CLONE);
         end_step(&w, FAILOVER_STEP_BOOTSTRAP, true, 100);
         w.view.stale_epoch = EPOCH;

@@ -118,23 +118,6 @@ static void a_stale_node_rejoins_although_it_streams(void **state)
         failover_free(w.f);
 }
 
-static void an_earlier_version_keeps_the_service_from_becoming_one(void **state)
-{
-        struct world w = { .view = { .now = { USEC_PER_SEC } } };
-
-        (void)state;
-        w.f = failover_new(&config, w.view.now);
-        w.view.reports[2].known = true;
-        assert_non_null(
-                failover_bootstrap_objection(w.f, &w.view, FAILOVER_BOOTSTRAP_FOLLOW_CLONE));
-        assert_non_null(
-                failover_bootstrap_objection(w.f, &w.view, FAILOVER_BOOTSTRAP_FOLLOW_ADOPT));
-        assert_null(failover_bootstrap_objection(w.f, &w.view, FAILOVER_BOOTSTRAP_INITDB));
-        w.view.reports[2].can_follow = true;
-        assert_null(failover_bootstrap_objection(w.f, &w.view, FAILOVER_BOOTSTRAP_FOLLOW_CLONE));
-        failover_free(w.f);
-}
-
 static void a_crashed_leader_is_started_as_a_standby(void **state)
 {
         struct world w;
@@ -307,7 +290,6 @@ int main(void)
                 cmocka_unit_test(
                         other_nodes_are_listed_as_stale_before_an_attached_service_gets_a_leader),
                 cmocka_unit_test(a_stale_node_rejoins_although_it_streams),
-                cmocka_unit_test(an_earlier_version_keeps_the_service_from_becoming_one),
                 cmocka_unit_test(a_crashed_leader_is_started_as_a_standby),
                 cmocka_unit_test(a_leader_that_was_promoted_by_hand_is_shut_down),
                 cmocka_unit_test(the_promotion_waits_for_the_record_of_synchronous_replication),

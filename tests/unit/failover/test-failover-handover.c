@@ -192,7 +192,7 @@ static void a_target_that_stops_streaming_has_half_a_second_for_what_is_on_its_w
 }
 
 /* The tests from outside compare it with the master, which no longer answers. */
-static void a_failed_knock_at_the_target_counts_only_while_clients_are_served(void **state)
+static void a_failed_syn_probe_at_the_target_counts_only_while_clients_are_served(void **state)
 {
         struct trio *t = *state;
 
@@ -357,7 +357,7 @@ int main(void)
                 TRIO_TEST(the_target_must_catch_up_first_unless_the_agent_has_seen_to_that),
                 TRIO_TEST(a_result_that_arrives_with_its_deadline_counts_only_if_it_is_a_success),
                 TRIO_TEST(a_target_that_stops_streaming_has_half_a_second_for_what_is_on_its_way),
-                TRIO_TEST(a_failed_knock_at_the_target_counts_only_while_clients_are_served),
+                TRIO_TEST(a_failed_syn_probe_at_the_target_counts_only_while_clients_are_served),
                 TRIO_TEST(clients_wait_ten_seconds_apart_from_hooks_and_a_shutdown_that_advances),
                 TRIO_TEST(an_unhealthy_master_skips_the_preparation_and_has_a_minute_to_close),
                 TRIO_TEST(only_a_shutdown_that_its_agent_watches_is_given_more_time),

@@ -141,25 +141,24 @@ static void ordered(struct trio *t)
         lose(t, 3);
 }
 
-static bool answer_warns_of_loss(struct trio *t, node_id reserved_for)
+static bool answer_tells_of_failover(struct trio *t, node_id reserved_for)
 {
         free_lease(t, reserved_for);
         win_lease(t);
         complete_promotion(t);
         assert_answer(t, OUTCOME_DONE);
-        return strstr(t->last[FAILOVER_END_ORDER].text, "failoverctl lost") != NULL;
+        return strstr(t->last[FAILOVER_END_ORDER].text, "by a failover") != NULL;
 }
 
-static void a_switchover_that_has_become_a_failover_does_not_promise_that_nothing_was_lost(
-        void **state)
+static void a_switchover_that_has_become_a_failover_says_so(void **state)
 {
         struct trio *t = *state;
 
-        assert_false(answer_warns_of_loss(WITH(ordered, AS_IT_IS), 1));
-        assert_true(answer_warns_of_loss(WITH(ordered, AS_IT_IS), NODE_NOBODY));
-        assert_true(answer_warns_of_loss(WITH(ordered, t->view.expired = true), NODE_NOBODY));
-        assert_false(
-                answer_warns_of_loss(WITH(ordered, t->config.has_database = false), NODE_NOBODY));
+        assert_false(answer_tells_of_failover(WITH(ordered, AS_IT_IS), 1));
+        assert_true(answer_tells_of_failover(WITH(ordered, AS_IT_IS), NODE_NOBODY));
+        assert_true(answer_tells_of_failover(WITH(ordered, t->view.expired = true), NODE_NOBODY));
+        assert_false(answer_tells_of_failover(WITH(ordered, t->config.has_database = false),
+                                              NODE_NOBODY));
 }
 
 static void awaiting_first_commit(struct trio *t)
@@ -346,8 +345,7 @@ int main(void)
                 TRIO_TEST(
                         a_new_process_records_a_change_only_if_the_last_one_cannot_have_completed_it),
                 TRIO_TEST(a_takeover_lowers_the_floor_only_by_what_the_operator_has_given_up),
-                TRIO_TEST(
-                        a_switchover_that_has_become_a_failover_does_not_promise_that_nothing_was_lost),
+                TRIO_TEST(a_switchover_that_has_become_a_failover_says_so),
                 TRIO_TEST(the_first_commit_answers_only_the_order_that_has_made_this_master),
                 TRIO_TEST(a_mastership_that_never_commits_leaves_no_answer_to_the_next),
                 TRIO_TEST(an_order_for_this_mastership_is_not_done_because_a_restart_is),

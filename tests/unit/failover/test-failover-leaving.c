@@ -61,13 +61,39 @@ static void only_a_stop_closes_a_service_that_nobody_can_take(void **state)
         assert_int_equal(heir(t), NODE_NOBODY);
 }
 
-static void a_drain_that_has_begun_ends_only_with_its_time(void **state)
+static void a_drain_that_has_begun_ends_with_its_time_or_a_pause(void **state)
 {
         struct trio *t = *state;
 
-        assert_int_equal(heir_after_a_look(WITH(drained, AS_IT_IS), pause_service), 2);
+        assert_int_equal(heir_after_a_look(WITH(drained, AS_IT_IS), pause_service), 1);
         assert_int_equal(heir_after_a_look(WITH(drained, AS_IT_IS), end_drain), 1);
         assert_int_equal(heir_after_a_look(WITH(stopping, lose_both(t)), end_drain), 1);
+}
+
+static void maintain_target(struct trio *t)
+{
+        t->view.reports[2].conditions |= CONDITION_MAINTENANCE | CONDITION_NEVER_PROMOTED;
+}
+
+static void stop_target(struct trio *t)
+{
+        t->view.reports[2].drained = true;
+}
+
+static void switched_over(struct trio *t)
+{
+        a_master(t);
+        order(t, FAILOVER_ORDER_SWITCHOVER, 2);
+}
+
+static void a_target_that_leaves_calls_off_a_move_unless_the_master_cannot_stay(void **state)
+{
+        struct trio *t = *state;
+
+        assert_int_equal(heir_after_a_look(WITH(switched_over, AS_IT_IS), maintain_target), 1);
+        assert_int_equal(heir_after_a_look(WITH(switched_over, AS_IT_IS), stop_target), 1);
+        assert_int_equal(heir_after_a_look(WITH(drained, AS_IT_IS), maintain_target), 1);
+        assert_int_equal(heir_after_a_look(WITH(stopping, AS_IT_IS), maintain_target), 2);
 }
 
 /* The order may be gone when the target asks for the lease, and a drain would count as free of loss. */
@@ -261,7 +287,8 @@ int main(void)
         const struct CMUnitTest tests[] = {
                 TRIO_TEST(manual_mode_lets_a_drain_choose_a_successor_but_not_a_stop),
                 TRIO_TEST(only_a_stop_closes_a_service_that_nobody_can_take),
-                TRIO_TEST(a_drain_that_has_begun_ends_only_with_its_time),
+                TRIO_TEST(a_drain_that_has_begun_ends_with_its_time_or_a_pause),
+                TRIO_TEST(a_target_that_leaves_calls_off_a_move_unless_the_master_cannot_stay),
                 TRIO_TEST(a_drain_that_a_forced_failover_cuts_short_is_reported_as_that),
                 TRIO_TEST(a_stop_waits_for_etcd_only_if_that_can_bring_it_a_target),
                 TRIO_TEST(

@@ -83,6 +83,7 @@ static void sync_makes_do_with_the_standbys_that_are_left_and_strict_waits(void 
                         memset(c.traits, 0, sizeof(c.traits));
                         run(&c, TICK);
                         assert_int_equal(c.w.view.sync.copies, choices[i].policy.number);
+                        run(&c, 3 * TTL); /* or they would flap */
                 }
                 failover_free(c.w.f);
         }
@@ -146,7 +147,12 @@ static void the_end_of_that_time_needs_no_other_event(void **state)
         serve_with_one(&c);
         c.w.view.reports[1].position.lsn++;
         look(&c.w);
-        assert_int_equal(instant_until(failover_deadline(c.w.f), c.w.view.now), TTL);
+        assert_false(failover_suspects_standby(c.w.f));
+        assert_in_range(instant_until(failover_deadline(c.w.f), c.w.view.now), TICK, 2 * TICK);
+        c.w.view.now = failover_deadline(c.w.f);
+        look(&c.w);
+        assert_true(failover_suspects_standby(c.w.f));
+        assert_int_equal(instant_until(failover_deadline(c.w.f), c.w.view.reports[2].heard), TTL);
         failover_free(c.w.f);
 }
 

@@ -7,13 +7,13 @@ static void a_new_master_acknowledges_nothing_with_fewer_copies_than_were_promis
         static const struct {
                 struct sync_policy policy;
                 unsigned copies;
-                struct sync_order order;
                 node_set members;
+                struct sync_order order;
         } cases[] = {
-                { SYNC(2, CHOSEN),   1, { .number = 1 },                  ONE | FOUR },
-                { STRICT(2, CHOSEN), 1, { .number = 2 },                  ONE | FOUR },
-                { SYNC(1, NAMELESS), 1, { .number = 1, .standbys = ALL }, ONE | ALL },
-                { SYNC(1, NAMELESS), 0, { .number = 0 },                  ONE | FOUR },
+                { SYNC(2, CHOSEN),   1, ONE | FOUR, { .number = 1 } },
+                { STRICT(2, CHOSEN), 1, ONE | FOUR, { .number = 2 } },
+                { SYNC(1, NAMELESS), 1, ONE | ALL,  { .number = 1, .standbys = ALL } },
+                { SYNC(1, NAMELESS), 0, ONE | FOUR, { .number = 0 } },
         };
         /* clang-format on */
 
@@ -201,7 +201,7 @@ static void the_second_loss_of_the_standby_needs_a_new_answer(void **state)
         failover_free(c.w.f);
 }
 
-static void a_master_that_commits_alone_writes_nothing_and_blames_no_stranger(void **state)
+static void a_master_that_commits_alone_writes_nothing_and_blames_no_unknown_client(void **state)
 {
         struct cluster c;
         uint64_t version;
@@ -215,7 +215,7 @@ static void a_master_that_commits_alone_writes_nothing_and_blames_no_stranger(vo
         failover_free(c.w.f);
 }
 
-static void a_stranger_counts_from_the_first_answer_to_the_next_masters_record(void **state)
+static void an_unknown_client_counts_from_the_first_answer_to_the_next_masters_record(void **state)
 {
         struct cluster c;
 
@@ -319,9 +319,10 @@ int main(void)
                         a_master_that_has_just_been_promoted_needs_no_answer_to_go_on_alone),
                 cmocka_unit_test(a_failing_master_keeps_its_promise),
                 cmocka_unit_test(the_second_loss_of_the_standby_needs_a_new_answer),
-                cmocka_unit_test(a_master_that_commits_alone_writes_nothing_and_blames_no_stranger),
                 cmocka_unit_test(
-                        a_stranger_counts_from_the_first_answer_to_the_next_masters_record),
+                        a_master_that_commits_alone_writes_nothing_and_blames_no_unknown_client),
+                cmocka_unit_test(
+                        an_unknown_client_counts_from_the_first_answer_to_the_next_masters_record),
                 cmocka_unit_test(
                         before_an_upgrade_commits_the_record_rests_on_the_standbys_that_have_linked),
                 cmocka_unit_test(fencing_does_not_shut_down_a_holder_whose_claim_is_on_its_way),

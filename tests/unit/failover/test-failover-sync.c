@@ -787,7 +787,7 @@ static void the_floor_follows_the_master(void **state)
         failover_free(w.f);
 }
 
-static void a_stranger_that_can_acknowledge_is_reported_and_recorded(void **state)
+static void an_unknown_client_that_can_acknowledge_is_reported_and_recorded(void **state)
 {
         struct world w;
 
@@ -888,7 +888,7 @@ int main(void)
                 cmocka_unit_test(the_store_comes_first_and_only_a_live_database_goes_on_alone),
                 cmocka_unit_test(the_record_lists_a_new_standby_at_once_and_drops_the_old_one_last),
                 cmocka_unit_test(the_floor_follows_the_master),
-                cmocka_unit_test(a_stranger_that_can_acknowledge_is_reported_and_recorded),
+                cmocka_unit_test(an_unknown_client_that_can_acknowledge_is_reported_and_recorded),
                 cmocka_unit_test(the_record_is_removed_only_when_commits_no_longer_wait),
                 cmocka_unit_test(a_standby_acknowledges_only_if_the_order_names_it),
         };

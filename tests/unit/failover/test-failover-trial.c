@@ -56,6 +56,21 @@ static void an_answer_from_another_mastership_does_not_count(void **state)
         assert_state(judge(t, REACH_PASSED), FAILOVER_SWITCHING);
 }
 
+static void a_master_that_is_not_well_waits_for_a_test_of_its_target_too(void **state)
+{
+        struct trio *t = *state;
+
+        WITH(ordered, t->own->checks.color = FAILOVER_RED);
+        assert_state(see(t), FAILOVER_MASTER);
+        assert_state(judge(t, REACH_PASSED), FAILOVER_SWITCHING);
+
+        WITH(ordered, withdraw_order(t), t->own->checks.color = FAILOVER_RED,
+             t->config.options.health_failover = true);
+        assert_state(see(t), FAILOVER_MASTER);
+        t->view.reach.standbys[2] = REACH_FAILED;
+        assert_int_equal(heir(judge(t, REACH_PASSED)), 3);
+}
+
 /* --- On the new master */
 
 /* Node 2 is about to release the lease for this one. */
@@ -99,16 +114,16 @@ static bool is_settled(const struct trio *t)
                report(t).returns_to == NODE_NOBODY;
 }
 
-static void only_a_planned_change_is_on_trial(void **state)
+static void every_change_is_on_trial_but_a_forced_failover(void **state)
 {
         struct trio *t = *state;
 
         assert_true(report(take_lease(WITH(chosen, AS_IT_IS), 1)).is_on_trial);
-        assert_false(report(take_lease(WITH(chosen, AS_IT_IS), NODE_NOBODY)).is_on_trial);
+        assert_true(report(take_lease(WITH(chosen, AS_IT_IS), NODE_NOBODY)).is_on_trial);
         assert_false(report(take_lease(WITH(chosen, order(t, FAILOVER_ORDER_FAILOVER, 1)), 1))
                              .is_on_trial);
-        assert_false(report(take_lease(WITH(chosen, t->db2->yielded = FAILOVER_CAUSE_ADDRESS), 1))
-                             .is_on_trial);
+        assert_true(report(take_lease(WITH(chosen, t->db2->yielded = FAILOVER_CAUSE_ADDRESS), 1))
+                            .is_on_trial);
         assert_false(report(WITH(chosen, t->config.options.tests_reach = false)).is_tested);
 }
 
@@ -144,7 +159,7 @@ static void nothing_stops_the_way_back(void **state)
         withdraw_order(t);
         t->view.paused = false;
         complete_promotion(take_lease(t, NODE_NOBODY));
-        assert_true(is_settled(t));
+        assert_true(is_settled(judge(t, REACH_PASSED)));
 }
 
 static void the_service_stays_if_a_member_reaches_it_after_all(void **state)
@@ -162,7 +177,7 @@ static void the_command_fails_if_the_way_back_is_closed(void **state)
 {
         struct trio *t = *state;
 
-        assert_int_equal(idle_time(WITH(returning, AS_IT_IS)), 30 * SEC);
+        assert_int_equal(idle_time(WITH(returning, t->db3->streaming = false)), 30 * SEC);
         assert_answer(t, OUTCOME_FAILED);
         assert_true(is_settled(t));
 
@@ -175,7 +190,8 @@ static void the_command_fails_if_the_way_back_is_closed(void **state)
 
 static bool goes_back(struct trio *t)
 {
-        return failover_state(judge(t, REACH_FAILED)->f) == FAILOVER_SWITCHING;
+        return failover_state(judge(t, REACH_FAILED)->f) == FAILOVER_SWITCHING &&
+               report(t).returns_to == 2;
 }
 
 static struct trio *hear_of_old_master(struct trio *t, enum reach_verdict verdict)
@@ -199,6 +215,51 @@ static void the_service_does_not_go_back_to_a_master_that_has_failed_the_test_it
         assert_true(goes_back(take_over(hear_of_old_master(t, REACH_PASSED))));
 }
 
+/* Node 2 has crashed. */
+static void failed_over(struct trio *t)
+{
+        chosen(t);
+        withdraw_order(t);
+        complete_promotion(take_lease(t, NODE_NOBODY));
+        t->db2->streaming = false;
+}
+
+static node_id way_on(struct trio *t)
+{
+        return report(judge(t, REACH_FAILED)).returns_to;
+}
+
+static void a_failover_that_nobody_reaches_is_followed_by_a_switchover(void **state)
+{
+        struct trio *t = *state;
+
+        assert_int_equal(way_on(WITH(failed_over, AS_IT_IS)), 3);
+        assert_int_equal(heir(t), 3);
+        assert_int_equal(way_on(judge(WITH(failed_over, AS_IT_IS), REACH_UNTESTED)), 3);
+        assert_int_equal(way_on(judge(WITH(failed_over, AS_IT_IS), REACH_PASSED)), NODE_NOBODY);
+        assert_true(is_settled(judge(WITH(failed_over, AS_IT_IS), REACH_UNKNOWN)));
+        assert_int_equal(way_on(WITH(failed_over, t->view.paused = true)), NODE_NOBODY);
+        assert_int_equal(way_on(WITH(failed_over, t->view.reach.standbys[3] = REACH_FAILED)),
+                         NODE_NOBODY);
+        assert_int_equal(way_on(WITH(failed_over, t->db3->reach.returns_to = 2)), NODE_NOBODY);
+
+        /* The old master comes back much later. */
+        assert_int_equal(way_on(let_pass(t, 300 * SEC)), NODE_NOBODY);
+        t->db2->streaming = true;
+        assert_int_equal(way_on(t), 2);
+}
+
+static void a_switchover_does_not_go_to_other_virtual_ips(void **state)
+{
+        struct trio *t = *state;
+
+        WITH(ordered, t->own->vips_digest = 5, t->db2->vips_digest = 6);
+        assert_answer(see(t), OUTCOME_REFUSED);
+        WITH(ordered, t->own->vips_digest = 5, t->db2->vips_digest = 6,
+             t->view.reach.master = REACH_FAILED);
+        assert_true(failover_is_preparing(see(t)->f));
+}
+
 static void a_forced_change_stays_whatever_the_test_says(void **state)
 {
         struct trio *t = *state;
@@ -215,8 +276,8 @@ static void another_change_of_master_ends_the_trial(void **state)
         struct trio *t = *state;
 
         assert_true(is_settled(see(WITH(returning, switch_to(t, 3)))));
-        assert_false(report(see(WITH(returning, switch_to(t, 3), t->own->unhealthy = true)))
-                             .is_on_trial);
+        see(WITH(returning, switch_to(t, 3), t->own->unhealthy = true));
+        assert_false(report(judge(t, REACH_FAILED)).is_on_trial);
 
         run_all(WITH(returning, tell(t, FAILOVER_EVENT_CLOSED)));
         give_way_to(t, 3);
@@ -411,13 +472,16 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 TRIO_TEST(the_master_waits_six_seconds_for_a_test_that_could_change_its_mind),
+                TRIO_TEST(a_master_that_is_not_well_waits_for_a_test_of_its_target_too),
                 TRIO_TEST(an_answer_from_another_mastership_does_not_count),
-                TRIO_TEST(only_a_planned_change_is_on_trial),
+                TRIO_TEST(every_change_is_on_trial_but_a_forced_failover),
                 TRIO_TEST(the_command_succeeds_only_when_another_member_has_reached_the_new_master),
                 TRIO_TEST(nothing_stops_the_way_back),
                 TRIO_TEST(the_service_stays_if_a_member_reaches_it_after_all),
                 TRIO_TEST(the_command_fails_if_the_way_back_is_closed),
                 TRIO_TEST(the_service_does_not_go_back_to_a_master_that_has_failed_the_test_itself),
+                TRIO_TEST(a_failover_that_nobody_reaches_is_followed_by_a_switchover),
+                TRIO_TEST(a_switchover_does_not_go_to_other_virtual_ips),
                 TRIO_TEST(a_forced_change_stays_whatever_the_test_says),
                 TRIO_TEST(another_change_of_master_ends_the_trial),
                 TRIO_TEST(

@@ -41,7 +41,7 @@ static void red(struct trio *t)
 
 static const struct reason {
         void (*arises)(struct trio *t);
-        usec_t patience;
+        usec_t timeout;
         enum failover_cause fault;
 } reasons[] = {
         { outranked, 20 * SEC, FAILOVER_CAUSE_NONE },
@@ -58,7 +58,7 @@ static void each_reason_moves_the_service_when_it_has_lasted(void **state)
         struct trio *t = *state;
 
         for (const struct reason *r = reasons; r < reasons + REASONS; r++) {
-                assert_int_equal(idle_time(WITH(r->arises, AS_IT_IS)), r->patience);
+                assert_int_equal(idle_time(WITH(r->arises, AS_IT_IS)), r->timeout);
                 assert_int_equal(heir(t), 2);
                 assert_int_equal(failover_yielded(t->f), r->fault);
         }

@@ -191,6 +191,25 @@ static void only_standbys_that_can_reach_the_last_checkpoint_keep_their_files(vo
         ASSERT_ASKS(node_set_of(2), r->facts.database_version = 14);
 }
 
+static void nothing_is_prepared_while_all_standbys_that_commits_need_are_late(void **state)
+{
+        struct world w;
+        uint64_t id;
+
+        (void)state;
+        serve(&w);
+        go_by(&w, 10 * USEC_PER_SEC);
+        id = order(&w);
+        w.view.reports[2].heard.usec -= 2 * USEC_PER_SEC;
+        w.view.reports[3].heard.usec -= 2 * USEC_PER_SEC;
+        finish(&w, id, (struct failover_position){ 0 });
+        assert_null(find(&w, FAILOVER_RUN));
+        w.view.reports[2].heard = w.view.reports[3].heard = w.view.now;
+        go_by(&w, USEC_PER_SEC);
+        end_step(&w, FAILOVER_STEP_CHECKPOINT, true, 0);
+        failover_free(w.f);
+}
+
 /* --- The pause */
 
 /* Standbys are tested against the one, and successors against the other. */
@@ -575,6 +594,7 @@ int main(void)
                 cmocka_unit_test(master_does_not_stop_if_it_could_not_start_or_commit_again),
                 cmocka_unit_test(refusal_of_the_agent_is_the_reason_and_stays_it),
                 cmocka_unit_test(only_standbys_that_can_reach_the_last_checkpoint_keep_their_files),
+                cmocka_unit_test(nothing_is_prepared_while_all_standbys_that_commits_need_are_late),
                 cmocka_unit_test(phase_that_does_not_name_its_checkpoint_has_failed),
                 cmocka_unit_test(conversion_is_given_up_as_soon_as_it_cannot_be_committed),
                 cmocka_unit_test(end_of_a_phase_that_was_given_up_opens_nothing),

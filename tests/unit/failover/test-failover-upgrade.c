@@ -200,7 +200,7 @@ static void order_is_refused_where_it_cannot_work(void **state)
         }
         w.view.reports[3] = standby(1, 5000);
         assert_true(failover_objects_to_upgrade(&c, &w.view, 18, why));
-        assert_non_null(strstr(why, "db3 runs a failoverd or an agent that cannot"));
+        assert_non_null(strstr(why, "db3 runs an agent that cannot"));
         w.view = fine;
         w.view.upgrade = failover_order_upgrade(&w.view, 18, false);
         w.view.upgrade.version = 1;

@@ -191,7 +191,6 @@ static void assert_drills(const char *drills, const char *wanted)
 static void only_a_drill_that_passed_last_is_well(void **state)
 {
         (void)state;
-        assert_drills("", "FAILOVERD UNKNOWN: s: the member runs an older version\n");
         assert_drills("{}", "FAILOVERD WARNING: s: no drill has passed yet\n");
         assert_drills(
                 "{\"passed\": {\"fault\": \"crash\", \"index\": 9}, \"failed\": {\"index\": 8}}",

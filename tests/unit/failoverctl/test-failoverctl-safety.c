@@ -87,7 +87,6 @@ static const struct example examples[] = {
         { NULL, "gaps",    .member = WATCHDOG("") },
         { NULL, "covered", .service = WAITS, .member = TESTED },
         { NULL, "gaps",    .service = WAITS ", " NOBODY, .member = TESTED },
-        { NULL, "unknown", .service = "'lease_ttl_ms': null" },
         { NULL, "unknown", .service = "'can_failover': {'possible': null}" },
         { NULL, "unknown", .service = "'holder': null" },
         { NULL, "unknown", .service = "'holder': 'stranger'" },

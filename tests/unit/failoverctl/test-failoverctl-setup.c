@@ -20,7 +20,7 @@
 #define FINGERPRINT "0123456789ABCDEF0123456789ABCDEF0123456789ABCDEF0123456789ABCDEF"
 #define SECRET "00112233445566778899AABBCCDDEEFF"
 
-enum { PATIENCE_MSEC = 60000 };
+enum { TIMEOUT_MSEC = 60000 };
 
 struct rig {
         struct ctl c;
@@ -116,7 +116,7 @@ static void program_ends_with_its_command(void **state)
         assert_int_equal(waitpid(command, &status, 0), command);
         assert_true(WIFSIGNALED(status));
         end.fd = fds[0];
-        assert_int_equal(poll(&end, 1, PATIENCE_MSEC), 1);
+        assert_int_equal(poll(&end, 1, TIMEOUT_MSEC), 1);
         assert_int_equal(close(fds[0]), 0);
 }
 

@@ -32,7 +32,7 @@ struct wishes {
         uint64_t acquire, renew;
         bool release, hold;
         node_id reserved_for;
-        struct node_knock knock;
+        struct node_syn_probe knock;
 };
 
 struct node {
@@ -46,7 +46,7 @@ struct node {
         /* The store */
         enum service_store_state store;
         bool delays_writes, loses_writes, loses_renewals, is_doubted;
-        node_set without_store, possible_bystanders;
+        node_set without_store, possible_non_expiring;
         uint64_t index;
         struct store_lease leases[SERVICES];
         struct key keys[KEYS_MAX], writes[KEYS_MAX];
@@ -102,6 +102,12 @@ void backend_remember(struct node *n)
         (void)n;
 }
 
+node_set backend_members_on_1_2(const struct node *n)
+{
+        (void)n;
+        return 0;
+}
+
 bool backend_all_spare_kept(const struct node *n)
 {
         (void)n;
@@ -114,10 +120,10 @@ bool backend_is_lasting(const struct node *n, uint64_t version)
         return true;
 }
 
-node_set backend_possible_bystanders(const struct node *n, node_set recorded)
+node_set backend_possible_non_expiring(const struct node *n, node_set recorded)
 {
         (void)recorded;
-        return n->possible_bystanders;
+        return n->possible_non_expiring;
 }
 
 node_set backend_absent(const struct node *n, node_set recorded)

@@ -120,22 +120,6 @@ static void sound_data_are_never_called_stale(void **state)
         }
 }
 
-static void version_that_would_promote_it_is_kept_out_while_it_is_heard(void **state)
-{
-        struct node *n = as_standby(begin(state));
-
-        n->others[3] = standby(2, 5000);
-        pass(n, TICK);
-        assert_false(service_keeps_out(n->services, 3));
-        put(n, SERVICE_KEY_FOLLOWS, "1");
-        pass(n, TICK);
-        assert_true(service_keeps_out(n->services, 3));
-        assert_false(view(n)->reports[3].healthy);
-        n->silent = node_set_of(3);
-        pass(n, 2 * TTL);
-        assert_false(service_keeps_out(n->services, 3));
-}
-
 /* The notice of the promotion stays in the data, which may since have been attached to that cluster. */
 static void standby_cluster_is_not_deposed_by_an_old_notice(void **state)
 {
@@ -161,7 +145,6 @@ int main(void)
                 cmocka_unit_test(
                         stale_node_is_no_candidate_until_it_is_cloned_and_then_leaves_the_list),
                 cmocka_unit_test(sound_data_are_never_called_stale),
-                cmocka_unit_test(version_that_would_promote_it_is_kept_out_while_it_is_heard),
                 cmocka_unit_test(standby_cluster_is_not_deposed_by_an_old_notice),
         };
 

@@ -62,36 +62,6 @@ static void member_that_is_behind_deposes_nobody(void **state)
         bench_done(&b);
 }
 
-static void report_of_2(struct bench *b, bool can_follow)
-{
-        const struct failover_report report = { .known = true, .can_follow = can_follow };
-
-        service_reported(b->machines[1].node->services, 2, 0, &report);
-}
-
-static void version_that_would_promote_a_standby_cluster_is_not_heard(void **state)
-{
-        const uint8_t nonsense[] = { NODE_MESSAGE_RAFT };
-        struct bench b;
-
-        (void)state;
-        start(&b);
-        bench_stop(&b, 2);
-        report_of_2(&b, false);
-        assert_false(service_keeps_out(b.machines[1].node->services, 2));
-
-        b.machines[1].node->services->services[0].view.follows = true;
-        report_of_2(&b, false);
-        assert_non_null(strstr(bench_view(&b, 1).reports[2].reason, "upgrade it"));
-        bench_message(&b, 2, 1, nonsense, sizeof(nonsense));
-        assert_int_equal(bench_count_notes(&b, 1, NODE_NOTE_BAD_MESSAGE), 0);
-
-        report_of_2(&b, true);
-        bench_message(&b, 2, 1, nonsense, sizeof(nonsense));
-        assert_int_equal(bench_count_notes(&b, 1, NODE_NOTE_BAD_MESSAGE), 1);
-        bench_done(&b);
-}
-
 static void deposed_node_holds_no_lease_and_takes_no_order(void **state)
 {
         struct bench *b = start_cluster(state, (struct bench_setup){ 0 });
@@ -146,7 +116,6 @@ int main(void)
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(master_stops_when_it_hears_of_a_secession),
                 cmocka_unit_test(member_that_is_behind_deposes_nobody),
-                cmocka_unit_test(version_that_would_promote_a_standby_cluster_is_not_heard),
                 BENCH_TEST(deposed_node_holds_no_lease_and_takes_no_order),
                 BENCH_TEST(master_stops_for_a_promoted_standby_cluster_before_the_store_knows),
         };

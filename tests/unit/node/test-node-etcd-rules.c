@@ -132,24 +132,24 @@ static void master_with_another_store_gets_no_confirmation(void **state)
 }
 
 /* Rule E10. */
-static void nothing_expires_while_the_tally_is_in_the_memo(void **state)
+static void nothing_expires_while_the_tally_is_in_the_local_state(void **state)
 {
         struct etcd_bench *e = *state;
 
         etcd_bench_start(e, 2, SYNC_ASYNC);
         etcd_bench_fail(e);
         bench_stop(&e->b, 1);
-        e->members[2].memo_hangs = true;
+        e->members[2].local_state_hangs = true;
         e->members[2].link = ETCD_BENCH_WORKS;
         etcd_bench_wait(e, 3 * BENCH_TTL);
         assert_int_equal(bench_view(&e->b, 2).lease, FAILOVER_LEASE_THEIRS);
-        e->members[2].memo_hangs = false;
+        e->members[2].local_state_hangs = false;
         etcd_bench_wait(e, BENCH_TTL);
         assert_true(bench_view(&e->b, 2).holds);
 }
 
-/* Rule E10: the next process takes the tally over only if the memo names the last milestone. */
-static void memo_follows_a_milestone_at_once(void **state)
+/* Rule E10: the next process takes the tally over only if the local state names the last milestone. */
+static void local_state_follows_a_milestone_at_once(void **state)
 {
         struct etcd_bench *e = *state;
         const struct node *n;
@@ -243,8 +243,8 @@ int main(void)
                 TEST(etcd_is_not_asked_before_the_move_is_on_disk),
                 TEST(etcd_stays_empty_until_a_majority_has_left_raft),
                 TEST(master_with_another_store_gets_no_confirmation),
-                TEST(nothing_expires_while_the_tally_is_in_the_memo),
-                TEST(memo_follows_a_milestone_at_once),
+                TEST(nothing_expires_while_the_tally_is_in_the_local_state),
+                TEST(local_state_follows_a_milestone_at_once),
                 TEST(late_release_by_an_earlier_process_gives_no_second_master),
                 TEST(empty_etcd_is_filled_only_when_all_members_use_it),
                 TEST(copy_keeps_out_when_it_sees_the_renewals_of_its_original),

@@ -231,10 +231,10 @@ static void move_that_is_recorded_again_comes_to_an_end(void **state)
 static node_id foreseen_at(const struct etcd_bench *e, node_id node)
 {
         const struct node *n = e->b.machines[node].node;
-        struct failover_prospect prospect;
+        struct failover_prospect readiness;
 
-        node_foresee(n, 0, n->now, &(struct failover_voters){ 0 }, &prospect);
-        return prospect.successor;
+        node_foresee(n, 0, n->now, &(struct failover_voters){ 0 }, &readiness);
+        return readiness.successor;
 }
 
 /* The master passes the reports of node 2 on, but they do not say that it has lost etcd. */

@@ -111,7 +111,7 @@ static void any_text_becomes_one_line_of_utf8(void **state)
                 while (*read.text) {
                         struct character c = character_read(read.text, strlen(read.text));
 
-                        assert_true(!c.is_guess && c.code >= ' ');
+                        assert_true(!c.is_invalid && c.code >= ' ');
                         read.text += c.n;
                 }
                 assert_false(history_event_parse(text, &read));

@@ -301,10 +301,10 @@ static void lasting_hold_shows_the_master_before_the_store_can_be_read(void **st
 static node_id foreseen_successor(struct bench *b)
 {
         const struct failover_voters voters = { .is_up = { false, true, true, true }, .quorum = 2 };
-        struct failover_prospect prospect;
+        struct failover_prospect readiness;
 
-        node_foresee(node_of(b, LEADER), 0, b->now, &voters, &prospect);
-        return prospect.successor;
+        node_foresee(node_of(b, LEADER), 0, b->now, &voters, &readiness);
+        return readiness.successor;
 }
 
 static void no_failover_is_promised_while_the_key_spares_the_lease(void **state)

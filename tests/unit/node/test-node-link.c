@@ -41,13 +41,13 @@ static enum node_link_state link_at(const struct bench *b, node_id at, node_id o
         return node_link_view(b->machines[at].node, one, other).state;
 }
 
-static struct failover_prospect prospect_at(const struct bench *b, node_id at)
+static struct failover_prospect readiness_at(const struct bench *b, node_id at)
 {
         const struct failover_voters voters = { .quorum = 2, .is_up = { false, true, true, true } };
-        struct failover_prospect prospect;
+        struct failover_prospect readiness;
 
-        node_foresee(b->machines[at].node, 0, bench_clock(b, at), &voters, &prospect);
-        return prospect;
+        node_foresee(b->machines[at].node, 0, bench_clock(b, at), &voters, &readiness);
+        return readiness;
 }
 
 static void link_that_works_one_way_is_down_and_bars_a_failover(void **state)
@@ -55,18 +55,18 @@ static void link_that_works_one_way_is_down_and_bars_a_failover(void **state)
         struct bench *b = *state;
 
         assert_int_equal(link_at(b, 1, 2, 3), NODE_LINK_UP);
-        assert_int_equal(prospect_at(b, 1).successor, 2);
+        assert_int_equal(readiness_at(b, 1).successor, 2);
 
         b->cut[3][2] = true;
         bench_wait(b, NOTICED);
         for (node_id at = 1; at <= 3; at++)
                 assert_int_equal(link_at(b, at, 2, 3), NODE_LINK_DOWN);
-        assert_int_equal(prospect_at(b, 1).successor, NODE_NOBODY);
-        assert_non_null(strstr(prospect_at(b, 1).reason, "cannot reach each other"));
+        assert_int_equal(readiness_at(b, 1).successor, NODE_NOBODY);
+        assert_non_null(strstr(readiness_at(b, 1).reason, "cannot reach each other"));
 
         b->cut[3][2] = false;
         bench_wait(b, BENCH_TTL);
-        assert_int_equal(prospect_at(b, 1).successor, 2);
+        assert_int_equal(readiness_at(b, 1).successor, 2);
 }
 
 static bool is_large_for_the_witness(struct bench *b, node_id from, node_id to,
@@ -84,11 +84,11 @@ static void link_that_drops_large_packets_bars_a_failover(void **state)
         b->catches = is_large_for_the_witness;
         bench_wait(b, NOTICED);
         assert_int_equal(link_at(b, 1, 2, 3), NODE_LINK_DROPS_LARGE);
-        assert_non_null(strstr(prospect_at(b, 1).reason, "MTU"));
+        assert_non_null(strstr(readiness_at(b, 1).reason, "MTU"));
 
         b->catches = NULL;
         bench_wait(b, BENCH_TTL);
-        assert_int_equal(prospect_at(b, 1).successor, 2);
+        assert_int_equal(readiness_at(b, 1).successor, 2);
 }
 
 static void member_that_reaches_everybody_gets_the_lead(void **state)

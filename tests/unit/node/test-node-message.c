@@ -237,7 +237,7 @@ static void facts_have_the_tags_that_earlier_members_know(void **state)
 
 static void proofs_survive_the_wire(void **state)
 {
-        const struct proof sent = { PROOF_FAILED, COMMIT_WAIT_LOCK, 3, 15, "a backup", true };
+        const struct proof sent = { PROOF_FAILED, COMMIT_WAIT_LOCK, 3, 15, "a backup", true, false };
         struct failover_report report = { .proofs[PROOF_COMMIT] = sent }, back;
         const struct proof *got = &back.proofs[PROOF_COMMIT];
         struct buffer b = { 0 };
@@ -263,7 +263,7 @@ static void proofs_survive_the_wire(void **state)
 /* Members of earlier versions read what they know, and leave the rest. */
 static void names_of_transactions_stand_behind_what_all_members_know(void **state)
 {
-        struct failover_report report = { .reason = "x" }, back;
+        struct failover_report report = { 0 }, back;
         struct buffer without = { 0 }, with = { 0 };
         char error[GTID_ERROR_SIZE];
         struct reader r;
@@ -307,23 +307,6 @@ static void conditions_do_not_depend_on_the_wording(void **state)
         (void)state;
         assert_int_equal(conditions_received(&reworded, 0), reworded.conditions);
         assert_int_equal(conditions_received(&lookalike, 0), 0);
-}
-
-/* Their reports end before the extension: a tag, a length and a number. */
-static void earlier_members_are_understood_by_their_texts(void **state)
-{
-        static const struct failover_report reports[] = {
-                { .reason = "rejoining", .conditions = CONDITION_REJOINING },
-                { .reason = "it has WAL that the master lacks; was the master restored from a backup?",
-                  .conditions = CONDITION_AHEAD },
-                { .reason = "before_promote failed: hook a", .conditions = CONDITION_BARRED },
-                { .reason = "address 10.0.0.100: eth0 is down", .conditions = CONDITION_ADDRESS },
-                { .checks.problem = "hook a: exit status 1", .conditions = CONDITION_HOOK_FAILED },
-        };
-
-        (void)state;
-        for (size_t i = 0; i < sizeof(reports) / sizeof(reports[0]); i++)
-                assert_int_equal(conditions_received(&reports[i], 1 + 4 + 8), reports[i].conditions);
 }
 
 /* The extension as earlier members send it: its tag, its length, the state, "stuck" and no reason. */
@@ -410,7 +393,6 @@ int main(void)
                 cmocka_unit_test(facts_have_the_tags_that_earlier_members_know),
                 cmocka_unit_test(proofs_survive_the_wire),
                 cmocka_unit_test(conditions_do_not_depend_on_the_wording),
-                cmocka_unit_test(earlier_members_are_understood_by_their_texts),
                 cmocka_unit_test(elastic_proofs_travel_and_may_be_missing),
                 cmocka_unit_test(names_of_transactions_stand_behind_what_all_members_know),
         };

@@ -2,7 +2,7 @@
 #include "tests/unit/node/lone-node.h"
 
 #define KEPT_BY_2 "1 2"
-#define WE_STAND_BY "1 2 2" /* the record of the bystanders, with node 1 */
+#define WE_STAND_BY "1 2 2" /* the record of the non-expiring members, with node 1 */
 
 /* --- Situations of a standby */
 
@@ -44,12 +44,12 @@ static void kept_master_has_released(struct node *n)
 
 static void we_stand_by(struct node *n)
 {
-        n->possible_bystanders = node_set_of(1);
+        n->possible_non_expiring = node_set_of(1);
         put(n, SERVICE_KEY_BYSTANDERS, WE_STAND_BY);
         assert_int_equal(view(n)->bystanders, node_set_of(1));
 }
 
-static void bystander_misses_master(struct node *n)
+static void non_expiring_member_misses_master(struct node *n)
 {
         we_stand_by(n);
         master_is_silent(n);
@@ -114,7 +114,7 @@ static void move_is_refused_unless_somebody_can_carry_it_out_in_time(void **stat
                 { master_is_kept, ALL },
                 { we_stand_by, ALL },
                 { kept_master_is_silent, SCHEDULED },
-                { bystander_misses_master, SCHEDULED },
+                { non_expiring_member_misses_master, SCHEDULED },
                 { master_lacks_store, FAILOVER | SCHEDULED },
                 { lease_is_free, FAILOVER },
                 { kept_master_has_released, FAILOVER },
@@ -233,7 +233,8 @@ static void cancel_is_refused_if_a_clone_would_go_on(void **state)
 }
 
 /* Rules E9 and P3: a master that lives relies on both, whatever the operator believes. */
-static void word_that_the_master_is_off_frees_a_bystander_only_from_a_silent_one(void **state)
+static void word_that_the_master_is_off_frees_a_non_expiring_member_only_from_a_silent_one(
+        void **state)
 {
         struct node *n = as_standby(begin(state));
 
@@ -295,7 +296,7 @@ int main(void)
                 cmocka_unit_test(each_cancel_takes_back_one_thing_and_the_most_imminent_first),
                 cmocka_unit_test(cancel_is_refused_if_a_clone_would_go_on),
                 cmocka_unit_test(
-                        word_that_the_master_is_off_frees_a_bystander_only_from_a_silent_one),
+                        word_that_the_master_is_off_frees_a_non_expiring_member_only_from_a_silent_one),
                 cmocka_unit_test(pledge_to_a_master_that_is_off_ends_without_a_write),
                 cmocka_unit_test(cancel_reaches_an_order_that_this_member_has_not_read_yet),
                 cmocka_unit_test(removed_service_comes_back_only_where_a_bootstrap_could_work),

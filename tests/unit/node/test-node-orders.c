@@ -74,6 +74,27 @@ static void standby_expects_no_end_of_a_kept_master(void **state)
         bench_done(&b);
 }
 
+static void a_later_pause_never_weakens_an_earlier_one(void **state)
+{
+        struct bench b;
+
+        (void)state;
+        start(&b);
+        order(&b, 2, NODE_ORDER_PAUSE);
+        order(&b, 1, NODE_ORDER_KEEP_MASTER);
+        order(&b, 2, NODE_ORDER_PAUSE);
+        assert_true(bench_view(&b, 1).lasts);
+        order(&b, 1, NODE_ORDER_KEEP_ALONE);
+        order(&b, 2, NODE_ORDER_KEEP_MASTER);
+        assert_true(b.machines[1].node->services->services[0].pause.is_alone);
+        order(&b, 2, NODE_ORDER_RESUME);
+        /* Neither member has seen the other's order. */
+        (void)bench_order(&b, 3, NODE_ORDER_KEEP_MASTER, NODE_NOBODY);
+        order(&b, 2, NODE_ORDER_PAUSE);
+        assert_true(bench_view(&b, 1).lasts);
+        bench_done(&b);
+}
+
 /* Returns the master after the store was out of reach from the scheduled time on for @outage. */
 static node_id schedule_into_outage(usec_t outage)
 {
@@ -113,6 +134,7 @@ int main(void)
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(removal_does_not_replace_a_kept_master_until_it_is_said_to_be_off),
                 cmocka_unit_test(kept_master_releases_a_removed_address),
+                cmocka_unit_test(a_later_pause_never_weakens_an_earlier_one),
                 cmocka_unit_test(standby_expects_no_end_of_a_kept_master),
                 cmocka_unit_test(scheduled_switchover_outlasts_only_a_short_outage_of_the_store),
         };

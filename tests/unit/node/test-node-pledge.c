@@ -33,10 +33,10 @@ static void pledge_is_on_disk_before_the_master_hears_it(void **state)
 
         etcd_bench_start(e, 2, SYNC_ASYNC);
         etcd_bench_fail(e);
-        e->members[2].memo_hangs = true;
+        e->members[2].local_state_hangs = true;
         begin_to_stop(e, 2);
         assert_false(master_relies_on_a_pledge(e));
-        e->members[2].memo_hangs = false;
+        e->members[2].local_state_hangs = false;
         etcd_bench_wait(e, BENCH_TTL);
         assert_true(master_relies_on_a_pledge(e));
 }
@@ -100,7 +100,7 @@ static void pledge_that_arrives_after_the_lease_does_not_count(void **state)
         assert_false(master_relies_on_a_pledge(e));
 }
 
-/* The new process may be of a version that reads no memo. */
+/* The new process may be of a version that reads no local state. */
 static void pledge_is_forgotten_unless_the_next_process_repeats_it(void **state)
 {
         struct etcd_bench *e = *state;

@@ -218,7 +218,7 @@ static void position_from_another_system_does_not_replace_the_logged_one(void **
         assert_int_equal(lsn_known_at(b, LEADER), 100);
 }
 
-static bool memo_has_position(struct etcd_bench *e)
+static bool local_state_has_position(struct etcd_bench *e)
 {
         return strstr(e->members[STANDBY].memo, "position ") != NULL;
 }
@@ -231,8 +231,8 @@ static void advance(struct etcd_bench *e, unsigned n_renewals)
         }
 }
 
-/* max_loss needs it after a restart, but a healthy cluster must not write a memo each second. */
-static void position_is_in_the_memo_exactly_while_the_log_lacks_it(void **state)
+/* max_loss needs it after a restart, but a healthy cluster must not write a local state each second. */
+static void position_is_in_the_local_state_exactly_while_the_log_lacks_it(void **state)
 {
         struct etcd_bench *e = *state;
 
@@ -247,10 +247,10 @@ static void position_is_in_the_memo_exactly_while_the_log_lacks_it(void **state)
         assert_int_equal(bench_count(&e->b, STANDBY, NODE_MEMO), 0);
         etcd_bench_fail(e);
         advance(e, 10);
-        assert_true(memo_has_position(e));
+        assert_true(local_state_has_position(e));
         e->members[MASTER].link = e->members[STANDBY].link = ETCD_BENCH_WORKS;
         etcd_bench_wait(e, 3 * BENCH_TTL);
-        assert_false(memo_has_position(e));
+        assert_false(local_state_has_position(e));
 }
 
 static void position_that_the_log_lacks_survives_any_number_of_restarts(void **state)
@@ -297,7 +297,7 @@ static void member_that_catches_up_with_the_log_keeps_the_newer_position(void **
 }
 
 /* A start applies the log from its beginning, through masters whose data were given up. */
-static void position_from_the_memo_is_not_outdated_by_entries_from_before_it(void **state)
+static void position_from_the_local_state_is_not_outdated_by_entries_from_before_it(void **state)
 {
         struct bench *b = start_cluster(state, (struct bench_setup){ 0 });
         struct failover_position position = { 7, 1, 100, { 0 } };
@@ -324,10 +324,10 @@ int main(void)
                 BENCH_TEST(masters_position_is_the_furthest_that_has_come_by_either_way),
                 BENCH_TEST(position_of_an_earlier_master_gives_way_to_that_of_the_next),
                 BENCH_TEST(position_from_another_system_does_not_replace_the_logged_one),
-                BENCH_TEST(position_is_in_the_memo_exactly_while_the_log_lacks_it),
+                BENCH_TEST(position_is_in_the_local_state_exactly_while_the_log_lacks_it),
                 BENCH_TEST(position_that_the_log_lacks_survives_any_number_of_restarts),
                 BENCH_TEST(member_that_catches_up_with_the_log_keeps_the_newer_position),
-                BENCH_TEST(position_from_the_memo_is_not_outdated_by_entries_from_before_it),
+                BENCH_TEST(position_from_the_local_state_is_not_outdated_by_entries_from_before_it),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -9,7 +9,8 @@
 
 #include "tests/lib/node-rig.h"
 
-#define NOTICED (12 * USEC_PER_SEC)
+#define SETTLED (35 * USEC_PER_SEC) /* the first tests no longer count towards the rate */
+#define NOTICED (70 * USEC_PER_SEC)
 #define ENDED (60 * USEC_PER_SEC)
 
 enum { OWN = 1, FIRST_ADDRESS = 2, SECOND_ADDRESS = 4, ALL = 7, ANYBODY = 0, WITNESS = 3 };
@@ -19,15 +20,17 @@ struct cluster {
         unsigned closed[BENCH_NODES_MAX + 1][BENCH_NODES_MAX + 1]; /* by tester and node */
         uint64_t epoch; /* at the last count */
         unsigned n_changes;
+        unsigned n_syns[BENCH_NODES_MAX + 1][BENCH_NODES_MAX + 1]; /* likewise by tester and node */
 };
 
-static bool is_open(struct bench *b, node_id from, const struct node_knock *knock, unsigned way)
+static bool is_open(struct bench *b, node_id from, const struct node_syn_probe *probe, unsigned way)
 {
-        const struct cluster *c = b->catcher;
+        struct cluster *c = b->catcher;
         bool is_address = way >= REACH_WAY_ADDRESS;
-        node_id to = way == REACH_WAY_MASTER || is_address ? knock->master : (node_id)way;
+        node_id to = way == REACH_WAY_MASTER || is_address ? probe->master : (node_id)way;
         unsigned door = is_address ? (unsigned)FIRST_ADDRESS << (way - REACH_WAY_ADDRESS) : OWN;
 
+        c->n_syns[from][to]++;
         return b->machines[to].node && !((c->closed[from][to] | c->closed[ANYBODY][to]) & door);
 }
 
@@ -66,7 +69,7 @@ static void start_with(struct cluster *c, unsigned n_databases)
         }
         (void)bench_order(b, 1, NODE_ORDER_BOOTSTRAP, NODE_NOBODY);
         bench_master(b, 1);
-        pass(c, NOTICED);
+        pass(c, SETTLED);
         c->n_changes = 0;
 }
 
@@ -168,6 +171,24 @@ static void witness_behind_a_firewall_changes_nothing(void **state)
                 switch_over(&c);
                 assert_end(&c, 2, 1, "ok done");
         }
+}
+
+/* The old master has used up its tries, and the witness fails at the new master's own address. */
+static void witness_that_was_just_locked_out_does_not_judge_alone(void **state)
+{
+        struct cluster c = { 0 };
+
+        (void)state;
+        start(&c);
+        c.closed[WITNESS][1] = c.closed[WITNESS][2] = ALL;
+        for (unsigned i = 0; i < 3; i++) {
+                give(&c, (struct node_order){ .type = NODE_ORDER_SWITCHOVER });
+                for (unsigned second = 0; second < 10; second++) {
+                        pass(&c, USEC_PER_SEC);
+                        assert_int_not_equal(bench_view(&c.b, 1).reach.master, REACH_FAILED);
+                }
+        }
+        assert_end(&c, 2, 3, "ok done");
 }
 
 static void failure_of_the_master_counts_only_if_nobody_else_gets_through(void **state)
@@ -392,20 +413,204 @@ static void member_that_cannot_test_is_not_waited_for(void **state)
         assert_end(&c, 2, 1, "ok done");
 }
 
-static void idle_member_knocks_every_five_seconds(void **state)
+static void steady_member_tries_each_address_once_a_minute(void **state)
 {
         struct cluster c = { 0 };
-        size_t n = 0;
 
         (void)state;
         start(&c);
-        for (unsigned second = 0; second < 30; second++) {
-                bench_forget(&c.b);
-                pass(&c, USEC_PER_SEC);
-                n += bench_count(&c.b, WITNESS, NODE_KNOCK);
-        }
-        assert_true(n == 5 || n == 6);
+        pass(&c, NOTICED);
+        memset(c.n_syns, 0, sizeof(c.n_syns));
+        pass(&c, 300 * USEC_PER_SEC);
+        assert_in_range(c.n_syns[WITNESS][1], 8, 10);
+        assert_in_range(c.n_syns[2][1], 8, 10);
+        assert_in_range(c.n_syns[1][2], 4, 5);
         bench_done(&c.b);
+}
+
+static void switchovers_in_a_row_stay_below_the_rate_of_ufw(void **state)
+{
+        struct cluster c = { 0 };
+
+        (void)state;
+        start(&c);
+        memset(c.n_syns, 0, sizeof(c.n_syns));
+        for (node_id i = 0; i < 6; i++) {
+                bench_feed(&c.b, WITNESS,
+                           (struct node_event){ .type = NODE_ORDER,
+                                                .request = ++c.b.request,
+                                                .order.type = NODE_ORDER_SWITCHOVER });
+                pass(&c, 5 * USEC_PER_SEC);
+        }
+        assert_in_range(c.n_syns[WITNESS][1], 1, 5);
+        assert_in_range(c.n_syns[WITNESS][2], 1, 5);
+        assert_in_range(c.n_syns[1][2], 1, 2);
+        assert_in_range(c.n_syns[2][1], 1, 2);
+        assert_end(&c, 1, 6, "ok done");
+}
+
+static void client_connects(struct cluster *c, node_id master, usec_t age)
+{
+        struct node_arrivals at_both = { .ways = UINT64_C(3) << REACH_WAY_ADDRESS,
+                                         .since = instant_before(c->b.now, age) };
+
+        bench_feed(&c->b, master, (struct node_event){ .type = NODE_HANDS_ADDRESSES, .ok = true });
+        bench_feed(&c->b, master,
+                   (struct node_event){ .type = NODE_CLIENTS_ARRIVED, .arrivals = at_both });
+        pass(c, USEC_PER_SEC);
+}
+
+static void assert_verdict(struct cluster *c, enum reach_verdict verdict)
+{
+        for (node_id id = 1; id <= 3; id++)
+                assert_int_equal(bench_view(&c->b, id).reach.master, verdict);
+}
+
+static void address_that_closes_to_the_members_is_not_known_until_a_client_connects(void **state)
+{
+        struct cluster c = { 0 };
+
+        (void)state;
+        start(&c);
+        client_connects(&c, 1, 0);
+        c.closed[ANYBODY][1] = c.closed[ANYBODY][2] = FIRST_ADDRESS;
+        pass(&c, NOTICED);
+        assert_verdict(&c, REACH_UNKNOWN);
+        client_connects(&c, 1, NOTICED);
+        assert_verdict(&c, REACH_UNKNOWN);
+        client_connects(&c, 1, 0);
+        assert_verdict(&c, REACH_PASSED);
+        switch_over(&c);
+        assert_verdict(&c, REACH_PASSED);
+        assert_end(&c, 2, 1, "ok done");
+}
+
+static void assert_gap(struct cluster *c, enum reach_gap gap)
+{
+        for (node_id id = 1; id <= 3; id++)
+                assert_int_equal(bench_view(&c->b, id).reach.gap, gap);
+}
+
+static void master_behind_a_firewall_for_clients_is_not_known_until_one_connects(void **state)
+{
+        struct cluster c = { 0 };
+
+        (void)state;
+        c.closed[ANYBODY][1] = c.closed[ANYBODY][2] = FIRST_ADDRESS | SECOND_ADDRESS;
+        start(&c);
+        assert_gap(&c, REACH_GAP_NO_CLIENT);
+        client_connects(&c, 1, 0);
+        assert_gap(&c, REACH_GAP_NONE);
+        switch_over(&c);
+        assert_gap(&c, REACH_GAP_NO_CLIENT);
+        client_connects(&c, 2, 0);
+        assert_gap(&c, REACH_GAP_NONE);
+        assert_end(&c, 2, 1, "ok done: but it is not known whether clients reach it, as none has");
+}
+
+static void answer_waits_a_moment_for_the_first_client(void **state)
+{
+        struct cluster c = { 0 };
+
+        (void)state;
+        c.closed[ANYBODY][1] = c.closed[ANYBODY][2] = FIRST_ADDRESS | SECOND_ADDRESS;
+        start(&c);
+        give(&c, (struct node_order){ .type = NODE_ORDER_SWITCHOVER });
+        bench_master(&c.b, 2);
+        pass(&c, USEC_PER_SEC);
+        client_connects(&c, 2, 0);
+        assert_null(strstr(result(&c), "not known"));
+        assert_end(&c, 2, 1, "ok done");
+}
+
+/* The first changes use up the tries that a firewall may allow. */
+static void answer_admits_that_a_test_is_put_off_and_its_failure_still_counts(void **state)
+{
+        (void)state;
+        for (unsigned door = FIRST_ADDRESS; door <= SECOND_ADDRESS; door <<= 1) {
+                struct cluster c = { 0 };
+
+                start(&c);
+                for (node_id i = 0; i < 4; i++) {
+                        c.closed[ANYBODY][1] = i == 3 ? door : 0;
+                        give(&c, (struct node_order){ .type = NODE_ORDER_SWITCHOVER });
+                        pass(&c, 3 * USEC_PER_SEC);
+                }
+                assert_non_null(strstr(result(&c), "as its test is still to come"));
+                pass(&c, ENDED);
+                assert_end(&c, 2, 5, "");
+        }
+}
+
+static void address_that_has_just_closed_on_both_nodes_does_not_undo_a_switchover(void **state)
+{
+        struct cluster c = { 0 };
+
+        (void)state;
+        start(&c);
+        c.closed[ANYBODY][1] = c.closed[ANYBODY][2] = FIRST_ADDRESS;
+        switch_over(&c);
+        assert_verdict(&c, REACH_UNKNOWN);
+        assert_end(&c, 2, 1, "ok done: but it is not known whether clients reach it");
+}
+
+static void new_master_that_a_client_reaches_stays_whatever_the_members_find(void **state)
+{
+        struct cluster c = { 0 };
+
+        (void)state;
+        start(&c);
+        c.closed[ANYBODY][2] = FIRST_ADDRESS | SECOND_ADDRESS;
+        give(&c, (struct node_order){ .type = NODE_ORDER_SWITCHOVER });
+        bench_master(&c.b, 2);
+        client_connects(&c, 2, 0);
+        pass(&c, NOTICED);
+        assert_verdict(&c, REACH_PASSED);
+        assert_end(&c, 2, 1, "ok done");
+}
+
+static void earlier_client_does_not_vouch_for_a_port_that_has_closed(void **state)
+{
+        struct cluster c = { 0 };
+
+        (void)state;
+        c.closed[ANYBODY][1] = FIRST_ADDRESS | SECOND_ADDRESS;
+        start(&c);
+        client_connects(&c, 1, 0);
+        c.closed[ANYBODY][1] = ALL;
+        pass(&c, NOTICED);
+        assert_verdict(&c, REACH_FAILED);
+        bench_done(&c.b);
+}
+
+static void old_master_judges_the_address_if_the_witness_is_kept_out(void **state)
+{
+        struct cluster c = { 0 };
+
+        (void)state;
+        c.closed[WITNESS][1] = c.closed[WITNESS][2] = ALL;
+        start(&c);
+        pass(&c, SETTLED);
+        c.closed[ANYBODY][2] = FIRST_ADDRESS;
+        switch_over(&c);
+        assert_end(&c, 1, 2, "failed undone: n1 cannot reach n2 at ");
+}
+
+static void failover_goes_on_to_a_master_that_is_reached_but_not_in_circles(void **state)
+{
+        (void)state;
+        for (unsigned is_any_open = 0; is_any_open <= 1; is_any_open++) {
+                struct cluster c = { 0 };
+
+                start_with(&c, 3);
+                c.closed[ANYBODY][2] = FIRST_ADDRESS;
+                c.closed[ANYBODY][3] = is_any_open ? 0 : FIRST_ADDRESS;
+                (void)fail_over_to(&c, 2);
+                pass(&c, 3 * ENDED);
+                assert_int_equal(bench_view(&c.b, 3).reach.master,
+                                 is_any_open ? REACH_PASSED : REACH_FAILED);
+                assert_end(&c, 3, 2, "");
+        }
 }
 
 int main(void)
@@ -416,6 +621,7 @@ int main(void)
                 cmocka_unit_test(target_is_tested_again_before_the_shutdown),
                 cmocka_unit_test(port_that_has_just_been_opened_is_accepted),
                 cmocka_unit_test(witness_behind_a_firewall_changes_nothing),
+                cmocka_unit_test(witness_that_was_just_locked_out_does_not_judge_alone),
                 cmocka_unit_test(failure_of_the_master_counts_only_if_nobody_else_gets_through),
                 cmocka_unit_test(address_that_nobody_has_ever_reached_is_not_judged),
                 cmocka_unit_test(service_goes_back_if_one_of_its_addresses_is_closed),
@@ -430,7 +636,20 @@ int main(void)
                 cmocka_unit_test(failover_prefers_a_reachable_standby_and_is_never_later),
                 cmocka_unit_test(unreachable_master_is_named_but_stays),
                 cmocka_unit_test(member_that_cannot_test_is_not_waited_for),
-                cmocka_unit_test(idle_member_knocks_every_five_seconds),
+                cmocka_unit_test(steady_member_tries_each_address_once_a_minute),
+                cmocka_unit_test(switchovers_in_a_row_stay_below_the_rate_of_ufw),
+                cmocka_unit_test(
+                        address_that_closes_to_the_members_is_not_known_until_a_client_connects),
+                cmocka_unit_test(
+                        address_that_has_just_closed_on_both_nodes_does_not_undo_a_switchover),
+                cmocka_unit_test(
+                        master_behind_a_firewall_for_clients_is_not_known_until_one_connects),
+                cmocka_unit_test(answer_waits_a_moment_for_the_first_client),
+                cmocka_unit_test(answer_admits_that_a_test_is_put_off_and_its_failure_still_counts),
+                cmocka_unit_test(new_master_that_a_client_reaches_stays_whatever_the_members_find),
+                cmocka_unit_test(earlier_client_does_not_vouch_for_a_port_that_has_closed),
+                cmocka_unit_test(old_master_judges_the_address_if_the_witness_is_kept_out),
+                cmocka_unit_test(failover_goes_on_to_a_master_that_is_reached_but_not_in_circles),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

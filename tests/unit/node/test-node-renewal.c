@@ -122,7 +122,7 @@ static bool hides_extensions_of_2(struct bench *b, node_id from, node_id to, con
         return (from == 2 || to == 2) && is_extension(bytes, n);
 }
 
-static void renewals_are_logged_while_a_member_has_an_earlier_version(void **state)
+static void renewals_are_logged_while_a_member_has_not_announced_itself(void **state)
 {
         struct bench *b = *state;
 
@@ -140,7 +140,7 @@ static void renewals_are_logged_while_a_member_has_an_earlier_version(void **sta
         stays_master_for(b, 2 * BENCH_TTL);
 }
 
-static void master_is_not_kept_while_a_member_has_an_earlier_version(void **state)
+static void master_is_not_kept_while_a_member_has_not_announced_itself(void **state)
 {
         struct bench *b = *state;
         const struct bench_seen *answer;
@@ -151,7 +151,7 @@ static void master_is_not_kept_while_a_member_has_an_earlier_version(void **stat
                            .type = NODE_GREETED, .from = 2, .milestone = { .number = 9 } });
         answer = bench_answer(b, bench_order(b, 3, NODE_ORDER_KEEP_MASTER, NODE_NOBODY));
         assert_int_equal(answer->effect.outcome, NODE_REFUSED);
-        assert_non_null(strstr(answer->text, "earlier version"));
+        assert_non_null(strstr(answer->text, "never been heard"));
         assert_false(bench_view(b, 1).paused);
         b->catches = NULL;
         bench_wait(b, USEC_PER_SEC);
@@ -418,8 +418,8 @@ int main(void)
                 TEST(hung_disk_is_known_everywhere_and_its_member_stops_leading),
                 TEST(faults_of_a_witness_are_known_everywhere_until_they_end),
                 TEST(new_position_is_known_without_the_log_and_logged_once),
-                TEST(renewals_are_logged_while_a_member_has_an_earlier_version),
-                TEST(master_is_not_kept_while_a_member_has_an_earlier_version),
+                TEST(renewals_are_logged_while_a_member_has_not_announced_itself),
+                TEST(master_is_not_kept_while_a_member_has_not_announced_itself),
                 TEST(leader_that_cannot_reach_the_master_hands_over),
                 TEST(renewal_that_ends_a_silence_is_passed_on_at_once),
                 TEST(member_that_hears_only_the_leader_learns_of_renewals),

@@ -196,8 +196,8 @@ static void request_of_an_earlier_boot_does_not_come_due(void **state)
         bench_done(&b);
 }
 
-/* Restarts the master with the memo that it has asked to write, while member 3 is down. */
-static void restart_without_a_member(struct bench *b, bool keeps_memo)
+/* Restarts the master with the local state that it has asked to write, while member 3 is down. */
+static void restart_without_a_member(struct bench *b, bool keeps_local_state)
 {
         char memo[BENCH_TEXT_SIZE];
 
@@ -208,7 +208,7 @@ static void restart_without_a_member(struct bench *b, bool keeps_memo)
                     (const char *)b->machines[1].node->memo.written.bytes);
         bench_stop(b, 3);
         bench_stop(b, 1);
-        b->config.memo = keeps_memo ? memo : NULL;
+        b->config.memo = keeps_local_state ? memo : NULL;
         bench_run(b, 1, true);
         b->config.memo = NULL;
         bench_wait(b, BENCH_TTL);

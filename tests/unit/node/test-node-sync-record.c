@@ -3,7 +3,7 @@
 
 #define TICK (100 * USEC_PER_MSEC)
 
-enum agent { OBEYS, SEES_A_STRANGER, IS_MUTE };
+enum agent { OBEYS, SEES_AN_UNKNOWN_CLIENT, IS_MUTE };
 
 static void run(struct bench *b, usec_t length, enum agent agent)
 {
@@ -15,7 +15,7 @@ static void run(struct bench *b, usec_t length, enum agent agent)
                         master->sync = (struct sync_answer){ told->effect.sync.id,
                                                              told->effect.sync.number,
                                                              master->position.lsn };
-                if (agent == SEES_A_STRANGER)
+                if (agent == SEES_AN_UNKNOWN_CLIENT)
                         master->sync.number = 0;
                 for (node_id id = 1; id <= 2; id++)
                         bench_feed(b, id, (struct node_event){ .type = NODE_HANDS_STATUS });
@@ -81,6 +81,7 @@ static void the_history_has_each_time_without_a_standby_once_and_with_its_length
                 run(&b, BENCH_TTL, OBEYS);
                 assert_int_equal(told_of(&b, "protected").took,
                                  stored(&b)->since - told_of(&b, "unprotected").wall);
+                run(&b, 3 * BENCH_TTL, OBEYS); /* or the standby would flap */
         }
         assert_string_equal(told_of(&b, "unprotected").details, "");
         bench_done(&b);
@@ -105,13 +106,13 @@ static void a_new_order_or_a_new_process_is_no_new_promise(void **state)
         bench_done(&b);
 }
 
-static void a_stranger_that_can_acknowledge_ends_the_protection(void **state)
+static void an_unknown_client_that_can_acknowledge_ends_the_protection(void **state)
 {
         struct bench b;
 
         (void)state;
         start(&b);
-        run(&b, BENCH_TTL, SEES_A_STRANGER);
+        run(&b, BENCH_TTL, SEES_AN_UNKNOWN_CLIENT);
         assert_spans(&b, 2, 1);
         assert_string_equal(told_of(&b, "unprotected").details, "{\"foreign_acks\":true}");
         bench_done(&b);
@@ -240,7 +241,7 @@ int main(void)
                 cmocka_unit_test(
                         the_history_has_each_time_without_a_standby_once_and_with_its_length),
                 cmocka_unit_test(a_new_order_or_a_new_process_is_no_new_promise),
-                cmocka_unit_test(a_stranger_that_can_acknowledge_ends_the_protection),
+                cmocka_unit_test(an_unknown_client_that_can_acknowledge_ends_the_protection),
                 cmocka_unit_test(the_database_is_told_at_once_and_then_until_it_answers),
                 cmocka_unit_test(a_write_that_comes_late_changes_nothing),
                 cmocka_unit_test(a_master_that_commits_alone_on_a_pledge_can_store_nothing_else),

@@ -50,17 +50,6 @@ static void order_upgrade(struct bench *b)
         assert_int_equal(bench_view(b, 3).upgrade.stage, UPGRADE_ORDERED);
 }
 
-static bool keeps_out(struct bench *b, bool upgrades)
-{
-        struct service_node *n = b->machines[1].node->services;
-
-        service_reported(n, 2, 0,
-                         &(struct failover_report){ .known = true,
-                                                    .database = FAILOVER_DATABASE_RUNNING,
-                                                    .facts.upgrades = upgrades });
-        return service_keeps_out(n, 2);
-}
-
 static void record_reads_as_it_was_written(void **state)
 {
         char value[SERVICE_KEY_VALUE_SIZE];
@@ -114,22 +103,7 @@ static void other_orders_are_refused_until_a_witness_cancels_it(void **state)
         bench_done(&b);
 }
 
-static void earlier_version_that_returns_gets_no_quorum_while_it_is_open(void **state)
-{
-        struct bench b;
-
-        (void)state;
-        start(&b);
-        order_upgrade(&b);
-        assert_false(keeps_out(&b, true));
-        assert_true(keeps_out(&b, false));
-        bench_wait(&b, BENCH_RENEW);
-        assert_int_equal(bench_view(&b, 1).upgrade.stage, UPGRADE_UNDONE);
-        assert_false(keeps_out(&b, false));
-        bench_done(&b);
-}
-
-static void earlier_version_gets_no_quorum_until_the_lease_has_the_new_position(void **state)
+static void lease_gets_the_new_position_at_once(void **state)
 {
         struct failover_position logged;
         struct bench b;
@@ -139,7 +113,6 @@ static void earlier_version_gets_no_quorum_until_the_lease_has_the_new_position(
         set_status(&b, 1, (struct node_database_status){ .facts.upgrades = true });
         assert_true(service_upgrade_parse(COMMITTED,
                                           &b.machines[1].node->services->services[0].view.upgrade));
-        assert_true(keeps_out(&b, false));
         (void)bench_write(
                 &b, 1,
                 &(struct store_key_command){ .path = KEY, .value = COMMITTED, .system = true });
@@ -147,7 +120,44 @@ static void earlier_version_gets_no_quorum_until_the_lease_has_the_new_position(
         assert_true(position_recall(bench_lease(&b, 3)->position, bench_lease(&b, 3)->n_position,
                                     &logged));
         assert_int_equal(logged.system_id, 8);
-        assert_false(keeps_out(&b, false));
+        bench_done(&b);
+}
+
+static const struct failover_report of_1_1 = {
+        .known = true,
+        .healthy = true,
+        .database = FAILOVER_DATABASE_RUNNING,
+        .position = { .system_id = 7, .timeline = 3, .lsn = 5000 },
+};
+
+static bool is_heard_after(struct bench *b, struct failover_report report)
+{
+        const uint8_t nonsense[] = { NODE_MESSAGE_RAFT };
+        size_t before = bench_count_notes(b, 1, NODE_NOTE_BAD_MESSAGE);
+
+        service_reported(b->machines[1].node->services, 2, 0, &report);
+        bench_message(b, 2, 1, nonsense, sizeof(nonsense));
+        return bench_count_notes(b, 1, NODE_NOTE_BAD_MESSAGE) > before;
+}
+
+static void version_1_1_is_refused_but_no_member_that_may_run_1_2(void **state)
+{
+        struct failover_report of_1_2 = of_1_1, without_database = { .known = true };
+        struct failover_config *c;
+        struct bench b;
+
+        (void)state;
+        start(&b);
+        c = &b.machines[1].node->services->services[0].config.failover;
+        c->options.tests_reach = of_1_2.reach.is_tested = true;
+        assert_true(is_heard_after(&b, of_1_2));
+        assert_true(is_heard_after(&b, without_database));
+        assert_false(is_heard_after(&b, of_1_1));
+        assert_false(bench_view(&b, 1).reports[2].healthy);
+        assert_non_null(strstr(bench_view(&b, 1).reports[2].reason, "to 1.2 first"));
+        assert_true(is_heard_after(&b, of_1_2));
+        c->is_replaceable = c->watches_progress = false; /* a custom agent */
+        assert_true(is_heard_after(&b, of_1_1));
         bench_done(&b);
 }
 
@@ -155,10 +165,9 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(record_reads_as_it_was_written),
+                cmocka_unit_test(version_1_1_is_refused_but_no_member_that_may_run_1_2),
                 cmocka_unit_test(other_orders_are_refused_until_a_witness_cancels_it),
-                cmocka_unit_test(earlier_version_that_returns_gets_no_quorum_while_it_is_open),
-                cmocka_unit_test(
-                        earlier_version_gets_no_quorum_until_the_lease_has_the_new_position),
+                cmocka_unit_test(lease_gets_the_new_position_at_once),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -56,6 +56,34 @@ static void member_with_the_store_needs_no_informant(void **state)
         ASSERT_IF(hear(&x, STANDBY, FAILOVER_MASTER, 1), names(&x, NODE_NOBODY, NODE_NOBODY));
 }
 
+static void position_is_stale_for_a_member_that_is_cut_off(void **state)
+{
+        struct bench *b = start_cluster(state, (struct bench_setup){ 0 });
+
+        assert_false(bench_view(b, STANDBY).is_position_stale);
+        bench_isolate(b, STANDBY, true);
+        bench_wait(b, 2 * BENCH_TTL);
+        assert_true(bench_view(b, STANDBY).is_position_stale);
+        assert_false(bench_view(b, MASTER).is_position_stale);
+        assert_false(bench_view(b, LEADER).is_position_stale);
+        bench_isolate(b, STANDBY, false);
+        bench_wait(b, BENCH_TTL);
+        assert_false(bench_view(b, STANDBY).is_position_stale);
+}
+
+/* Its database may be back as a standby, which would compare its position with itself. */
+static void only_the_old_master_loses_track_when_it_is_cut_off(void **state)
+{
+        struct bench *b = start_cluster(state, (struct bench_setup){ 0 });
+
+        bench_isolate(b, MASTER, true);
+        for (usec_t t = 0; t < 3 * BENCH_TTL; t += BENCH_HEARTBEAT) {
+                bench_wait(b, BENCH_HEARTBEAT);
+                assert_false(bench_view(b, LEADER).is_position_stale);
+        }
+        assert_true(bench_view(b, MASTER).is_position_stale);
+}
+
 /* The engine may have stood still since its last step. */
 static void node_is_called_master_only_by_the_clock_of_the_question(void **state)
 {
@@ -155,6 +183,8 @@ int main(void)
         const struct CMUnitTest tests[] = {
                 BENCH_TEST(member_without_the_store_believes_the_report_with_the_latest_epoch),
                 BENCH_TEST(member_with_the_store_needs_no_informant),
+                BENCH_TEST(position_is_stale_for_a_member_that_is_cut_off),
+                BENCH_TEST(only_the_old_master_loses_track_when_it_is_cut_off),
                 BENCH_TEST(node_is_called_master_only_by_the_clock_of_the_question),
                 BENCH_TEST(free_lease_is_neither_kept_nor_in_a_respite),
                 BENCH_TEST(status_tells_what_is_unusual_about_the_databases),

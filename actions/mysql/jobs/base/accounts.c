@@ -123,6 +123,24 @@ static bool rejects_password(struct work *w, const struct member *self)
         return rejects;
 }
 
+int accounts_have_password(struct work *w, bool *ret)
+{
+        const struct member *self = settings_self(w->settings);
+        _cleanup_(sql_closep) MYSQL *login = NULL;
+        struct work trial = *w;
+        int r;
+
+        if (!self)
+                return work_fail(w, "this node is not among the members");
+        trial.passfile = w->settings->passfile;
+        r = sql_connect_member(&trial, self, &login);
+        *ret = r == 0;
+        /* A server that is full, or hidden behind NAT, does not say. */
+        if (r < 0 && r != -EKEYREJECTED)
+                *ret = w->protection.terms.demands_password;
+        return 0;
+}
+
 /* Returns 1 if a commit would now wait for a standby, 0 if not, or fails the job. */
 static int would_wait(struct work *w, MYSQL *m)
 {

@@ -8,6 +8,7 @@
 
 #include "actions/agent/settings.h"
 #include "actions/agent/work.h"
+#include "actions/mysql/base/base.h"
 #include "actions/mysql/base/dialect.h"
 #include "actions/mysql/formats/formats.h"
 #include "actions/mysql/jobs/base/sql.h"
@@ -17,6 +18,9 @@
 
 /* Makes those that are missing, or have another password. Returns 0, or fails the job. */
 int accounts_make(struct work *w, MYSQL *m);
+
+/* Whether this member's account, which is changed last, has the password of the configured file. */
+int accounts_have_password(struct work *w, bool *ret);
 /*
  * Fails the job if a commit would now wait for a standby. On MySQL, a change of an account that waits
  * blocks all logins, including that standby's.
@@ -114,6 +118,19 @@ int identity_note(struct work *w, MYSQL *m, const char *dir);
 
 /* Whether the entry @name of a data directory is certainly no database of a user. */
 bool identity_is_system(const char *name);
+
+/* --- group-commit.c: The library that makes one sync of the relay log serve many commits. */
+
+/* Its path, or NULL. The server is durable without it, too. */
+const char *group_commit_find_library(void);
+
+void group_commit_preflight(const struct work *w, pid_t server);
+
+/*
+ * The server reports events as received before their sync. This syncs the relay log from @applier_file on.
+ * Returns 0, or fails the job.
+ */
+int group_commit_sync(struct work *w, MYSQL *m, const char *applier_file);
 
 /* --- log-files.c: Reading the files of a log. All return 0 or a negative errno. */
 
@@ -233,6 +250,7 @@ struct options {
         bool has_server_id; /* one of its own */
         bool runs_events;
         bool has_general_log;
+        bool has_tls_options; /* the administrator has decided about TLS */
         bool resolves_names; /* of clients, before it greets them */
         bool waits_for_standbys; /* with each commit */
         const char *missing; /* a line that the option files need; or NULL */
@@ -253,6 +271,9 @@ struct options {
 
 /* Returns 0, or fails the job with what the program complained about. */
 int options_read(struct work *w, struct options *ret);
+
+/* Whether bind_address has a list of addresses, to which our start of the server can add. */
+bool options_may_extend_listen(const struct work *w, const struct options *o);
 
 /*
  * Fails the job if the option files lack a required option. They must give a read-only server that can be
@@ -459,6 +480,8 @@ int replica_get_system_id(struct work *w, MYSQL *m, char ret[static NAME_SIZE]);
  */
 
 #define SEMI_SYNC_FOR_EVER "4294967295" /* milliseconds, 49 days: the most that MySQL takes */
+/* In the process list: a dump thread that will send nothing more. MariaDB's can stay so; see free_dump_thread(). */
+#define ENDS_DUMP "state <=> 'Waiting to finalize termination'"
 
 enum semi_sync_side { SEMI_SYNC_SOURCE, SEMI_SYNC_REPLICA };
 
@@ -484,7 +507,9 @@ int semi_sync_acknowledge(struct work *w, MYSQL *m, bool is_wanted);
 int semi_sync_get_status(struct work *w, MYSQL *m, enum semi_sync_side side, const char *name,
                          unsigned long *ret);
 
-/* Lets the commits through that wait now; later ones wait again. Only for MySQL's plugins. */
+#define SEMI_SYNC_KILLED "a commit was killed while it waited for a standby"
+
+/* Lets the commits through that wait now; later ones wait again. */
 int semi_sync_release(struct work *w, MYSQL *m);
 
 /*
@@ -512,15 +537,15 @@ unsigned server_id_make(const struct settings *s);
 int server_id_settle(struct work *w, MYSQL *m, bool *ret_changed);
 
 /*
- * --- strangers.c: Replicas that are no members, and whose acknowledgements the master takes like
+ * --- unknown-clients.c: Replicas that are no members, and whose acknowledgements the master takes like
  * any others.
  */
 
 /*
- * On a master whose commits wait: names such a replica in w->sync_found.stranger, or leaves that as
+ * On a master whose commits wait: names such a replica in w->sync_found.unknown_client, or leaves that as
  * it is. Returns 0, or fails the job.
  */
-int strangers_find(struct work *w, MYSQL *m);
+int unknown_clients_find(struct work *w, MYSQL *m);
 
 /* --- survey.c: What the servers of other members have, by their own word. */
 
@@ -593,3 +618,23 @@ int under_way_await(struct work *w, MYSQL *m, struct under_way *u);
 
 /* For a change that cannot wait: ends the work whose rollback would keep clients out, and waits for that. */
 int under_way_roll_back(struct work *w, MYSQL *m, bool needs_shutdown);
+
+/* --- member-login.c. Those that return an int return 0, or fail the job. */
+
+#define SERVER_CERTIFICATE "failoverd.pem" /* in MariaDB's data directory, with its key */
+
+/* For our connections to @m. */
+struct tls_files member_login_tls(const struct work *w, const struct member *m);
+/* The same for a server here, which gets a copy of an automatic authority at @path. */
+int member_login_tls_for_server(struct work *w, const struct member *m, const char *path,
+                                struct tls_files *ret);
+
+/* Whether the next server gets SERVER_CERTIFICATE from us. */
+bool member_login_gets_certificate(const struct work *w, const struct options *o);
+int member_login_provide_certificate(struct work *w);
+
+/* Whether the password or TLS come from the members' terms. Otherwise the next two do nothing. */
+bool member_login_is_automatic(const struct work *w);
+/* Notes that the receiver logs in to order.primary as @source has. */
+int member_login_note(struct work *w, MYSQL *source);
+bool member_login_is_as_noted(const struct work *w, MYSQL *source);

@@ -19,7 +19,7 @@
 #define SLOW_DISK (UINT64_C(64) << 20) /* bytes a second */
 #define BATCH_MAX (10 * USEC_PER_SEC) /* CAPACITY pages, on such a disk */
 #define LOOK_INTERVAL (100 * USEC_PER_MSEC)
-#define PATIENCE                                                                                   \
+#define TIMEOUT                                                                                    \
         (3 * USEC_PER_SEC) /* with clients that dirty pages as fast; InnoDB acts each second */
 
 static int count_dirty(struct work *w, MYSQL *m, uint64_t *ret)
@@ -34,9 +34,9 @@ static int count_dirty(struct work *w, MYSQL *m, uint64_t *ret)
 }
 
 /* The count can stand still for a whole batch of writes, and a shutdown would wait for that batch. */
-static usec_t patience_with(uint64_t dirty)
+static usec_t timeout_for(uint64_t dirty)
 {
-        return PATIENCE + usec_shorter(dirty / SLOW_DISK * USEC_PER_SEC, BATCH_MAX);
+        return TIMEOUT + usec_shorter(dirty / SLOW_DISK * USEC_PER_SEC, BATCH_MAX);
 }
 
 static int await_clean(struct work *w, MYSQL *m, uint64_t dirty)
@@ -44,7 +44,7 @@ static int await_clean(struct work *w, MYSQL *m, uint64_t dirty)
         struct instant gained = clock_now();
         uint64_t least = dirty;
 
-        while (dirty > LITTLE && instant_until(clock_now(), gained) < patience_with(dirty)) {
+        while (dirty > LITTLE && instant_until(clock_now(), gained) < timeout_for(dirty)) {
                 struct instant again = instant_after(clock_now(), LOOK_INTERVAL);
                 char amount[32];
 

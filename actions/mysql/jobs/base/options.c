@@ -17,6 +17,8 @@
 
 enum {
         VALUE_SIZE = PATH_SIZE / 2,
+        ADDRESS_LISTS_VERSION = 101100, /* of MariaDB: bind_address can be a list */
+        DEFAULT_TLS_VERSION = 110400, /* of MariaDB: it has TLS unless that is turned off */
         TAGS_VERSION = 80300, /* of MySQL: its GTIDs can have tags */
 };
 
@@ -90,8 +92,29 @@ static void take_listen(const char *output, struct options *o)
         char value[VALUE_SIZE];
 
         find_value(output, "bind-address", value);
-        if (strcmp(value, "*") != 0)
+        if (strcmp(value, "*") != 0 && strcmp(value, "::") != 0)
                 snprintf(o->listen, sizeof(o->listen), "%.*s", TEXT_SIZE - 1, value);
+}
+
+static bool has_tls_options(const char *output, unsigned version)
+{
+        static const char *const names[] = { "ssl-cert", "ssl-key", "ssl-ca", "ssl-capath",
+                                             "ssl-crl" };
+        char value[VALUE_SIZE];
+
+        for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+                find_value(output, names[i], value);
+                if (value[0] != '\0')
+                        return true;
+        }
+        return version >= DEFAULT_TLS_VERSION && !is_on(output, "ssl");
+}
+
+bool options_may_extend_listen(const struct work *w, const struct options *o)
+{
+        return o->listen[0] != '\0' && !strstr(o->listen, "0.0.0.0") &&
+               w->settings->start_command.n == 0 &&
+               (o->dialect->family == FAMILY_MYSQL || o->version >= ADDRESS_LISTS_VERSION);
 }
 
 static void take_admin(const struct work *w, const char *output, struct options *o)
@@ -355,6 +378,7 @@ int options_read(struct work *w, struct options *ret)
         take_flaw(output, ret);
         take_layout(output, ret);
         take_listen(output, ret);
+        ret->has_tls_options = has_tls_options(output, find_version(output));
         take_admin(w, output, ret);
         ret->missing = find_missing(ret->dialect, output);
         ret->version = find_version(output);

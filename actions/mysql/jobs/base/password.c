@@ -3,7 +3,6 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <sys/random.h>
 #include <sys/stat.h>
 
 #include "actions/agent/passwords.h"
@@ -77,7 +76,7 @@ int password_read(struct work *w, char ret[static PASSWORD_SIZE])
                 return 0;
         r = file_read_plain(path, &text);
         if (r < 0)
-                return work_fail_errno(w, r, "cannot read the password in %s", path);
+                return work_fail(w, "cannot read the password in %s: %s", path, file_strerror(r));
         if (stat(path, &st) == 0 && (st.st_mode & S_IRWXO) != 0)
                 return work_fail(w, "other users can read the password; run: chmod o= %s", path);
         password = find(text);
@@ -118,17 +117,11 @@ int password_read_at(const struct work *w, const struct member *m,
         return r;
 }
 
-/* cracklib calls a password systematic if it has a few pairs like "ab" or "43". These characters form none. */
 int password_invent(struct work *w, char ret[static PASSWORD_SIZE])
 {
-        static const char alphabet[] = "bdfhjlnprtvxzBDFHJLNPRTVXZ02468";
-        uint8_t random[32];
-        char *end = stpcpy(ret, "AMZamz059+-.");
+        enum { INVENTED_SIZE = 45 };
 
-        if (getrandom(random, sizeof(random), 0) != sizeof(random))
-                return work_fail(w, "cannot generate random numbers");
-        for (size_t i = 0; i < sizeof(random); i++)
-                *end++ = alphabet[random[i] % strlen(alphabet)];
-        *end = '\0';
-        return 0;
+        return passwords_invent(ret, INVENTED_SIZE) < 0
+                       ? work_fail(w, "cannot generate random numbers")
+                       : 0;
 }

@@ -171,15 +171,19 @@ static const char *tls_options(const struct tls_files *tls, MYSQL *m, MYSQL *log
 static int change_source(struct work *w, MYSQL *m, MYSQL *source, const char *options)
 {
         const struct dialect *d = sql_dialect(m);
+        struct tls_files tls;
 
+        TRY(member_login_tls_for_server(w, &w->order.primary, work_file(w, "failoverd-source.crt"),
+                                        &tls));
         TRY(sql_run_secretly(
                 w, m,
                 "%s TO %s, %s_port = %u, %s, %s, %s_connect_retry = 1, %s_heartbeat_period = %d, %s, %s%s",
                 d->change_source, text_option(m, "host", source->host), d->source, source->port,
                 text_option(m, "user", source->user), text_option(m, "password", source->passwd),
-                d->source, d->source, HEARTBEAT_PERIOD_SECONDS,
-                tls_options(&w->settings->own->tls, m, source), options, d->our_channel));
-        return sync_source_file(w);
+                d->source, d->source, HEARTBEAT_PERIOD_SECONDS, tls_options(&tls, m, source),
+                options, d->our_channel));
+        TRY(sync_source_file(w));
+        return member_login_note(w, source);
 }
 
 /*

@@ -88,7 +88,8 @@ struct target {
         struct timeouts timeouts;
 };
 
-static int connect_with(struct work *w, const struct target *t, enum tls_mode tls, MYSQL **ret)
+static int connect_with(struct work *w, const struct target *t, const struct tls_files *tls,
+                        MYSQL **ret)
 {
         const char *whom = t->member ? t->member->name : "the local server";
         _cleanup_(sql_closep) MYSQL *m = client_new();
@@ -98,9 +99,9 @@ static int connect_with(struct work *w, const struct target *t, enum tls_mode tl
             mysql_optionsv(m, MYSQL_OPT_CONNECT_ATTR_ADD, "program_name", "failoverd") != 0 ||
             mysql_options(m, MYSQL_OPT_READ_TIMEOUT, &t->timeouts.answer) != 0 ||
             mysql_optionsv(m, MARIADB_OPT_IO_WAIT, t->timeouts.wait) != 0 ||
-            !tls_apply(m, &w->settings->own->tls, tls))
+            !tls_apply(m, tls, tls->mode))
                 return work_fail(w, "out of memory for a connection");
-        w->is_server_full = false;
+        w->is_server_full = w->is_unanswered = false;
         if (!mysql_real_connect(m, t->member ? t->member->address : NULL, t->user, t->password,
                                 NULL, t->member ? t->member->port : 0, t->socket, 0)) {
                 int r = work_fail(w, "cannot connect to %s: %s%s", whom, client_error(m),
@@ -109,12 +110,13 @@ static int connect_with(struct work *w, const struct target *t, enum tls_mode tl
                 w->is_server_full = is_connection_limit(m);
                 if (tls_is_error(mysql_errno(m)))
                         return -EPROTO;
-                if (is_out_of_reach(mysql_error(m)))
+                w->is_unanswered = is_out_of_reach(mysql_error(m));
+                if (w->is_unanswered)
                         return -EHOSTUNREACH;
                 return is_denial(mysql_errno(m)) ? -EKEYREJECTED : r;
         }
         /* The library insists on TLS only if it is to verify. */
-        if (tls >= TLS_REQUIRE && !mysql_get_ssl_cipher(m)) {
+        if (tls->mode >= TLS_REQUIRE && !mysql_get_ssl_cipher(m)) {
                 (void)work_fail(w, "%s offers no TLS, which sslmode requires", whom);
                 return -EPROTO;
         }
@@ -126,10 +128,16 @@ static int connect_with(struct work *w, const struct target *t, enum tls_mode tl
 
 static int connect_to(struct work *w, const struct target *t, MYSQL **ret)
 {
-        enum tls_mode tls = t->member ? w->settings->own->tls.mode : TLS_DISABLE;
-        int r = connect_with(w, t, tls, ret);
+        struct tls_files tls = { .mode = TLS_DISABLE };
+        int r;
 
-        return r == -EPROTO && tls == TLS_PREFER ? connect_with(w, t, TLS_DISABLE, ret) : r;
+        if (t->member)
+                tls = member_login_tls(w, t->member);
+        r = connect_with(w, t, &tls, ret);
+        if (r != -EPROTO || tls.mode != TLS_PREFER)
+                return r;
+        tls.mode = TLS_DISABLE;
+        return connect_with(w, t, &tls, ret);
 }
 
 int sql_connect_socket(struct work *w, const char *socket, MYSQL **ret)

@@ -21,7 +21,7 @@
 #include "election/base/words.h"
 #include "system/clock.h"
 
-#define PATIENCE (60 * USEC_PER_SEC) /* with work that stands still */
+#define TIMEOUT (60 * USEC_PER_SEC) /* for work that stands still */
 /* Most statements end within the first looks. InnoDB refreshes its list only after 100 ms without a reader. */
 #define EAGER (100 * USEC_PER_MSEC)
 #define LOOK_INTERVAL (250 * USEC_PER_MSEC)
@@ -235,7 +235,7 @@ static bool rest(const struct work *w, usec_t waited)
 static int follow(struct work *w, MYSQL *m, struct follow *f, struct under_way *u)
 {
         /* Half, so that the reason is told before a deadline hides it. */
-        usec_t patience = usec_shorter(PATIENCE, instant_until(w->order.deadline, f->began) / 2);
+        usec_t timeout = usec_shorter(TIMEOUT, instant_until(w->order.deadline, f->began) / 2);
 
         for (u->took = 0;; u->took = instant_until(clock_now(), f->began)) {
                 TRY(look(w, m, f));
@@ -253,7 +253,7 @@ static int follow(struct work *w, MYSQL *m, struct follow *f, struct under_way *
                         }
                         tell(f, u->took);
                 }
-                if (instant_until(clock_now(), f->advanced) >= patience)
+                if (instant_until(clock_now(), f->advanced) >= timeout)
                         return refuse(w, f, "does not advance");
                 if (!rest(w, u->took))
                         return refuse(w, f, "has not ended in time");

@@ -93,7 +93,7 @@ static int find_reader(struct verify *v)
 
 /* --- A standby */
 
-struct tally {
+struct totals {
         const struct member *standby;
         unsigned n_tables, n_same, n_different;
 };
@@ -104,7 +104,7 @@ static bool is_lost(MYSQL *m)
 }
 
 /* If one table cannot be compared, the others still are, unless the standby itself has failed. */
-static int verify_table(const struct pair *p, MYSQL_ROW row, struct tally *t)
+static int verify_table(const struct pair *p, MYSQL_ROW row, struct totals *t)
 {
         static const char *const words[][2] = {
                 [DIFFERENCE_ROWS] = { "has different rows", "than" },
@@ -136,7 +136,7 @@ static int verify_table(const struct pair *p, MYSQL_ROW row, struct tally *t)
 }
 
 /* The master's tables, and then those that only the standby has. */
-static int verify_tables(const struct pair *p, struct tally *t)
+static int verify_tables(const struct pair *p, struct totals *t)
 {
         _cleanup_(sql_freep) MYSQL_RES *ours = NULL;
         _cleanup_(sql_freep) MYSQL_RES *theirs = NULL;
@@ -155,7 +155,7 @@ static int verify_tables(const struct pair *p, struct tally *t)
         return 0;
 }
 
-static void note_result(struct work *w, const struct tally *t)
+static void note_result(struct work *w, const struct totals *t)
 {
         struct work own = *w; /* keeps the error of the comparison */
 
@@ -169,7 +169,7 @@ static int verify_standby(const struct verify *v, const struct member *standby, 
         _cleanup_(sql_closep) MYSQL *on_master = NULL;
         _cleanup_(sql_closep) MYSQL *on_standby = NULL;
         struct work *w = v->work;
-        struct tally t = { .standby = standby };
+        struct totals t = { .standby = standby };
         int r = compare_await(&(struct pair){ w, v->master, there },
                               LAG_SECONDS); /* for the account */
 

@@ -28,7 +28,7 @@ enum {
         ASK_MSEC = 1000, /* how often the operator hears of the progress */
 };
 
-#define DONOR_PATIENCE (30 * USEC_PER_SEC)
+#define DONOR_TIMEOUT (30 * USEC_PER_SEC)
 #define HELPER "copying" /* the folder of its files */
 #define INSTALL "INSTALL PLUGIN clone SONAME 'mysql_clone.so'"
 
@@ -143,7 +143,7 @@ static int set_path(struct work *w, MYSQL *m, const char *name, const char *path
 
 static int copy(struct work *w, const struct helper *h, MYSQL *m, const char *dir, MYSQL *there)
 {
-        const struct tls_files *tls = &w->settings->own->tls;
+        struct tls_files tls;
         const struct member *p = &w->order.primary;
         char quoted[2 * TEXT_SIZE + 3], quoted_dir[2 * TEXT_SIZE + 3], sql[4 * TEXT_SIZE + 512];
         struct pollfd wait = { .fd = mysql_get_socket(m), .events = POLLIN };
@@ -152,9 +152,10 @@ static int copy(struct work *w, const struct helper *h, MYSQL *m, const char *di
         if (w->settings->clone_max_rate > 0) /* whole MiB a second */
                 TRY(sql_run(w, m, "SET GLOBAL clone_max_data_bandwidth = greatest(1, %" PRIu64 ")",
                             w->settings->clone_max_rate >> 20));
-        TRY(set_path(w, m, "ca", tls->mode == TLS_VERIFY ? tls->rootcert : ""));
-        TRY(set_path(w, m, "cert", tls->cert));
-        TRY(set_path(w, m, "key", tls->key));
+        TRY(member_login_tls_for_server(w, p, work_text("%s/source.crt", h->dir), &tls));
+        TRY(set_path(w, m, "ca", tls.mode == TLS_VERIFY ? tls.rootcert : ""));
+        TRY(set_path(w, m, "cert", tls.cert));
+        TRY(set_path(w, m, "key", tls.key));
         TRY(sql_run(w, m, GENERAL_LOG_OFF));
         sql_quote(m, there->passwd, quoted, sizeof(quoted));
         sql_quote(m, dir, quoted_dir, sizeof(quoted_dir));
@@ -197,7 +198,7 @@ int clone_mysql_abandon(struct work *w, MYSQL *there)
         static const char sql[] =
                 "SELECT coalesce(min(id), 0) FROM information_schema.processlist WHERE command = 'clone'"
                 " AND locate(concat(user(), ':'), concat(user, '@', host, ':')) = 1";
-        struct instant end = instant_after(clock_now(), DONOR_PATIENCE);
+        struct instant end = instant_after(clock_now(), DONOR_TIMEOUT);
         char scratch[PATH_SIZE], id[24];
 
         TRY(apparmor_find_scratch(w, scratch));

@@ -199,7 +199,7 @@ static bool is_readable(const struct buffer *bytes, const char *charset)
         for (size_t i = 0; i < bytes->n;) {
                 struct character c = character_read(bytes->bytes + i, bytes->n - i);
 
-                if (c.is_guess || (c.n > 1 && !is_utf8) ||
+                if (c.is_invalid || (c.n > 1 && !is_utf8) ||
                     (character_is_control(c.code) && c.code != '\n' && c.code != '\t' &&
                      c.code != '\r'))
                         return false;

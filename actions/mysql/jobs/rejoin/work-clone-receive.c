@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "actions/mysql/base/base.h"
+#include "actions/mysql/jobs/base/base.h"
 #include "actions/mysql/jobs/jobs.h"
 #include "election/base/cleanup.h"
 #include "election/base/memory.h"
@@ -22,7 +23,7 @@
 #include "system/clock.h"
 #include "system/io.h"
 
-#define PATIENCE (30 * USEC_PER_SEC) /* with a primary whose agent does not take the next request */
+#define TIMEOUT (30 * USEC_PER_SEC) /* for a primary whose agent does not take the next request */
 #define PROGRESS_INTERVAL USEC_PER_SEC
 #define ROOM_SPARE (UINT64_C(64) << 20) /* beside the database: its log while it is copied */
 
@@ -63,7 +64,9 @@ static int look(struct work *w, MYSQL *there, const char *secret, bool *ret_firs
 
 static int await(struct work *w, MYSQL *there, int fd_door, char *secret, struct transfer *ret)
 {
-        struct transfer_terms terms = { .requires_tls = w->settings->own->tls.mode >= TLS_REQUIRE };
+        struct transfer_terms terms = {
+                .requires_tls = member_login_tls(w, &w->order.primary).mode >= TLS_REQUIRE
+        };
         struct instant since = clock_now();
         bool is_first = false;
 
@@ -72,7 +75,7 @@ static int await(struct work *w, MYSQL *there, int fd_door, char *secret, struct
                 TRY(look(w, there, secret, &is_first));
                 if (!is_first)
                         since = clock_now(); /* the timeout does not run while other members are served */
-                if (instant_reached(instant_after(since, PATIENCE), clock_now()) || !work_wait(w))
+                if (instant_reached(instant_after(since, TIMEOUT), clock_now()) || !work_wait(w))
                         return work_fail(
                                 w,
                                 "%s is not sending a base backup; check that failoverd is running there",

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <sys/random.h>
 
+#include "actions/agent/jobs/listen.h"
 #include "actions/mysql/base/base.h"
 #include "actions/mysql/jobs/base/base.h"
 #include "actions/mysql/jobs/data/data.h"
@@ -155,12 +156,23 @@ static int make_tables(struct work *w, MYSQL *m)
                                (unsigned long long)id);
 }
 
+/* Whether a restart would add an address that the members or the clients need. */
+static bool listens_too_little(struct work *w, MYSQL *m)
+{
+        char list[TEXT_SIZE];
+        struct options o;
+
+        return sql_get(w, m, "SELECT @@global.bind_address", list, sizeof(list)) == 0 &&
+               list[0] != '\0' && listen_find_lacking(w, list, true)[0] != '\0' &&
+               options_read(w, &o) == 0 && options_may_extend_listen(w, &o);
+}
+
 int bootstrap_check_running(struct work *w, MYSQL *m)
 {
         char is_good[8];
 
         TRY(sql_get(w, m, sql_dialect(m)->is_fit_sql, is_good, sizeof(is_good)));
-        if (strcmp(is_good, "1") == 0)
+        if (strcmp(is_good, "1") == 0 && !listens_too_little(w, m))
                 return 0;
         w->found->needs_restart = true;
         if (w->order.details && w->order.details->may_restart)
@@ -179,6 +191,8 @@ int work_bootstrap(struct work *w)
         TRY(options_check(w));
         TRY(options_read(w, &o));
         TRY(log_name_check(w, &o));
+        if (options_may_extend_listen(w, &o))
+                TRY(listen_allow(w, listen_complete(w, o.listen, true)));
         TRY(sql_connect_here(w, &m));
         TRY(bootstrap_check_running(w, m));
         if (w->found->needs_restart)

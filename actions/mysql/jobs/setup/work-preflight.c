@@ -10,6 +10,7 @@
 
 #include "actions/agent/cluster.h"
 #include "actions/agent/jobs/advice.h"
+#include "actions/agent/jobs/listen.h"
 #include "actions/agent/jobs/place.h"
 #include "actions/mysql/jobs/base/base.h"
 #include "actions/mysql/jobs/data/data.h"
@@ -117,15 +118,17 @@ static void look_at_password(struct work *w, const struct dialect *d)
 
 static void look_at_listen(const struct work *w, const struct options *o)
 {
+        const char *lacking = o->listen[0] != '\0' ? listen_find_lacking(w, o->listen, true) : "";
         const struct member *self = settings_self(w->settings);
 
-        if (o->listen[0] == '\0' || strstr(o->listen, "0.0.0.0") || strcmp(o->listen, "::") == 0 ||
-            !self || strstr(o->listen, self->address))
+        if (lacking[0] == '\0' || options_may_extend_listen(w, o))
                 return;
-        advice_find(VERDICT_MISSING, NULL,
-                    "bind_address is %s, so the other members cannot reach the server: "
-                    "set bind_address = * in %s",
-                    o->listen, option_files_find(w->settings, "bind[-_]address"));
+        advice_find(self && strstr(work_text(",%s,", lacking), work_text(",%s,", self->address))
+                            ? VERDICT_MISSING
+                            : VERDICT_WARNING,
+                    NULL,
+                    "bind_address is %s, so nobody can reach the server at %s: change it in %s",
+                    o->listen, lacking, option_files_find(w->settings, "bind[-_]address"));
 }
 
 static void look_at_filters(struct work *w)
@@ -290,6 +293,7 @@ static bool look_at_server(struct work *w, const struct dialect *d, bool runs_ev
                                             : preflight_grants(w, d, command, sizeof(command)));
         else
                 look_at_running(w, m, runs_events);
+        group_commit_preflight(w, pids[0]);
         return true;
 }
 

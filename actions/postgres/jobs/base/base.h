@@ -150,6 +150,10 @@ char *work_plan_overrides(const struct work *w);
 /* Before a bootstrap adds lines with "trust" to pg_hba.conf: warns or fails, by trust_members. */
 int work_check_trust(struct work *w);
 
+#define WORK_TLS_CONF "tls.conf" /* in the state directory */
+/* Writes that file, and has the server's settings include it. */
+int work_write_tls_conf(struct work *w, const char *text);
+
 /* Whether sslmode forbids plain connections between the members. */
 bool work_needs_tls(const struct settings *s);
 /* @text, a pg_hba.conf, with the lines that let the members connect; free() it. */
@@ -317,6 +321,19 @@ enum ancestry source_compare(const struct source *s, const char *dir, uint32_t t
  * A file that cannot be read counts as empty. free() the result.
  */
 char *includes_read(const char *path);
+/* The same for pg_hba.conf and pg_ident.conf, with the files that "@" names. The lines that include stay. */
+char *includes_read_rules(const char *path);
+
+/* --- work-listen.c */
+
+/* The value of listen_addresses for the database in @dir, whose own files say @theirs; NULL if that is "*". */
+const char *work_listen_find(const struct work *w, const char *dir, const char *theirs);
+/* Makes @list count in place of the administrator's files. NULL takes that back. */
+int work_listen_note(struct work *w, const char *list);
+/* Notes a "*" in our file before that is lost, and completes a list from ALTER SYSTEM, which wins over ours. */
+int work_listen_keep(struct work *w, const char *dir);
+/* listen_allow() for the list that the next server gets. */
+int work_listen_allow(struct work *w);
 
 /* --- passfile.c */
 
@@ -380,6 +397,14 @@ int parts_settle(struct work *w, const struct place *p);
  * possible. WAL never is, because its disk needs the space.
  */
 void parts_put_away(struct work *w, const char *dir, const char *replaced, bool keep);
+
+/*
+ * pg_rewind works on all that is in a tablespace's directory, and the files that a major upgrade has left there are hard
+ * links to today's tables. This moves them into a directory whose name ends with PARTS_RETIRED and their version. It can
+ * be repeated after an interruption.
+ */
+#define PARTS_RETIRED ".failoverd-pg"
+int parts_retire(struct work *w);
 
 /* --- work-timeline.c */
 

@@ -56,6 +56,7 @@ void passfile_prepare(struct settings *s)
 
 void passfile_describe_flaw(const struct settings *s, char ret[static TEXT_SIZE])
 {
+        _cleanup_(freep) char *text = NULL;
         struct stat st;
 
         ret[0] = '\0';
@@ -63,6 +64,9 @@ void passfile_describe_flaw(const struct settings *s, char ret[static TEXT_SIZE]
                 return;
         if (stat(s->passfile, &st) < 0 || access(s->passfile, R_OK) < 0)
                 snprintf(ret, TEXT_SIZE, "cannot read %.150s: %.80s", s->passfile, strerror(errno));
+        else if (file_read_plain(s->passfile, &text) == -EILSEQ)
+                snprintf(ret, TEXT_SIZE, "cannot read %.150s: %.80s", s->passfile,
+                         file_strerror(-EILSEQ));
         else if ((st.st_mode & S_IRWXO) != 0)
                 snprintf(ret, TEXT_SIZE,
                          "other users can read the password file; run: chmod o= %.190s",

@@ -107,7 +107,7 @@ int work_connect(struct work *w, const char *whom, const char *conninfo, const c
         buffer_put_text(&whole, conninfo);
         text_conninfo_put(&whole, "dbname", dbname);
         buffer_put_u8(&whole, '\0');
-        w->is_server_full = false;
+        w->is_server_full = w->is_unanswered = false;
         conn = connect_verbosely((const char *)whole.bytes);
         if (conn && PQstatus(conn) == CONNECTION_OK) {
                 PQsetNoticeProcessor(conn, ignore_notice, NULL);
@@ -118,6 +118,7 @@ int work_connect(struct work *w, const char *whom, const char *conninfo, const c
         }
         refusal = refusal_read(conn, why);
         w->is_server_full = refusal == REFUSAL_FULL;
+        w->is_unanswered = refusal == REFUSAL_NONE;
         if (ret_refusal)
                 *ret_refusal = refusal;
         if (refusal == REFUSAL_ACCESS)

@@ -1,6 +1,7 @@
 /* Looking at a data directory, and writing what is ours in it. */
 #include <errno.h>
 #include <libpq-fe.h>
+#include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -124,10 +125,26 @@ int work_after_shutdown(struct work *w)
 
 /* --- Configuration */
 
-static void put_tls(struct buffer *b, const struct tls_settings *tls)
+/* libpq's default. It would go by $HOME, which a server may have from root, and give up if it cannot look there. */
+static const char *usual_client_certificate(void)
 {
+        const struct passwd *user = getpwuid(geteuid());
+
+        return work_text("%s/.postgresql/postgresql.crt", user ? user->pw_dir : "");
+}
+
+static void put_tls(struct buffer *b, const struct settings *s, const struct member *m)
+{
+        const struct tls_settings *tls = &s->own->tls;
+        char authority[PATH_SIZE];
+        enum terms_tls offered = terms_find_tls(s, m, authority);
+        bool is_automatic = offered >= TERMS_ENCRYPTED;
         const char *const options[][2] = {
-                { "sslmode", tls->mode }, { "sslrootcert", tls->rootcert }, { "sslcert", tls->cert }, { "sslkey", tls->key },
+                { "sslmode", offered == TERMS_VERIFIED ? "verify-full" : is_automatic ? "require" : tls->mode },
+                { "sslrootcert", is_automatic ? authority : tls->rootcert },
+                { "channel_binding", offered == TERMS_BOUND ? "require" : offered != TERMS_UNKNOWN ? "prefer" : "" },
+                { "sslcert", is_automatic && tls->cert[0] == '\0' ? usual_client_certificate() : tls->cert },
+                { "sslkey", tls->key },
         };
 
         for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++)
@@ -161,7 +178,7 @@ static char *make_conninfo(const struct work *w, const struct member *primary, c
         (void)passwords_find(w, primary, passfile); /* the login itself says what is wrong */
         if (passfile[0] != '\0')
                 text_conninfo_put(&b, "passfile", passfile);
-        put_tls(&b, &s->own->tls);
+        put_tls(&b, s, primary);
         /* The upstream may have a synchronous standby with this node's name. */
         snprintf(name, sizeof(name), "%s%s", primary->is_upstream ? "standby cluster " : "", s->node);
         text_conninfo_put(&b, "application_name", name);
@@ -247,14 +264,15 @@ static void put_place(struct buffer *b, const struct work *w, const char *dir)
         const struct settings *s = w->settings;
         _cleanup_(freep) char *theirs = work_read_conf(w, dir);
         _cleanup_(freep) char *sockets = text_setting_value(theirs, "unix_socket_directories");
+        const char *listen = work_listen_find(w, dir, theirs);
         char port[8];
 
         snprintf(port, sizeof(port), "%u", s->port);
         text_setting_put(b, "port", port);
         text_setting_put(b, "unix_socket_directories",
                          sockets && has_socket_dir(sockets, s->own->socket_dir) ? sockets : s->own->socket_dir);
-        if (s->own->listen[0] != '\0')
-                text_setting_put(b, "listen_addresses", s->own->listen);
+        if (listen)
+                text_setting_put(b, "listen_addresses", listen);
 }
 
 static void path_of_conf(const struct work *w, const char *dir, char ret[static PATH_IN_DIR_SIZE])
@@ -419,14 +437,33 @@ int work_write_if_new(struct work *w, const char *path, const char *text)
         return 0;
 }
 
+static const char *tls_include(const struct work *w)
+{
+        _cleanup_(buffer_done) struct buffer b = { 0 };
+
+        text_setting_put(&b, "include_if_exists", work_state_file(w, WORK_TLS_CONF));
+        return work_text("%.*s", (int)b.n, (const char *)b.bytes);
+}
+
+int work_write_tls_conf(struct work *w, const char *text)
+{
+        const char *path = work_state_file(w, CONF_STANDBY);
+        _cleanup_(freep) char *includer = NULL;
+
+        TRY(work_write(w, work_state_file(w, WORK_TLS_CONF), text));
+        TRY(work_read_or_empty(w, path, &includer));
+        return strstr(includer, WORK_TLS_CONF) ? 0 : work_write_if_new(w, path, work_text("%s%s", includer, tls_include(w)));
+}
+
 static int write_standby_conf(struct work *w, enum archive_use archive)
 {
-        char path[PATH_SIZE], text[512];
+        char path[PATH_SIZE], text[512 + 2 * PATH_SIZE];
 
         snprintf(text, sizeof(text),
                  WORK_FILE_HEAD ". Not in the data directory, because what is restored from a backup on\n"
                  "# another machine may need these settings.\n"
-                 NO_TARGET_LINES "%s", archive == ARCHIVE_OFF ? NO_ARCHIVE_LINE : "");
+                 NO_TARGET_LINES "%s%s", archive == ARCHIVE_OFF ? NO_ARCHIVE_LINE : "",
+                 file_exists(work_state_file(w, WORK_TLS_CONF)) ? tls_include(w) : "");
         work_state_path(w, CONF_STANDBY, path);
         return archive == ARCHIVE_AS_IT_WAS && file_exists(path) ? 0 : work_write_if_new(w, path, text);
 }
@@ -569,6 +606,7 @@ int work_write_replication_conf(struct work *w, const char *dir, const struct me
 
         if (strcmp(dir, w->settings->data_dir) == 0 && restore_refuse_targeted(w) < 0)
                 return -EIO;
+        TRY(work_listen_keep(w, dir));
         buffer_put_text(&b, WORK_FILE_HEAD " for this node; changes here are lost.\n");
         put_place(&b, w, dir);
         put_upstream(w, &b, dir, primary);
@@ -763,7 +801,7 @@ int work_check_trust(struct work *w)
         _cleanup_(freep) char *path = NULL;
         _cleanup_(freep) char *hba = NULL;
 
-        if (s->passfile[0] != '\0' || s->own->trusts_members)
+        if (s->passfile[0] != '\0' || s->trusts_members)
                 return 0;
         if (!s->own->demands_password) {
                 work_log("warning", "WARNING: " PASSFILE_MISSING ", or accept that with trust_members = true",
@@ -803,7 +841,7 @@ char *work_hba_with_members(const struct settings *s, const char *text)
         return hba_with_members(text, &(struct hba_members){
                 .user = user,
                 .addresses = list,
-                .method = s->passfile[0] != '\0' ? "scram-sha-256" : "trust",
+                .method = terms_demand_password(s) ? "scram-sha-256" : "trust",
                 .needs_tls = work_needs_tls(s),
         });
 }

@@ -1,6 +1,7 @@
 /* Finding, filling and exchanging what a data directory has elsewhere. */
 #include <dirent.h>
 #include <errno.h>
+#include <fnmatch.h>
 #include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,6 +13,8 @@
 #include "actions/postgres/jobs/base/base.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
+#include "system/installations.h"
+#include "system/io.h"
 
 #define OLD_SUFFIX ".failoverd-old"
 #define IS_ELSEWHERE                                                                               \
@@ -278,4 +281,74 @@ void parts_put_away(struct work *w, const char *dir, const char *replaced, bool 
 {
         each_link(w, replaced, put_away, &keep);
         each_link(w, dir, remove_rest, NULL);
+}
+
+/* --- What a major upgrade has left in them */
+
+/* Returns 0 if @aside has the directories of @version now, and @space has none. */
+static int move_version(const char *space, unsigned version, const char *aside)
+{
+        _cleanup_(closedirp) DIR *d = opendir(space);
+        const struct dirent *e;
+
+        if (!d)
+                return -errno;
+        TRY(dir_make(aside, 0700));
+        while ((e = readdir(d))) {
+                const char *from = work_text("%s/%s", space, e->d_name);
+                const char *to = work_text("%s/%s", aside, e->d_name);
+
+                if (fnmatch(work_text("PG_%u_[0-9]*", version), e->d_name, 0) != 0)
+                        continue;
+                if (rename(from, to) < 0 && errno != ENOENT)
+                        return -errno;
+                TRY(file_sync_parent(to));
+                TRY(file_sync_parent(from));
+        }
+        return 0;
+}
+
+/*
+ * Beside the tablespace if they can get there. Otherwise they stay in it, under the name of a temporary file: pg_rewind
+ * neither reads nor writes those, but only removes them.
+ */
+static void retire(struct work *w, const char *link, char target[static SWAP_PATH_SIZE],
+                   const void *userdata)
+{
+        const struct installation *former = userdata;
+        const char *suffix = work_text(PARTS_RETIRED "%u", former->version), *aside;
+        _cleanup_(freep) char *space = realpath(link, NULL);
+        int r = -EEXIST;
+
+        if (is_wal(link) || !space || strip(target, suffix))
+                return;
+        aside = work_text("%s%s", space, suffix);
+        if (!file_exists(work_text("%s/pgsql_tmp%s", space, suffix)))
+                r = move_version(space, former->version, aside);
+        if (r < 0) {
+                (void)rmdir(aside); /* it may not be there */
+                aside = work_text("%s/pgsql_tmp%s", space, suffix);
+                r = move_version(space, former->version, aside);
+        }
+        if (r == 0)
+                r = lead(link, aside);
+        if (r < 0)
+                (void)work_fail_errno(w, r, "cannot move the files of PostgreSQL %u out of %s",
+                                      former->version, space);
+}
+
+int parts_retire(struct work *w)
+{
+        struct installations all;
+        int r = installations_load(w->settings->state_dir, &all);
+
+        if (r < 0)
+                return work_fail_errno(w, r, "cannot read %s",
+                                       work_state_file(w, INSTALLATIONS_FILE));
+        w->error[0] = '\0';
+        for (const struct installation *i = all.list; i + 1 < all.list + all.n; i++)
+                if (i->kept[0] != '\0' && installation_version_of(i->kept) == i->version &&
+                    !file_exists(work_text("%s/global/pg_control", i->kept)))
+                        each_link(w, i->kept, retire, i);
+        return w->error[0] == '\0' ? 0 : -EIO;
 }

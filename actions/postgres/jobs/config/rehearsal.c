@@ -210,7 +210,8 @@ int rehearse_start(struct work *w, const char *name, bool loads_libraries)
                                                  : work_file(w, "postgresql.conf");
         _cleanup_(freep) char *files = includes_read(config);
         _cleanup_(freep) char *automatic = includes_read(work_file(w, AUTO_CONF));
-        struct rehearsal r = { .work = w, .conf = work_text("%s%s", files, automatic) };
+        _cleanup_(freep) char *tls = includes_read(work_state_file(w, WORK_TLS_CONF));
+        struct rehearsal r = { .work = w, .conf = work_text("%s%s%s", tls, files, automatic) };
         int result;
 
         add(&r, work_text("-D%s", dir));

@@ -208,5 +208,7 @@ int work_access(struct work *w)
         TRY(renew_hba(w, conn));
         if (overrides_are_stale(w, conn))
                 TRY(overrides_renew(w, conn));
-        return look_after_rights(w, conn);
+        TRY(look_after_rights(w, conn));
+        return work_has_file(w, WORK_REPLICATION_CONF) ? work_listen_keep(w, w->settings->data_dir)
+                                                       : 0;
 }

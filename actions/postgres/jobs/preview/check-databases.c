@@ -1,10 +1,8 @@
-/* Checks what the databases need of this node's new installation: libraries, extensions and collations. */
+/* Checks what the databases need of this node's new installation: libraries and extensions. */
 #include <inttypes.h>
 #include <string.h>
 
 #include "actions/postgres/jobs/preview/preview.h"
-
-#define USERS_OID "16384" /* FirstNormalObjectId: initdb has made all below it */
 
 /* --- Their number and size */
 
@@ -159,81 +157,31 @@ static int compare_extensions(struct preview *p, const char *dbname, PGconn *con
         return 0;
 }
 
-/* --- Collations. Both versions use this machine's libc, but each may be built with its own ICU. */
+/* --- All of it */
 
-/* Each collation in use, with an object, and whether that is stored in the collation's order. */
-#define USED_SQL                                                                                                      \
-        "WITH indexes AS (SELECT i.* FROM pg_index i JOIN pg_class c ON c.oid = indexrelid"                           \
-        "  JOIN pg_am a ON a.oid = relam WHERE indexrelid >= " USERS_OID " AND amname <> 'hash'),"                    \
-        " used (coll, object, is_ordered) AS (SELECT unnest(indcollation::oid[]), indexrelid, true FROM indexes"      \
-        " UNION SELECT coalesce(attcollation, refobjid), indexrelid, true FROM indexes"                               \
-        "  JOIN pg_depend ON classid = 'pg_class'::regclass AND objid = indexrelid"                                   \
-        "  LEFT JOIN pg_attribute ON refclassid = classid AND attrelid = refobjid AND attnum = refobjsubid"           \
-        "  WHERE (indpred IS NOT NULL OR indexprs IS NOT NULL)"                                                       \
-        "  AND (refclassid = 'pg_collation'::regclass OR attcollation <> 0)"                                          \
-        " UNION SELECT unnest(partcollation::oid[]), partrelid, true FROM pg_partitioned_table WHERE partstrat = 'r'" \
-        " UNION SELECT attcollation, attrelid, false FROM pg_attribute JOIN pg_class c ON c.oid = attrelid"           \
-        "  WHERE attrelid >= " USERS_OID " AND relkind IN ('r', 'm') AND NOT attisdropped)"
-
-/* The locale, its version, one object, and the number of ordered ones. 100 stands for the database's collation. */
-static const char collations_sql[] = USED_SQL
-        ", icu (coll, locale, version) AS (SELECT oid, coalesce(j->>'colllocale', j->>'colliculocale', j->>'collcollate'),"
-        "  pg_collation_actual_version(oid) FROM pg_collation c, to_jsonb(c) j"
-        "  WHERE collprovider = 'i' AND oid IN (SELECT coll FROM used)"
-        " UNION ALL SELECT 100, coalesce(j->>'datlocale', j->>'daticulocale'), %s FROM pg_database d, to_jsonb(d) j"
-        "  WHERE datname = current_database() AND j->>'datlocprovider' = 'i')"
-        " SELECT locale, version, (array_agg(object ORDER BY is_ordered DESC, object))[1]::regclass,"
-        " count(DISTINCT object) FILTER (WHERE is_ordered) FROM icu JOIN used USING (coll) GROUP BY 1, 2";
-
-static int compare_collation(struct preview *p, const char *dbname, const PGresult *rows, int i)
-{
-        const char *locale = PQgetvalue(rows, i, 0), *old = PQgetvalue(rows, i, 1);
-        const char *object = PQgetvalue(rows, i, 2), *n_ordered = PQgetvalue(rows, i, 3);
-        _cleanup_(freep) char *quoted = text_sql_quote(locale);
-        char new[TEXT_SIZE];
-        const char *change;
-        int r;
-
-        r = work_ask(p->work, p->scratch,
-                     work_text("BEGIN; CREATE COLLATION probe (provider = icu, locale = %s);"
-                               " SELECT pg_collation_actual_version('probe'::regcollation)",
-                               quoted),
-                     new);
-        PQclear(PQexec(p->scratch, "ROLLBACK"));
-        if (r < 0) {
-                preview_report(
-                        p, PREVIEW_REFUSAL, "install a build of the new version that has it",
-                        "the new version lacks the ICU locale %s, which %s in database %s uses: %s",
-                        locale, object, dbname, p->work->error);
-                return 0;
-        }
-        if (strcmp(old, new) == 0)
-                return 0;
-        change = work_text("the ICU collation %s changes from version %s to %s", locale, old, new);
-        if (strcmp(n_ordered, "0") == 0)
-                preview_report(p, PREVIEW_WARNING, "check that the application can take that",
-                               "%s, so %s in database %s may sort differently", change, object,
-                               dbname);
-        else
-                preview_report(
-                        p, PREVIEW_REFUSAL,
-                        "install a build of the new version with the same ICU; or drop those "
-                        "indexes, and create them again after the upgrade",
-                        "%s, so searches could miss rows in %s of database %s (indexes and partition keys with it: %s)",
-                        change, object, dbname, n_ordered);
-        return 0;
-}
-
-static int compare_collations(struct preview *p, const char *dbname, PGconn *conn)
+/* pg_dump takes all that is there for a part of PostgreSQL, unless an extension owns it. */
+static int find_strays(struct preview *p, const char *dbname, PGconn *conn)
 {
         _cleanup_(PQclearp) PGresult *rows = NULL;
-        const char *of_database = p->layout.old.version >= 15
-                                          ? "pg_database_collation_actual_version(oid)"
-                                          : "NULL";
 
-        TRY(preview_query(p, conn, work_text(collations_sql, of_database), &rows));
+        TRY(preview_query(
+                p, conn,
+                "SELECT pg_describe_object(class, o.oid, 0) FROM (SELECT tableoid, oid, pronamespace FROM pg_proc"
+                " UNION ALL SELECT tableoid, oid, relnamespace FROM pg_class"
+                " UNION ALL SELECT tableoid, oid, typnamespace FROM pg_type WHERE typrelid = 0 AND typelem = 0"
+                " UNION ALL SELECT tableoid, oid, oprnamespace FROM pg_operator"
+                " UNION ALL SELECT tableoid, oid, cfgnamespace FROM pg_ts_config"
+                " UNION ALL SELECT tableoid, oid, dictnamespace FROM pg_ts_dict) o(class, oid, schema)"
+                " WHERE o.oid >= " USERS_OID
+                " AND schema = 'pg_catalog'::regnamespace AND NOT EXISTS"
+                " (SELECT FROM pg_depend WHERE (classid, objid) = (class, o.oid) AND deptype IN ('e', 'i', 'a')) LIMIT 10",
+                &rows));
         for (int i = 0; i < PQntuples(rows); i++)
-                TRY(compare_collation(p, dbname, rows, i));
+                preview_report(
+                        p, PREVIEW_REFUSAL,
+                        "drop it, and create it again after the upgrade, or in another schema",
+                        "pg_upgrade leaves behind what is in pg_catalog: %s in database %s",
+                        PQgetvalue(rows, i, 0), dbname);
         return 0;
 }
 
@@ -243,7 +191,9 @@ static int compare(struct preview *p, const char *dbname, PGconn *conn)
                 return 0; /* a library has crashed it, which is reported */
         TRY(load_libraries(p, conn, functions_sql));
         TRY(compare_extensions(p, dbname, conn));
-        return compare_collations(p, dbname, conn);
+        if (p->has & HAS_MASTER)
+                TRY(find_strays(p, dbname, conn));
+        return indexes_compare(p, dbname, conn);
 }
 
 int check_contents(struct preview *p)

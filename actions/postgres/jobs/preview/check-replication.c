@@ -5,9 +5,6 @@
 #include "actions/postgres/jobs/config/config.h"
 #include "actions/postgres/jobs/preview/preview.h"
 
-/* From this old version on, pg_upgrade keeps logical slots, and the state of subscriptions. */
-enum { KEEPS_LOGICAL = 17 };
-
 /*
  * Each slot that would be lost, and why. A standby copies failover slots again. pg_upgrade wants a slot read to its
  * end, which only a connected consumer can do once clients are paused.
@@ -25,12 +22,14 @@ int check_slots(struct preview *p)
         _cleanup_(PQclearp) PGresult *slots = NULL;
         bool is_forced = p->request->is_forced;
 
-        TRY(preview_query(p, p->old, work_text(slots_sql, KEEPS_LOGICAL, KEEPS_LOGICAL), &slots));
+        TRY(preview_query(p, p->old,
+                          work_text(slots_sql, UPGRADE_KEEPS_LOGICAL, UPGRADE_KEEPS_LOGICAL),
+                          &slots));
         for (int i = 0; i < PQntuples(slots); i++) {
                 const char *name = PQgetvalue(slots, i, 0);
                 const char *drop = work_text(
                         "%sSELECT pg_drop_replication_slot('%s'); or accept the loss with --force",
-                        p->layout.old.version >= KEEPS_LOGICAL && (p->has & HAS_MASTER)
+                        p->layout.old.version >= UPGRADE_KEEPS_LOGICAL && (p->has & HAS_MASTER)
                                 ? "start its consumer; or "
                                 : "",
                         name);
@@ -55,7 +54,7 @@ int check_slots(struct preview *p)
 
 int check_subscriptions(struct preview *p)
 {
-        if (p->layout.old.version >= KEEPS_LOGICAL)
+        if (p->layout.old.version >= UPGRADE_KEEPS_LOGICAL)
                 return 0;
         TRY(preview_report_rows(
                 p, PREVIEW_REFUSAL,
@@ -71,6 +70,11 @@ int check_prepared(struct preview *p)
                 "SELECT format('pg_upgrade cannot keep the prepared transaction %L in database %I', gid, database),"
                 " format('let its owner finish it, or run COMMIT PREPARED %1$L or ROLLBACK PREPARED %1$L there', gid)"
                 " FROM pg_prepared_xacts ORDER BY prepared LIMIT 10");
+}
+
+int check_standbys(struct preview *p)
+{
+        return preview_report_rows(p, PREVIEW_REFUSAL, UPGRADE_FEW_STANDBYS_SQL);
 }
 
 int check_delay(struct preview *p)
@@ -116,6 +120,10 @@ int check_archive(struct preview *p)
                 " 'after the upgrade, set it up again from a new backup' FROM pg_stat_replication r"
                 " JOIN pg_stat_activity a USING (pid, application_name) WHERE datid IS NULL AND r.state IN ('catchup', 'streaming')"
                 " AND pid NOT IN (SELECT active_pid FROM pg_replication_slots WHERE slot_name ~ '^failoverd_' AND active)"));
+        TRY(preview_report_rows(
+                p, PREVIEW_WARNING,
+                "SELECT 'pg_upgrade does not keep the times of earlier commits', 'save those that you need'"
+                " WHERE current_setting('track_commit_timestamp')::bool"));
         TRY(work_ask(
                 p->work, p->old,
                 "SELECT concat(current_setting('archive_library', true), current_setting('archive_command'))"
@@ -123,5 +131,21 @@ int check_archive(struct preview *p)
                 command));
         if (command[0] != '\0')
                 report_archiver(p, command);
+        return 0;
+}
+
+/* A standby archives with the same program once it is the master. */
+int check_pgbackrest(struct preview *p)
+{
+        char is_on[TEXT_SIZE];
+
+        TRY(work_ask(p->work, p->old, "SELECT 1 WHERE current_setting('archive_mode') <> 'off'",
+                     is_on));
+        if (is_on[0] != '\0' && pgbackrest_rejects(p->work, trial_dir(&p->layout)))
+                preview_report(
+                        p, PREVIEW_REFUSAL,
+                        "install a later pgBackRest, also on the host of its repository",
+                        "this pgBackRest does not know PostgreSQL %u, so archiving would stop",
+                        p->layout.new.version);
         return 0;
 }

@@ -171,7 +171,7 @@ static int try_own_files(struct preview *p, const PGresult *paths, const char **
                 work_text("--config_file=%s", *file ? file : work_file(p->work, "postgresql.conf")),
                 work_text("--shared_preload_libraries=%s", p->preloaded),
         };
-        const char *altered = work_text("%s/" AUTO_CONF, scratch_data_dir(&p->layout));
+        const char *altered = work_text("%s/" AUTO_CONF, trial_dir(&p->layout));
         _cleanup_(freep) char *libraries = NULL;
         _cleanup_(freep) char *text = NULL;
         size_t n = 2;
@@ -200,6 +200,7 @@ int check_files(struct preview *p)
 
         TRY(preview_query(p, p->old, own_paths_sql, &paths));
         TRY(try_own_files(p, paths, &log));
+        p->has_bad_files = log;
         if (!log || refuse_hba_lines(p, log) > 0)
                 return 0;
         n = try_each_line(p);
@@ -215,6 +216,132 @@ int check_files(struct preview *p)
         TRY(try_start(p, (const char *const[]){ work_text("--hba_file=%s", hba), NULL }, &log));
         if (log)
                 (void)refuse_hba_lines(p, log); /* any other cause has been reported */
+        return 0;
+}
+
+/* --- Their copies */
+
+/*
+ * The scratch server is one level below the real one. That matters for a path in a file that is not corrected, unless
+ * the real one moves too.
+ */
+static const char climbing_sql[] =
+        "SELECT format('--%s=%s/%s', name, current_setting('data_directory'), setting) FROM pg_settings"
+        " WHERE name ~ '^ssl_.*_(file|dir)$' AND setting LIKE '../%'";
+
+/* From 16 on, these are patterns and keywords. */
+static const char hba_patterns_sql[] =
+        "SELECT format('the new version takes %s in line %s of pg_hba.conf for a regular expression', name, line_number),"
+        " 'change or remove that line' FROM pg_hba_file_rules, unnest(database || user_name) name WHERE name ~ '^/'";
+static const char ident_patterns_sql[] =
+        "SELECT format('the new version takes %s in line %s of pg_ident.conf for more than one role', pg_username,"
+        " line_number), 'change or remove that line' FROM pg_ident_file_mappings WHERE pg_username ~ '^([/+]|all$)'"
+        " AND " HAS_IDENT_FILE_SQL;
+
+/* Our own options are known by their names. */
+static const char command_line_sql[] =
+        "SELECT format('%s is set only on the command line of the running server', name),"
+        " format('put %s = %L into postgresql.conf', name, setting) FROM pg_settings WHERE source = 'command line'"
+        " AND reset_val IS DISTINCT FROM boot_val AND lower(name) NOT IN (SELECT lower(name) FROM pg_file_settings"
+        "  WHERE name IS NOT NULL) AND name !~ '^(config_file|data_directory|external_pid_file|lc_messages|recovery_.*)$'";
+
+static int check_meanings(struct preview *p)
+{
+        const struct command *start = &p->work->settings->start_command;
+        const struct layout *l = &p->layout;
+        _cleanup_(freep) const char **left = upgrade_list_left_behind(p->work);
+
+        for (const char **name = left; *name; name++)
+                preview_report(p, PREVIEW_WARNING,
+                               "if you need it, move it before you remove the old files",
+                               "no setting names %s, so the new version gets no copy",
+                               work_file(p->work, *name));
+        if (start->n == 0 || command_names_version(start, l->old.version))
+                TRY(preview_report_rows(p, PREVIEW_REFUSAL, command_line_sql));
+        if (l->old.version < 16 && l->new.version >= 16)
+                TRY(preview_report_rows(p, PREVIEW_REFUSAL, hba_patterns_sql));
+        if (l->old.version == 15) /* earlier ones lack the view */
+                TRY(preview_report_rows(p, PREVIEW_REFUSAL, ident_patterns_sql));
+        return 0;
+}
+
+static int try_copies(struct preview *p)
+{
+        static const char remedy[] =
+                "name the files that it needs by absolute paths outside of the old version's directories";
+        const struct layout *l = &p->layout;
+        const char *arguments[ARGUMENTS_MAX + 1] = { 0 };
+        const char *lost = "", *config_file = "", *log;
+        _cleanup_(PQclearp) PGresult *climbing = NULL;
+        _cleanup_(freep) char *passphrase = NULL;
+        _cleanup_(freep) char *complaint = NULL;
+        size_t n = 0;
+
+        TRY(trial_compare_files(p->work, l, &lost, &config_file));
+        for (const char *line = lost; *line; line = text_next_line(line))
+                preview_report(p, PREVIEW_REFUSAL, work_text("correct it, or %s", remedy),
+                               "%s would not be the same in the new version", inventory_name(line));
+        arguments[n++] = work_text("--config_file=%s", config_file);
+        TRY(preview_query(p, p->old, climbing_sql, &climbing));
+        for (int i = 0; strcmp(l->home, l->real) == 0 && i < PQntuples(climbing); i++)
+                arguments[n++] = PQgetvalue(climbing, i, 0);
+        TRY(work_get_setting(p->work, p->old, "ssl_passphrase_command", &passphrase));
+        if (passphrase[0] != '\0')
+                arguments[n++] = "--ssl=off";
+        TRY(try_start(p, arguments, &log));
+        if (!log)
+                return 0;
+        complaint = service_files_complaint(log, "");
+        preview_report(p, PREVIEW_REFUSAL, remedy,
+                       "the new version does not start with its copy of this node's files: %s",
+                       complaint);
+        return 0;
+}
+
+int check_copies(struct preview *p)
+{
+        static const char *const names[] = { "postgresql.conf", "pg_hba.conf", "pg_ident.conf",
+                                             AUTO_CONF };
+        const char *dir = trial_dir(&p->layout);
+        int r;
+
+        TRY(check_meanings(p));
+        if (p->has_bad_files || p->lacks_library)
+                return 0;
+        if (p->request->action == REQUEST_PREPARE)
+                TRY(trial_note_files(p->work, &p->layout));
+        r = try_copies(p);
+        /* Each may be a link to the operator's file now. */
+        for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+                TRY(work_remove(p->work, work_text("%s/%s", dir, names[i])));
+        TRY(upgrade_write_plain_settings(p->work, &p->layout, p->old, dir, ""));
+        return r;
+}
+
+/* --- Defaults */
+
+int check_defaults(struct preview *p)
+{
+        static const char sql[] =
+                "SELECT name, boot_val, source = 'default' FROM pg_settings WHERE context <> 'internal'"
+                " AND boot_val !~ '/|^$' ORDER BY name COLLATE \"C\"";
+        _cleanup_(PQclearp) PGresult *old = NULL;
+        _cleanup_(PQclearp) PGresult *new = NULL;
+        const char *changes = "";
+
+        TRY(preview_query(p, p->old, sql, &old));
+        TRY(preview_query(p, p->scratch, sql, &new));
+        for (int i = 0; i < PQntuples(old); i++)
+                for (int k = 0; PQgetvalue(old, i, 2)[0] == 't' && k < PQntuples(new); k++)
+                        if (strcmp(PQgetvalue(old, i, 0), PQgetvalue(new, k, 0)) == 0 &&
+                            strcmp(PQgetvalue(old, i, 1), PQgetvalue(new, k, 1)) != 0)
+                                changes = work_text("%s, %s %s -> %s", changes,
+                                                    PQgetvalue(old, i, 0), PQgetvalue(old, i, 1),
+                                                    PQgetvalue(new, k, 1));
+        if (*changes)
+                preview_report(p, PREVIEW_NOTE, "to keep an old value, set it",
+                               "these settings follow the new version's defaults: %s",
+                               changes + strlen(", "));
         return 0;
 }
 

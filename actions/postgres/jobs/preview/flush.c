@@ -8,7 +8,7 @@
 #include "actions/postgres/jobs/preview/preview.h"
 #include "system/clock.h"
 
-#define STANDBY_PATIENCE (300 * USEC_PER_SEC) /* for the master's checkpoint */
+#define STANDBY_TIMEOUT (300 * USEC_PER_SEC) /* for the master's checkpoint */
 
 enum { RETRY_MSEC = 250 };
 
@@ -50,7 +50,7 @@ int flush_master(struct preview *p)
 
 int flush_standby(struct preview *p)
 {
-        struct instant late = instant_after(clock_now(), STANDBY_PATIENCE);
+        struct instant late = instant_after(clock_now(), STANDBY_TIMEOUT);
         char before[TEXT_SIZE], redo[TEXT_SIZE];
         int r;
 

@@ -5,10 +5,12 @@
  */
 #pragma once
 
-#include "actions/postgres/jobs/upgrade/conversion.h"
+#include "actions/postgres/jobs/upgrade/inventory.h"
 #include "actions/postgres/jobs/upgrade/prepare.h"
 #include "election/base/words.h"
 #include "system/json.h"
+
+#define USERS_OID "16384" /* FirstNormalObjectId: initdb has made all below it */
 
 /* What earlier checks have found or set up, and later ones need. */
 enum preview_has {
@@ -44,6 +46,9 @@ struct preview {
         const char *preloaded; /* those of shared_preload_libraries that the new version has */
         bool lacks_library;
 
+        bool has_bad_files; /* the new version does not start with them */
+
+        const char *inventory; /* of the running server, before the restore */
         bool is_rehearsed;
         usec_t initdb_took, check_took, dump_took, restore_took;
 };
@@ -77,7 +82,6 @@ int preview_connect(struct preview *p, const char *dbname, PGconn **ret);
 #define SCRATCH_SOCKET_DIR "/proc/self/cwd"
 #define SCRATCH_PORT "5432"
 
-const char *scratch_data_dir(const struct layout *l);
 /* The path of a program of the new version. */
 const char *scratch_program(const struct preview *p, const char *name);
 
@@ -105,15 +109,25 @@ preview_check check_version, check_programs, check_options, check_data, check_se
 
 /* --- check-replication.c: What is under way between this server and others. */
 
-preview_check check_slots, check_subscriptions, check_prepared, check_delay, check_archive;
+preview_check check_slots, check_subscriptions, check_prepared, check_delay, check_archive,
+        check_standbys, check_pgbackrest;
 
 /* --- check-settings.c */
 
-preview_check check_shared_files, check_preloaded, check_files, check_role_settings;
+preview_check check_shared_files, check_preloaded, check_files, check_copies, check_defaults,
+        check_role_settings;
 
 /* --- check-databases.c */
 
 preview_check check_databases, check_contents;
+
+/* --- check-indexes.c */
+
+int indexes_compare(struct preview *p, const char *dbname, PGconn *conn);
+
+/* --- check-catalogs.c: What pg_upgrade leaves behind of the shared catalogs. */
+
+preview_check catalogs_note, check_catalogs; /* before the restore of the schema, and after it */
 
 /* --- flush.c: These do nothing in a dry run. */
 

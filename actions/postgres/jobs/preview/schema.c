@@ -236,7 +236,8 @@ static unsigned refuse_errors(struct preview *p, const char *whole)
                 if (!preview_has_refused(p, error) || (*object && !p->lacks_library))
                         preview_report(
                                 p, PREVIEW_REFUSAL,
-                                "change or drop that before the upgrade, and create it again afterwards",
+                                "first install the newest minor release of the new version; if it fails too, "
+                                "change that object before the upgrade, or drop it if you can create it again",
                                 "the new version cannot restore %s%s%s: %s", object,
                                 *object ? " in " : "", whole, error);
         }
@@ -379,18 +380,24 @@ static int run_check(struct preview *p)
         const char *report;
         int r;
 
-        ADD(&a, "--check", "--link", "--username", p->superuser, "--socketdir", SCRATCH_SOCKET_DIR,
-            "-b", l->old.bin_dir, "-B", l->new.bin_dir, "-d", l->real, "-D", l->built, "-p",
-            work_text("%u", s->port), "-P", work_text("%u", upgrade_port(s)));
+        ADD(&a, "--check", "--retain", "--link", "--username", p->superuser, "--socketdir",
+            SCRATCH_SOCKET_DIR, "-b", l->old.bin_dir, "-B", l->new.bin_dir, "-d", l->real, "-D",
+            l->built, "-p", work_text("%u", s->port), "-P", work_text("%u", upgrade_port(s)));
         /* It finds out whether the old server runs by starting another. That must fail, even after a crash. */
         ADD(&a, "--old-options", "-c config_file=/dev/null/never");
         if (chdir(l->built) < 0)
                 return work_fail_errno(p->work, -errno, "cannot enter %s", l->built);
         r = run(p, "pg_upgrade", &a);
         p->check_took = instant_until(clock_now(), began);
-        if (r != 0)
+        if (r < 0)
                 return r;
         TRY(work_read(p->work, OUTPUT_FILE, &output));
+        for (const char *rest = output; (report = pg_upgrade_next_warning(&rest));)
+                preview_report(p, PREVIEW_WARNING, NULL, "%s", report);
+        if (r > 0) {
+                (void)dir_remove(UPGRADE_OUTPUT); /* the real run does that again */
+                return 0;
+        }
         report = quote_report(output);
         if (!is_reported(p, report))
                 preview_report(p, PREVIEW_REFUSAL, "correct that, and try again",

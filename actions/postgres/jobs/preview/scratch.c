@@ -37,11 +37,6 @@ static const char *const isolation[] = {
         "--lc_messages=C",
 };
 
-const char *scratch_data_dir(const struct layout *l)
-{
-        return work_text("%s/trial", l->scratch);
-}
-
 const char *scratch_program(const struct preview *p, const char *name)
 {
         return work_text("%s/%s", p->layout.new.bin_dir, name);
@@ -49,16 +44,10 @@ const char *scratch_program(const struct preview *p, const char *name)
 
 int scratch_create(struct preview *p)
 {
-        const char *dir = scratch_data_dir(&p->layout);
-        /* The node's min_wal_size must fit the size of a segment. */
-        const char *segment = work_text("--wal-segsize=%u",
-                                        p->work->found->control.segment_size >> 20);
-        const char *const args[] = { "--no-sync", "--no-locale", "--encoding=UTF8",
-                                     segment,     "--username",  p->superuser,
-                                     "--pgdata",  dir,           NULL };
+        const char *dir = trial_dir(&p->layout);
         struct instant began = clock_now();
 
-        TRY(work_run_path(p->work, scratch_program(p, "initdb"), args, NULL, NULL));
+        TRY(trial_create(p->work, &p->layout, p->superuser));
         p->initdb_took = instant_until(clock_now(), began);
         TRY(upgrade_write_plain_settings(p->work, &p->layout, p->old, dir, ""));
         if (chdir(dir) < 0)
@@ -76,7 +65,7 @@ const char *scratch_try_setting(struct preview *p, const char *name, const char 
 {
         bool loads = strcmp(name, "shared_preload_libraries") == 0;
         const char *const args[] = { "-C", loads ? "shared_memory_size" : "port",
-                                     "-D", scratch_data_dir(&p->layout),
+                                     "-D", trial_dir(&p->layout),
                                      "-c", work_text("%s=%s", name, value),
                                      "-c", "lc_messages=C",
                                      NULL };
@@ -107,7 +96,7 @@ static bool has_exited(struct preview *p)
 
 int scratch_start(struct preview *p, const char *const *arguments, const char **ret_log)
 {
-        const char *dir = scratch_data_dir(&p->layout), *log = work_text("%s.log", dir);
+        const char *dir = trial_dir(&p->layout), *log = work_text("%s.log", dir);
         const char *args[ARGUMENTS_MAX + 1] = { "-D", dir, work_text("--data_directory=%s", dir) };
         struct instant late = instant_after(clock_now(), SERVER_LIMIT);
         _cleanup_(closep) int fd = open(log, O_RDWR | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC,
@@ -208,7 +197,7 @@ static void remove_shared_memory(const char *dir)
 /* The server that pg_upgrade starts has a session of its own, so it outlives the job. */
 int scratch_end_servers(struct work *w, const struct layout *l)
 {
-        const char *const dirs[] = { scratch_data_dir(l), l->built };
+        const char *const dirs[] = { trial_dir(l), l->built };
 
         for (size_t i = 0; i < sizeof(dirs) / sizeof(dirs[0]); i++) {
                 TRY(upgrade_kill_server(w, dirs[i]));

@@ -26,6 +26,7 @@ static const struct {
         { check_slots,           HAS_SERVER,                 "the slots" },
         { check_subscriptions,   HAS_MASTER,                 "the subscriptions" },
         { check_prepared,        HAS_MASTER,                 "the prepared transactions" },
+        { check_standbys,        HAS_MASTER,                 "the standbys" },
         { check_delay,           HAS_SERVER,                 "the delay" },
         { check_archive,         HAS_MASTER,                 "the archive" },
         { check_shared_files,    HAS_SERVER,                 "the paths in settings" },
@@ -35,10 +36,15 @@ static const struct {
         { scratch_create,        WITH_SCRATCH,               "the new initdb" },
         { check_preloaded,       HAS_CLUSTER,                "the preloaded libraries" },
         { check_files,           HAS_CLUSTER,                "the settings and pg_hba.conf" },
+        { check_copies,          HAS_CLUSTER,                "the copies of those files" },
+        { check_pgbackrest,      HAS_CLUSTER,                "pgBackRest" },
         { scratch_open,          HAS_CLUSTER,                "the new server" },
+        { check_defaults,        HAS_MASTER | HAS_SCRATCH,   "the defaults of settings" },
         { check_role_settings,   HAS_MASTER | HAS_SCRATCH,   "the settings of roles and databases" },
-        { check_contents,        HAS_SCRATCH,                "the extensions and collations" },
+        { check_contents,        HAS_SCRATCH,                "the extensions and indexes" },
+        { catalogs_note,         HAS_MASTER | HAS_SCRATCH,   "the shared catalogs" },
         { check_restore,         HAS_MASTER | HAS_SCRATCH,   "the restore of the schema" },
+        { check_catalogs,        HAS_MASTER | HAS_CLUSTER,   "the restored roles and databases" },
         { check_with_pg_upgrade, HAS_MASTER | HAS_CLUSTER,   "the new cluster with pg_upgrade" },
         { flush_standby,         HAS_SERVER,                 "the dirty pages" },
 };
@@ -131,7 +137,7 @@ static json_t *find_earlier_answer(struct preview *p)
 
 static int keep_prepared(struct preview *p, json_t *answer)
 {
-        const char *trial = scratch_data_dir(&p->layout);
+        const char *trial = trial_dir(&p->layout);
         int r;
 
         preview_tell(p, "syncing the new cluster");

@@ -32,6 +32,24 @@ static void put_entry(const struct work *w, struct buffer *b, const char *path)
         buffer_put_text(b, "/");
 }
 
+char *own_files_read_rules(const struct work *w)
+{
+        static const char *const files[][2] = { { "hba_file", "pg_hba.conf" },
+                                                { "ident_file", "pg_ident.conf" } };
+        struct buffer b = { 0 };
+
+        for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
+                _cleanup_(freep) char *named = carried_find(w, w->settings->data_dir, files[i][0]);
+                const char *path = named ? named : files[i][1];
+                _cleanup_(freep) char *text = includes_read_rules(
+                        path[0] == '/' ? path : work_file(w, path));
+
+                buffer_put_text(&b, text);
+        }
+        buffer_put_u8(&b, '\0');
+        return (char *)b.bytes;
+}
+
 /* The entries that the configuration names, or that it has by default, between slashes. */
 static void list_named(const struct work *w, bool with_settings, struct buffer *ret)
 {
@@ -41,7 +59,8 @@ static void list_named(const struct work *w, bool with_settings, struct buffer *
                 "hba_file",      "ident_file",    "hosts_file"
         };
         _cleanup_(freep) char *conf = work_read_conf(w, w->settings->data_dir);
-        char *rest = conf, *line;
+        _cleanup_(freep) char *rules = own_files_read_rules(w);
+        const char *text = work_text("%s%s", conf, rules);
 
         buffer_put_text(ret, "/log/server.crt/server.key/");
         put_entry(w, ret, w->settings->passfile);
@@ -54,19 +73,24 @@ static void list_named(const struct work *w, bool with_settings, struct buffer *
                 if (path)
                         put_entry(w, ret, path);
         }
-        while (with_settings && (line = strsep(&rest, "\n")))
+        for (const char *line = text; with_settings && *line; line = text_next_line(line))
                 if (strncmp(line, INCLUDES_PATH, strlen(INCLUDES_PATH)) == 0)
-                        put_entry(w, ret, line + strlen(INCLUDES_PATH));
+                        put_entry(w, ret,
+                                  work_text("%.*s", (int)strcspn(line, "\n"), line) +
+                                          strlen(INCLUDES_PATH));
         buffer_put_u8(ret, '\0');
 }
 
+enum choice { OWN_WITHOUT_SETTINGS, OWN, OTHERS };
+
 /* A directory that no setting names may have the data of an extension. */
-const char **own_files_list(const struct work *w, bool with_settings)
+static const char **list_entries(const struct work *w, enum choice choice)
 {
         _cleanup_(buffer_done) struct buffer named = { 0 };
         _cleanup_(closedirp) DIR *d = opendir(w->settings->data_dir);
         const char **list = must_alloc(1, sizeof(*list));
         const struct dirent *e;
+        bool with_settings = choice != OWN_WITHOUT_SETTINGS;
         size_t n = 0;
 
         list_named(w, with_settings, &named);
@@ -77,13 +101,23 @@ const char **own_files_list(const struct work *w, bool with_settings)
                 bool is_named = strstr((const char *)named.bytes, work_text("/%s/", e->d_name));
 
                 if (fnmatch(not_own, e->d_name, FNM_EXTMATCH) == 0 ||
-                    !(is_named || (with_settings && is_file)))
+                    (is_named || (with_settings && is_file)) == (choice == OTHERS))
                         continue;
                 list = (const char **)must_resize((void *)list, n + 2, sizeof(*list));
                 list[n++] = work_text("%s", e->d_name);
                 list[n] = NULL;
         }
         return list;
+}
+
+const char **own_files_list(const struct work *w, bool with_settings)
+{
+        return list_entries(w, with_settings ? OWN : OWN_WITHOUT_SETTINGS);
+}
+
+const char **own_files_list_others(const struct work *w)
+{
+        return list_entries(w, OTHERS);
 }
 
 /*

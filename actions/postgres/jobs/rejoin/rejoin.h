@@ -13,6 +13,12 @@
 /* Their names, with NULL at the end; free() the list. Without @with_settings, only logs and certificates. */
 const char **own_files_list(const struct work *w, bool with_settings);
 
+/* The same for the entries that are neither among them nor the database's. */
+const char **own_files_list_others(const struct work *w);
+
+/* This node's pg_hba.conf and pg_ident.conf, as includes_read_rules() returns them. */
+char *own_files_read_rules(const struct work *w);
+
 /* Moves them out of the reach of pg_rewind. @ret_conninfo logs in at the primary meanwhile. */
 int own_files_shelter(struct work *w, const char **ret_conninfo);
 
@@ -47,7 +53,7 @@ int lost_keep_if_named(struct work *w, const struct source *s);
 /* --- work-ready.c: What a copy of the primary needs, looked at before anything is closed or written. */
 
 /*
- * Fails the job with what is missing, and what helps. On success @ret_source is open. @tell: the operator
+ * Fails the job with what is missing, and what helps. -ENOSPC: room. On success @ret_source is open. @tell: the operator
  * hears what was found.
  */
 int work_ready_to_clone(struct work *w, bool tell, struct source *ret_source,

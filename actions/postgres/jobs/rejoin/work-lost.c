@@ -13,6 +13,7 @@
 #include "actions/postgres/formats/formats.h"
 #include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/jobs/lost/lost.h"
+#include "actions/postgres/jobs/probes/escapes.h"
 #include "actions/postgres/jobs/rejoin/rejoin.h"
 #include "election/base/cleanup.h"
 #include "system/clock.h"
@@ -421,6 +422,7 @@ static int keep(struct work *w, const struct source *source, enum naming naming)
                 loss_tell_none(w);
                 return 0;
         }
+        cancels_catch_up(w);
         if (!has_history && s.fork == 0)
                 return tell_uncounted(&s, name);
         read_from(&s, s.fork, &(struct wal_reader){ "Transaction", take_commit, &s, s.deadline });

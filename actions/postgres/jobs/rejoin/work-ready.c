@@ -133,11 +133,13 @@ static int check_target(struct work *w, const struct target *t, const struct tar
         available = (uint64_t)fs.f_bavail * fs.f_frsize;
         size_print_rounded(size, size_text, sizeof(size_text));
         size_print_rounded(available, free_text, sizeof(free_text));
-        if (available < size + SPACE_SPARE)
-                return work_fail(
+        if (available < size + SPACE_SPARE) {
+                (void)work_fail(
                         w,
                         "%s has %s, but only %s are free in %s (the existing data is kept until the clone streams)",
                         w->order.primary.name, size_text, free_text, t->dir);
+                return -ENOSPC;
+        }
         if (tell)
                 work_log("info", "%s has %s; %s are free in %s", w->order.primary.name, size_text,
                          free_text, t->dir);

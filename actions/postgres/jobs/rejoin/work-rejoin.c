@@ -170,6 +170,7 @@ static int prepare_rewind(struct work *w, const struct source *source)
 {
         if (!w->found->control.wal_log_hints && !w->found->control.checksums)
                 return (void)work_fail(w, "pg_rewind needs wal_log_hints or data checksums"), -ENODATA;
+        TRY(parts_retire(w));
         TRY(check_room(w));
         TRY(check_connection(w));
         return source_wait_for_checkpoint(w, source);

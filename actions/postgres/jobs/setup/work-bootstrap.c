@@ -8,6 +8,8 @@
 #include <unistd.h>
 #include <wordexp.h>
 
+#include "actions/agent/jobs/listen.h"
+#include "actions/agent/protection.h"
 #include "actions/postgres/formats/formats.h"
 #include "actions/postgres/jobs/base/base.h"
 #include "actions/postgres/jobs/config/config.h"
@@ -70,6 +72,8 @@ static int configure(struct work *w, PGconn *conn)
         if (r == 0)
                 r = work_write_replication_conf(w, w->settings->data_dir, NULL, ARCHIVE_OFF);
         if (r == 0)
+                r = work_listen_allow(w);
+        if (r == 0)
                 r = work_get_setting(w, conn, "hba_file", &hba);
         return r < 0 ? r : work_write_hba(w, hba);
 }
@@ -130,6 +134,8 @@ static int make_new(struct work *w)
         if (r == 0)
                 r = required_write_new(w);
         if (r == 0)
+                r = work_listen_note(w, "*");
+        if (r == 0)
                 r = configure(w, NULL);
         if (r == 0)
                 r = run_sql_stopped(w, sql);
@@ -166,22 +172,40 @@ static int adopt_standby(struct work *w)
         return work_write_replication_conf(w, w->settings->data_dir, NULL, ARCHIVE_AS_IT_WAS);
 }
 
-/* A server that listens on this machine alone cannot be copied. */
-int bootstrap_find_listen(struct work *w, PGconn *conn, char ret_missing[static TEXT_SIZE])
+/* Whether a server that listens on @value must be restarted for the members, or for the clients of a virtual IP. */
+static bool listens_too_little(const struct work *w, const char *value)
 {
         static const char *const alone[] = { "", "localhost", "127.0.0.1", "::1" };
+        const char *configured = w->settings->own->listen;
+
+        if (configured[0] == '\0')
+                return listen_find_lacking(w, value, true)[0] != '\0';
+        for (size_t i = 0; i < sizeof(alone) / sizeof(alone[0]); i++)
+                if (strcmp(value, alone[i]) == 0)
+                        return strcmp(value, configured) != 0;
+        return false;
+}
+
+int bootstrap_find_listen(struct work *w, PGconn *conn, char ret_missing[static TEXT_SIZE])
+{
         size_t n = strlen(ret_missing);
         _cleanup_(freep)
         char *value = NULL;
-        int r;
 
-        r = work_get_setting(w, conn, "listen_addresses", &value);
-        for (size_t i = 0; r == 0 && i < sizeof(alone) / sizeof(alone[0]); i++)
-                if (strcmp(value, alone[i]) == 0 && w->settings->own->listen[0] != '\0' &&
-                    strcmp(value, w->settings->own->listen) != 0)
-                        snprintf(ret_missing + n, TEXT_SIZE - n, "%slisten_addresses is '%s'", n > 0 ? ", " : "",
-                                 value);
-        return r;
+        TRY(work_get_setting(w, conn, "listen_addresses", &value));
+        if (listens_too_little(w, value))
+                snprintf(ret_missing + n, TEXT_SIZE - n, "%slisten_addresses is '%s'", n > 0 ? ", " : "", value);
+        return 0;
+}
+
+/* The next start will not have the arguments of this one. */
+static int keep_listen_argument(struct work *w, PGconn *conn)
+{
+        char list[TEXT_SIZE];
+
+        TRY(work_ask(w, conn, "SELECT coalesce(max(',' || setting), '') FROM pg_settings"
+                              " WHERE name = 'listen_addresses' AND source = 'command line'", list));
+        return list[0] != '\0' ? work_listen_note(w, list + 1) : 0;
 }
 
 /* @missing: what counts from a start on. Debian's clusters are named by where their configuration is. */
@@ -228,6 +252,8 @@ static int adopt_running(struct work *w, const char *sql)
         r = work_connect_locally(w, NULL, NULL, &conn);
         if (r == 0)
                 r = refuse_patroni(w, conn);
+        if (r == 0)
+                r = keep_listen_argument(w, conn);
         if (r == 0)
                 r = required_write_missing(w, conn, missing);
         if (r == 0)
@@ -315,10 +341,13 @@ int work_bootstrap(struct work *w)
         if (w->order.details->adopt && !controldata_was_primary(&w->found->control))
                 return adopt_standby(w);
         TRY(work_check_trust(w));
+        TRY(protection_accept_password(w));
         if (!w->order.details->running) /* or the statements for the role would be lost without an error */
                 TRY(work_check_selinux(w));
         if (!w->order.details->adopt)
                 return make_new(w);
+        if (w->order.epoch == 0 && !work_has_file(w, WORK_REPLICATION_CONF))
+                TRY(work_listen_note(w, NULL)); /* of an earlier database */
         TRY(work_renew_includes(w));
         TRY(work_make_role_sql(w, &sql));
         return w->order.details->running ? adopt_running(w, sql) : adopt_stopped(w, sql);

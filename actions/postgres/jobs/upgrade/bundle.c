@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -15,6 +16,7 @@
 #include "system/io.h"
 
 #define DIGITS "0123456789"
+#define ROOM_MIN (UINT64_C(1) << 20) /* a file system refuses writes before its last block */
 
 enum { WALK_FDS = 8 };
 
@@ -35,6 +37,15 @@ int bundle_find_tools(struct work *w)
         if (access(find_tool("tar"), X_OK) < 0 || access(find_tool("gzip"), X_OK) < 0)
                 return work_fail(w, "an upgrade needs the programs tar and gzip");
         return 0;
+}
+
+/* Of a write that fills the disk, tar says only that it was short. */
+static bool is_full(const char *dir, const char *said)
+{
+        struct statvfs fs;
+
+        return strstr(said, strerror(ENOSPC)) ||
+               (statvfs(dir, &fs) == 0 && (uint64_t)fs.f_bavail * fs.f_frsize < ROOM_MIN);
 }
 
 static bool is_number(const char *name)
@@ -261,6 +272,9 @@ int bundle_finish(struct work *w, struct bundle *b, const char *dir)
                         continue;
                 }
                 TRY(work_read_or_empty(w, work_text("%s/%s.log", dir, p->name), &log));
+                if (is_full(dir, log))
+                        return work_fail_errno(w, -ENOSPC, "cannot pack the new catalogs in %s",
+                                               dir);
                 return work_fail(w, "cannot pack the new catalogs in %s: %s", dir,
                                  log[0] ? log : "tar failed; is the disk full?");
         }
@@ -293,6 +307,8 @@ int bundle_unpack(struct work *w, const struct piece *p, const char *archive)
         _cleanup_(freep) char *output = NULL;
         int r = work_run_path(w, find_tool("tar"), args, NULL, &output);
 
+        if (r < 0 && output && is_full(p->new, output))
+                return work_fail_errno(w, -ENOSPC, "cannot unpack the new files into %s", p->new);
         /* tar only warns of a path that begins with a slash. Its first line has the cause. */
         if (output && output[0] != '\0')
                 return work_fail(w, "cannot unpack the new files into %s: %s", p->new,

@@ -37,7 +37,7 @@ static const char *old_conf_dir(const struct layout *l)
 }
 
 /* Where the new one waits for the commit. */
-static const char *staged(const struct layout *l)
+const char *upgrade_staged_conf_dir(const struct layout *l)
 {
         return work_text("%s/conf", l->scratch);
 }
@@ -69,14 +69,15 @@ static void add(struct corrections *c, struct correction one)
 static void list_corrections(const struct layout *l, struct corrections *c)
 {
         const char *name = debians_name(l), *programs = parent_of(l->old.bin_dir);
+        const char *conf_dir = old_conf_dir(l);
         unsigned from = l->old.version, to = l->new.version;
         size_t at, n;
 
         add(c, (struct correction){ l->old.data_dir, l->new.data_dir });
         add(c, (struct correction){ l->real, l->home });
         add(c, (struct correction){ l->old_wal, l->wal });
-        if (old_conf_dir(l))
-                add(c, (struct correction){ old_conf_dir(l), layout_conf_dir(l) });
+        if (conf_dir)
+                add(c, (struct correction){ conf_dir, layout_conf_dir(l) });
         if (path_find_version(l->old.bin_dir, from, &at, &n))
                 add(c, at < strlen(programs)
                                ? (struct correction){ programs, parent_of(l->new.bin_dir) }
@@ -149,8 +150,106 @@ bool upgrade_copies_file(const struct layout *l, const char *path)
 struct copying {
         struct work *work;
         const struct layout *layout;
-        const char *conf; /* as includes_read() returns it */
+        const char *conf; /* of upgrade_read_files() */
+        const char *rules; /* the part of it that is pg_hba.conf and pg_ident.conf */
 };
+
+const char *upgrade_read_files(const struct work *w)
+{
+        _cleanup_(freep) char *conf = work_read_conf(w, w->settings->data_dir);
+        _cleanup_(freep) char *altered = includes_read(work_file(w, AUTO_CONF));
+        _cleanup_(freep) char *rules = own_files_read_rules(w);
+
+        return work_text("%s%s%s", conf, altered, rules);
+}
+
+/* Whether a line of @text that is no comment has a path into the entry @name of the data directory. */
+static bool is_mentioned(const struct work *w, const char *text, const char *name)
+{
+        const char *absolute = work_file(w, name);
+
+        for (const char *line = text; *line; line = text_next_line(line)) {
+                for (const char *at = line; !strchr("#\n", *at); at++) {
+                        const char *path = *at == '/' ? absolute : name;
+                        const char *begin = strncmp(at, "./", 2) == 0 ? at + 2 : at;
+
+                        if ((at == line || (!is_part_of_name(at[-1]) && at[-1] != '/')) &&
+                            strncmp(begin, path, strlen(path)) == 0 &&
+                            (begin[strlen(path)] == '/' ||
+                             (*at == '/' && !is_part_of_name(begin[strlen(path)]))))
+                                return true;
+                }
+        }
+        return false;
+}
+
+/* Such as one with the script of archive_command. */
+static const char **list_others(const struct work *w, bool are_mentioned)
+{
+        const char **list = own_files_list_others(w), *text = upgrade_read_files(w);
+        size_t n = 0;
+
+        for (const char **name = list; *name; name++)
+                if (is_mentioned(w, text, *name) == are_mentioned)
+                        list[n++] = *name;
+        list[n] = NULL;
+        return list;
+}
+
+const char **upgrade_list_left_behind(const struct work *w)
+{
+        return list_others(w, false);
+}
+
+/*
+ * If @path begins with "../" and so leaves the directories that are copied, then it must go on leading where it led from
+ * @base. Returns the directory that it climbs to, and advances @path behind that. Otherwise returns NULL.
+ */
+static const char *climb(const struct layout *l, const char *base, const char **path)
+{
+        const char *const tops[] = { l->old.data_dir, l->real, old_conf_dir(l) };
+        const char *rest = *path + (strncmp(*path, "./", 2) == 0 ? 2 : 0);
+
+        if (strncmp(rest, "../", 3) != 0)
+                return NULL;
+        for (; strncmp(rest, "../", 3) == 0; rest += 3)
+                base = parent_of(base);
+        base = work_text("%s/", base);
+        for (size_t i = 0; i < sizeof(tops) / sizeof(tops[0]); i++)
+                if (tops[i] && is_below(base, tops[i]))
+                        return NULL;
+        *path = rest;
+        return base;
+}
+
+/* The path of an included file starts at the one that includes it, and all others at the data directory. */
+static const char *correct_file(const struct copying *c, const char *path, const char *text)
+{
+        bool has_rules = strstr(c->rules, work_text(INCLUDES_PATH "%s\n", path));
+        _cleanup_(buffer_done) struct buffer b = { 0 };
+
+        for (const char *line = text; *line; line = text_next_line(line)) {
+                const char *first = line + strspn(line, " \t"), *end = text_next_line(line);
+                const char *base = has_rules || strncasecmp(first, "include", strlen("include")) ==
+                                                           0
+                                           ? parent_of(path)
+                                           : c->layout->real;
+
+                for (const char *at = line; at < end;) {
+                        const char *dir = *first != '#' && (at == line ||
+                                                            strchr(" \t'\"=@,", at[-1]))
+                                                  ? climb(c->layout, base, &at)
+                                                  : NULL;
+
+                        if (dir)
+                                buffer_put_text(&b, dir);
+                        else
+                                buffer_put(&b, at++, 1);
+                }
+        }
+        buffer_put_u8(&b, '\0');
+        return upgrade_correct_paths(c->layout, (const char *)b.bytes);
+}
 
 static int copy(const struct copying *c, const char *from, const char *to);
 
@@ -185,12 +284,15 @@ static int copy_directory(const struct copying *c, const char *from, unsigned mo
 
 static int copy_link(const struct copying *c, const char *from, const char *to)
 {
+        _cleanup_(freep) char *base = realpath(parent_of(from), NULL);
         char target[PATH_MAX] = "";
+        const char *rest = target, *dir;
 
-        if (readlink(from, target, sizeof(target) - 1) < 0 ||
-            symlink(upgrade_correct_paths(c->layout, target), to) < 0)
+        if (!base || readlink(from, target, sizeof(target) - 1) < 0)
                 return -errno;
-        return 0;
+        dir = climb(c->layout, base, &rest);
+        rest = upgrade_correct_paths(c->layout, work_text("%s%s", dir ? dir : "", rest));
+        return symlink(rest, to) < 0 ? -errno : 0;
 }
 
 /* A link stays one, unless the file behind it needs a correction. */
@@ -205,7 +307,7 @@ static int copy_entry(const struct copying *c, const char *from, const char *to)
                 return copy_directory(c, from, st.st_mode & 0777, to);
         if (stat(from, &behind) == 0 && S_ISREG(behind.st_mode) && has_paths(c, from) &&
             file_read(from, &text) == 0) {
-                const char *corrected = upgrade_correct_paths(c->layout, text);
+                const char *corrected = correct_file(c, from, text);
 
                 if (!S_ISLNK(st.st_mode) || strcmp(corrected, text) != 0)
                         return file_write(to, corrected, (behind.st_mode & 0777) | 0600);
@@ -256,7 +358,7 @@ static bool belongs_to_configuration(const struct copying *c, const char *path)
 static int stage_outside(const struct copying *c, const char *from)
 {
         _cleanup_(closedirp) DIR *d = opendir(from);
-        const char *to = staged(c->layout);
+        const char *to = upgrade_staged_conf_dir(c->layout);
         const struct dirent *e;
         struct stat st;
 
@@ -282,15 +384,56 @@ static int stage_outside(const struct copying *c, const char *from)
         return sync_directory(c->work, to);
 }
 
+const char *upgrade_split_settings(const struct work *w, const struct layout *l)
+{
+        static const struct {
+                const char *old, *new;
+                unsigned since;
+                unsigned long usual; /* the default of the new one */
+        } splits[] = {
+                { "max_replication_slots", "max_active_replication_origins", 18, 10 },
+                { "autovacuum_max_workers", "autovacuum_worker_slots", 18, 16 },
+        };
+        const char *lines = "";
+
+        for (size_t i = 0; i < sizeof(splits) / sizeof(splits[0]); i++) {
+                _cleanup_(freep) char *value = NULL;
+
+                if (l->old.version >= splits[i].since || l->new.version < splits[i].since)
+                        continue;
+                value = carried_find(w, w->settings->data_dir, splits[i].old);
+                if (value && strtoul(value, NULL, 0) > splits[i].usual)
+                        lines = work_text("%s%s = '%lu'\n", lines, splits[i].new,
+                                          strtoul(value, NULL, 0));
+        }
+        return lines;
+}
+
+/* This file is always the node's own. The copy may be a link to the old version's. */
+static int add_split_settings(struct work *w, const struct layout *l, const char *dir)
+{
+        const char *lines = upgrade_split_settings(w, l), *path = work_text("%s/" AUTO_CONF, dir);
+        _cleanup_(freep) char *text = NULL;
+
+        if (*lines == '\0')
+                return 0;
+        TRY(work_read_or_empty(w, path, &text));
+        TRY(work_remove(w, path));
+        return work_write(w, path, work_text("%s\n%s", text, lines));
+}
+
 int upgrade_configure(struct work *w, const struct layout *l, const char *dir)
 {
         static const char *const ours[] = { WORK_SHARED_CONF, WORK_REPLICATION_CONF, NULL };
         static const char *const plain[] = { "postgresql.conf", "pg_hba.conf", "pg_ident.conf",
                                              NULL };
-        _cleanup_(freep) char *conf = work_read_conf(w, w->settings->data_dir);
+        _cleanup_(freep) char *rules = own_files_read_rules(w);
         _cleanup_(freep) const char **own = own_files_list(w, true);
-        const char *const *const lists[] = { own, ours };
-        const struct copying c = { .work = w, .layout = l, .conf = conf };
+        _cleanup_(freep) const char **others = list_others(w, true);
+        const char *const *const lists[] = { own, others, ours };
+        const struct copying c = {
+                .work = w, .layout = l, .conf = upgrade_read_files(w), .rules = rules
+        };
 
         /* What initdb has left would hide a configuration that is outside. */
         for (const char *const *name = plain; *name; name++)
@@ -299,6 +442,7 @@ int upgrade_configure(struct work *w, const struct layout *l, const char *dir)
                 for (const char *const *name = lists[i]; *name; name++)
                         TRY(copy(&c, work_text("%s/%s", w->settings->data_dir, *name),
                                  work_text("%s/%s", dir, *name)));
+        TRY(add_split_settings(w, l, dir));
         TRY(sync_directory(w, dir));
         return old_conf_dir(l) ? stage_outside(&c, old_conf_dir(l)) : 0;
 }
@@ -328,6 +472,6 @@ int upgrade_place_configuration(struct work *w, const struct layout *l)
                 return 0;
         r = dir_is_free(dir) == 0 ? -ENOTEMPTY : layout_make_parents(dir);
         if (r == 0)
-                r = tree_copy(staged(l), dir);
+                r = tree_copy(upgrade_staged_conf_dir(l), dir);
         return r < 0 ? work_fail_errno(w, r, "cannot create %s", dir) : 0;
 }

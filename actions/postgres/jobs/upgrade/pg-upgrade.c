@@ -12,12 +12,15 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "actions/postgres/jobs/upgrade/conversion.h"
+#include "actions/postgres/jobs/upgrade/inventory.h"
+#include "election/base/charset.h"
 #include "election/base/compat.h"
+#include "election/base/status/conditions.h"
 #include "election/base/words.h"
 #include "system/clock.h"
 #include "system/files.h"
 #include "system/io.h"
+#include "system/json.h"
 #include "system/program.h"
 
 #define MEASURE_INTERVAL (5 * USEC_PER_SEC)
@@ -93,6 +96,12 @@ static const char *options_for(const struct option *options, unsigned version)
                 if (version >= o->since)
                         text = work_text("%s -c %s", text, o->text);
         return text;
+}
+
+const char *pg_upgrade_options(unsigned version)
+{
+        return work_text("%s%s", options_for(for_both, version),
+                         options_for(for_sessions, version));
 }
 
 /*
@@ -211,6 +220,68 @@ static int explain(struct work *w, const struct layout *l, const char *output, i
                          detail ? detail : rest + strspn(rest, "\n"));
 }
 
+static bool ends_with(const char *line, const char *end)
+{
+        size_t n = strcspn(line, "\n");
+
+        return n >= strlen(end) && strncmp(line + n - strlen(end), end, strlen(end)) == 0;
+}
+
+static bool ends_warning(const char *line)
+{
+        return *line == '\0' || ends_with(line, WORDS_OF(pg_upgrade, " ok")) ||
+               ends_with(line, WORDS_OF(pg_upgrade, " warning")) ||
+               ends_with(line, WORDS_OF(pg_upgrade, " notice")) ||
+               ends_with(line, WORDS_OF(pg_upgrade, " fatal"));
+}
+
+/* A task ends with "warning", and a paragraph follows. Other warnings have one line. */
+const char *pg_upgrade_next_warning(const char **rest)
+{
+        const char *line = *rest, *text = "";
+
+        for (; *line && !ends_with(line, WORDS_OF(pg_upgrade, " warning"));
+             line = text_next_line(line)) {
+                const char *own = work_text("%.*s", (int)strcspn(line, "\n"), line);
+                const char *found = strcasestr(own, WORDS_OF(pg_upgrade, "warning: "));
+
+                *rest = text_next_line(line);
+                if (found)
+                        return work_text("pg_upgrade warns: %s", found + strlen("warning: "));
+        }
+        if (*line == '\0')
+                return NULL;
+        for (line = text_next_line(line); !ends_warning(line) && (*line != '\n' || *text == '\0');
+             line = text_next_line(line)) {
+                const char *words = line + strspn(line, " ");
+                const char *own = work_text("%.*s", (int)strcspn(words, "\n"), words);
+                _cleanup_(freep) char *listed = NULL;
+
+                if (own[0] == '/' && file_read(own, &listed) == 0)
+                        own = listed;
+                text = work_text("%s %s", text, own);
+        }
+        *rest = line;
+        return work_text("pg_upgrade warns:%s", text);
+}
+
+/* The agent passes on each line of a job that is a message. */
+void upgrade_warn(const char *text)
+{
+        char plain[2 * TEXT_SIZE];
+        json_auto_t *message = NULL;
+        _cleanup_(freep) char *line = NULL;
+
+        words_print(plain, sizeof(plain), "%s", text);
+        for (char *end; (end = strchr(plain, '\n'));)
+                *end = ' ';
+        charset_make_plain(plain);
+        message = json_pack("{s:s, s:s}", "type", "upgrade", "warning", plain);
+        line = json_dumps(message, JSON_COMPACT);
+        printf("%s\n", line);
+        (void)fflush(stdout); /* without an agent, the upgrade is undone */
+}
+
 /* --- The run */
 
 struct run {
@@ -258,6 +329,7 @@ static int launch(struct work *w, const struct run *r, pid_t *ret)
                 work_text("%s/pg_upgrade", l->new.bin_dir),
                 "--link",
                 "--no-sync",
+                "--retain", /* the lists that its warnings name */
                 work_text("--username=%s", r->superuser),
                 work_text("--old-bindir=%s", l->old.bin_dir),
                 work_text("--new-bindir=%s", l->new.bin_dir),
@@ -305,12 +377,13 @@ static int run_once(struct work *w, struct run *r)
         }
         if (ended < 0)
                 return work_fail_errno(w, -errno, "cannot wait for pg_upgrade");
-        if (status == 0) {
-                (void)dir_remove(dir); /* it does no harm */
-                return 0;
-        }
         output = read_tail(r->output);
-        return explain(w, r->layout, output, status);
+        if (status != 0)
+                return explain(w, r->layout, output, status);
+        for (const char *rest = output, *warning; (warning = pg_upgrade_next_warning(&rest));)
+                upgrade_warn(warning);
+        (void)dir_remove(dir); /* it does no harm */
+        return 0;
 }
 
 /*
@@ -344,11 +417,58 @@ static bool drop_rejected_slots(const struct work *w, const struct layout *l)
         return has_dropped;
 }
 
+/* Only now can no client change anything. */
+static int take_old_inventory(struct work *w, const struct layout *l, const char **ret)
+{
+        const struct single_user old = {
+                .layout = l,
+                .programs = &l->old,
+                .data_dir = l->real,
+                .config_file = work_text("%s/old.conf", here()),
+                .options = work_text(" -b%s%s", pg_upgrade_options(l->old.version),
+                                     options_for(for_old, l->old.version)),
+                .query = inventory_cluster_query(l, true),
+        };
+
+        return inventory_take(w, &old, ret);
+}
+
+static int carry_over(struct work *w, const struct layout *l, const char *inventory)
+{
+        const struct single_user new = { .layout = l,
+                                         .programs = &l->new,
+                                         .data_dir = l->built,
+                                         .options = work_text("%s -c fsync=off",
+                                                              pg_upgrade_options(l->new.version)),
+                                         .query = inventory_cluster_query(l, true) };
+        const char *lost = "";
+
+        TRY(inventory_carry(w, &new, inventory, &lost));
+        for (const char *line = lost; *line; line = text_next_line(line))
+                if (!w->order.is_forced || !inventory_yields_to_force(line))
+                        return work_fail(w, ERROR_REFUSAL_PREFIX "%s would be lost",
+                                         inventory_name(line));
+        for (const char *line = lost; *line; line = text_next_line(line))
+                upgrade_warn(work_text("--force gives up %s", inventory_name(line)));
+        return 0;
+}
+
+static int convert(struct work *w, struct run *run)
+{
+        const char *inventory = "";
+        int r;
+
+        TRY(take_old_inventory(w, run->layout, &inventory));
+        r = run_once(w, run);
+        if (r < 0 && w->order.is_forced && drop_rejected_slots(w, run->layout))
+                r = run_once(w, run);
+        return r < 0 ? r : carry_over(w, run->layout, inventory);
+}
+
 int pg_upgrade_run(struct work *w, const struct layout *l, const char *superuser)
 {
         struct run run = { .layout = l, .superuser = superuser, .begun = clock_now() };
         char cause[TEXT_SIZE];
-        int r;
 
         run.measured = run.begun;
         TRY(write_old_settings(w, l));
@@ -356,10 +476,7 @@ int pg_upgrade_run(struct work *w, const struct layout *l, const char *superuser
                 return work_fail_errno(w, -errno, "cannot enter %s", l->scratch);
         /* As a standby it would end "in recovery". The phase "stop" has barred other starts. */
         TRY(work_remove(w, work_file(w, "standby.signal")));
-        r = run_once(w, &run);
-        if (r < 0 && w->order.is_forced && drop_rejected_slots(w, l))
-                r = run_once(w, &run);
-        if (r == 0) {
+        if (convert(w, &run) == 0) {
                 w->error[0] = '\0';
                 return work_mark_standby(w, l->real);
         }

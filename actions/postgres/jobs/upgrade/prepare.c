@@ -49,6 +49,7 @@ int upgrade_write_plain_settings(struct work *w, const struct layout *l, PGconn 
         text_setting_put(&b, "shared_preload_libraries", libraries);
         for (int i = 0; i < PQntuples(rows); i++)
                 text_setting_put(&b, PQgetvalue(rows, i, 0), PQgetvalue(rows, i, 1));
+        buffer_put_text(&b, upgrade_split_settings(w, l));
         buffer_put_u8(&b, '\0');
         TRY(work_write(w, work_text("%s/pg_hba.conf", dir), "local all all trust\n"));
         return work_write(w, work_text("%s/postgresql.conf", dir),

@@ -11,6 +11,15 @@
  */
 int upgrade_configure(struct work *w, const struct layout *l, const char *dir);
 
+const char *upgrade_staged_conf_dir(const struct layout *l);
+
+/* The text of all its settings and rules, as includes_read() returns it. It lasts until the job ends. */
+const char *upgrade_read_files(const struct work *w);
+/* The names of the operator's directories in the data directory that get no copy, with NULL at the end; free() the list. */
+const char **upgrade_list_left_behind(const struct work *w);
+/* Lines for the new version's settings that take over a limit from one of the old version. */
+const char *upgrade_split_settings(const struct work *w, const struct layout *l);
+
 /* After the commit: copies that directory to layout_conf_dir(), unless there is none or it is there already. */
 int upgrade_place_configuration(struct work *w, const struct layout *l);
 

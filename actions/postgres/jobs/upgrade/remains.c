@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "actions/postgres/jobs/rejoin/rejoin.h"
 #include "actions/postgres/jobs/upgrade/upgrade.h"
 #include "election/base/memory.h"
 #include "election/base/words.h"
@@ -21,7 +22,12 @@
 /* What a server puts into pg_wal. If that has a disk to itself, people keep other things there too. */
 #define WAL_ENTRIES "@(+([0-9A-F])?(.*)|archive_status|summaries|xlogtemp.*|RECOVERY*|pgsql_tmp*)"
 
-enum { CONTROL_STATE_AT = 16, CONTROL_STATE_SHUT_DOWN = 1 };
+enum {
+        CONTROL_STATE_AT = 16,
+        CONTROL_STATE_SHUT_DOWN = 1,
+        CONTROL_STATE_STANDBY_SHUT_DOWN = 2,
+        CONTROL_STATE_STANDBY = 5,
+};
 
 struct remnant {
         const char *path; /* a real one */
@@ -93,14 +99,14 @@ static void add_debians(struct remains *r, const struct installation *former)
 }
 
 /* By the beginning of pg_control, which is the same in all versions. The old programs may be gone. */
-static bool was_master(const struct installation *former)
+static bool has_state(const struct installation *former, uint32_t wanted)
 {
         _cleanup_(closep) int fd = open(work_text("%s/" CONTROL_FILE_AWAY, former->kept),
                                         O_RDONLY | O_CLOEXEC);
         uint32_t state;
 
         return fd >= 0 && pread(fd, &state, sizeof(state), CONTROL_STATE_AT) == sizeof(state) &&
-               state == CONTROL_STATE_SHUT_DOWN;
+               state == wanted;
 }
 
 /*
@@ -113,7 +119,7 @@ static bool has_unarchived(const struct installation *former, const char *wal)
         _cleanup_(freep) char *last = NULL;
 
         if (file_read(work_text("%s/" LAST_UNARCHIVED, wal), &last) == -ENOENT &&
-            was_master(former))
+            has_state(former, CONTROL_STATE_SHUT_DOWN))
                 return false;
         for (const struct dirent *e; d && (e = readdir(d));)
                 if (fnmatch("*.ready", e->d_name, 0) == 0 &&
@@ -291,6 +297,8 @@ static void remove_parent(const char *path, unsigned version)
         _cleanup_(closedirp) DIR *d = NULL;
         const struct dirent *e;
 
+        if (name && strstr(name, PARTS_RETIRED))
+                (void)rmdir(parent); /* unless something else is in it */
         if (!name || strcmp(name + 1, work_text("%u", version)) != 0 || !(d = opendir(parent)))
                 return;
         while ((e = readdir(d)))
@@ -353,8 +361,9 @@ int upgrade_old_files(struct work *w, bool removes, json_t *answer, const char *
         TRY(load_formers(w, &all));
         for (size_t i = 0; i < all.n; i++)
                 add_version(&r, &all.list[i]);
-        if (r.n > 0 && !work_has_file(w, CONTROL_FILE))
-                return work_fail(w, "this node has no other data yet: wait for its clone");
+        if (r.n > 0 && !work_has_file(w, CONTROL_FILE) && !w->order.details->request.is_forced)
+                return work_fail(
+                        w, "this node has no other data yet: wait for its clone, or add --force");
         TRY(refuse_uses(&r));
         for (size_t i = 0; i < r.n; i++) {
                 (void)json_array_append_new(paths, json_string(r.list[i].path));
@@ -369,6 +378,66 @@ int upgrade_old_files(struct work *w, bool removes, json_t *answer, const char *
         return 0;
 }
 
+/* --- Room for a clone */
+
+static bool lacks_room(struct work *w)
+{
+        _cleanup_(source_done) struct source s = { 0 };
+        struct parts parts;
+        struct outside o;
+
+        return work_ready_to_clone(w, false, &s, &o, &parts) == -ENOSPC;
+}
+
+/* The tables, or else the WAL unless the archive lacks some. Settings, logs and all else stay for --remove-old. */
+static int remove_bulk(struct work *w, const struct installation *former, bool of_wal)
+{
+        _cleanup_(remains_done) struct remains r = { .work = w };
+        const char *wal = real_or_null(work_text("%s/pg_wal", former->kept));
+
+        if (!of_wal) {
+                add(&r, work_text("%s/base", former->kept));
+                for (const char *const *dir = layout_spaces(former->kept, former->version); *dir;
+                     dir++)
+                        add(&r, *dir);
+        } else if (wal && !has_unarchived(former, wal)) {
+                add_remnant(&r, (struct remnant){ wal, WAL_ENTRIES });
+        }
+        TRY(refuse_uses(&r));
+        for (size_t i = 0; i < r.n; i++) {
+                work_log("warning",
+                         "the clone lacks room: removing the files of PostgreSQL %u in %s",
+                         former->version, r.list[i].path);
+                TRY(walk(&r, r.list[i], true));
+                remove_parent(r.list[i].path, former->version);
+        }
+        return 0;
+}
+
+/* A former master may have commits and unlogged tables that no other node has. */
+int work_make_room(struct work *w)
+{
+        struct installations all;
+
+        TRY(load_formers(w, &all));
+        for (size_t i = 0; i < 2 * all.n && !work_has_file(w, CONTROL_FILE) && lacks_room(w); i++) {
+                const struct installation *former = &all.list[i % all.n];
+
+                if (!is_left(former))
+                        continue;
+                if (!has_state(former, CONTROL_STATE_STANDBY_SHUT_DOWN) &&
+                    !has_state(former, CONTROL_STATE_STANDBY))
+                        return work_fail(
+                                w,
+                                "the clone lacks room, and the files of PostgreSQL %u may have commits that no other node has; "
+                                "to give them up: failoverctl upgrade %s --remove-old --force",
+                                former->version, w->settings->service);
+                TRY(remove_bulk(w, former, i >= all.n));
+        }
+        w->error[0] = '\0'; /* the clone says what it still lacks */
+        return 0;
+}
+
 int work_find_remains(struct work *w)
 {
         struct installations all;
@@ -378,6 +447,10 @@ int work_find_remains(struct work *w)
         for (size_t i = 0; i < all.n; i++)
                 if (is_left(&all.list[i]) || is_going(&all.list[i]))
                         w->found->version = all.list[i].version;
+        /* An earlier failoverd has left them in the tablespaces, where a standby's rewind would copy them. */
+        if (parts_retire(w) < 0)
+                work_log("warning", "%s", w->error);
+        w->error[0] = '\0';
         stale = pgbackrest_find_stale_file(w, &all);
         if (stale)
                 words_print(w->found->doubt, sizeof(w->found->doubt),

@@ -1,4 +1,4 @@
-/* Finds and ends the servers of pg_upgrade, and the courier. */
+/* Finds and ends the servers of pg_upgrade, and the transfer server. */
 #include <dirent.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -11,9 +11,9 @@
 #include "system/files.h"
 #include "system/proc.h"
 
-#define CLEAN_PATIENCE (20 * USEC_PER_SEC)
-#define QUIT_PATIENCE (2 * USEC_PER_SEC)
-#define KILL_PATIENCE (10 * USEC_PER_SEC)
+#define CLEAN_TIMEOUT (20 * USEC_PER_SEC)
+#define QUIT_TIMEOUT (2 * USEC_PER_SEC)
+#define KILL_TIMEOUT (10 * USEC_PER_SEC)
 
 enum { USUAL_PORT = 50432 }; /* pg_upgrade's default */
 
@@ -22,7 +22,7 @@ unsigned upgrade_port(const struct settings *s)
         return s->port == USUAL_PORT ? USUAL_PORT + 1 : USUAL_PORT;
 }
 
-const char *upgrade_courier_dir(const struct layout *l)
+const char *upgrade_transfer_server_dir(const struct layout *l)
 {
         return work_text("%s/courier", l->scratch);
 }
@@ -50,13 +50,13 @@ uint64_t upgrade_measure_servers(const struct layout *l)
 
 struct ending {
         int signal;
-        usec_t patience;
+        usec_t timeout;
 };
 
 /* Returns whether no process is left. Only the postmaster gets a signal that can be caught. */
 static bool end_by(const struct work *w, const char *dir, struct ending how)
 {
-        struct instant late = instant_after(clock_now(), how.patience);
+        struct instant late = instant_after(clock_now(), how.timeout);
         pid_t pids[CLUSTER_PROCESSES_MAX];
         int n;
 
@@ -75,8 +75,8 @@ static bool end_by(const struct work *w, const char *dir, struct ending how)
 
 int upgrade_kill_server(struct work *w, const char *dir)
 {
-        if (end_by(w, dir, (struct ending){ SIGQUIT, QUIT_PATIENCE }) ||
-            end_by(w, dir, (struct ending){ SIGKILL, KILL_PATIENCE }))
+        if (end_by(w, dir, (struct ending){ SIGQUIT, QUIT_TIMEOUT }) ||
+            end_by(w, dir, (struct ending){ SIGKILL, KILL_TIMEOUT }))
                 return 0;
         return work_fail(w, "the server in %s does not end", dir);
 }
@@ -87,9 +87,12 @@ static int end_old_server(struct work *w, const struct layout *l)
         _cleanup_(freep) char *text = NULL;
         struct pidfile p;
 
-        if (file_read(work_text("%s/postmaster.pid", l->real), &text) < 0 ||
-            pidfile_parse(text, &p) < 0 || p.port != upgrade_port(w->settings) ||
-            end_by(w, l->real, (struct ending){ SIGINT, CLEAN_PATIENCE }))
+        if (file_read(work_text("%s/postmaster.pid", l->real), &text) < 0)
+                return 0;
+        /* A server in single-user mode has a negative number there, and ends by itself. */
+        if (text[0] != '-' && (pidfile_parse(text, &p) < 0 || p.port != upgrade_port(w->settings)))
+                return 0;
+        if (end_by(w, l->real, (struct ending){ text[0] == '-' ? 0 : SIGINT, CLEAN_TIMEOUT }))
                 return 0;
         work_log("warning",
                  "the server that pg_upgrade has started does not shut down: killing it");
@@ -121,7 +124,7 @@ static void save_log(const struct work *w, const struct layout *l)
 
 int upgrade_end_servers(struct work *w, const struct layout *l)
 {
-        TRY(upgrade_kill_server(w, upgrade_courier_dir(l)));
+        TRY(upgrade_kill_server(w, upgrade_transfer_server_dir(l)));
         TRY(upgrade_kill_server(w, l->built));
         TRY(end_old_server(w, l));
         save_log(w, l);

@@ -4,6 +4,9 @@
 #include "actions/postgres/jobs/base/base.h"
 #include "system/installations.h"
 
+/* From this old version on, pg_upgrade keeps logical slots, and the state of subscriptions. */
+enum { UPGRADE_KEEPS_LOGICAL = 17 };
+
 /* --- layout.c */
 
 /*
@@ -137,6 +140,9 @@ work_job work_conclude;
 work_job work_statistics;
 work_job work_upgrade_stanza;
 
+/* Whether archive_command calls a pgBackRest that is too old for the stopped cluster in @dir. */
+bool pgbackrest_rejects(struct work *w, const char *dir);
+
 /* A configuration file of pgBackRest that has the data directory of one of @all and not today's; or NULL. */
 const char *pgbackrest_find_stale_file(const struct work *w, const struct installations *all);
 
@@ -148,6 +154,9 @@ const char *pgbackrest_find_stale_file(const struct work *w, const struct instal
  * If there is one, only a forced request removes anything.
  */
 int upgrade_old_files(struct work *w, bool removes, json_t *answer, const char **ret_unarchived);
+
+/* Before a clone: removes as much of them as it needs room, if the master has all that they have. */
+work_job work_make_room;
 
 /* Puts the last version that has left files into found->version, and what pgBackRest still needs into found->doubt. */
 work_job work_find_remains;

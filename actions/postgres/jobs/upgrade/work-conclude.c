@@ -194,6 +194,9 @@ static int go_forward(struct work *w, const struct layout *l)
         TRY(place_data(w, l));
         TRY(detach_old(w, l));
         TRY(note_paths(w, l));
+        if (parts_retire(w) < 0) /* only a rewind depends on it, and tries again */
+                work_log("warning", "%s", w->error);
+        w->error[0] = '\0';
         TRY(forget_old(w));
         TRY(work_touch(w, work_state_file(w, AFTERMATH_STATISTICS)));
         TRY(work_touch(w, work_state_file(w, AFTERMATH_STANZA)));

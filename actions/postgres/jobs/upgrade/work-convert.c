@@ -4,15 +4,16 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "actions/postgres/jobs/upgrade/conversion.h"
+#include "actions/postgres/jobs/upgrade/inventory.h"
 #include "actions/postgres/jobs/upgrade/prepare.h"
 #include "actions/postgres/jobs/wal/wal.h"
+#include "election/base/status/conditions.h"
 #include "system/clock.h"
 #include "system/files.h"
 
 #define BACKLOG_SMALL (UINT64_C(16) << 20) /* bytes of WAL that are replayed beside pg_upgrade */
 #define BACKLOG_STANDS_STILL (2 * USEC_PER_SEC)
-#define BACKLOG_PATIENCE (30 * USEC_PER_SEC)
+#define BACKLOG_TIMEOUT (30 * USEC_PER_SEC)
 #define BEGUN "begun" /* in the scratch directory: pg_upgrade has had the prepared cluster */
 
 enum { BACKLOG_LOOK_MSEC = 100 };
@@ -27,15 +28,18 @@ static int keep_timeline(struct work *w, const struct layout *l, PGconn *conn)
 {
         uint32_t timeline = w->order.details->timeline;
         const char *history = work_text("pg_wal/%08X.history", timeline);
-        char segment[TEXT_SIZE];
+        char segment[TEXT_SIZE], position[TEXT_SIZE];
+        uint32_t size;
         const char *const args[] = { "-l", segment, l->built, NULL };
         int r;
 
         /* By the history file, a checkpoint before the last promotion would be on an earlier timeline. */
-        TRY(work_ask(w, conn,
-                     "SELECT pg_walfile_name(pg_current_wal_insert_lsn()"
-                     " + pg_size_bytes(current_setting('wal_segment_size')))",
-                     segment));
+        TRY(work_ask(w, conn, "SELECT (pg_current_wal_insert_lsn() - '0/0')::bigint", position));
+        TRY(work_inspect(w));
+        size = w->found->control.segment_size;
+        if (size == 0)
+                return work_fail(w, "there is no database in %s", l->real);
+        lsn_name_segment(timeline, strtoull(position, NULL, 10) + size, size, segment);
         TRY(work_run_path(w, work_text("%s/pg_resetwal", l->new.bin_dir), args, NULL, NULL));
         if (!work_has_file(w, history))
                 return 0;
@@ -49,6 +53,40 @@ static void fail_at_first(const char *text, const char *remedy, void *userdata)
 
         if (w->error[0] == '\0')
                 (void)work_fail(w, "%s: %s", text, remedy);
+}
+
+static int refuse_by(struct work *w, PGconn *conn, const char *sql)
+{
+        char reason[TEXT_SIZE];
+
+        TRY(work_ask(w, conn, sql, reason));
+        return reason[0] != '\0' ? work_fail(w, ERROR_REFUSAL_PREFIX "%s", reason) : 0;
+}
+
+/* Clients and operators have gone on since the checks. */
+int work_upgrade_last_look(struct work *w)
+{
+        _cleanup_(PQfinishp) PGconn *conn = NULL;
+        struct layout l;
+
+        TRY(layout_find(w, w->order.details->upgrade.to, &l));
+        TRY(work_inspect(w));
+        TRY(trial_repeat(w, &l));
+        TRY(work_connect_locally(w, NULL, NULL, &conn));
+        TRY(refuse_by(w, conn, UPGRADE_FEW_STANDBYS_SQL));
+        TRY(refuse_by(w, conn,
+                      "SELECT format('pg_upgrade cannot keep the prepared transaction %L', gid)"
+                      " FROM pg_prepared_xacts WHERE prepared < now() - interval '1 s'"));
+        if (l.old.version >= UPGRADE_KEEPS_LOGICAL)
+                return 0;
+        if (!w->order.is_forced)
+                TRY(refuse_by(
+                        w, conn,
+                        "SELECT format('the logical slot %s would be lost', slot_name)"
+                        " FROM pg_replication_slots WHERE slot_type = 'logical' AND NOT temporary"));
+        return refuse_by(w, conn,
+                         "SELECT format('the subscription %I would be disabled', subname)"
+                         " FROM pg_subscription WHERE subenabled");
 }
 
 int work_upgrade_ready(struct work *w)
@@ -65,7 +103,7 @@ int work_upgrade_ready(struct work *w)
         TRY(work_connect_locally(w, NULL, NULL, &conn));
         work_log("progress", "preparing the transfer to the standbys");
         TRY(keep_timeline(w, &l, conn));
-        TRY(courier_prepare(w, &l, conn));
+        TRY(transfer_server_prepare(w, &l, conn));
         /* What is written now need not be during the pause. */
         return bundle_sync_dir(w, l.built);
 }
@@ -91,7 +129,7 @@ int work_upgrade_await_standbys(struct work *w)
                         least = backlog;
                         shrunk = now;
                 }
-                if (backlog <= BACKLOG_SMALL || instant_until(now, begun) >= BACKLOG_PATIENCE ||
+                if (backlog <= BACKLOG_SMALL || instant_until(now, begun) >= BACKLOG_TIMEOUT ||
                     instant_until(now, shrunk) >= BACKLOG_STANDS_STILL)
                         return 0;
                 work_log("progress", "a standby has %u MB of WAL to replay",
@@ -122,20 +160,21 @@ int work_upgrade_stopped(struct work *w)
 static int hand_out(struct work *w, const struct layout *l, const struct conversion *c)
 {
         _cleanup_(bundle_done) struct bundle b = { 0 };
-        const char *dir = courier_bundle_dir(l);
-        pid_t courier = 0;
+        const char *dir = transfer_server_bundle_dir(l);
+        pid_t transfer_server = 0;
 
         work_log("progress", "packing the new catalogs");
         TRY(bundle_find_pieces(w, l, c, &b));
         TRY(bundle_begin(w, &b, dir, work_text("%s/" BEGUN, l->scratch)));
-        TRY(courier_launch(w, l, &courier));
+        TRY(transfer_server_launch(w, l, &transfer_server));
+        TRY(trial_repeat(w, l));
         /* The bundle has been listed, so it gets none of this node's own files. */
         TRY(upgrade_configure(w, l, l->built));
         TRY(work_mark_standby(w, l->built));
         TRY(bundle_sync(w, &b));
         TRY(bundle_finish(w, &b, dir));
-        TRY(courier_await(w, l, courier));
-        return courier_load(w, l, c, &b);
+        TRY(transfer_server_await(w, l, transfer_server));
+        return transfer_server_load(w, l, c, &b);
 }
 
 /*
@@ -173,11 +212,11 @@ static int note_unarchived(struct work *w, const struct controldata *old)
 
 static int repeat(struct work *w, const struct layout *l)
 {
-        pid_t courier = 0;
+        pid_t transfer_server = 0;
 
         TRY(upgrade_look_at_new(w, l));
-        TRY(courier_launch(w, l, &courier));
-        return courier_await(w, l, courier);
+        TRY(transfer_server_launch(w, l, &transfer_server));
+        return transfer_server_await(w, l, transfer_server);
 }
 
 int work_upgrade_convert(struct work *w)

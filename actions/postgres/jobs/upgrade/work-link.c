@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "actions/postgres/jobs/upgrade/conversion.h"
+#include "actions/postgres/jobs/upgrade/inventory.h"
 #include "actions/postgres/jobs/upgrade/prepare.h"
 #include "election/base/units.h"
 #include "election/base/words.h"
@@ -14,8 +14,8 @@
 #include "system/files.h"
 
 /* How long replay may stand still. The master is down, so WAL that has not arrived hardly will. */
-#define PATIENCE_WITHOUT_WAL (3 * USEC_PER_SEC)
-#define PATIENCE_WITH_WAL (30 * USEC_PER_SEC)
+#define TIMEOUT_WITHOUT_WAL (3 * USEC_PER_SEC)
+#define TIMEOUT_WITH_WAL (30 * USEC_PER_SEC)
 #define TELL_INTERVAL USEC_PER_SEC
 
 /* --- Settling */
@@ -30,6 +30,11 @@ static const char readers_sql[] =
         "SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE backend_type = 'client backend'"
         " AND xact_start IS NOT NULL AND NOT starts_with(application_name, 'failoverd')";
 
+/* They may be younger than the checks. A clone would lose them too. */
+static const char slots_sql[] =
+        "SELECT string_agg(slot_name, ', ') FROM pg_replication_slots s WHERE slot_type = 'logical'"
+        " AND NOT temporary AND NOT to_jsonb(s) @> '{\"synced\": true}'";
+
 int work_upgrade_replay(struct work *w)
 {
         uint64_t checkpoint = w->order.details->upgrade.checkpoint, before = 0;
@@ -40,6 +45,9 @@ int work_upgrade_replay(struct work *w)
 
         lsn_print(checkpoint, wanted);
         TRY(work_connect_locally(w, NULL, NULL, &conn));
+        TRY(work_ask(w, conn, slots_sql, ended));
+        if (ended[0] != '\0')
+                upgrade_warn(work_text("a standby cannot keep its logical slots: %s", ended));
         for (;;) {
                 _cleanup_(PQclearp) PGresult *result = PQexecParams(conn, replay_sql, 1, NULL,
                                                                     &parameter, NULL, NULL, 0);
@@ -65,7 +73,7 @@ int work_upgrade_replay(struct work *w)
                         told = now;
                 }
                 if (instant_until(now, moved) >=
-                            (has_wal ? PATIENCE_WITH_WAL : PATIENCE_WITHOUT_WAL) ||
+                            (has_wal ? TIMEOUT_WITH_WAL : TIMEOUT_WITHOUT_WAL) ||
                     !work_wait(w))
                         return work_fail(
                                 w,
@@ -216,8 +224,8 @@ static int build(struct work *w, const struct layout *l, PGconn *conn, const str
         for (const struct piece *p = b->pieces; p < b->pieces + b->n; p++) {
                 _cleanup_(PQclearp) PGresult *relations = NULL;
 
-                TRY(courier_fetch(w, conn, p, archive, &bytes));
-                TRY(courier_ask_relations(w, conn, p, &relations));
+                TRY(transfer_server_fetch(w, conn, p, archive, &bytes));
+                TRY(transfer_server_ask_relations(w, conn, p, &relations));
                 TRY(make_piece(w, l, p));
                 TRY(bundle_unpack(w, p, archive));
                 if (p->old)
@@ -246,17 +254,18 @@ int work_upgrade_link(struct work *w)
                 return 0;
         if (work_finds_server(w))
                 return work_fail(w, "a server was started in %s outside failoverd", l->real);
-        TRY(courier_connect(w, &conn));
-        TRY(courier_ask_conversion(w, conn, &c));
+        TRY(transfer_server_connect(w, &conn));
+        TRY(transfer_server_ask_conversion(w, conn, &c));
         TRY(check_copy(w, &c.old)); /* what counts is what the bundle was made from */
         /* pg_checksums works on one node at a time. */
         if (c.new.checksums && !found->checksums)
                 return work_fail(w, "the master has data checksums, and this node has none");
         c.old = *found;
         TRY(bundle_find_pieces(w, l, &c, &b));
-        TRY(courier_check_pieces(w, conn, &b));
+        TRY(transfer_server_check_pieces(w, conn, &b));
         TRY(layout_make_scratch(w, l));
         TRY(build(w, l, conn, &b));
+        TRY(trial_repeat(w, l));
         TRY(upgrade_configure(w, l, l->built));
         TRY(work_mark_standby(w, l->built));
         TRY(bundle_sync(w, &b));

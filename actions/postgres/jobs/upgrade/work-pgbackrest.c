@@ -29,6 +29,7 @@ static const char *next_word(const char **rest)
 
 struct call {
         const char *command; /* the program, and the options that say which repository is meant */
+        const char *program;
         const char *config; /* its file, or NULL for the usual ones */
 };
 
@@ -48,6 +49,7 @@ static bool find_call(const struct work *w, struct call *ret)
                         prefix = work_text("%s%s ", prefix, word);
                 } else if (fnmatch("?(*/)pgbackrest?([\"'])", word, FNM_EXTMATCH) == 0) {
                         c.command = work_text("%s%s", prefix, word);
+                        c.program = word;
                 }
         }
         while (c.command && (word = next_word(&rest))) {
@@ -93,6 +95,32 @@ int work_upgrade_stanza(struct work *w)
                 TRY(work_ask(w, conn, "SELECT pg_reload_conf()", answer));
         }
         return work_remove(w, work_state_file(w, AFTERMATH_STANZA));
+}
+
+/* Without its configuration and variables, it cannot reach a real repository. 46 is its code for an unknown version. */
+bool pgbackrest_rejects(struct work *w, const char *dir)
+{
+        _cleanup_(freep) char *command = carried_find(w, w->settings->data_dir, "archive_command");
+        const char *program = "pgbackrest", *script;
+        _cleanup_(freep) char *text = NULL;
+        _cleanup_(freep) char *output = NULL;
+        const char *rest = command ? command : "", *first = next_word(&rest);
+        struct call c;
+
+        if (find_call(w, &c))
+                program = c.program;
+        else if (!command || !first ||
+                 (!strstr(command, program) &&
+                  (file_read(first, &text) < 0 || !strstr(text, program))))
+                return false;
+        script = work_text(
+                "env -i PATH=\"$PATH\" %s --no-config --stanza=trial --pg1-path=\"$0\" --repo1-path=\"$0.repository\""
+                " --lock-path=\"$0.repository\" --log-level-file=off --no-online stanza-create; echo \"status=$?\";"
+                " rm -rf \"$0.repository\"",
+                program);
+        return work_run_command(w, "/bin/sh", (const char *const[]){ "-c", script, dir, NULL },
+                                &output) == 0 &&
+               strstr(output, "status=46\n");
 }
 
 static bool names_directory(const char *file, const char *dir)

@@ -63,7 +63,7 @@ const char *archive_last_of_rest(const struct work *w);
 /* The job that keeps failover slots ready: on a standby of order.primary, or without that on the primary. */
 
 /* For how long subscribers wait for a standby that has gone. A primary that is cut off is closed by then. */
-enum { LOGICAL_PATIENCE_SEC = 30 };
+enum { LOGICAL_TIMEOUT_SEC = 30 };
 
 work_job work_logical;
 

@@ -96,10 +96,10 @@ static int write_settings(struct work *w, const char *settings)
 static int find_awaited(struct work *w, PGconn *conn, PGresult **ret)
 {
         _cleanup_(buffer_done) struct buffer sql = { 0 };
-        char patience[32];
+        char timeout[32];
 
-        (void)snprintf(patience, sizeof(patience), "%u s",
-                       LOGICAL_PATIENCE_SEC +
+        (void)snprintf(timeout, sizeof(timeout), "%u s",
+                       LOGICAL_TIMEOUT_SEC +
                                (unsigned)(w->order.details->since_renewal / USEC_PER_SEC));
         buffer_put_text(&sql,
                         "SELECT string_agg(slot_name, ',' ORDER BY slot_name),"
@@ -114,7 +114,7 @@ static int find_awaited(struct work *w, PGconn *conn, PGresult **ret)
                 " AND sourcefile NOT LIKE $2)");
         buffer_put_u8(&sql, '\0');
         return ask(w, conn, (const char *)sql.bytes,
-                   (const char *const[]){ patience, "%/" WORK_LOGICAL_CONF, NULL }, ret);
+                   (const char *const[]){ timeout, "%/" WORK_LOGICAL_CONF, NULL }, ret);
 }
 
 static int hold_subscribers_back(struct work *w, PGconn *conn)

@@ -132,6 +132,14 @@ static int send_pages(struct work *w, const struct transfer *t, const struct cur
         return send_part(w, t, TRANSFER_DATA, pages, n);
 }
 
+/* At the boundary of a segment, a missing file looks like the end of the WAL, also if all files are missing. */
+static bool has_last_segment(struct work *w, struct cursor end, char *scratch)
+{
+        end.lsn--;
+        end.lsn -= offset_of(&end);
+        return read_pages(w, &end, scratch) > 0;
+}
+
 int work_send_tail(struct work *w, const struct transfer *t)
 {
         _cleanup_(freep) struct transfer_part *part = must_alloc(1, sizeof(*part));
@@ -153,7 +161,7 @@ int work_send_tail(struct work *w, const struct transfer *t)
         if (n < 0)
                 return (int)n;
         /* The server keeps all WAL from its last checkpoint on, so there is no gap behind that. */
-        if (c.lsn <= w->found->control.checkpoint)
+        if (c.lsn <= w->found->control.checkpoint || !has_last_segment(w, c, part->bytes))
                 return work_fail(w, "some of the WAL that the standby lacks is gone");
         if (c.lsn < from)
                 return work_fail(w, "it has less WAL than the standby");

@@ -1,5 +1,6 @@
 // The daemon's headline, and the warning when the page cannot know.
 
+import { activitiesOf, activityList } from "./activities.js";
 import { h } from "./dom.js";
 import { feed, mayRead } from "./feed.js";
 import { capital, duration, time } from "./format.js";
@@ -57,8 +58,11 @@ export function verdict(chosen) {
   if (!status.headline) return { level: "warning", title: "This member runs another version now; reload the page" };
   const { title, text, loss, verdict: summary } = (chosen ?? status).headline;
   const worst = worstOf(problemsOf(status, chosen));
+  const activities = activitiesOf(status, chosen);
+  const level = levelOf(chosen ?? status);
   return {
-    level: levelOf(chosen ?? status),
+    level: level === "ok" && activities.length > 0 ? "notice" : level,
+    activities,
     title,
     loss,
     text: blind ? blindness(status, blind) : text,
@@ -66,8 +70,9 @@ export function verdict(chosen) {
   };
 }
 
-export const banner = ({ level, title, loss, text, summary }) =>
+export const banner = ({ level, title, loss, text, summary, activities = [] }) =>
   h("div", { id: "verdict", "data-key": "verdict", class: `verdict ${level}` },
     mark(level),
     h("div", { "aria-live": "polite" }, h("h1", {}, title), h("p", { class: "lost" }, loss), h("p", { "aria-live": "off" }, text)),
-    h("p", { class: "summary" }, summary));
+    h("p", { class: "summary" }, summary),
+    activityList(activities));

@@ -51,20 +51,24 @@ function steps(change) {
     h("span", {}, duration(step.took_ms)))));
 }
 
+const acknowledger = entry => entry.acknowledged_by && h("span", { class: "acknowledger" }, `Acknowledged by ${entry.acknowledged_by}.`);
+
 function changeDetails(change) {
   return h("div", { class: "opened" },
     change.steps ? steps(change) : h("p", { class: "quiet" }, "No steps were recorded."),
     change.reports.map(report =>
-      h("p", { class: report.label ? "quiet" : "lost" }, `${report.node}: ${report.summary ?? report.text}`)));
+      h("p", { class: report.label ? "quiet" : "lost" }, `${report.node}: ${report.summary ?? report.text}`, acknowledger(report))));
 }
 
 function item(entry, namesService) {
   const isChange = !entry.kind;
   const isRaw = showsAudit && entry.kind === "order";
   const kind = (!isRaw && entry.label) || entry.kind;
+  // The node of an operator's deed is only the member that was asked.
+  const isDeed = (entry.kind === "order" && kind !== "order") || kind === "acknowledged";
   const isFailover = FAILOVERS.includes(entry.cause) && !RETURNS[entry.label];
   const title = isChange ? `${isFailover ? "Failover to" : RETURNS[entry.label] ?? CAUSES[entry.cause] ?? "New master:"} ${entry.node}`
-    : `${KINDS[kind] ?? words(kind)} on ${entry.node}`;
+    : `${KINDS[kind] ?? words(kind)}${isDeed ? "" : ` on ${entry.node}`}`;
   const summary = [
     h("span", { class: "headline" },
       h("strong", {}, namesService && entry.service && `${entry.service} · `, title),
@@ -73,7 +77,7 @@ function item(entry, namesService) {
       !isChange && entry.took_ms > 0 && h("span", { class: "tag" }, duration(entry.took_ms)),
       LOSSES[entry.loss?.answer] && h("span", { class: "tag lost" }, LOSSES[entry.loss.answer]),
       h("time", { class: "quiet", datetime: entry.at }, time(entry.at))),
-    h("span", { class: "quiet" }, (!isRaw && entry.summary) || entry.text, entry.loss && `. ${entry.loss.text}`),
+    h("span", { class: "quiet" }, (!isRaw && entry.summary) || entry.text, entry.loss && `. ${entry.loss.text}`, acknowledger(entry)),
   ];
   const content = () => (isChange ? changeDetails(entry) : h("div", { class: "opened" }, fields(entry.details)));
   const style = isFailover ? "change failover" : isChange ? "change" : kind === "lost" ? "event loss" : "event";

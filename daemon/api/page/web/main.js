@@ -1,5 +1,5 @@
 // Puts the page together, and draws it again whenever something changes. The page judges nothing:
-// problems, their severity and the prospect of a failover all come from the daemon.
+// problems, their severity and the readiness for a failover all come from the daemon.
 
 import { drawArrows } from "./arrows.js";
 import { banner, verdict } from "./banner.js";

@@ -1,13 +1,13 @@
 // Switchover, pause, resume, and the acknowledgement of a loss: their buttons, the confirmation, and the result.
 
+import { activityList, disturbedBy } from "./activities.js";
 import { ask, servicePath } from "./api.js";
 import { h, redraw } from "./dom.js";
 import { feed, isCurrent, mayOperate } from "./feed.js";
-import { amount, capital, replayNote, unitOf } from "./format.js";
+import { amount, replayNote, unitOf } from "./format.js";
 
 const VERDICTS_POLL_MS = 1000;
 const RESULT_POLL_MS = 250;
-const RESULT_MAX_MS = 90000; // longer than a switchover may wait
 const RECORD_MAX_MS = 10000;
 const LABELS = { switchover: "Switch over", pause: "Pause", resume: "Resume", acknowledge: "Acknowledge loss" };
 
@@ -51,7 +51,11 @@ async function open(verb, service) {
 // Why the command that the dialog offers cannot work, if that is known.
 function obstacleOf(service) {
   if (order.verb === "acknowledge" && !order.isSent && !hasLoss(service)) return "nothing is left to acknowledge";
-  if (order.verb !== "switchover" || order.isSent) return null;
+  if (order.isSent) return null;
+  if (disturbedBy(order.verb, service)) return `it would disturb other work (${disturbedBy(order.verb, service).text})`;
+  if (order.verb === "pause" && service.paused) return "the service has been paused meanwhile";
+  if (order.verb === "resume" && !service.paused) return "the service has been resumed meanwhile";
+  if (order.verb !== "switchover") return null;
   if (service.holder !== order.master) return `the master has changed to ${service.holder ?? "none"} meanwhile`;
   return order.answers?.[order.target]?.refusal;
 }
@@ -74,31 +78,39 @@ function consent() {
 const hasLoss = ({ unacknowledged: open }) => open?.losses > 0 || open?.doubts > 0;
 
 export function orderButtons(service) {
-  const button = verb => h("button", { disabled: !isCurrent(), onclick: () => open(verb, service) }, `${LABELS[verb]}…`);
-  return mayOperate() && h("div", { class: "orders" },
-    hasLoss(service) && button("acknowledge"),
-    service.nodes.length > 1 && button("switchover"), button(service.paused ? "resume" : "pause"));
+  const verbs = [hasLoss(service) && "acknowledge", service.nodes.length > 1 && "switchover", service.paused ? "resume" : "pause"];
+  const button = verb =>
+    h("button", { "data-key": verb, disabled: !isCurrent(), onclick: () => open(verb, service) }, `${LABELS[verb]}…`);
+  return mayOperate() && h("div", { class: "orders" }, verbs.filter(verb => verb && !disturbedBy(verb, service)).map(button));
 }
 
-// The master accepts a switchover first, and records its result when it has ended.
-async function switchOver({ name, target, acceptedLoss }) {
+const serviceNamed = name => feed.view?.status.services.find(service => service.name === name);
+const movesOf = service => service?.activities?.filter(({ kind, state }) => kind === "switchover" && state === "running") ?? [];
+
+// The master accepts a switchover first, and records its result when it has ended. It may wait for an hour.
+async function switchOver(sent) {
+  const { name, target, acceptedLoss } = sent;
   const consent = acceptedLoss ? "&accept_loss=true" : "";
   const lastResult = async () => (await ask(servicePath(name, "result"))).result;
   const before = await lastResult();
-  const accepted = await ask(servicePath(name, `switchover?to=${encodeURIComponent(target)}${consent}`), { method: "POST" });
-  for (const end = Date.now() + RESULT_MAX_MS + (accepted.hooks_ms ?? 0); Date.now() < end;) {
+  const { epoch } = await ask(servicePath(name, `switchover?to=${encodeURIComponent(target)}${consent}`), { method: "POST" });
+  for (let seenAt = Date.now(); order === sent;) {
     await new Promise(resolve => setTimeout(resolve, RESULT_POLL_MS));
+    if (!isCurrent() || movesOf(serviceNamed(name)).length > 0) seenAt = Date.now();
+    const isOverdue = Date.now() > seenAt + RECORD_MAX_MS;
     const result = await lastResult().catch(() => null);
-    if (!result || result.index === before?.index) continue;
-    if (result.ok) return `Done: ${target} is the master of ${name}.`;
-    throw Object.assign(new Error(result.text), { isFinal: true });
+    if (result && result.index !== before?.index && result.epoch === epoch) {
+      if (result.ok) return `Done: ${target} is the master of ${name}${result.text.replace(/^[^:]*/, "").replace(":", ";")}.`;
+      throw Object.assign(new Error(result.text), { isFinal: true });
+    }
+    if (isOverdue) break;
   }
-  throw new Error("no result has arrived");
+  throw Object.assign(new Error("The switchover has ended without a result; see the history."), { isFinal: true });
 }
 
 async function pauseOrResume({ name, verb }) {
-  await ask(servicePath(name, verb), { method: "POST" });
-  return `Done: ${name} is ${verb}d.`;
+  const { changed, text } = await ask(servicePath(name, verb), { method: "POST" });
+  return changed === false ? `Nothing was changed: ${text}.` : `Done: ${name} is ${verb}d.`;
 }
 
 // The member names the losses by their times, and writes to the history in the background.
@@ -106,7 +118,7 @@ async function acknowledge({ name }) {
   const { losses: times } = await ask(servicePath(name, "lost/acknowledge"), { method: "POST" });
   const isOpen = entry => !entry.acknowledged && times.includes(entry.time_ms);
   for (const end = Date.now() + RECORD_MAX_MS; Date.now() < end;) {
-    const { recent } = feed.view.status.services.find(service => service.name === name);
+    const { recent } = serviceNamed(name);
     if (![...recent.losses, ...recent.doubts].some(isOpen)) return "Done: the history keeps what was or may have been lost.";
     await new Promise(resolve => setTimeout(resolve, RESULT_POLL_MS));
   }
@@ -149,7 +161,7 @@ function explanation(service) {
   }
   if (order.verb === "pause") return loss("Until you resume the service, no node takes over if its master fails.");
   if (order.verb === "resume") {
-    return h("p", {}, "Failover and repairs start again. If the master has failed, a failover follows at once.");
+    return [service.paused_by && h("p", {}, `It was paused by ${service.paused_by}.`), h("p", {}, service.on_resume)];
   }
   return [
     h("fieldset", {}, h("legend", {}, `From ${order.master ?? "no master"} to`),
@@ -161,7 +173,7 @@ function explanation(service) {
 }
 
 export function orderDialog() {
-  const service = order && feed.view?.status.services.find(({ name }) => name === order.name);
+  const service = order && serviceNamed(order.name);
   if (!service) return null;
   const obstacle = obstacleOf(service);
   const hazards = !order.isSent && order.answers?.[order.target]?.hazards || [];
@@ -174,7 +186,9 @@ export function orderDialog() {
     hazards.filter(hazard => !hazard.needs_consent).map(({ kind, text }) => h("p", { class: "error", "aria-live": "polite" },
       `${kind === "note" ? "Note" : "Not advisable"}: ${text}.`)),
     order.isSent && !order.error && h("p", { role: "status" }, order.outcome ?? "Under way…"),
-    order.error && h("p", { class: "error", role: "alert" }, capital(order.error)),
+    order.isSent && !order.error && !order.outcome && order.verb === "switchover" &&
+      (isCurrent() ? activityList(movesOf(service)) : h("p", {}, "This member cannot tell how far it has come.")),
+    order.error && h("p", { class: "error", role: "alert" }, order.error),
     h("footer", {},
       h("button", { type: "button", autofocus: true, onclick: closeOrder }, order.isSent ? "Close" : "Cancel"),
       !order.isSent && h("button", { class: "primary", disabled: !isReady },

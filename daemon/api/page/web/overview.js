@@ -3,7 +3,7 @@
 import { h, redraw } from "./dom.js";
 import { count } from "./format.js";
 import { bySeverity, ifCurrent, levelOf, mark, worstOf } from "./marks.js";
-import { addressesOf, lossOf, prospectOf } from "./service.js";
+import { addressesOf, lossOf, readinessOf } from "./service.js";
 import { table } from "./widgets.js";
 
 const filter = { text: "", onlyProblems: false };
@@ -30,7 +30,7 @@ function row({ service, problems }) {
     cells: [
       h("a", { href: `#${encodeURIComponent(service.name)}` }, mark(ifCurrent(levelOf(service))), service.name),
       service.holder ?? "none",
-      prospectOf(service).title,
+      readinessOf(service).title,
       service.database ? lossOf(service).title : null,
       address && [address, others.length > 0 && h("span", { class: "quiet" }, ` +${others.length}`)],
       problems.length > 0 && [mark(worstOf(problems)), " ", h("code", {}, problems[0].code),

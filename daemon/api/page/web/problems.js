@@ -28,8 +28,9 @@ function grouped(problems) {
     (others.length > 1 ? [{ ...first, key, others }] : [first, ...others]));
 }
 
-export const problemsOf = (status, chosen) =>
-  status.problems.filter(problem => !chosen || !problem.service || problem.service === chosen.name);
+// A procedure that runs is among the activities.
+export const problemsOf = (status, chosen) => status.problems.filter(({ code, service }) =>
+  code !== "procedure_running" && (!chosen || !service || service === chosen.name));
 
 const line = ({ severity, service, text }) => h("p", {}, h("strong", {}, `${capital(severity)}: `),
   service && [h("span", { class: "tag" }, service), " "], text);

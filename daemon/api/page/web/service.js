@@ -11,13 +11,13 @@ import { disclosure, fields, table } from "./widgets.js";
 
 export const addressesOf = service => [...service.vips, ...service.elastic_ips ?? []];
 
-export function prospectOf({ can_failover: prospect, holder, nodes }) {
+export function readinessOf({ can_failover: readiness, holder, nodes }) {
   if (!isCurrent()) return { title: "Unknown" };
-  if (prospect.possible && nodes.some(node => node.node === holder && !isHeard(node))) {
-    return { title: `Due, to ${prospect.successor}`, text: "when the lease has expired" };
+  if (readiness.possible && nodes.some(node => node.node === holder && !isHeard(node))) {
+    return { title: `Due, to ${readiness.successor}`, text: "when the lease has expired" };
   }
-  if (prospect.possible) return { title: `Ready, to ${prospect.successor}`, text: "if the master died now" };
-  return { title: prospect.possible === false ? "Not possible" : "Unknown", text: prospect.reason };
+  if (readiness.possible) return { title: `Ready, to ${readiness.successor}`, text: "if the master died now" };
+  return { title: readiness.possible === false ? "Not possible" : "Unknown", text: readiness.reason };
 }
 
 export function lossOf({ possible_loss: loss }) {
@@ -33,7 +33,7 @@ export function lossOf({ possible_loss: loss }) {
   };
 }
 
-function masterOf({ holder, order, epoch, nodes }) {
+function masterOf({ holder, epoch, nodes }) {
   if (nodes.some(node => node.node === holder && node.state === "suspended")) {
     return { title: holder, text: "suspended: clients wait" };
   }
@@ -41,8 +41,7 @@ function masterOf({ holder, order, epoch, nodes }) {
     return { title: holder, text: "has shut down" };
   }
   if (nodes.some(node => node.node === holder && !isHeard(node))) return { title: holder, text: "does not answer" };
-  const text = order ? `${order.type}${order.to ? ` to ${order.to}` : ""} under way` : holder && `epoch ${epoch}`;
-  return { title: holder ?? "None", text };
+  return { title: holder ?? "None", text: holder && `epoch ${epoch}` };
 }
 
 const fact = (name, label, { title, text }) => h("div", { class: name },
@@ -52,7 +51,7 @@ function facts(service) {
   const [address, ...others] = addressesOf(service);
   return h("dl", { class: "facts" },
     fact("master", isCurrent() ? "Master" : "Last known master", masterOf(service)),
-    fact("failover", "Next failover", prospectOf(service)),
+    fact("failover", "Next failover", readinessOf(service)),
     service.database && fact("loss", "It can lose", lossOf(service)),
     address && fact("addresses", others.length > 0 ? "Addresses" : "Address", { title: address, text: others.join(", ") }));
 }

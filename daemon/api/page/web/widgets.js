@@ -1,7 +1,6 @@
 // Parts that several sections use.
 
 import { h, redraw } from "./dom.js";
-import { words } from "./format.js";
 
 const opened = new Set();
 
@@ -27,12 +26,12 @@ export function table(name, headings, rows) {
       cells.map((cell, i) => h("td", { "data-heading": headings[i] }, cell))))));
 }
 
-// Any JSON value, so that keys of later versions show too.
+// Any JSON value, so that keys of later versions show too. A key can be a user's name for a table or a node, so it stays as it is.
 export function fields(value) {
   if (value === null || typeof value !== "object") return String(value ?? "–");
   if (Array.isArray(value)) {
     return value.some(item => item && typeof item === "object") ? value.map(fields) : value.join(", ") || "–";
   }
   return h("dl", { class: "fields" },
-    Object.entries(value).map(([key, item]) => [h("dt", {}, words(key)), h("dd", {}, fields(item))]));
+    Object.entries(value).map(([key, item]) => [h("dt", {}, key), h("dd", {}, fields(item))]));
 }

@@ -56,12 +56,12 @@ argument_specs:
       failoverd_first_master:
         description: The host whose database is adopted, or created if it has none. Required with a database.
       failoverd_replication_password:
-        description: One line of at most 96 bytes. Required with a database, unless failoverd_secure is set.
+        description: One line of at most 96 bytes. Without it, the cluster makes its own.
         no_log: true
       failoverd_secure:
         description: >-
-          Gives a new cluster what "failoverctl setup" does: synchronous replication with verified TLS and a password of
-          its own, and a token in /etc/failoverd/monitoring.token on the first host.
+          Adds what "failoverctl setup" does: certificates from the cluster's CA by which your clients can verify the
+          databases, strict replication for three of them, and a token in /etc/failoverd/monitoring.token on the first host.
         type: bool
         default: false
       failoverd_pg_hba:

@@ -2,9 +2,8 @@
 - name: Look for missing tokens
   ansible.builtin.command: failoverctl -o json auth token list
   register: failoverd_listed
-  when: ansible_check_mode
   changed_when: >-
-    failoverd_listed.rc == 0 and failoverd_tokens | map(attribute='name')
+    ansible_check_mode and failoverd_listed.rc == 0 and failoverd_tokens | map(attribute='name')
     is not subset((failoverd_listed.stdout | from_json).tokens | default([], true) | map(attribute='token') | list)
   check_mode: false
 
@@ -35,20 +34,19 @@
   changed_when: ansible_check_mode and failoverd_auth.rc == 0 and not (failoverd_auth.stdout | from_json).enabled
   check_mode: false
 
-# A token is shown only once, so one that was not saved is replaced.
 - name: Add a token for monitoring
   ansible.builtin.shell:
     cmd: |
       set -e
       umask 077
-      failoverctl auth token remove monitoring >/dev/null 2>&1 || true
       failoverctl auth token add monitoring read >/etc/failoverd/monitoring.token.new
       mv /etc/failoverd/monitoring.token.new /etc/failoverd/monitoring.token
     creates: /etc/failoverd/monitoring.token
   when: >-
-    failoverd_secure and not (failoverd_auth.stdout | from_json).enabled
-    and 'monitoring' not in failoverd_tokens | map(attribute='name')
+    failoverd_secure and 'monitoring' not in failoverd_tokens | map(attribute='name')
+    and 'monitoring' not in (failoverd_listed.stdout | from_json).tokens | default([], true) | map(attribute='token')
 
+# Only a trusted network, or an operator, leaves it off.
 - name: Enable authentication
   ansible.builtin.command: failoverctl auth enable
   when: not (failoverd_auth.stdout | from_json).enabled

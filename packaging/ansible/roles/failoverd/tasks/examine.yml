@@ -34,7 +34,7 @@
       Set failoverd_postgresql_version to a major version, such as 17.
       {% elif failoverd_has_database and failoverd_first_master | default('') not in failoverd_candidates %}
       Set failoverd_first_master to one of {{ failoverd_candidates | join(', ') }}.
-      {% elif failoverd_has_database and (password or not failoverd_secure)
+      {% elif failoverd_has_database and password
          and (password.splitlines() != [password] or password.encode() | length > 96) %}
       Set failoverd_replication_password to one line of 1 to 96 bytes.
       {% elif failoverd_marked.rc == 1 %}

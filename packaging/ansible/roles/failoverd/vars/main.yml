@@ -45,21 +45,25 @@ failoverd_kinds:
     block: postgres
     sign_of_data: PG_VERSION
     tls_dir: /etc/ssl/failoverd
+    passfile: /etc/failoverd/pgpass
     options:
       user: postgres
       replication_user: failoverd
-      passfile: /etc/failoverd/pgpass
   mariadb:
     block: mysql
     sign_of_data: mysql
     tls_dir: /etc/mysql/failoverd
+    passfile: /etc/failoverd/replication
     options:
       user: mysql
-      passfile: /etc/failoverd/replication
 failoverd_db: >-
   {{ failoverd_kinds[failoverd_database]
      | combine(failoverd_system[failoverd_database], {'options': failoverd_tls_options if failoverd_secure else {}},
-               {'options': failoverd_database_options}, recursive=true) }}
+               {'options': failoverd_password_options}, {'options': failoverd_database_options}, recursive=true) }}
+# Without a passfile, the cluster makes a password.
+failoverd_password_options: >-
+  {{ {'passfile': failoverd_kinds[failoverd_database].passfile}
+     if failoverd_secure or failoverd_replication_password | default('') | string | length > 0 else {} }}
 failoverd_tls_files: "{{ failoverd_kinds[failoverd_database].tls_dir }}/{{ failoverd_service }}"
 failoverd_tls_options:
   sslmode: verify-full

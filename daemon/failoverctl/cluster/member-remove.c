@@ -1,0 +1,161 @@
+/* member remove. The member's certificate can only be found beforehand, so the record notes it for the revocation. */
+#include <string.h>
+
+#include "daemon/failoverctl/procedure/procedure.h"
+
+enum { TRIES_MAX = 5 };
+
+static const char *serial_of(const json_t *member)
+{
+        return text_at(member, has_value(member, "serial") ? "serial" : "last_serial");
+}
+
+/* Returns NULL and the serial number, or why it must not be revoked. */
+static const char *find_serial(const json_t *tls, const char *name, const char **ret)
+{
+        const char *serial = "";
+        const json_t *m;
+        size_t i;
+
+        json_array_foreach(json_object_get(tls, "members"), i, m)
+                if (is_at(m, "name", name))
+                        serial = serial_of(m);
+        if (!serial[0])
+                return "this member has not seen one; if there is one, use \"failoverctl tls revoke\"";
+        json_array_foreach(json_object_get(tls, "members"), i, m)
+                if (!is_at(m, "name", name) && strcmp(serial_of(m), serial) == 0)
+                        return "another member uses it too";
+        *ret = serial;
+        return NULL;
+}
+
+static void ask(struct ctl *c, enum ctl_method method, const char *path, struct ctl_answer *ret)
+{
+        ctl_ask(c,
+                &(struct ctl_question){
+                        .method = method, .path = path, .timeout = c->options.timeout },
+                ret);
+}
+
+static enum step_state find_member(struct run *r)
+{
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 }, tls = { 0 };
+        const char *what = r->c->options.arguments[1], *serial = "", *why;
+        const json_t *m;
+
+        ask(r->c, CTL_GET, "/v1/members", &a);
+        if (!ctl_is_good(&a))
+                return run_end_told(r, ctl_complain(r->c, &a));
+        m = find_by(value_at(a.body, "members"), "name", what);
+        m = m ? m : find_by(value_at(a.body, "members"), "id", what);
+        if (!m)
+                return run_end(r, CTL_NO, "unknown member %s", what);
+        ask(r->c, CTL_GET, "/v1/tls", &tls);
+        why = find_serial(tls.body, text_at(m, "name"), &serial);
+        (void)json_object_update_new(
+                r->notes, json_pack("{s:s, s:s, s:b, s:s, s:s*}", "id", text_at(m, "id"), "name",
+                                    text_at(m, "name"), "revokes",
+                                    !r->c->options.keep_certificate && tls.status != 404 &&
+                                            !is_at(tls.body, "peers", "off"),
+                                    "serial", serial, "obstacle", why));
+        (void)ctl_fetch_status(r->c); /* without it, the plan has a hazard */
+        return STEP_READY;
+}
+
+static void assess(struct run *r, struct plan *p)
+{
+        p->is_of_node = true;
+        plan_consult(p, (struct hazard_order){ .verb = "member-remove",
+                                               .node = text_at(r->notes, "name") });
+}
+
+static bool is_removed(const struct run *r, const json_t *record)
+{
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+
+        ask(r->c, CTL_GET, "/v1/members", &a);
+        return ctl_is_good(&a) &&
+               !find_by(value_at(a.body, "members"), "id", text_at(record, "notes.id")) &&
+               !find_by(value_at(a.body, "members"), "name", text_at(record, "notes.name"));
+}
+
+static enum ctl_exit send_removal(struct run *r)
+{
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+        char path[CTL_URL_SIZE] = "/v2/members/";
+
+        ctl_url_append(path, text_at(r->notes, "id"), false);
+        if (r->c->options.force)
+                ctl_url_add(path, "force", "true");
+        ask(r->c, CTL_DELETE, path, &a);
+        return a.status / 100 == 2 ? CTL_YES : ctl_complain(r->c, &a);
+}
+
+static enum ctl_exit tell_removal(struct run *r)
+{
+        json_auto_t *o = json_pack("{s:s, s:b}", "id", r->c->options.arguments[1], "changed", true);
+
+        if (r->c->options.json)
+                ctl_print_json(o);
+        else
+                printf("removed member %s\n", r->c->options.arguments[1]);
+        return CTL_YES;
+}
+
+static bool revokes(const struct run *r)
+{
+        return !r->c->options.keep_certificate;
+}
+
+/* Removing the leader causes an election, and a second revocation does no harm. */
+static enum step_state look_revoked(struct run *r)
+{
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+        const char *name = text_at(r->notes, "name"), *serial = text_at(r->notes, "serial");
+        char path[CTL_URL_SIZE] = "/v1/tls/revoke";
+        unsigned *n_tries = r->userdata;
+        struct ctl *c = r->c;
+
+        if (!bool_at(r->notes, "revokes"))
+                return STEP_DONE;
+        if (!serial[0]) {
+                fprintf(stderr, "failoverctl: the certificate of %s is not revoked: %s\n", name,
+                        text_at(r->notes, "obstacle"));
+                return STEP_DONE;
+        }
+        ctl_url_add(path, "serial", serial);
+        if (strcmp(c->endpoints[c->preferred].name, name) == 0)
+                c->preferred = (c->preferred + 1) % c->n_endpoints;
+        ask(c, CTL_POST, path, &a);
+        if (a.status != 200 && a.status / 100 != 4 && ++*n_tries < TRIES_MAX)
+                return STEP_WAITS;
+        if (a.status != 200)
+                fprintf(stderr,
+                        "failoverctl: the certificate of %s is not revoked; on a remaining member, run: "
+                        "failoverctl tls revoke %s\n",
+                        name, serial);
+        else if (!c->options.json)
+                printf("revoked its certificate %s\n", serial);
+        return STEP_DONE;
+}
+
+/* clang-format off */
+static const struct step steps[] = {
+        { "remove", "ask the leader, which may still refuse, to remove member {member}", .act = send_removal },
+        { "tell",   NULL, .act = tell_removal },
+        { "revoke", "revoke its certificate, if it has one", .applies = revokes, .look = look_revoked, .interval = USEC_PER_SEC,
+          .leaves = "its certificate may still be valid.\nRepeat this command. If that fails, use \"failoverctl tls revoke\"" },
+};
+/* clang-format on */
+
+const struct procedure remove_member = { "member-remove",      "member remove {member}",
+                                         STEPS(steps),         .record = RECORD_IN_OWN_FILE,
+                                         .admit = find_member, .assess = assess,
+                                         .stands = is_removed, .tell_end = run_tell_failure };
+
+enum ctl_exit ctl_remove_member(struct ctl *c)
+{
+        unsigned n_tries = 0;
+
+        return procedure_run(c, &remove_member, &n_tries);
+}
