@@ -49,8 +49,20 @@ static const json_t *find_unfinished(const struct run *r)
         return NULL;
 }
 
+/*
+ * Whether we have joined work that a restart of the member here has cut off. We are about to take it over, and the
+ * member is about to end it as failed: whichever comes first, the operator has asked for it again.
+ */
+static bool repeats_lost_work(const struct run *r)
+{
+        return has_value(r->record, "work.started_ms") && is_at(r->record, "node", r->here) &&
+               !is_at(r->record, "runner", r->runner) &&
+               integer_at(r->record, "work.started_ms") != integer_at(r->status, "started_ms");
+}
+
 static void refresh(struct run *r)
 {
+        bool is_repeated = repeats_lost_work(r);
         const json_t *stored = is_recorded(r) ? find_by(value_at(r->service, "procedures"), "node",
                                                         text_at(r->record, "node"))
                                : has_value(r->record, "began_ms") ? NULL
@@ -68,7 +80,8 @@ static void refresh(struct run *r)
                 run_adopt(r, json_deep_copy(stored));
         else
                 (void)json_object_set(r->record, "attended", value_at(stored, "attended"));
-        if (awaits_report(r, r->record)) {
+        if (awaits_report(r, r->record) || (is_repeated && has_value(r->record, "unseen_ms") &&
+                                            !has_text(r->record, "cancelled_by"))) {
                 (void)json_object_del(r->record, "end"); /* both are there */
                 (void)json_object_del(r->record, "unseen_ms");
         }

@@ -104,11 +104,16 @@ def test_a_clone_that_a_restart_has_interrupted_ends_and_can_be_repeated(lab):
     standby.boot()
     command = in_background(standby, "clone", SERVICE, "--if-needed")
     wait_for("the base backup", lambda: primary.sql("SELECT pid FROM pg_stat_progress_basebackup"), poll=0.1)
+    repeated = in_background(standby, "clone", SERVICE, "--if-needed")
+    assert "joining" in repeated.stdout.readline()
+    kill_pids([repeated.pid], signal.SIGSTOP)  # so that the member ends the record before this can take it over
     standby.stop()
     standby.start()
     assert "has restarted" in command.communicate(timeout=90)[0] and command.returncode == 3
-    kill_pids([checkpointer], signal.SIGCONT)
-    changes(standby, "clone", SERVICE)
+    wait_for("the end of the record", lambda: "it was interrupted" in standby.ctl("-o", "json", "status", check=False))
+    kill_pids([checkpointer, repeated.pid], signal.SIGCONT)
+    output = repeated.communicate(timeout=240)[0]
+    assert repeated.returncode == 0, output
     assert lab.wait_whole()[0] is primary
     wait_for_writes(client)
     client.stop()
