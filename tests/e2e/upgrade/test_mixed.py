@@ -17,6 +17,7 @@ from expect import LIMIT, Failure, check, equal, kill_pids, now, run, wait_for
 from harness.labs import shared_lab
 from lab import SERVICE, Lab
 from observer import Observer
+from pairlab import exit_of
 
 # Exit status and words, as the old members answer them; 124: it goes on until it is ended.
 COMMANDS = """
@@ -131,7 +132,7 @@ def replace(lab, node, build, number):
         known = len(node.log())
         kill_pids([old], number)
         wait_for("another agent on " + node.name, lambda n=known: "found the server" in node.log()[n:], poll=0.1)
-    lab.wait_whole()
+    fit_pair(lab)
     restart(lab, node)
 
 
@@ -147,11 +148,18 @@ def masters(lab):
     return [change["node"] for change in lab.witness.ctl_json("history", SERVICE)["history"]]
 
 
-def nobody_complains(lab, *expected):
-    """Except about the agents that we have ended."""
-    allowed = "|".join(["the agent of orders has ended", *expected])
+def ends_of_logs(lab):
+    """Once the pair is complete. Until its first clone had ended, the members were right to miss a standby."""
     for node in lab.nodes.values():
-        for line in node.log().splitlines():
+        wait_for("%s to see a standby" % node.name, lambda n=node: exit_of(n, "can-failover")[0] == 0, poll=0.1)
+    return {node: len(node.log()) for node in lab.nodes.values()}
+
+
+def nobody_complains(known, *expected):
+    """Except about the agents that we have ended. @known is from ends_of_logs()."""
+    allowed = "|".join(["the agent of orders has ended", *expected])
+    for node, length in known.items():
+        for line in node.log()[length:].splitlines():
             if re.search(r"\] (warning|error|ALARM):", line) and not re.search(allowed, line):
                 raise Failure("%s says: %s" % (node.name, line))
 
@@ -170,7 +178,7 @@ def login_probe_passes(standby):
     check(probe["state"] == "passed", probe["text"])
 
 
-def replace_members(lab, old, new):
+def replace_members(lab, old, new, known):
     observer = Observer(lab, patience_msec=5000)
     before, since = masters(lab), now()
     for node in (lab.witness, lab.db2, lab.db1):
@@ -182,7 +190,7 @@ def replace_members(lab, old, new):
     wait_renewals(lab, "direct")
     equal(masters(lab), before, "epochs of masters behind replacements")
     equal(observer.client.errors(since), [], "what the client complains about")
-    nobody_complains(lab)
+    nobody_complains(known)
     for _ in range(2):  # from old to new, and back
         fit_pair(lab)[0].ctl("switchover", SERVICE)
     replace(lab, lab.db1, new, signal.SIGKILL)
@@ -212,7 +220,8 @@ def old_commands_work(lab, old):
 
 @pytest.mark.own_lab
 def test_members_are_replaced(lab, old_build, build):
-    replace_members(lab, old_build, build)
+    known = ends_of_logs(lab)
+    replace_members(lab, old_build, build, known)
     fit_pair(lab)
-    nobody_complains(lab, "a failover is not possible: no standby is ready")  # while a former master rejoins
+    nobody_complains(known, "a failover is not possible: no standby is ready")  # while a former master rejoins
     old_commands_work(lab, old_build)
