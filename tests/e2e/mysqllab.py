@@ -2,7 +2,7 @@
 
 import marialab
 import mysqls
-from expect import wait_for
+from expect import LIMIT, wait_for
 
 # Memory and files that a server would fill at each start.
 SMALL = """loose_innodb_redo_log_capacity = 16M
@@ -38,6 +38,10 @@ class Lab(marialab.Lab):
 
     def database(self, node):
         return super().database(node).replace("mysql {\n", 'mysql {\n    bin_dir = "%s"\n' % self.programs)
+
+    def wait_whole(self, limit=3 * LIMIT):
+        """A diverged MySQL rejoins by a clone: a new helper server, a copy and three starts, all of which need CPU."""
+        return super().wait_whole(limit)
 
     def restore(self):
         """On a busy machine a standby is no faster than its master, so it cannot catch up while clients write."""
