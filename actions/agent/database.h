@@ -156,6 +156,8 @@ struct database {
         /* Names a setting that lets commits be acknowledged before they are on disk, or leaves @ret empty. */
         int (*find_unflushed)(struct work *w, char ret[static TEXT_SIZE]);
         work_job *try_login; /* tests all logins that a standby of order.primary needs */
+        /* Takes what try_login has found out besides, at the upstream. Or NULL. */
+        void (*on_login)(struct agent *a, struct task *t, const struct work_result *result);
         /* Sets @ret[i] if member i of the settings streams from order.primary, or else from here. */
         int (*find_streaming)(struct work *w, bool *ret);
 

@@ -41,6 +41,7 @@ struct work_order {
         bool is_for_stop; /* failoverd is stopping, and does not wait for the clients' work */
         bool has_primary;
         struct member primary;
+        bool is_upstream; /* the server here replicates from it; only credentials_probe says so */
         char secret[SECRET_SIZE]; /* of an offer of the log's tail; or empty */
         const struct protection *protection; /* for its tasks, and so are the next two */
         bool is_master, may_set_password;

@@ -231,6 +231,7 @@ const struct database mysql = {
         .stamp = work_stamp_server,
         .find_unflushed = work_find_unflushed,
         .try_login = work_try_login,
+        .on_login = drift_take,
         .find_streaming = work_find_streaming,
         .more_proofs = 1U << PROOF_STANDBYS | 1U << PROOF_RECEIVER,
 

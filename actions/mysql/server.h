@@ -47,6 +47,8 @@ struct server {
         bool differs; /* see struct findings */
         bool knows_difference; /* since the server was found; before that, @differs says nothing */
         char package_warning[TEXT_SIZE]; /* see struct findings */
+        bool had_drift; /* the last comparison of settings has found a difference */
+        char drift_warning[TEXT_SIZE];
         char settle_warning[TEXT_SIZE];
         char privileged_warning[TEXT_SIZE];
         unsigned hazards; /* of a master, see struct findings */

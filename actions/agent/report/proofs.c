@@ -158,6 +158,13 @@ static void prepare_login(struct agent *a, struct work_order *order, struct deta
         order->has_primary = a->database->find_upstream(a, &order->primary);
 }
 
+static void prepare_upstream_login(struct agent *a, struct work_order *order,
+                                   struct details *details)
+{
+        prepare_login(a, order, details);
+        order->is_upstream = true;
+}
+
 static int log_in(struct work *w)
 {
         work_prove(w, PROOF_CREDENTIALS, w->database->try_login(w),
@@ -172,6 +179,13 @@ static void take_logins(struct agent *a, struct task *t, const struct work_resul
         proofs_take(a, t, result);
 }
 
+static void take_upstream_login(struct agent *a, struct task *t, const struct work_result *result)
+{
+        take_logins(a, t, result);
+        if (a->database->on_login)
+                a->database->on_login(a, t, result);
+}
+
 const struct task_kind credentials_probe = {
         .job = log_in,
         .interval = PROOF_INTERVAL,
@@ -179,8 +193,8 @@ const struct task_kind credentials_probe = {
         .limit = LOGINS_LIMIT,
         .watch = watch_upstream,
         .is_due = has_upstream,
-        .prepare = prepare_login,
-        .on_done = take_logins,
+        .prepare = prepare_upstream_login,
+        .on_done = take_upstream_login,
 };
 
 static bool reaches_other_standbys(struct work *w)

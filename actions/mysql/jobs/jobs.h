@@ -75,6 +75,8 @@ struct findings {
         char log_filter[NAME_SIZE]; /* see log-filter.c */
         char package_warning[TEXT_SIZE]; /* what is wrong with the installed packages; or empty */
         bool knows_difference, differs; /* this standby from its master; see differences.c */
+        bool knows_drift; /* the next is valid */
+        char drift[TEXT_SIZE]; /* the settings that differ from the upstream's; or empty */
         bool knows_hazards; /* the next two are valid, even if the job has failed */
         unsigned hazards; /* HAZARD_ flags */
         struct hazard_texts hazard_texts;

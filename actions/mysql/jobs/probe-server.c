@@ -184,11 +184,23 @@ static int test_copy_port(struct work *w, const struct member *to)
         return 0;
 }
 
+static void add_drift(struct work *w, const struct drift *d)
+{
+        char before[TEXT_SIZE];
+
+        memcpy(before, w->found->drift, sizeof(before));
+        words_print(w->found->drift, sizeof(w->found->drift), "%s%s%s", before,
+                    before[0] ? ", " : "these settings differ from the master's: ", d->name);
+}
+
 int work_try_login(struct work *w)
 {
         _cleanup_(sql_closep) MYSQL *m = NULL;
 
         TRY(sql_probe_member(w, &w->order.primary, &m));
+        /* It shares this login, because firewalls count connections. Other probes report why it fails. */
+        w->found->knows_drift = w->order.is_upstream && drift_find(w, m, add_drift) == 0;
+        w->is_server_full = false;
         if (w->settings->may_clone && sql_dialect(m)->copy_programs[0])
                 TRY(test_copy_port(w, &w->order.primary));
         return check_rights(w, m, sql_dialect(m)->rights->members, w->settings->replication_user);

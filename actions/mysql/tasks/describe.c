@@ -133,6 +133,8 @@ static void list_findings(const struct agent *a, struct status *s)
         status_find(s, "upkeep", a->server->privileged_warning);
         status_find(s, "log_filter", a->server->log_filter.warning);
         status_find(s, "package", a->server->package_warning);
+        status_find(s, "settings_differ",
+                    server_role(a) == ROLE_STANDBY ? a->server->drift_warning : "");
         if (server_role(a) != ROLE_PRIMARY)
                 return;
         add_hazards(a->server, s);

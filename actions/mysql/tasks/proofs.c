@@ -26,7 +26,8 @@ static void on_done(struct agent *a, struct task *t, const struct work_result *r
 
 static void forget(struct agent *a)
 {
-        a->server->knows_difference = false;
+        a->server->knows_difference = a->server->had_drift = false;
+        a->server->drift_warning[0] = '\0';
 }
 
 const struct task_kind server_probe = {
@@ -40,6 +41,23 @@ const struct task_kind server_probe = {
         .on_done = on_done,
         .forget = forget,
 };
+
+/* A difference must be seen twice: operators change one server after the other, and we raise max_connections briefly. */
+void drift_take(struct agent *a, struct task *t, const struct work_result *result)
+{
+        struct server *s = a->server;
+        bool has_drift;
+
+        if (!result->ok || !result->found->knows_drift)
+                return;
+        has_drift = result->found->drift[0] != '\0';
+        if (has_drift && !s->had_drift)
+                t->is_calm = false;
+        else
+                agent_warn(a, s->drift_warning, result->found->drift);
+        s->had_drift = has_drift;
+        status_send(a, false);
+}
 
 void replay_look(struct agent *a)
 {

@@ -185,6 +185,9 @@ bool probe_has_failed(struct agent *a, char ret_why[static TEXT_SIZE]);
 
 extern const struct task_kind server_probe;
 
+/* Warns of the settings that work_try_login() has found to differ from the upstream's. */
+void drift_take(struct agent *a, struct task *t, const struct work_result *result);
+
 /* Judges a standby's applier by the answer that has just come. */
 void replay_look(struct agent *a);
 

@@ -185,7 +185,20 @@ def binary_log_filters_a_database(lab, master, standby):
     standby.ctl("restart", SERVICE)
 
 
+def standby_has_other_settings(lab, master, standby):
+    """Its higher max_allowed_packet harms nobody."""
+    others = ["default_time_zone = '+09:00'", "sql_mode = ''", "max_connections = 20", "max_allowed_packet = 1G"]
+    with added(standby.dir + "/my.cnf", after="".join(line + "\n" for line in others)):
+        standby.ctl("restart", SERVICE)
+    wait_until_told(lab.witness, "from the master's: time_zone, max_connections, sql_mode", "status")
+    yield
+    said = standby.ctl("preflight", SERVICE, check=False)
+    check('max_connections is "20" here' in said and "at 21:00 in January" in said, said)
+    standby.ctl("restart", SERVICE)
+
+
 INCIDENTS = [
+    (standby_has_other_settings, "database_warning"),
     (standbys_options_have_a_typo, "settings_invalid"),
     (master_has_a_global_read_lock, "commits_blocked"),
     pytest.param(masters_plugin_is_missing, "settings_invalid", marks=pytest.mark.long),

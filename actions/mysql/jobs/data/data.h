@@ -55,6 +55,19 @@ int differences_find(struct work *w, MYSQL *m, const char *standby);
 int differences_describe(struct work *w, MYSQL *m, char ret[static TEXT_SIZE]);
 
 /*
+ * --- drift.c: Settings that would give an application other results after a failover.
+ */
+
+struct drift {
+        const char *name, *master, *standby; /* a setting and its two values */
+};
+
+typedef void drift_function(struct work *w, const struct drift *d);
+
+/* Calls @tell for each one in which the server here differs from @master. Returns 0, or fails the job. */
+int drift_find(struct work *w, MYSQL *master, drift_function *tell);
+
+/*
  * --- hazards.c: What can make a standby differ from its master while their GTIDs agree. A table
  * without transactions is "fragile": a crash can leave rows in it that are in no binary log, and
  * MySQL's clone plugin does not copy it.

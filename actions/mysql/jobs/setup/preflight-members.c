@@ -10,6 +10,7 @@
 
 #include "actions/agent/jobs/advice.h"
 #include "actions/mysql/jobs/base/base.h"
+#include "actions/mysql/jobs/data/data.h"
 #include "actions/mysql/jobs/rejoin/rejoin.h"
 #include "election/base/cleanup.h"
 #include "system/files.h"
@@ -107,11 +108,22 @@ static void tell_monitor_rights(struct work *w, const struct member *m, MYSQL *t
                             w->settings->replication_user, m->name, missing);
 }
 
+static bool is_master_elsewhere(const struct work *w, const struct member *m)
+{
+        return w->order.has_primary && strcmp(m->name, w->order.primary.name) == 0 &&
+               m != settings_self(w->settings);
+}
+
+static void tell_drift(struct work *w, const struct drift *d)
+{
+        advice_find(VERDICT_WARNING, NULL, "%s is \"%s\" here, but \"%s\" on the master, %s",
+                    d->name, d->standby, d->master, w->order.primary.name);
+}
+
 /* Whether this node could clone the master. A standby needs no clone now, and may be newer during an upgrade. */
 static void look_at_clone(struct work *w, const struct member *m, MYSQL *there)
 {
-        if (!w->order.has_primary || strcmp(m->name, w->order.primary.name) != 0 ||
-            m == settings_self(w->settings) || clone_check(w, there) == 0)
+        if (!is_master_elsewhere(w, m) || clone_check(w, there) == 0)
                 return;
         advice_find(file_exists(work_file(w, IDENTITY_NOTE)) ? VERDICT_WARNING : VERDICT_MISSING,
                     NULL, "a clone would fail: %s", w->error);
@@ -167,6 +179,8 @@ void preflight_members(struct work *w, const struct dialect *d, bool runs_here)
                 tell_rights(w, m, there);
                 tell_monitor_rights(w, m, there);
                 look_at_clone(w, m, there);
+                if (runs_here && is_master_elsewhere(w, m) && drift_find(w, there, tell_drift) < 0)
+                        advice_find_failure(w, VERDICT_WARNING, NULL);
                 if (sql_get(w, there, "SELECT @@global.server_id", ids[i], sizeof(ids[i])) < 0 ||
                     sql_get(w, there, "SELECT @@global.server_uuid", uuids[i], sizeof(uuids[i])) <
                             0)
