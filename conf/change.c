@@ -75,19 +75,6 @@ __attribute__((format(printf, 3, 4))) static void add(struct conf_changes *c,
 
 /* --- Comparing */
 
-static char *print_value(const struct conf *conf, const struct conf_option *o, const void *object)
-{
-        char *text = NULL;
-        size_t n = 0;
-        FILE *file = open_memstream(&text, &n);
-
-        assert(file); /* fails only without memory */
-        conf_print_value(conf, o, object, file);
-        (void)fclose(file); /* as above */
-        assert(text);
-        return text;
-}
-
 /* Who may hold a service is the same as long as nobody is named. */
 static bool is_left_open(const struct conf_option *o, const void *object)
 {
@@ -97,8 +84,8 @@ static bool is_left_open(const struct conf_option *o, const void *object)
 static void compare_option(const struct pair *p, const struct conf_option *o,
                            enum conf_effect effect)
 {
-        _cleanup_(freep) char *a = print_value(p->now, o, p->a);
-        _cleanup_(freep) char *b = print_value(p->next, o, p->b);
+        _cleanup_(freep) char *a = conf_value_text(p->now, o, p->a);
+        _cleanup_(freep) char *b = conf_value_text(p->next, o, p->b);
         bool was_open = is_left_open(o, p->a), is_open = is_left_open(o, p->b);
 
         if ((was_open && is_open) || (was_open == is_open && strcmp(a, b) == 0))

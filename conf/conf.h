@@ -14,6 +14,7 @@
 #include "election/base/cleanup.h"
 #include "election/base/endpoint.h"
 #include "election/base/names.h"
+#include "election/base/status/digests.h"
 #include "election/base/time.h"
 
 enum {
@@ -728,3 +729,11 @@ bool conf_service_has_member(const struct conf_service *service, node_id id);
 
 /* Equal for equal sets of addresses, whatever their order, prefixes and interfaces. Never 0. */
 uint64_t conf_service_vips_digest(const struct conf_service *service);
+
+/* Of the options that all members of @service must agree on. */
+struct option_digests conf_service_digests(const struct conf *conf,
+                                           const struct conf_service *service);
+
+/* The name of the option at place @i if both have sent it, with different values; otherwise NULL. */
+const char *conf_digests_differ_in(const struct option_digests *a, const struct option_digests *b,
+                                   size_t i);

@@ -1,4 +1,5 @@
 /* The configuration as a file that says everything, defaults, too. */
+#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 
@@ -52,8 +53,8 @@ static void dump_texts(const struct dump *d, const struct conf_option *option, c
         fputs(" }", d->file);
 }
 
-void conf_print_value(const struct conf *conf, const struct conf_option *option, const void *object,
-                      FILE *file)
+static void print_value(const struct conf *conf, const struct conf_option *option,
+                        const void *object, FILE *file)
 {
         const void *field = (const char *)object + option->offset;
         const struct dump d = { .conf = conf, .file = file };
@@ -64,6 +65,19 @@ void conf_print_value(const struct conf *conf, const struct conf_option *option,
                 dump_texts(&d, option, *(char **const *)field);
         else
                 dump_text(&d, option, field);
+}
+
+char *conf_value_text(const struct conf *conf, const struct conf_option *option, const void *object)
+{
+        char *text = NULL;
+        size_t n = 0;
+        FILE *file = open_memstream(&text, &n);
+
+        assert(file); /* fails only without memory */
+        print_value(conf, option, object, file);
+        (void)fclose(file); /* as above */
+        assert(text);
+        return text;
 }
 
 /* Scripts read the names, but these alone would close the service to members that join later. */
@@ -95,7 +109,7 @@ static void dump_options(const struct dump *d, const struct conf_section *sectio
                         continue;
                 indent(d);
                 fprintf(d->file, "%s = ", o->key);
-                conf_print_value(d->conf, o, block, d->file);
+                print_value(d->conf, o, block, d->file);
                 fputc('\n', d->file);
                 if (is_open_list(o, block)) {
                         indent(d);

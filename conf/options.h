@@ -100,9 +100,9 @@ static inline void *conf_option_field(const struct conf_option *option, void *ob
         return (char *)object + option->offset;
 }
 
-/* Writes the value that @option has in the structure @object of @conf, as it stands in a file. */
-void conf_print_value(const struct conf *conf, const struct conf_option *option, const void *object,
-                      FILE *file);
+/* The value that @option has in the structure @object of @conf, as it stands in a file. The caller frees it. */
+char *conf_value_text(const struct conf *conf, const struct conf_option *option,
+                      const void *object);
 
 /* Block @i of the kind @section in the structure @parent, or in a struct conf; NULL behind the last. blocks.c */
 void *conf_block_get(const struct conf_section *section, const void *parent, size_t i);

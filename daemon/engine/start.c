@@ -160,6 +160,7 @@ static void configure_service(const struct conf *conf, const struct conf_service
         for (size_t i = 0; i < conf->n_services; i++)
                 if (strcmp(conf->services[i]->name, s->reads_from) == 0)
                         ret->reads = (struct node_reads){ i, s->max_lag, s->priority };
+        f->options.digests = conf_service_digests(conf, s);
         engine_hooks_configure(s, f);
         engine_knocks_configure(s, &ret->doors);
         engine_fence_configure(conf, s, ret);

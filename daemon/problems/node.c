@@ -4,6 +4,8 @@
 #include <sys/param.h>
 
 #include "daemon/problems/internal.h"
+#include "election/base/buffer.h"
+#include "election/base/cleanup.h"
 
 enum {
         LAG_MAX_MSEC = 10000, /* also the plugin's default threshold */
@@ -441,6 +443,22 @@ static void judge_findings(const struct subject *s, const json_t *node)
                                     text_at(f, "code"));
 }
 
+static void judge_options(const struct subject *s, const json_t *node)
+{
+        _cleanup_(buffer_done) struct buffer keys = { 0 };
+        const json_t *key;
+        size_t i;
+
+        json_array_foreach(value_at(node, "options_differ"), i, key) {
+                buffer_put_text(&keys, i > 0 ? ", " : "");
+                buffer_put_text(&keys, text_at(key, ""));
+        }
+        if (keys.n > 0)
+                problem_add(s, PROBLEM_OPTIONS_DIFFER,
+                            "options of service %s on %s differ from the master's: %.*s",
+                            s->service, s->node, (int)keys.n, (const char *)keys.bytes);
+}
+
 /* The usual advice for these is to clone the node, or to look for a fault. */
 static void advise_during_clone(const struct subject *s)
 {
@@ -481,6 +499,7 @@ void problems_of_node(const struct subject *s, const json_t *status, const json_
                 problem_add(s, PROBLEM_ADDRESSES_DIFFER,
                             "the virtual IPs of service %s on %s differ from those on %s",
                             s->service, s->node, text_at(node, "vips_differ_from"));
+        judge_options(s, node);
         judge_elastic_ip(s, json_object_get(node, "elastic_ip"));
         problems_of_reach(s, node);
         judge_checks(s, node);

@@ -129,6 +129,8 @@ const struct problem_kind problem_kinds[PROBLEM_CODES] = {
                                           "A setting or a client lets commits be acknowledged before a standby has them." },
         [PROBLEM_REPLICATION_DIFFERS] = { "replication_differs", WARNING,  "give all members the same options, and reload them",
                                           "This member's \"replication\" option differs from the master's." },
+        [PROBLEM_OPTIONS_DIFFER]      = { "options_differ",      WARNING,  "give both nodes the same values, and run \"failoverctl reload\" where you have changed one",
+                                          "The node runs with other options than the master, so the service would behave differently after a failover." },
 
         [PROBLEM_ADDRESS]             = { "address",             BY_ROLE,  "check the network interface on that node",
                                           "The master lacks its virtual IPs, or a standby could not add them." },

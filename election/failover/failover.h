@@ -14,6 +14,7 @@
 
 #include "election/base/names.h"
 #include "election/base/status/conditions.h"
+#include "election/base/status/digests.h"
 #include "election/base/status/facts.h"
 #include "election/base/status/gate-state.h"
 #include "election/base/status/proofs.h"
@@ -212,6 +213,7 @@ struct failover_report {
         uint64_t sync_id; /* of the order of synchronous replication that its database obeys */
         struct failover_elastic elastic;
         uint64_t vips_digest; /* of its configured virtual IPs; 0: not sent */
+        struct option_digests option_digests;
         enum gate_state gate; /* only for people */
         node_id upstream; /* from whom it streams, or nobody */
         uint32_t priority; /* higher is preferred among equals */
@@ -412,6 +414,7 @@ struct failover_effects {
 /* What a reload changes. */
 struct failover_options {
         uint64_t vips_digest; /* for the report */
+        struct option_digests digests; /* likewise */
         bool automatic; /* otherwise only an operator makes a master */
         bool crash_restart; /* a crashed database is started again here, rather than moved */
         /* a master whose health is lost gives the service to another node by itself */

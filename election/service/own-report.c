@@ -168,6 +168,7 @@ void service_own_report(struct service_node *n, struct node_service *s)
                 .can_follow = true,
                 .can_leave = true,
                 .vips_digest = s->config.failover.options.vips_digest,
+                .option_digests = s->config.failover.options.digests,
                 .yielded = failover_yielded(s->failover),
                 .departure = failover_departure(s->failover, &s->view),
                 .outage = failover_outage(s->failover, &s->view),

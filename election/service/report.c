@@ -32,6 +32,7 @@ enum extension {
         EXTENSION_CRASHED = 98,
         EXTENSION_REACH = 111,
         EXTENSION_UPGRADE = 134,
+        EXTENSION_OPTION_DIGESTS = 176,
 };
 
 static void put_text(struct buffer *b, uint8_t tag, const char *text)
@@ -197,6 +198,30 @@ static void get_upgrade(struct reader *r, struct upgrade_report *ret)
         r->failed |= blob.failed;
 }
 
+static void put_option_digests(struct buffer *b, const struct option_digests *digests)
+{
+        size_t n = 0;
+
+        while (n < OPTION_DIGESTS_MAX && digests->list[n] != 0)
+                n++;
+        if (n == 0)
+                return;
+        buffer_put_u8(b, EXTENSION_OPTION_DIGESTS);
+        buffer_put_u32(b, (uint32_t)(n * sizeof(digests->list[0])));
+        for (size_t i = 0; i < n; i++)
+                buffer_put_u32(b, digests->list[i]);
+}
+
+static void get_option_digests(struct reader *r, struct option_digests *ret)
+{
+        struct reader blob = { 0 };
+
+        blob.bytes = reader_get_blob(r, &blob.n);
+        for (size_t i = 0; i < OPTION_DIGESTS_MAX && blob.n > 0 && !blob.failed; i++)
+                ret->list[i] = reader_get_u32(&blob);
+        r->failed |= blob.failed;
+}
+
 static void put_any_number(struct buffer *b, uint8_t tag, uint64_t number)
 {
         buffer_put_u8(b, tag);
@@ -307,6 +332,7 @@ static void put_extensions(struct buffer *b, const struct failover_report *r)
         put_number(b, EXTENSION_FOLLOWED, r->followed);
         put_reach(b, &r->reach);
         put_upgrade(b, &r->upgrade);
+        put_option_digests(b, &r->option_digests);
         for (unsigned i = 0; i < r->facts.findings.n; i++)
                 put_finding(b, &r->facts.findings.list[i]);
 }
@@ -330,6 +356,9 @@ static void get_extension(struct reader *r, struct failover_report *ret)
                 break;
         case EXTENSION_UPGRADE:
                 get_upgrade(r, &ret->upgrade);
+                break;
+        case EXTENSION_OPTION_DIGESTS:
+                get_option_digests(r, &ret->option_digests);
                 break;
         case EXTENSION_SITE:
                 reader_get_string(r, ret->site, sizeof(ret->site));

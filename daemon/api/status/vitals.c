@@ -192,6 +192,26 @@ static void compare_vips(const struct api *a, const struct conf_service *conf,
         }
 }
 
+/* With the master's, so that every member gives the same answer. */
+static void compare_options(const struct conf_service *conf, const struct node_service_view *v,
+                            json_t *nodes)
+{
+        for (size_t i = 0; i < conf->n_members; i++) {
+                json_auto_t *keys = json_array();
+
+                for (size_t k = 0; k < OPTION_DIGESTS_MAX; k++) {
+                        const char *key = conf_digests_differ_in(
+                                &v->reports[conf->members[i]].option_digests,
+                                &v->reports[v->holder].option_digests, k);
+
+                        if (key)
+                                (void)json_array_append_new(keys, json_string(key));
+                }
+                if (json_array_size(keys) > 0)
+                        set(json_array_get(nodes, i), "options_differ", json_incref(keys));
+        }
+}
+
 static void add_to_service(struct api *a, size_t index, json_t *status, struct instant now)
 {
         json_t *service = json_array_get(json_object_get(status, "services"), index);
@@ -226,6 +246,7 @@ static void add_to_service(struct api *a, size_t index, json_t *status, struct i
         if (engine_has_stray_vip(a->engine, index))
                 set(service, "addresses_here", json_true());
         compare_vips(a, conf, &v, json_object_get(service, "nodes"));
+        compare_options(conf, &v, json_object_get(service, "nodes"));
         for (size_t i = 0; i < conf->n_members; i++) {
                 json_t *node = json_array_get(json_object_get(service, "nodes"), i);
                 node_id id = conf->members[i];

@@ -171,6 +171,19 @@ def standby_has_another_address(lab, master, standby):
     standby.ctl("reload")
 
 
+def standby_has_another_ttl(lab, master, standby):
+    def restart(text):
+        write(standby.conf, text)
+        standby.stop()
+        standby.start()
+
+    restart(lab.configuration(standby).replace('service "orders" {', 'service "orders" { ttl = 60s'))
+    yield lab.witness
+    check("on %s differ from the master's: ttl, renew" % standby.name in lab.witness.ctl("status", check=False),
+          "the options are not named")
+    restart(lab.configuration(standby))
+
+
 def witness_has_the_address(lab, master, standby):
     command = ("ip", "-n", lab.witness.namespace, "address")
     add_link(lab.witness)
@@ -237,6 +250,7 @@ INCIDENTS = [
     pytest.param(new_drop_in_has_a_typo, "config_invalid", marks=pytest.mark.long),
     pytest.param(drop_in_is_repaired_where_nobody_watches, "config_invalid", marks=pytest.mark.long),
     (files_give_a_member_another_address, "members_differ"),
+    (standby_has_another_ttl, "options_differ"),
     (witness_has_the_address, "address_stray"),
     pytest.param(standby_has_another_address, "addresses_differ", marks=pytest.mark.long),
 ]

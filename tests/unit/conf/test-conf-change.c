@@ -298,6 +298,37 @@ static void each_option_says_what_a_change_takes(void **state)
         }
 }
 
+/* The keys with a space after each, in which the service of BEFORE differs once it has @lines. */
+static void expect_drift(const char *lines, const char *keys)
+{
+        char text[128], found[128] = "";
+        struct conf *before = load(BEFORE), *after;
+        struct option_digests a, b;
+
+        snprintf(text, sizeof(text), "%s postgres {", lines);
+        after = load_changed("postgres {", text);
+        a = conf_service_digests(before, before->services[0]);
+        b = conf_service_digests(after, after->services[0]);
+        for (size_t i = 0; i < OPTION_DIGESTS_MAX; i++) {
+                const char *key = conf_digests_differ_in(&a, &b, i);
+
+                if (key)
+                        snprintf(found + strlen(found), sizeof(found) - strlen(found), "%s ", key);
+                assert_null(conf_digests_differ_in(&(struct option_digests){ 0 }, &b, i));
+        }
+        assert_string_equal(found, keys);
+        conf_free(before);
+        conf_free(after);
+}
+
+static void members_compare_values_and_not_their_spelling(void **state)
+{
+        (void)state;
+        expect_drift("ttl = 3000ms  replication = sync  priority = 7", "");
+        expect_drift("ttl = 60s", "ttl renew ");
+        expect_drift("replication = strict  mode = manual", "mode replication ");
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -308,6 +339,7 @@ int main(void)
                 cmocka_unit_test(the_same_files_differ_in_nothing),
                 cmocka_unit_test(the_file_of_another_machine_is_refused),
                 cmocka_unit_test(members_of_the_files_are_taken),
+                cmocka_unit_test(members_compare_values_and_not_their_spelling),
                 cmocka_unit_test(each_option_says_what_a_change_takes),
         };
 

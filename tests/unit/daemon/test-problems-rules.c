@@ -190,6 +190,7 @@ static const struct example examples[] = {
         { "master_not_serving@a!",   .master = "'state': 'suspended', 'healthy': false, 'writable': false" },
         { "master_not_serving@a!",   .master = "'state': 'suspended'", .standby = PROOF("credentials", "failed", 0) },
         { "no_quorum@a! no_master@a! database_down@a!", .status = "'raft': {'leader': null}", .service = "'can_failover': {'possible': null}", .master = "'state': 'releasing', 'database': 'crashed'" },
+        { "options_differ@b",        .standby = "'options_differ': ['ttl', 'renew']" },
         { "addresses_differ@b",      .standby = "'vips_differ_from': 'a'" },
         { "gate@a",                  .master = "'gate': 'failing'" },
         { "",                        .master = "'gate': 'off'", .standby = "'gate': 'unavailable'" },

@@ -54,6 +54,7 @@ static void what_others_decide_by_or_tell_about_loss_arrives(void **state)
                 .sync_id = 2,
                 .followed = 3,
                 .vips_digest = 4,
+                .option_digests = { { 7, UINT32_MAX, 9 } },
                 .escape = "synchronous_commit is off for a role",
                 .departure = { TRIGGER_DATABASE, true, "it crashed" },
                 .reach = { .is_tested = true },
@@ -72,6 +73,8 @@ static void what_others_decide_by_or_tell_about_loss_arrives(void **state)
         assert_int_equal(back.sync_id, sent.sync_id);
         assert_int_equal(back.followed, sent.followed);
         assert_int_equal(back.vips_digest, sent.vips_digest);
+        assert_memory_equal(&back.option_digests, &sent.option_digests,
+                            sizeof(sent.option_digests));
         assert_string_equal(back.escape, sent.escape);
         assert_true(back.departure.crashed);
         assert_string_equal(back.departure.detail, sent.departure.detail);
