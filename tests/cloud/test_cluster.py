@@ -235,13 +235,13 @@ def test_a_master_that_reaches_only_the_cloud_leaves_it_alone(lab):
 
 
 def test_a_lease_that_is_older_than_a_longer_ttl_is_long_enough(lab):
-    def restart_with(text):
+    def restart_with(text, codes):
         with open(master.conf, "w", encoding="ascii") as file:
             file.write(text)
         master.kill()
         master.start()
         wait_for("the probe", master.answers_probe, poll=0.3)
-        master.says("All is well", "status")
+        wait_for("the problems %s" % codes, lambda: {p["code"] for p in master.status()["problems"]} == codes, poll=0.3)
         lab.cloud.owner = None
         wait_for("the address to be back", lambda: lab.cloud.is_at(master.number))
         equal(lab.at_rest()[0].service()["epoch"], epoch)
@@ -250,8 +250,8 @@ def test_a_lease_that_is_older_than_a_longer_ttl_is_long_enough(lab):
     epoch = master.service()["epoch"]
     with open(master.conf, encoding="ascii") as file:
         before = file.read()
-    restart_with(before.replace('service "front" {', 'service "front" { ttl = 30s'))
-    restart_with(before)
+    restart_with(before.replace('service "front" {', 'service "front" { ttl = 30s'), {"options_differ"})
+    restart_with(before, set())
 
 
 @pytest.mark.own_lab
