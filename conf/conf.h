@@ -335,6 +335,7 @@ struct conf_service {
         bool failback; /* to a node with a higher priority, */
         usec_t failback_delay; /* once that has been ready for so long */
         bool last_resort; /* a node whose checks are red takes a lease that nobody holds */
+        char **dns_names; /* by which clients reach it, for certificates; ends with NULL */
         char *reads_from; /* the service for whose readers this one is the address; "": none */
         usec_t max_lag; /* of a standby that has this address */
         usec_t demote_soft; /* A_soft: what a clean release may take */

@@ -120,18 +120,35 @@ static bool is_extra_name(const struct conf *conf, const char *name)
         return true;
 }
 
-/* Clients of a database come by its virtual IPs, too. */
-static bool add_names(X509V3_CTX *ctx, const char *names, const struct conf_service *database)
+static void put_names_of(struct buffer *b, const struct conf *conf, const struct conf_service *s)
 {
-        _cleanup_(buffer_done) struct buffer all = { 0 };
         char address[ADDRESS_SIZE];
 
-        buffer_put_text(&all, names);
-        for (size_t i = 0; database && i < database->n_vips; i++) {
-                address_print(&database->vips[i]->address, address, sizeof(address));
-                buffer_put_text(&all, ",IP:");
-                buffer_put_text(&all, address);
+        for (size_t i = 0; i < s->n_vips; i++) {
+                address_print(&s->vips[i]->address, address, sizeof(address));
+                buffer_put_text(b, ",IP:");
+                buffer_put_text(b, address);
         }
+        for (char *const *name = s->dns_names; *name; name++) {
+                if (!is_extra_name(conf, *name))
+                        continue;
+                buffer_put_text(b, ",DNS:");
+                buffer_put_text(b, *name);
+        }
+}
+
+/* Clients of a database also come by the addresses and names of its service, and by those for its readers. */
+static bool add_names(X509V3_CTX *ctx, const struct conf *conf, const char *names,
+                      const struct conf_service *database)
+{
+        _cleanup_(buffer_done) struct buffer all = { 0 };
+
+        buffer_put_text(&all, names);
+        if (database)
+                put_names_of(&all, conf, database);
+        for (size_t i = 0; database && i < conf->n_services; i++)
+                if (strcmp(conf->services[i]->reads_from, database->name) == 0)
+                        put_names_of(&all, conf, conf->services[i]);
         buffer_put_u8(&all, '\0');
         return add_extension(ctx, NID_subject_alt_name, (const char *)all.bytes);
 }
@@ -157,7 +174,7 @@ static bool describe_subject(X509V3_CTX *ctx, const struct conf *conf, const str
                        address); /* fits */
         return add_extension(ctx, NID_ext_key_usage,
                              s->database ? "serverAuth" : "serverAuth,clientAuth") &&
-               add_names(ctx, names, s->database);
+               add_names(ctx, conf, names, s->database);
 }
 
 int tls_authority_create(const struct conf *conf, char problem[static TLS_PROBLEM_SIZE])
