@@ -16,14 +16,6 @@ static bool wants_color(const struct ctl_options *o)
         return !o->no_color && !o->json && !(none && none[0]) && isatty(STDOUT_FILENO);
 }
 
-/* The other orders act on the machine that gets them, so another member must not stand in. */
-static bool suits_any_member(const struct ctl_command *command)
-{
-        return command->run == ctl_switchover || command->run == ctl_failover ||
-               command->run == ctl_cancel || command->run == ctl_pause_service ||
-               command->run == ctl_resume_service;
-}
-
 static enum ctl_exit run(struct ctl *c, const struct ctl_command *command)
 {
         enum ctl_exit exit_status = CTL_YES;
@@ -35,8 +27,8 @@ static enum ctl_exit run(struct ctl *c, const struct ctl_command *command)
                 return CTL_USAGE;
         if (command->needs_cluster)
                 exit_status = ctl_find_endpoints(c);
-        if (exit_status == CTL_YES && suits_any_member(command))
-                ctl_choose_member(c);
+        if (exit_status == CTL_YES && command->needs_cluster)
+                exit_status = ctl_choose_member(c, command);
         if (exit_status == CTL_YES) {
                 exit_status = ctl_supply_service(c, command);
                 if (exit_status == CTL_YES)

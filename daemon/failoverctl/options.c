@@ -88,6 +88,12 @@ static int take_user(struct ctl_options *o, const char *s)
         return 0;
 }
 
+static int take_access(struct ctl_options *o, const char *s)
+{
+        o->access = s;
+        return 0;
+}
+
 static int take_token_file(struct ctl_options *o, const char *s)
 {
         o->token_file = s;
@@ -359,6 +365,7 @@ static const struct ctl_option_row rows[] = {
         { "config",          'c', 0,                    TAKE(take_config),   "FILE",           "configuration file; default: /etc/failoverd/failoverd.conf" },
         { "endpoint",        0,   0,                    TAKE(take_endpoint), "HOST:PORT",      "ask only this member, without a configuration; separate several with commas" },
         { "endpoints",       0,   0,                    TAKE(take_endpoint), NULL,             NULL },
+        { "access",          0,   0,                    TAKE(take_access),   "FILE",           "take endpoints, CA and token from FILE; or FAILOVERCTL_ACCESS" },
         { "output",          'o', 0,                    TAKE(take_output),   "json|table",     "format of the output; default: table; for keys, also extended" },
         { "json",            0,   0,                    FLAG(json),          NULL,             "the same as -o json" },
         { "cacert",          0,   0,                    TAKE(take_cacert),   "FILE",           "use TLS, and trust this CA; or FAILOVERCTL_CACERT" },

@@ -102,7 +102,11 @@ static void find_token_for_others(struct ctl *c)
 bool ctl_login_find(struct ctl *c)
 {
         const char *token = getenv("FAILOVERCTL_TOKEN"), *user = getenv("FAILOVERCTL_USER");
+        const char *access_file = c->options.access ? c->options.access
+                                                    : getenv("FAILOVERCTL_ACCESS");
 
+        if (access_file && access_file[0] && !ctl_access_read(c, access_file))
+                return false;
         if (c->options.user && c->options.token_file) {
                 fputs("failoverctl: --user and --token-file cannot be combined\n", stderr);
                 return false;
@@ -111,6 +115,8 @@ bool ctl_login_find(struct ctl *c)
                 return take_user(c->options.user, &c->login);
         if (c->options.token_file)
                 return read_token(c->options.token_file, &c->login);
+        if (c->login.secret[0])
+                return true;
         if (token && token[0])
                 return take_token(token, "FAILOVERCTL_TOKEN", &c->login);
         if (user && user[0])

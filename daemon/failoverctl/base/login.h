@@ -7,6 +7,8 @@
 
 /* Fills @c->login from options and environment; false after a complaint. */
 bool ctl_login_find(struct ctl *c);
+/* Takes the token from an access file, and its endpoints and CA unless options name others; false after a complaint. */
+bool ctl_access_read(struct ctl *c, const char *path);
 /* For a question to the endpoint number @i. */
 void ctl_login_show(const struct ctl *c, size_t i, CURL *curl);
 /* Another member that does not know who we are counts as silent: locks and watches wait for our own. */

@@ -7,7 +7,6 @@
 #include "election/base/memory.h"
 
 #define API_PORT_DEFAULT 4001
-#define CHOICE_TIMEOUT (3 * USEC_PER_SEC) /* for a member that accepts the connection, but hangs */
 
 /*
  * Reads into @c->conf the configuration that the command line names, or if that is refused, the one with which
@@ -131,31 +130,6 @@ static enum ctl_exit take_configuration(struct ctl *c)
                 fprintf(stderr, "failoverctl: %s\n", complaint.text);
         ctl_use_members(c);
         return CTL_YES;
-}
-
-static bool has_quorum(struct ctl *c, size_t i)
-{
-        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
-
-        ctl_ask_one(c, i, &(struct ctl_question){ .path = "/v1/status", .timeout = CHOICE_TIMEOUT },
-                    &a);
-        return ctl_is_good(&a) && has_value(a.body, "raft.leader");
-}
-
-void ctl_choose_member(struct ctl *c)
-{
-        struct ctl_endpoint chosen;
-        size_t i = 0;
-
-        if (!c->options.endpoint || c->n_endpoints == 1)
-                return;
-        while (i < c->n_endpoints && !has_quorum(c, i))
-                i++;
-        if (i == c->n_endpoints)
-                return;
-        chosen = c->endpoints[i];
-        c->endpoints[i] = c->endpoints[0];
-        c->endpoints[0] = chosen;
 }
 
 enum ctl_exit ctl_find_endpoints(struct ctl *c)

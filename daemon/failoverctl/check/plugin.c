@@ -62,7 +62,8 @@ static bool take_state(struct plugin *p, const char *text, enum plugin_state *re
 static bool take_credentials(struct ctl *c, struct plugin *p)
 {
         if (!ctl_login_find(c))
-                plugin_find(p, PLUGIN_UNKNOWN, "cannot use --token-file or --user as given");
+                plugin_find(p, PLUGIN_UNKNOWN,
+                            "cannot use --access, --token-file or --user as given");
         else if (!ctl_https_complete(&c->options))
                 plugin_find(p, PLUGIN_UNKNOWN, "cannot use --cacert, --cert or --key as given");
         else

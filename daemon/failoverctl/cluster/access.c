@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "daemon/failoverctl/base/login.h"
+#include "election/base/words.h"
 
 /* What a command is about. */
 struct subject {
@@ -22,46 +23,57 @@ static const struct subject certificates = { "auth client-cert", "/v1/auth/certi
 
 typedef void printer(const struct ctl *c, const struct subject *s, const json_t *answer);
 
-/* Takes @body. A change is about the entry that the second argument names. */
-static enum ctl_exit ask(struct ctl *c, const struct subject *s, enum ctl_method method,
-                         json_t *body, printer *print)
+struct request {
+        const struct subject *subject;
+        enum ctl_method method;
+        const char *name; /* of the entry that a change is about */
+        json_t *body; /* is taken */
+};
+
+/* Complains unless it has succeeded. */
+static enum ctl_exit send_request(struct ctl *c, const struct request *r, struct ctl_answer *ret)
 {
-        json_auto_t *sent = body;
+        json_auto_t *sent = r->body;
         _cleanup_(freep) char *text = NULL;
-        enum ctl_exit exit_status = CTL_YES;
         char url[CTL_URL_SIZE] = "";
-        struct ctl_answer a;
 
         if (c->options.if_needed)
                 (void)json_object_set_new(sent, "if_needed", json_true()); /* or it is NULL */
         text = json_dumps(sent, JSON_COMPACT);
-        if (method == CTL_PUT && !text) {
+        if (r->method == CTL_PUT && !text) {
                 fputs("failoverctl: roles, paths and passwords must be UTF-8\n", stderr);
                 return CTL_USAGE;
         }
-        ctl_url_append(url, s->path, true);
-        if (s->one && method != CTL_GET) {
+        ctl_url_append(url, r->subject->path, true);
+        if (r->subject->one && r->method != CTL_GET) {
                 ctl_url_append(url, "/", true);
-                ctl_url_append(url, c->options.arguments[1], false);
+                ctl_url_append(url, r->name, false);
         }
         ctl_ask(c,
-                &(struct ctl_question){ .method = method,
+                &(struct ctl_question){ .method = r->method,
                                         .path = url,
                                         .json = text,
                                         .timeout = c->options.timeout },
-                &a);
+                ret);
+        return ret->status == 200 || ret->status == 201 ? CTL_YES : ctl_complain(c, ret);
+}
+
+/* Takes @body. A change is about the entry that the second argument names. */
+static enum ctl_exit ask(struct ctl *c, const struct subject *s, enum ctl_method method,
+                         json_t *body, printer *print)
+{
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+
+        CTL_TRY(send_request(c, &(struct request){ s, method, c->options.arguments[1], body }, &a));
         if (strcmp(c->options.arguments[0], "add") == 0 && ctl_is_good(&a))
                 (void)json_object_set_new(a.body, "changed", json_boolean(a.status == 201));
-        if (a.status != 200 && a.status != 201)
-                exit_status = ctl_complain(c, &a);
-        else if (print && c->options.json && !a.body)
+        if (print && c->options.json && !a.body)
                 puts("{}");
         else if (print && c->options.json)
                 ctl_print_json(a.body);
         else if (print)
                 print(c, s, a.body);
-        ctl_answer_done(&a);
-        return exit_status;
+        return CTL_YES;
 }
 
 /* Printing. */
@@ -162,17 +174,22 @@ static enum ctl_exit list(struct ctl *c, const struct subject *s)
         return ask(c, s, CTL_GET, NULL, print_list);
 }
 
-static enum ctl_exit add(struct ctl *c, const struct subject *s)
+/* With the roles in the arguments from @first on. */
+static json_t *entry_json(const struct ctl *c, size_t first, const char *secret)
 {
         json_int_t ttl = (json_int_t)(c->options.ttl / USEC_PER_SEC);
+
+        return json_pack("{s:o, s:o*, s:s*}", "roles", arguments_from(c, first), "ttl",
+                         ttl ? json_integer(ttl) : NULL, "secret", secret[0] ? secret : NULL);
+}
+
+static enum ctl_exit add(struct ctl *c, const struct subject *s)
+{
         char secret[CTL_SECRET_SIZE] = "";
 
         if (c->options.secret_file && !ctl_read_secret(c->options.secret_file, secret))
                 return CTL_USAGE;
-        return ask(c, s, CTL_PUT,
-                   json_pack("{s:o, s:o*, s:s*}", "roles", arguments_from(c, 2), "ttl",
-                             ttl ? json_integer(ttl) : NULL, "secret", secret[0] ? secret : NULL),
-                   print_entry);
+        return ask(c, s, CTL_PUT, entry_json(c, 2, secret), print_entry);
 }
 
 /* add and passwd. */
@@ -313,6 +330,17 @@ static enum ctl_exit run(struct ctl *c, const struct subject *s)
         if (c->options.secret_file && v->run != add && v->run != put_user)
                 return ctl_fail(c, CTL_USAGE, "--secret-file is for add and passwd");
         return v->run(c, s);
+}
+
+enum ctl_exit ctl_token_make(struct ctl *c, char ret[static CTL_SECRET_SIZE])
+{
+        _cleanup_(ctl_answer_done) struct ctl_answer a = { 0 };
+        const struct request request = { &tokens, CTL_PUT, c->options.arguments[0],
+                                         entry_json(c, 1, "") };
+
+        CTL_TRY(send_request(c, &request, &a));
+        words_print(ret, CTL_SECRET_SIZE, "%s", text_at(a.body, "secret"));
+        return CTL_YES;
 }
 
 enum ctl_exit ctl_auth(struct ctl *c)

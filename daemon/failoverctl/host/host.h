@@ -18,14 +18,6 @@
 #define HOST_PRINTF(at) __attribute__((format(printf, at, (at) + 1)))
 #define ARGV(...) ((const char *const[]){ __VA_ARGS__, NULL })
 
-/* Like TRY(), for exit statuses. */
-#define CTL_TRY(call)                                                                              \
-        do {                                                                                       \
-                enum ctl_exit tried_ = (call);                                                     \
-                if (tried_ != CTL_YES)                                                             \
-                        return tried_;                                                             \
-        } while (0)
-
 static inline bool streq(const char *a, const char *b)
 {
         return strcmp(a, b) == 0;

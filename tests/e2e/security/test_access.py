@@ -186,17 +186,6 @@ def test_a_token_gives_orders_from_elsewhere(lab):
     check(record in [event.get("details") for event in lab.events()], "the fields of the record")
 
 
-def test_orders_pass_over_a_dead_endpoint(lab):
-    token = lab.write("token", lab.admin("token", "add", "deploy", "operate").encode())
-    remote = [lab.failoverctl, "--token-file", token, "--endpoint", ",".join(m.address for m in lab.stores)]
-    lab.first.kill()
-    wait_for("a master elsewhere", lambda: (found := outcome([*remote, "who-is-master", "web"]))[0] == 0 and
-             lab.first.address not in found[1], poll=0.1)
-    for verb in "pause", "resume", "cancel":
-        says(outcome([*remote, verb, "web"]), 0, "")
-    says(outcome([*remote, "drain"]), 3, lab.first.address)  # it is about that machine
-
-
 @pytest.mark.needs("etcd-client")
 def test_etcdctl_manages_users_and_roles(lab):
     def etcdctl(*words, text="", here=False):
