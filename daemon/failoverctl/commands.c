@@ -361,7 +361,7 @@ static const struct ctl_command auth[] = {
           1, CTL_ARGUMENTS_MAX, CTL_OPTION_TTL | CTL_OPTION_IF_NEEDED | CTL_OPTION_SECRET, false, true, ctl_token,
           "auth token add monitoring read --ttl 24h",
           ROLE_DETAILS "add prints the token; it cannot be shown again." },
-        { "auth issue", "NAME ROLE...", "write a file with which failoverctl works elsewhere",
+        { "auth issue", "NAME ROLE...", "write an access file for another machine",
           2, CTL_ARGUMENTS_MAX, CTL_OPTION_TTL, false, true, ctl_issue, "auth issue alice operate --ttl 720h",
           "Adds the token NAME, and writes it into NAME.access, with the members' addresses and the CA. Use that file "
           "with --access. \"auth token remove NAME\" revokes it." },

@@ -5,6 +5,10 @@
 
 #include "daemon/failoverctl/ctl.h"
 
+/* How the two lines of an access file begin. */
+#define ACCESS_ENDPOINTS "endpoints = "
+#define ACCESS_TOKEN "token = "
+
 /* Fills @c->login from options and environment; false after a complaint. */
 bool ctl_login_find(struct ctl *c);
 /* Takes the token from an access file, and its endpoints and CA unless options name others; false after a complaint. */
