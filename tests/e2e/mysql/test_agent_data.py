@@ -109,9 +109,10 @@ def test_encrypted_tables_are_cloned_between_servers_with_their_own_keyrings(w):
     switch_over(one, two, 2)
     assert not has_told(a1, "new copy")
     fail_over(two, a2, one, a1, 2, epoch=3)
-    a2.run("rejoin", 3, primary=one.member())
+    assert "the binary log is encrypted" in a2.run("rejoin", 3, ok=False, primary=one.member())["error"]
+    a2.run("clone", 3, primary=one.member())
     w.caught_up(one, two)
-    assert has_told(a2, "new copy") and numbers_in(two) == [1, 100]
+    assert numbers_in(two) == [1, 100]
     assert "ENCRYPTION='Y'" in two.sql("SHOW CREATE TABLE test.t")
 
 
