@@ -18,7 +18,6 @@ class ClosedLab(TlsLab):
         self.first = first = self.stores[0]
         self.alice = first.issue("alice")
         self.token = first.ctl("token", "add", "mine", "operate").strip()
-        replace(first.dir + "/my.token", self.token)
         run("ip", "netns", "exec", first.name, self.build + "/failoverctl", "-c", first.conf, "--timeout", "30s",
             "user", "add", "patroni", "keys:/service/" + SCOPE, input="PASSWORD\n")
         for line in "client-cert add alice operate", "auth anonymous none":
@@ -50,9 +49,10 @@ def test_certificates_have_their_roles(lab):
 
 
 def test_failoverctl_and_curl_give_orders(lab):
-    said = lab.shell(lab.example("failoverctl") + lab.example("curl"))
+    on_node = "ip netns exec %s failoverctl -c %s auth" % (lab.first.name, lab.first.conf)
+    said = lab.shell(lab.example("failoverctl").replace("failoverctl auth", on_node) + lab.example("curl"))
     check('"raft"' in said, said)
-    for who, verb in ("token mine", "pause"), ("certificate alice", "resume"):
+    for who, verb in ("token alice", "pause"), ("certificate alice", "resume"):
         lab.first.wait_said("order: %s from %s1: POST /v1/services/%s/%s: accepted" % (who, NETWORK, SERVICE, verb))
 
 
