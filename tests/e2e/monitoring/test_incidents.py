@@ -15,7 +15,7 @@ from lab import PORT, SERVICE
 from monitoring.incidents import POLL, Watcher, added, get, live_through, table, wait_commits_wait, wait_quiet
 from monitoring.watched import configured, paused, stopped
 from pairlab import firewall
-from scripts.scriptlab import ScriptLab, write
+from scripts.scriptlab import ScriptLab, set_max_loss, write
 
 pytestmark = pytest.mark.needs("postgresql-common", "curl")
 
@@ -174,14 +174,12 @@ def replay_hangs(lab, primary, standby):
 
 
 def receiver_hangs_without_test_commits(lab, primary, standby):
-    write(primary.conf, lab.configuration(primary).replace(lab.max_loss, "0"))
-    primary.ctl("reload")
+    set_max_loss(lab, "0")
     wait_for("the probe to be left out", lambda: commit_evidence(primary)["state"] == "unproved", poll=POLL)
     with stopped([int(standby.sql("SELECT pid FROM pg_stat_wal_receiver"))]):
         yield
         wait_for("the receiver's own evidence", lambda: "keepalives" in primary.ctl("status", check=False), poll=POLL)
-    write(primary.conf, lab.configuration(primary))
-    primary.ctl("reload")
+    set_max_loss(lab, lab.max_loss)
 
 
 def replay_is_delayed(lab, primary, standby):
@@ -343,8 +341,7 @@ def test_probes_create_nothing_and_keep_an_idle_database_nearly_idle(lab):
 @pytest.mark.asynchronous
 def test_no_test_commit_is_written_if_nothing_may_be_lost(lab):
     primary = lab.wait_whole()[0]
-    write(primary.conf, lab.configuration(primary).replace(lab.max_loss, "0"))
-    primary.ctl("reload")
+    set_max_loss(lab, "0")
     wait_for("the probe to be left out", lambda: "max_loss" in commit_evidence(primary)["text"], poll=POLL)
     before = last_test_commit(primary)
     wait_for_next_probe(primary)
@@ -354,8 +351,7 @@ def test_no_test_commit_is_written_if_nothing_may_be_lost(lab):
     check("not proved that the database on %s completes commits" % primary.name in said, said)
     check("All is well" not in said, said)
     check("[evidence_unproved]" in primary.ctl("check", "service"), "the plugin does not name it")
-    write(primary.conf, lab.configuration(primary))
-    primary.ctl("reload")
+    set_max_loss(lab, lab.max_loss)
     wait_for("a test commit", lambda: commit_evidence(primary)["state"] == "passed", poll=POLL)
 
 

@@ -14,7 +14,7 @@ from page import browser
 from page.pagelab import SITES, PageLab, requests_of_a_page
 from page.terminal import top
 from pairlab import cut, firewall
-from scripts.scriptlab import write
+from scripts.scriptlab import set_max_loss
 from storelab import ask
 
 pytestmark = pytest.mark.needs("nftables")
@@ -334,15 +334,13 @@ def test_the_page_needs_the_role_read(lab):
 @pytest.mark.asynchronous
 def test_a_skipped_probe_is_no_fault(lab):
     master, _ = lab.wait_well()
-    write(master.conf, lab.configuration(master).replace(lab.max_loss, "0"))  # which rules out test commits
-    master.ctl("reload")
+    set_max_loss(lab, "0")  # which rules out test commits
     page = lab.open_service(master)
     page.sees("#verdict", "No fault is known")
     page.sees("#problems", "not proved", "evidence_unproved")
     with top(os.path.join(lab.build, "failoverctl"), "--endpoint", master.address) as terminal:
         terminal.sees("No fault is known", "evidence_unproved", without="All is well")
-    write(master.conf, lab.configuration(master))
-    master.ctl("reload")
+    set_max_loss(lab, lab.max_loss)
     page.sees("#verdict", "All is well")
 
 

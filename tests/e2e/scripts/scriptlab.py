@@ -16,6 +16,13 @@ def write(path, text):
     os.replace(path + ".new", path)
 
 
+def set_max_loss(lab, size):
+    """On both database nodes, which must agree on it."""
+    for node in lab.databases():
+        write(node.conf, lab.configuration(node).replace(lab.max_loss, size))
+        node.ctl("reload")
+
+
 def service_at(node):
     return wait_for("the status of " + node.name, lambda: node.ctl_json("status"), poll=0.1)["services"][0]
 
