@@ -21,6 +21,8 @@
 
 enum { INCLUDE_DEPTH_MAX = 10 }; /* as in the servers */
 
+#define SERVER_CERTIFICATE "failoverd.pem" /* which the agent puts into MariaDB's data directory */
+
 /* --- The option files of MariaDB and MySQL */
 
 struct edit {
@@ -30,6 +32,8 @@ struct edit {
         unsigned server_id; /* failoverd has given one on the command line */
         struct address listens[1 + CONF_VIPS_MAX]; /* likewise, unless bind_address has them */
         size_t n_listens;
+        bool has_certificate;
+        char certificate[PATH_MAX]; /* likewise, with its key; or empty */
         char failed[PATH_MAX];
 };
 
@@ -87,6 +91,15 @@ static void put_bind_address(const struct edit *e, struct buffer *b, const char 
         buffer_put_text(b, line + end);
 }
 
+/* The standbys go on requiring TLS, and would stop replicating from a server without it. */
+static void put_certificate(struct buffer *b, const char *path)
+{
+        char lines[2 * PATH_MAX + 32];
+
+        words_print(lines, sizeof(lines), "ssl_cert = \"%s\"\nssl_key = \"%s\"\n", path, path);
+        buffer_put_text(b, lines);
+}
+
 static void put_line(struct edit *e, struct buffer *b, const char *line)
 {
         bool closes = sets_one_of(line, " read_only super_read_only ");
@@ -97,6 +110,9 @@ static void put_line(struct edit *e, struct buffer *b, const char *line)
                 words_print(id, sizeof(id), "server_id = %u\n", e->server_id);
                 buffer_put_text(b, id);
         }
+        e->has_certificate |= sets_one_of(line, " ssl_cert ssl_key ");
+        if (closes && e->certificate[0] && !e->has_certificate && !e->only_reads)
+                put_certificate(b, e->certificate);
         if ((closes && e->is_primary) ||
             sets_one_of(
                     line,
@@ -212,6 +228,10 @@ static enum ctl_exit disown_mysql(struct ctl *c, const struct conf_service *s, b
                 e.listens[e.n_listens++] = self->address;
         for (size_t i = 0; i < s->n_vips; i++)
                 e.listens[e.n_listens++] = s->vips[i]->address;
+        words_print(e.certificate, sizeof(e.certificate), "%s/" SERVER_CERTIFICATE,
+                    m->database.data_dir);
+        if (!file_exists(e.certificate))
+                e.certificate[0] = '\0';
         r = edit_all(&e, m);
         e.only_reads = false;
         if (r == 0)
