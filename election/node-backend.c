@@ -73,6 +73,12 @@ bool backend_all_spare_kept(const struct node *n)
         return true;
 }
 
+bool backend_may_change_ttl(const struct node *n)
+{
+        /* Each member has been heard, and none runs 1.2. */
+        return !n->config.has_etcd && backend_all_spare_kept(n) && backend_members_on_1_2(n) == 0;
+}
+
 bool backend_is_lasting(const struct node *n, uint64_t version)
 {
         return !n->config.has_etcd || node_etcd_peers_have(n, version);

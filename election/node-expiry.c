@@ -46,6 +46,32 @@ static usec_t granted_by(const struct node *n, uint64_t index)
         return ttl;
 }
 
+/* The TTL that log entry @index asks for the lease of @e; 0 if it asks for none. */
+static usec_t asked_by(const struct node *n, uint64_t index, const struct store_expiry *e)
+{
+        const struct raft_entry *entry = raft_entry_at(n->raft, index);
+        struct store_command c;
+        usec_t ttl = 0;
+
+        if (!entry || entry->type != RAFT_ENTRY_COMMAND ||
+            store_command_peek(entry->bytes, entry->n) != STORE_RENEW ||
+            store_command_decode(entry->bytes, entry->n, &c) < 0)
+                return 0;
+        for (size_t i = 0; i < c.n; i++)
+                if (c.renewals[i].epoch == e->epoch)
+                        ttl = usec_longer(ttl, c.renewals[i].ttl);
+        store_command_done(&c);
+        return ttl;
+}
+
+/* Rule L16: @ttl, or a longer one that the holder may have got by an entry that is not applied here. */
+static usec_t longest_ttl(const struct node *n, const struct store_expiry *e, usec_t ttl)
+{
+        for (uint64_t i = n->index_applied + 1; i <= e->renewed && i <= raft_index_last(n->raft); i++)
+                ttl = usec_longer(ttl, asked_by(n, i, e));
+        return ttl;
+}
+
 /*
  * A renewal that this member has, but has not applied: judged by the log alone. It may never be
  * applied before the expiry is appended, because what commits both is this very answer.
@@ -70,6 +96,8 @@ static bool attests_unapplied(const struct node *n, const struct store_expiry *e
         received = node_receipt_of(n, e->renewed, entry->term);
         if (e->kind == STORE_LEASE_MASTER) /* rule D3; store_attests() has it from the note */
                 received = instant_later(received, node_promise_noted(n, e->name, e->epoch));
+        if (e->kind == STORE_LEASE_MASTER)
+                ttl = longest_ttl(n, e, ttl);
         return instant_reached(instant_after(received, ttl), n->now);
 }
 
@@ -212,7 +240,7 @@ static usec_t wait_for_restart(const struct node *n, node_id id, const struct st
 
         if (!l || n->presences[id].started.usec == INSTANT_NEVER.usec)
                 return 0;
-        return instant_until(instant_after(n->presences[id].started, l->ttl), now);
+        return instant_until(instant_after(n->presences[id].started, longest_ttl(n, e, l->ttl)), now);
 }
 
 /* Proposes what a quorum agrees on, the leader's own notes among it. */

@@ -28,6 +28,7 @@ static bool get_renewal(struct reader *r, struct store_renewal *ret)
         reader_get_string(r, ret->service, sizeof(ret->service));
         ret->epoch = reader_get_u64(r);
         ret->sequence = reader_get_u64(r);
+        ret->ttl = ret->ttl_after = 0;
         position = reader_get_blob(r, &ret->n_position);
         if (r->failed || ret->n_position > STORE_POSITION_MAX || ret->epoch == 0 ||
             !name_is_valid(ret->service)) {

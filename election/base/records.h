@@ -28,6 +28,8 @@ struct store_renewal {
         uint64_t sequence; /* of the holder's stamp, see rule L2 */
         uint8_t position[STORE_POSITION_MAX]; /* opaque: how far the master's data are */
         size_t n_position; /* 0: unknown, the position known before is kept */
+        usec_t ttl; /* rule L14: the lease's new TTL, or 0; only the log carries it */
+        uint64_t ttl_after; /* which counts only while this is the lease's last renewal */
 };
 
 enum store_lease_state {

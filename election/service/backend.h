@@ -71,6 +71,9 @@ void backend_test(struct node *n);
 void backend_remember(struct node *n);
 /* Rule K1: whether all members are known to spare the lease of a kept master. */
 bool backend_all_spare_kept(const struct node *n);
+
+/* Whether a renewal in the log can give a lease another TTL (rule L14). */
+bool backend_may_change_ttl(const struct node *n);
 /* The members that ran version 1.2 when they were last heard, also before a restart here. */
 node_set backend_members_on_1_2(const struct node *n);
 /* Rule K2: whether no member can take over without knowing the key with this @version. */

@@ -24,14 +24,17 @@ struct lease_chain service_lease_chain(const struct node_service_config *c, usec
 }
 
 /*
- * The TTL by which the holder counts. The others go by the one that was granted (rule L9): a longer one in
- * the configuration of now is for the next grant, a shorter one harms nobody.
+ * The TTL by which the holder counts. The others go by the one in the store (rule L9): a longer one in
+ * the configuration must get there first, a shorter one harms nobody.
  */
 static usec_t ttl_held(const struct service_node *n, const struct node_service *s)
 {
         const struct store_lease *l = service_lease(n, s);
+        usec_t ttl = s->config.ttl, pending = service_ttl_pending(n, s);
 
-        return l && l->epoch == s->holder.epoch && l->ttl < s->config.ttl ? l->ttl : s->config.ttl;
+        if (pending != 0) /* rule L15 */
+                ttl = usec_shorter(ttl, pending);
+        return l && l->epoch == s->holder.epoch ? usec_shorter(l->ttl, ttl) : ttl;
 }
 
 /* How long the executor may stay silent before its lease is no longer renewed. */
@@ -173,6 +176,8 @@ static void hold_from(struct service_node *n, size_t service, struct instant fro
         h->valid_until = instant_after(from, chain.holder_valid);
         h->demote_at = instant_after(from, chain.demote);
         h->close_by = instant_after(from, chain.end);
+        if (!service_lease_lasts(n, s))
+                h->valid_at_most = instant_later(h->valid_at_most, h->valid_until);
         h->is_released = false;
         send_hold(n, service);
 }
@@ -392,6 +397,8 @@ void service_lease_adopt(struct service_node *n, const struct node_adopted *adop
         h->close_by = adopted->close_by;
         h->valid_until = adopted->close_by;
         h->hands_close_by = adopted->close_by;
+        if (!lease_lasts(h->close_by, n->now))
+                h->valid_at_most = h->close_by;
         n->services[adopted->service].pause.hands_rely = lease_lasts(h->close_by, n->now);
         if (!lease_lasts(h->close_by, n->now))
                 n->services[adopted->service].respite =
@@ -445,7 +452,7 @@ void service_lease_renewal(const struct service_node *n, size_t service, struct 
 
         memcpy(ret->service, s->config.name, sizeof(ret->service));
         ret->epoch = s->holder.epoch;
-        ret->sequence = 0;
+        ret->sequence = ret->ttl = ret->ttl_after = 0;
         ret->n_position = 0;
         if (s->is_position_outdated) /* rule U9: earlier versions know only this one */
                 put_position(&s->view.recorded, ret);
@@ -482,6 +489,9 @@ static void renew(struct service_node *n, size_t service)
         uint64_t request;
 
         service_lease_renewal(n, service, &r.record);
+        if (r.may_confirm)
+                service_ttl_ask(n, s, &r.record);
+        r.must_store = r.must_store || r.record.ttl != 0;
         request = backend_renew(n->node, &r);
         if (request != 0)
                 stamp(n, &s->holder, request);

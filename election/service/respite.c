@@ -24,7 +24,7 @@ void service_respite_read(struct service_node *n)
 }
 
 /* A request from before this process started has been served by that very restart. */
-static bool is_asked(const struct service_node *n)
+bool service_respite_is_asked(const struct service_node *n)
 {
         return !instant_reached(n->respite_asked, n->started) &&
                n->respite_asked.usec != n->respite_foreign.usec &&
@@ -43,7 +43,7 @@ static bool is_master(const struct service_node *n, size_t service)
 
 static bool is_wanted(const struct service_node *n, size_t service)
 {
-        return is_asked(n) && n->current && is_master(n, service) &&
+        return service_respite_is_asked(n) && n->current && is_master(n, service) &&
                !n->services[service].pause.is_ordered;
 }
 
@@ -59,7 +59,8 @@ static bool is_claimed(const struct service_node *n, const struct node_service *
  */
 static usec_t ttl_of_key(const struct service_node *n, const struct node_service *s)
 {
-        usec_t length = service_lease(n, s)->ttl + LEASE_RESPITE;
+        usec_t length = usec_longer(service_lease(n, s)->ttl, service_ttl_pending(n, s)) +
+                        LEASE_RESPITE;
 
         return length + length / 8;
 }
@@ -106,7 +107,7 @@ void service_respite_look(struct service_node *n, size_t service)
 
 bool service_respite_is_secured(const struct service_node *n, const struct node_service *s)
 {
-        return is_asked(n) && s->respite.stamp.usec == n->respite_asked.usec &&
+        return service_respite_is_asked(n) && s->respite.stamp.usec == n->respite_asked.usec &&
                s->holder.hands_close_by.usec == s->respite.close_by.usec;
 }
 
@@ -131,5 +132,6 @@ void service_respite_acknowledged(struct node_service *s)
 /* Rule K8. */
 bool service_respite_needs_key(const struct service_node *n, const struct node_service *s)
 {
-        return !instant_reached(s->respite.close_by, n->now) || (is_asked(n) && is_claimed(n, s));
+        return !instant_reached(s->respite.close_by, n->now) ||
+               (service_respite_is_asked(n) && is_claimed(n, s));
 }

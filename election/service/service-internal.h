@@ -33,6 +33,9 @@ struct node_holder {
         bool hands_suspend; /* as they said last */
         struct instant hands_close_by; /* of the hold that they confirmed last */
         uint64_t resumes; /* see struct node_hold */
+        struct instant valid_at_most; /* the latest end of any hold so far, except lasting ones */
+        usec_t ttl_asked; /* of the store, while @ttl_after is the last renewal; see ttl.c */
+        uint64_t ttl_after;
         struct node_stamp stamps[NODE_STAMPS_MAX]; /* ring by sequence */
 };
 
@@ -370,6 +373,7 @@ struct history_event service_suspend_cut_short(const struct service_node *n,
 
 /* respite.c */
 void service_respite_read(struct service_node *n);
+bool service_respite_is_asked(const struct service_node *n);
 void service_respite_look(struct service_node *n, size_t service);
 /* Whether the next renewal must go into the log. */
 bool service_respite_needs_entry(const struct service_node *n, size_t service);
@@ -466,3 +470,11 @@ const struct failover_report *service_recent_report(const struct service_node *n
                                                     const struct node_service *s, node_id node);
 /* Why the operator's word that the master is off cannot be true, or NULL. */
 const char *service_pause_doubts_death(const struct service_node *n, struct node_service *s);
+
+/* --- ttl.c */
+
+/* The TTL that the store may yet give our lease, or 0. */
+usec_t service_ttl_pending(const struct service_node *n, const struct node_service *s);
+
+/* Lets @renewal ask for the configured TTL, if the lease has another one and that is safe now. */
+void service_ttl_ask(struct service_node *n, struct node_service *s, struct store_renewal *renewal);

@@ -748,12 +748,30 @@ const char *service_member_name(const struct service_node *n, node_id id)
         return id <= MEMBERS_MAX && n->members.names[id][0] ? n->members.names[id] : "nobody";
 }
 
+/* The holder goes on with the shorter of this TTL and the lease's: see ttl.c. */
+static void take_times(const struct service_node *n, struct node_service *s,
+                       const struct node_service_config *next)
+{
+        struct node_service_config *c = &s->config;
+
+        if (next->ttl != c->ttl || next->renew != c->renew)
+                s->holder.renew_at = s->report_at = n->now;
+        c->ttl = next->ttl;
+        c->renew = next->renew;
+        c->chain = next->chain;
+        c->failover.ttl = next->failover.ttl;
+        c->failover.report_interval = next->failover.report_interval;
+        c->failover.demote_soft = next->failover.demote_soft;
+        c->failover.demote_hard = next->failover.demote_hard;
+}
+
 void service_configure(struct service_node *n, const struct node_service_config *services)
 {
         for (size_t i = 0; i < n->config.n_services; i++) {
                 struct node_service *s = &n->services[i];
                 struct failover_config *c = &s->config.failover;
 
+                take_times(n, s, &services[i]);
                 c->options = services[i].failover.options;
                 s->config.reads = services[i].reads;
                 service_reach_configure(s, &services[i].doors);

@@ -165,6 +165,14 @@ static void put_key(struct buffer *b, const struct store_command *c)
                 put_text(b, k->previous_value, length_of(k->previous_value, k->n_previous_value));
 }
 
+static bool changes_ttl(const struct store_command *c)
+{
+        for (size_t i = 0; i < c->n; i++)
+                if (c->renewals[i].ttl != 0)
+                        return true;
+        return false;
+}
+
 static void put_renewals(struct buffer *b, const struct store_command *c)
 {
         buffer_put_u64(b, c->old_incarnation);
@@ -176,6 +184,10 @@ static void put_renewals(struct buffer *b, const struct store_command *c)
                 buffer_put_u64(b, r->epoch);
                 buffer_put_u64(b, r->sequence);
                 buffer_put_blob(b, r->position, r->n_position);
+        }
+        for (size_t i = 0; i < c->n && changes_ttl(c); i++) { /* 1.2 reads no such command */
+                buffer_put_u64(b, c->renewals[i].ttl);
+                buffer_put_u64(b, c->renewals[i].ttl_after);
         }
 }
 
@@ -328,6 +340,13 @@ static void get_renewals(struct reader *r, struct store_command *c)
                 }
                 memcpy(renewal->position, position, renewal->n_position);
         }
+        if (r->n == 0)
+                return;
+        for (size_t i = 0; i < c->n; i++) {
+                c->renewals[i].ttl = reader_get_u64(r);
+                c->renewals[i].ttl_after = reader_get_u64(r);
+        }
+        r->failed |= !changes_ttl(c);
 }
 
 static void get_expiries(struct reader *r, struct store_command *c)

@@ -106,6 +106,8 @@ bool lease_renew(struct lease_table *t, const struct store_command *c,
                 return false;
 
         assert(e.index >= l->renewed); /* the same if one command names the service twice */
+        if (renewal->ttl != 0 && renewal->ttl_after == l->renewed) /* rule L14 */
+                l->ttl = renewal->ttl;
         l->incarnation = c->origin.incarnation;
         l->renewed = e.index;
         l->noted = instant_later(l->noted, e.noted); /* a direct renewal may have overtaken it */

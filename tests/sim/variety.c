@@ -113,6 +113,15 @@ void variety_reload(struct sim *s, struct machine *m)
         variety_tell_checks(s, m);
 }
 
+/* No TTL is longer than the plan's, so the bounds that follow from that one hold. */
+static usec_t draw_ttl(struct sim *s)
+{
+        usec_t ttl_min = usec_longer(s->plan.ttl * 2 / 3,
+                                     s->plan.has_address ? 2 * USEC_PER_SEC : 0);
+
+        return sim_chance(s, 500) ? s->plan.ttl : ttl_min;
+}
+
 static void look(struct sim *s, struct occurrence *o)
 {
         struct machine *m = o->machine;
@@ -121,6 +130,7 @@ static void look(struct sim *s, struct occurrence *o)
         if (s->heal_at != 0 && !s->faults_stopped && sim_chance(s, 200)) {
                 draw_wild(s, service, &m->settings[service].options);
                 m->settings[service].is_red = sim_chance(s, 150);
+                m->settings[service].ttl = draw_ttl(s);
                 m->awaits_reload = true;
         }
         if (m->awaits_reload)
@@ -128,11 +138,8 @@ static void look(struct sim *s, struct occurrence *o)
         queue_plan_again(&s->queue, o, s->now + LOOK_EVERY);
 }
 
-/* No TTL is longer than the plan's, so the bounds that follow from that one hold. */
 void variety_start(struct sim *s)
 {
-        usec_t ttl_min = usec_longer(s->plan.ttl * 2 / 3,
-                                     s->plan.has_address ? 2 * USEC_PER_SEC : 0);
         struct sync_policy *second = &s->services[1].failover.options.sync;
 
         if (!s->plan.has_variety)
@@ -146,7 +153,7 @@ void variety_start(struct sim *s)
                 struct machine *m = &s->machines[i];
 
                 for (size_t k = 0; k < s->plan.n_services; k++) {
-                        m->settings[k].ttl = sim_chance(s, 500) ? s->plan.ttl : ttl_min;
+                        m->settings[k].ttl = draw_ttl(s);
                         draw_mild(s, k, &m->settings[k].options);
                 }
                 (void)sim_plan_at(s, sim_between(s, 0, LOOK_EVERY), look, m);
