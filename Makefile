@@ -11,7 +11,7 @@ DATABASES := postgres mysql
 
 LIBS_daemon      := libevent_core libevent_extra libsystemd jansson libssl libcrypto
 LIBS_netlink     := libmnl
-LIBS_conf        := libconfuse
+LIBS_conf        := libconfuse jansson
 LIBS_gossip      := libpcre2-8
 LIBS_agent       := jansson libevent_core libssl libcrypto libsystemd
 LIBS_postgres    := libpq

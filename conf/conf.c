@@ -98,28 +98,43 @@ static int load(struct loading *l, const struct conf_files *files)
         return r < 0 ? r : conf_each_inner(NULL, l->conf, check_block, l);
 }
 
-static int load_path(const char *path, const struct conf_candidate *candidate, bool examines_host,
-                     struct conf **ret, struct conf_complaint *ret_complaint)
+static int load_files(const struct conf_files *files, bool examines_host, struct conf **ret,
+                      struct conf_complaint *ret_complaint)
 {
         _cleanup_(conf_freep)
         struct conf *conf = must_alloc(1, sizeof(*conf));
-        struct conf_files files = { 0 };
         struct places places = { 0 };
         struct loading loading = { .conf = conf, .places = &places, .complaint = ret_complaint,
                                    .examines_host = examines_host };
+        int r = load(&loading, files);
+
+        places_done(&places);
+        if (r < 0)
+                return r;
+
+        *ret = TAKE_PTR(conf);
+        return 0;
+}
+
+int conf_read_files(const struct conf_files *files, struct conf **ret,
+                    struct conf_complaint *ret_complaint)
+{
+        return load_files(files, false, ret, ret_complaint);
+}
+
+static int load_path(const char *path, const struct conf_candidate *candidate, bool examines_host,
+                     struct conf **ret, struct conf_complaint *ret_complaint)
+{
+        struct conf_files files = { 0 };
         int r;
 
         r = conf_files_find(path, &files, ret_complaint);
         if (r == 0 && candidate)
                 r = conf_files_place(&files, candidate, ret_complaint);
         if (r == 0)
-                r = load(&loading, &files);
+                r = load_files(&files, examines_host, ret, ret_complaint);
         conf_files_done(&files);
-        places_done(&places);
-        if (r < 0)
-                return r;
-        *ret = TAKE_PTR(conf);
-        return 0;
+        return r;
 }
 
 int conf_load_with(const char *path, const struct conf_candidate *candidate, struct conf **ret,

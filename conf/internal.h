@@ -135,6 +135,10 @@ void conf_files_done(struct conf_files *files);
  * negative errno with a complaint.
  */
 int conf_files_find(const char *path, struct conf_files *ret, struct conf_complaint *ret_complaint);
+/* conf.c: as conf_read(), of exactly these files. */
+int conf_read_files(const struct conf_files *files, struct conf **ret,
+                    struct conf_complaint *ret_complaint);
+
 /* Puts @candidate where it would be read among @files. */
 int conf_files_place(struct conf_files *files, const struct conf_candidate *candidate,
                      struct conf_complaint *ret_complaint);

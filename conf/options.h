@@ -19,6 +19,13 @@ enum conf_effect {
         EFFECTS,
 };
 
+/* Whether an option can be changed over the network, by "failoverctl config"; see conf/edit.h. */
+enum conf_sharing {
+        LOCAL, /* programs, users, paths, addresses, secrets, access, and what differs by node */
+        SHARED,
+        SHARED_WITH_MEMBERS, /* as the member list changes; an operator does not set it */
+};
+
 extern const char *const conf_effects[EFFECTS]; /* in a word, for the reference */
 
 struct loading;
@@ -62,6 +69,7 @@ struct conf_option {
         const struct conf_type *type;
         size_t offset; /* of the field in the structure of the section */
         enum conf_effect effect;
+        enum conf_sharing sharing;
         bool is_secret; /* not repeated in words */
         uint64_t min; /* for durations, sizes and numbers: what is accepted, both included */
         uint64_t max;

@@ -91,6 +91,12 @@ form_handler api_maintenance_begin, api_maintenance_restart, api_maintenance_end
 /* settings.c */
 service_handler api_settings, api_settings_propose, api_settings_apply;
 
+/* config.c */
+
+plain_handler api_config, api_config_propose, api_config_apply;
+/* Adds "config_behind" to each of the @members in the status whose files are not as the cluster's changes have left them. */
+void api_put_config(const struct api *a, json_t *members);
+
 /* survey.c */
 service_handler api_survey, api_survey_renew;
 /* Whether the nodes' answers speak against that major upgrade, or are missing. */

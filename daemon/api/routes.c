@@ -97,6 +97,10 @@ const struct route routes[] = {
         { "/v1/maintenance/begin",  POST,        ASK(READ),    ORDER(OPERATE), .form = api_maintenance_begin },
         { "/v1/maintenance/restart", POST,       ASK(READ),    ORDER(OPERATE), .form = api_maintenance_restart },
         { "/v1/maintenance/end",    POST,        ASK(READ),    ORDER(OPERATE), .form = api_maintenance_end },
+        { "/v1/config",             GET_HEAD,    ASK(ADMIN),   CLOSED,         .plain = api_config },
+        /* A trial changes nothing, and so is not audited. */
+        { "/v1/config/propose",     POST,        ASK(READ),    ASK(ADMIN),     .plain = api_config_propose },
+        { "/v1/config/apply",       POST,        ASK(READ),    ORDER(ADMIN),   .plain = api_config_apply },
         { "/v1/secede",             POST,        ASK(READ),    ORDER(ADMIN),   .form = api_secede },
         { "/v1/backup",             POST,        ASK(READ),    ORDER(ADMIN),   .form = api_backup },
 

@@ -4,6 +4,7 @@
  * crashes can leave two members unable to talk, and no leader or record in the store is needed.
  */
 #include "daemon/engine/closing.h"
+#include "conf/agreement.h"
 
 #include <errno.h>
 #include <string.h>
@@ -74,6 +75,11 @@ const char *engine_release(const struct engine *e, node_id id)
         return json_string_value(value_at(word_of(e, id), "release"));
 }
 
+const json_t *engine_option_digests(const struct engine *e, node_id id)
+{
+        return value_at(word_of(e, id), "options");
+}
+
 /* --- What this member says */
 
 bool engine_watches_clients(const struct engine *e)
@@ -141,6 +147,7 @@ static json_t *compose(const struct engine *e)
                                         json_object_get(e->closing.clients, "anonymous"));
                 add_gossip_strangers(e, json_object_get(word, "anonymous"));
         }
+        (void)json_object_set_new(word, "options", conf_voter_digests(e->conf));
         consent = find_consent(e, word);
         (void)json_object_set_new(word, "consents",
                                   json_integer(consent > stage ? consent : stage));

@@ -652,6 +652,7 @@ static void on_alive(void *userdata)
         engine_vitals_second(e);
         engine_handlers_second(e);
         engine_settings_second(e);
+        engine_config_second(e);
         engine_terms_second(e);
         engine_survey_second(e);
         engine_hosts_second(e);
@@ -788,6 +789,8 @@ static void on_message(struct link *l, const char *type, json_t *message, void *
                 lost_record(e, message);
         else if (strcmp(type, "settings") == 0)
                 engine_settings_heard(e, message);
+        else if (strcmp(type, "config") == 0)
+                engine_config_heard(e, message);
         else if (strcmp(type, "terms") == 0)
                 engine_terms_send(e, message);
         else if (strcmp(type, "upgrade") == 0)
@@ -912,6 +915,7 @@ static void done(struct engine *e)
         engine_vitals_done(e);
         engine_settings_done(e);
         engine_survey_done(e);
+        engine_config_done(e);
         link_free(e->link);
         if (e->disk_event)
                 event_free(e->disk_event);

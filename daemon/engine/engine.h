@@ -87,6 +87,8 @@ void engine_closing_set_clients(struct engine *e, json_t *clients);
 json_t *engine_closing_json(const struct engine *e);
 /* The version of failoverd on the member @id when it was last heard, or NULL. */
 const char *engine_release(const struct engine *e, node_id id);
+/* What it has said of its options, by conf_voter_digests(); or NULL. */
+const json_t *engine_option_digests(const struct engine *e, node_id id);
 
 struct tls *engine_tls(const struct engine *e);
 bool engine_do_tls_files_hang(const struct engine *e);

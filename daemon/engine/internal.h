@@ -85,6 +85,14 @@ struct engine_survey {
         bool is_writing;
 };
 
+/* The same of the shared configuration. */
+struct engine_config {
+        uint64_t told_current, told_proposed; /* indexes of the keys */
+        json_t *report; /* the executor's last one, or NULL */
+        bool is_writing;
+        unsigned n_turn_seconds; /* since this member has asked for a respite to restart */
+};
+
 struct engine {
         struct conf *conf; /* its member list follows that of the cluster */
         struct endpoint home; /* of this member, as the files had it at the start */
@@ -167,6 +175,7 @@ struct engine {
         node_id last_masters[SERVICES_MAX]; /* while this node takes over from them; see slots.c */
         struct engine_settings settings[SERVICES_MAX];
         struct engine_survey surveys[SERVICES_MAX];
+        struct engine_config config;
 
         /* Of the start. */
         struct wal_recovered recovered;
@@ -331,6 +340,13 @@ void engine_settings_second(struct engine *e);
 /* A "settings" message of an agent. */
 void engine_settings_heard(struct engine *e, const json_t *message);
 void engine_settings_done(struct engine *e);
+
+/* config.c */
+
+void engine_config_second(struct engine *e);
+/* A "config" message of the executor. */
+void engine_config_heard(struct engine *e, const json_t *message);
+void engine_config_done(struct engine *e);
 
 /* survey.c */
 

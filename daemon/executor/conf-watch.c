@@ -85,6 +85,7 @@ void conf_watch_take(struct executor *x, const struct reading *r)
         (void)json_object_set_new(x->conf_watch.report, "refused", /* or it is only logged */
                                   json_boolean(is_refused));
         conf_watch_tell(x);
+        sharing_look(x);
 }
 
 struct reading *conf_watch_read(struct executor *x, void (*on_read)(void *userdata))

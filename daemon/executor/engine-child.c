@@ -107,7 +107,9 @@ static void on_ended(void *userdata, const char *how)
         x->engine.events->ended(x);
         if (x->is_stopping)
                 return;
-        (void)log_warning(0, "the engine has ended (%s)", how);
+        if (!x->sharing.is_restarting)
+                (void)log_warning(0, "the engine has ended (%s)", how);
+        x->sharing.is_restarting = false;
         supervisor_restart(&x->engine.supervisor, wait);
 }
 

@@ -225,6 +225,18 @@ static void on_reloaded(struct executor *x, struct service *s, json_t *message)
         reload_taken(x, message_get_string(message, "error"));
 }
 
+static void on_config(struct executor *x, struct service *s, json_t *message)
+{
+        (void)s;
+        sharing_take(x, message, reload_ask);
+}
+
+static void on_restart(struct executor *x, struct service *s, json_t *message)
+{
+        (void)s, (void)message;
+        sharing_restart_engine(x);
+}
+
 static void on_handler(struct executor *x, struct service *s, json_t *message)
 {
         (void)s;
@@ -257,6 +269,8 @@ static const struct {
         { "upgrade", true, on_upgrade },
         { "protect", true, on_protect },
         { "terms", true, on_news_for_agent },
+        { "config", false, on_config },
+        { "restart", false, on_restart },
 };
 
 void engine_said(struct executor *x, const char *type, json_t *message)

@@ -321,6 +321,7 @@ static void tear_down(struct executor *x)
         knocks_done(x);
         control_free(x->control);
         reload_done(x);
+        sharing_done(&x->sharing);
         conf_watch_done(&x->conf_watch);
         json_decref(x->members);
         json_decref(x->received);

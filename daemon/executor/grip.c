@@ -308,6 +308,12 @@ static bool continues(const struct service *s, const struct hold *hold)
         return s->grip != GRIP_NONE && (hold->epoch == s->hold.epoch || hold->resumes == s->hold.epoch);
 }
 
+/* The engine learns of a shorter TTL after us, and must not lose a hold meanwhile. */
+static usec_t ttl_accepted(const struct service *s)
+{
+        return usec_longer(s->conf->ttl, s->ttl_of_engine);
+}
+
 /* Why @hold is refused, or NULL. */
 static const char *hold_refusal(const struct service *s, const struct hold *hold)
 {
@@ -323,7 +329,7 @@ static const char *hold_refusal(const struct service *s, const struct hold *hold
                 return "the suspension that it continues has ended";
         if (hold->demote_at.usec > hold->close_by.usec)
                 return "it ends before the release begins";
-        if (hold_is_too_long(hold, s->conf->ttl, now))
+        if (hold_is_too_long(hold, ttl_accepted(s), now))
                 return "it is longer than the TTL";
         if (instant_reached(hold->demote_at, now) && !grip_is_suspended(s->grip))
                 return "it has already expired";
@@ -347,7 +353,7 @@ static void grip_take(struct service *s, const struct hold *hold)
         assert(hold->epoch >= s->epoch_seen && hold->epoch > s->epoch_dead); /* rule L7 */
         assert(!resumes || continues(s, hold));
         s->hold = *hold;
-        s->hold.ttl = s->conf->ttl;
+        s->hold.ttl = ttl_accepted(s);
         s->epoch_seen = hold->epoch;
         if (set_grip(s, GRIP_HELD) < 0)
                 return;

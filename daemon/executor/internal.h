@@ -13,6 +13,7 @@
 #include "daemon/executor/reading/users.h"
 #include "daemon/executor/scripts/plugins.h"
 #include "daemon/executor/service.h"
+#include "daemon/executor/sharing/sharing.h"
 #include "daemon/executor/supervisor.h"
 #include "netlink/netlink.h"
 #include "system/clock.h"
@@ -123,6 +124,7 @@ struct executor {
         char conf_path[CONF_PATH_SIZE * 4]; /* what is in force, for the engine to read */
         struct reload reload;
         struct conf_watch conf_watch;
+        struct sharing sharing;
         struct control *control;
         json_t *members; /* the cluster's own list, as the engine told it last; NULL: not yet */
         json_t *received; /* when entries of the log were; for the next engine; NULL: not known */

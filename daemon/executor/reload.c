@@ -1,7 +1,7 @@
 /*
  * The configuration is read again while everything runs. First it is looked at as a whole, and new addresses are
  * put in place: if that fails, nothing has changed. Then the executor, the agents and the engine go by it, in
- * this order. Nothing that a deadline depends on is among it, so none of them has to wait for the others.
+ * this order. Each hold names its own deadlines, so none of them has to wait for the others.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -103,6 +103,8 @@ static void take(struct executor *x, struct reading *reading)
                         0,
                         "a file system or the user database does not answer: users may be out of date");
         (void)json_object_update(x->users, reading->users); /* both are objects */
+        for (struct service *s = x->services; s < x->services + x->n_services; s++)
+                s->ttl_of_engine = usec_longer(s->ttl_of_engine, s->conf->ttl);
         conf_take(x->conf, next);
         x->reload.replaced = next;
         x->reload.is_under_way = true;
@@ -212,6 +214,8 @@ void reload_taken(struct executor *x, const char *error)
         if (!r->is_under_way)
                 return;
         r->is_under_way = false;
+        for (size_t i = 0; !error && i < x->n_services; i++)
+                x->services[i].ttl_of_engine = 0;
         reload_engine_ended(x); /* what it says from now on is meant by the new ones */
         for (size_t i = 0; i < r->changes.n; i++)
                 tell_change(x, &r->changes.list[i]);
@@ -224,6 +228,7 @@ void reload_taken(struct executor *x, const char *error)
                                error ? error : ""),
                      true);
         conf_changes_done(&r->changes);
+        sharing_look(x);
         if (r->is_wanted)
                 reload_ask(x);
 }

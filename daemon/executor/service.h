@@ -31,6 +31,7 @@ struct service {
 
         enum grip grip;
         struct hold hold; /* the last one */
+        usec_t ttl_of_engine; /* before a reload that it has yet to take; or 0 */
         struct instant held_at; /* when the engine last sent one */
         uint64_t epoch_seen; /* the highest one */
         uint64_t epoch_dead; /* let go of by ourselves: never held again */

@@ -144,11 +144,19 @@ static const struct ctl_command setup[] = {
           "TLS and authentication. --yes asks nothing, but implies neither --restart nor --replace-data. Repeat it "
           "after an interruption, or to see the lines again.\n"
           "Exit status: 0 this machine's part is done, 1 a step has failed, 4 refused, nothing has changed, 5 timed out." },
-        { "config", "check|dump [FILE]", "check the configuration, or print it with all defaults",
-          1, 2, CTL_OPTION_AS, false, false, ctl_config, "config check",
-          "Without FILE, check also examines this host: addresses, interfaces, ports, users, programs, data "
-          "directories, free space, clock.\n"
-          "Exit status: 1 if failoverd would refuse the configuration." },
+        { "config", "show|set|unset|edit|undo|check|dump [ARGUMENT...]", "change the configuration of all nodes, or check this one's",
+          1, CTL_ARGUMENTS_MAX, CTL_OPTION_AS | CTL_OPTION_ALL | CTL_OPTION_YES | CTL_OPTION_DRY_RUN, false, false, ctl_config, "config set ttl=5s",
+          "show\tprint the shared options that the nodes' files set; with --all, the others too\n"
+          "set NAME=VALUE...\tchange options on all nodes or on none\n"
+          "unset NAME...\treturn to their defaults\n"
+          "edit\tchange them in an editor\n"
+          "undo\ttake the last change back\n"
+          "check [FILE]\tcheck this node's files; without FILE, also this host's addresses, interfaces, ports, users, "
+          "programs, data directories, free space and clock\n"
+          "dump [FILE]\tprint this node's configuration with all defaults\n"
+          "NAME is the end of a full name, such as ttl or orders.ttl for service.orders.ttl. Programs, users, paths, "
+          "addresses and secrets can only be changed in the files.\n"
+          "Exit status: 1 the files are invalid, or a node has not applied the change; 4 refused, nothing has changed." },
         { "reload", "", "apply the changed configuration on this node",
           0, 0, 0, false, false, ctl_reload, "reload",
           "Needs root; systemctl reload failoverd does the same. Prints what has changed, and what needs a restart.\n"

@@ -7,6 +7,7 @@
 
 #include "daemon/failoverctl/base/https.h"
 #include "daemon/failoverctl/base/login.h"
+#include "daemon/failoverctl/config/config.h"
 #include "election/base/version.h"
 
 static bool wants_color(const struct ctl_options *o)
@@ -18,22 +19,24 @@ static bool wants_color(const struct ctl_options *o)
 
 static enum ctl_exit run(struct ctl *c, const struct ctl_command *command)
 {
+        bool needs_cluster = command->needs_cluster ||
+                             (command->run == ctl_config && cluster_config_has_verb(c->options.arguments[0]));
         enum ctl_exit exit_status = CTL_YES;
 
-        if (command->needs_cluster && !ctl_login_find(c))
+        if (needs_cluster && !ctl_login_find(c))
                 return CTL_USAGE;
         c->color = wants_color(&c->options);
-        if (command->needs_cluster && !ctl_https_complete(&c->options))
+        if (needs_cluster && !ctl_https_complete(&c->options))
                 return CTL_USAGE;
-        if (command->needs_cluster)
+        if (needs_cluster)
                 exit_status = ctl_find_endpoints(c);
-        if (exit_status == CTL_YES && command->needs_cluster)
+        if (exit_status == CTL_YES && needs_cluster)
                 exit_status = ctl_choose_member(c, command);
         if (exit_status == CTL_YES) {
                 exit_status = ctl_supply_service(c, command);
                 if (exit_status == CTL_YES)
                         exit_status = command->run(c);
-                if (exit_status == CTL_USAGE && command->needs_cluster)
+                if (exit_status == CTL_USAGE && needs_cluster)
                         ctl_offer_services(c, command);
         }
         ctl_client_done(c);

@@ -379,7 +379,7 @@ static const struct ctl_option_row rows[] = {
         { "help",            'h', 0,                    FLAG(help),          NULL,             "print this help; after a command, the help for that command" },
         { "to",              0,   CTL_OPTION_TO,        TAKE(take_to),       "NODE",           "the new master; for upgrade, the new major version" },
         { "at",              0,   CTL_OPTION_AT,        TAKE(take_at),       "TIME",           "switch over at this time, as in \"2026-03-01 02:00\"; a zone may follow" },
-        { "all",             0,   CTL_OPTION_ALL,       FLAG(all),           NULL,             "restart each node's database in turn, the master's last" },
+        { "all",             0,   CTL_OPTION_ALL,       FLAG(all),           NULL,             "restart: each node's database in turn, the master's last; config show: defaults too" },
         { "remove-old",      0,   CTL_OPTION_REMOVE_OLD, FLAG(remove_old),   NULL,             "delete the files of the version before the upgrade, on all nodes" },
         { "yes",             0,   CTL_OPTION_YES,       FLAG(yes),           NULL,             "do not ask for confirmation" },
         { "dry-run",         0,   CTL_OPTION_DRY_RUN,   FLAG(dry_run),       NULL,             "check, print the steps, and change nothing" },

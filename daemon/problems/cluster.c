@@ -139,6 +139,9 @@ static void judge_member(json_t *list, const json_t *status, const json_t *membe
                 problems_add_invalid_config(list, s.node, "its configuration files");
         else if (bool_at(member, "reload_refused"))
                 add_refused_reload(&s);
+        if (has_text(member, "config_behind"))
+                problem_add(&s, PROBLEM_CONFIG_BEHIND, "%s lacks a change of the configuration: %s",
+                            s.node, text_at(member, "config_behind"));
         judge_own_space(&s, json_object_get(member, "disk_space"));
         if (bool_at(member, "members_differ"))
                 problem_advise(problem_add(&s, PROBLEM_MEMBERS_DIFFER,

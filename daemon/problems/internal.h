@@ -33,6 +33,7 @@ void problems_of_service(json_t *list, const json_t *status, const json_t *servi
 void problems_of_removed_service(json_t *list, const json_t *service);
 void problems_of_node(const struct subject *s, const json_t *status, const json_t *service,
                       const json_t *node);
+void problems_of_options(const struct subject *s, const json_t *node);
 /* @whose is a phrase such as "failoverd's". */
 void problems_of_disk_space(const struct subject *s, const json_t *disk, const char *whose);
 /* Returns whether one of the node's failed proofs says the same as @reason. */

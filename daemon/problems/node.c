@@ -443,7 +443,7 @@ static void judge_findings(const struct subject *s, const json_t *node)
                                     text_at(f, "code"));
 }
 
-static void judge_options(const struct subject *s, const json_t *node)
+void problems_of_options(const struct subject *s, const json_t *node)
 {
         _cleanup_(buffer_done) struct buffer keys = { 0 };
         const json_t *key;
@@ -499,7 +499,7 @@ void problems_of_node(const struct subject *s, const json_t *status, const json_
                 problem_add(s, PROBLEM_ADDRESSES_DIFFER,
                             "the virtual IPs of service %s on %s differ from those on %s",
                             s->service, s->node, text_at(node, "vips_differ_from"));
-        judge_options(s, node);
+        problems_of_options(s, node);
         judge_elastic_ip(s, json_object_get(node, "elastic_ip"));
         problems_of_reach(s, node);
         judge_checks(s, node);

@@ -42,6 +42,8 @@ const struct problem_kind problem_kinds[PROBLEM_CODES] = {
                                           "On this member, the host name of a member or of etcd does not lead to the address in use." },
         [PROBLEM_CONFIG_INVALID]      = { "config_invalid",      WARNING,  "run \"failoverctl config check\" there, and correct the files",
                                           "The named member's configuration has an error, so failoverd would not start after a stop or a reboot." },
+        [PROBLEM_CONFIG_BEHIND]       = { "config_behind",       WARNING,  "remove the cause, or choose the value with \"failoverctl config set\"",
+                                          "The named member has not applied a change that was made with \"failoverctl config\", or its files were put back." },
         [PROBLEM_CERTIFICATE]         = { "certificate",         WARNING,  "run \"failoverctl tls status\", and renew the certificate",
                                           "A certificate expires soon, has expired, is revoked, or cannot be loaded." },
         [PROBLEM_LOG_DISK]            = { "log_disk",            CRITICAL, "free some space in failoverd's data directory",
@@ -129,7 +131,7 @@ const struct problem_kind problem_kinds[PROBLEM_CODES] = {
                                           "A setting or a client lets commits be acknowledged before a standby has them." },
         [PROBLEM_REPLICATION_DIFFERS] = { "replication_differs", WARNING,  "give all members the same options, and reload them",
                                           "This member's \"replication\" option differs from the master's." },
-        [PROBLEM_OPTIONS_DIFFER]      = { "options_differ",      WARNING,  "give both nodes the same values, and run \"failoverctl reload\" where you have changed one",
+        [PROBLEM_OPTIONS_DIFFER]      = { "options_differ",      WARNING,  "choose the value with \"failoverctl config set\", or correct the files and reload them",
                                           "The node runs with other options than the master, so the service would behave differently after a failover." },
 
         [PROBLEM_ADDRESS]             = { "address",             BY_ROLE,  "check the network interface on that node",

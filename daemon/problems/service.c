@@ -237,6 +237,11 @@ static void judge_nodes(const struct subject *s, const json_t *status, const jso
         bool has_faulty_standby = false;
         size_t i;
 
+        json_array_foreach(json_object_get(service, "other_voters"), i, node) {
+                const struct subject n = on_node(s, service, text_at(node, "name"));
+
+                problems_of_options(&n, node);
+        }
         json_array_foreach(json_object_get(service, "nodes"), i, node) {
                 const struct subject n = on_node(s, service, text_at(node, "node"));
                 size_t n_before = json_array_size(s->list);

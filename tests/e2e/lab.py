@@ -237,7 +237,7 @@ class Node:
                 with open("/proc/%d/cmdline" % pid, "rb") as file:
                     words = file.read().decode().split("\0")
                 with open("/proc/%d/comm" % pid, "rb") as file:
-                    if file.read() == b"failoverd-read\n":
+                    if file.read() in (b"failoverd-read\n", b"failoverd-edit\n"):
                         continue
             except (FileNotFoundError, ProcessLookupError):
                 continue

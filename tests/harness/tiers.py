@@ -24,7 +24,7 @@ SUITES = {
     "actions/mysql/": "unit/agents/ e2e/mysql/ e2e/monitoring/test_incidents_mysql",
     "actions/postgres/": "unit/agents/ e2e/postgres/",
     "actions/postgres/jobs/upgrade/": "e2e/postgres/test_agent_upgrade e2e/major/",
-    "conf/": "unit/conf/ e2e/cli/test_config_dump e2e/postgres/test_reload",
+    "conf/": "unit/conf/ e2e/cli/test_config_dump e2e/postgres/test_reload e2e/postgres/test_shared_config",
     "daemon/": "unit/daemon/ e2e/store/ e2e/upgrade/",
     "daemon/access/": "unit/daemon/ e2e/security/test_access",
     "daemon/api/": "unit/daemon/ e2e/store/ e2e/cli/ e2e/monitoring/",

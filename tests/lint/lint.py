@@ -24,7 +24,7 @@ PUBLIC = {
     "node": ["node.h", "describe.h", "members.h", "snapshot.h"],
     "system": None,
     "netlink": ["netlink.h", "firewall.h", "gate.h", "diversion.h", "isolation.h", "relay.h"],
-    "conf": ["conf.h", "upgraded.h"],
+    "conf": ["conf.h", "agreement.h", "edit.h", "upgraded.h"],
     "agent": ["jobs/advice.h", "jobs/catch-up.h", "agent.h", "attempts.h", "cluster.h", "jobs/evidence.h",
               "jobs/place.h", "own-log.h", "report/loss.h", "report/replay.h", "settings.h", "jobs/environment.h",
               "jobs/swap.h", "jobs/tree.h", "passwords.h", "report/mastership.h", "report/unflushed.h",
@@ -40,7 +40,7 @@ PUBLIC = {
     "executor": ["executor.h", "reading/fallback.h", "gate/gates.h", "agent/agent-hello.h", "agent/agent-program.h",
                  "scripts/child-guard.h", "fence/fence-call.h", "member-list.h", "ownership.h", "privileges.h"],
     "checks": ["checks.h"],
-    "engine": ["engine.h", "joining.h", "settings.h", "survey.h"],
+    "engine": ["engine.h", "config.h", "joining.h", "settings.h", "survey.h"],
     "access": ["edit.h", "logins.h", "peer.h", "policy.h"],
     "problems": ["problems.h"],
     "hazards": ["hazards.h"],
@@ -55,7 +55,7 @@ with open(GRAPH, encoding="utf-8") as graph:
 # Libraries by the beginning of the header's name, and the rooms that may use them.
 LIBRARIES = {
     "event2/": ["checks", "cloud", "system", "agent", "postgres", "mysql", "ground", "disk", "http", "peers", "pool", "executor", "engine"],
-    "jansson.h": ["checks", "access", "cloud", "system", "agent", "ground", "tls", "etcd", "pool", "executor", "engine", "problems", "api",
+    "jansson.h": ["conf", "checks", "access", "cloud", "system", "agent", "ground", "tls", "etcd", "pool", "executor", "engine", "problems", "api",
                   "hazards", "daemon", "failoverctl", "sim"],
     "curl/": ["cloud", "etcd", "failoverctl"],
     "curses.h": ["failoverctl"],

@@ -43,6 +43,7 @@ static const struct command {
         { SERVICE "upgrade*",              "upgrade",     NOBODY,  "a major upgrade was requested", "" },
         { SERVICE "survey* action=\"remove\"*", "upgrade-cleanup", NOBODY, "the removal of the old version's files was requested", "" },
         { SERVICE "settings/apply*",       "settings",    NOBODY,  "the database's settings were changed", "" },
+        { "POST /v1/config/apply*",        "config",      NOBODY,  "the configuration was changed", "" },
         { "POST /v1/tls/revoke*",          "revoke",      NOBODY,  "a certificate was revoked", "" },
         { "POST /v1/drain* shutdown=true*", "shutdown",   HERE,    "the machine ", " was shut down or rebooted" },
         { "POST /v1/drain* stop=true*",    "stop",        HERE,    "failoverd was stopped on ", "" },

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <sys/statvfs.h>
 
+#include "conf/agreement.h"
 #include "daemon/api/procedures/procedures.h"
 #include "daemon/api/status/history.h"
 #include "daemon/problems/problems.h"
@@ -192,24 +193,50 @@ static void compare_vips(const struct api *a, const struct conf_service *conf,
         }
 }
 
-/* With the master's, so that every member gives the same answer. */
+/* A new array of names, or NULL. With the master's, so that every member gives the same answer. */
+static json_t *options_that_differ(const struct option_digests *digests,
+                                   const struct node_service_view *v)
+{
+        json_auto_t *keys = json_array();
+
+        for (size_t k = 0; k < OPTION_DIGESTS_MAX; k++) {
+                const char *key = conf_digests_differ_in(digests,
+                                                         &v->reports[v->holder].option_digests, k);
+
+                if (key)
+                        (void)json_array_append_new(keys, json_string(key));
+        }
+        return json_array_size(keys) > 0 ? json_incref(keys) : NULL;
+}
+
 static void compare_options(const struct conf_service *conf, const struct node_service_view *v,
                             json_t *nodes)
 {
-        for (size_t i = 0; i < conf->n_members; i++) {
-                json_auto_t *keys = json_array();
+        for (size_t i = 0; i < conf->n_members; i++)
+                set(json_array_get(nodes, i), "options_differ",
+                    options_that_differ(&v->reports[conf->members[i]].option_digests, v));
+}
 
-                for (size_t k = 0; k < OPTION_DIGESTS_MAX; k++) {
-                        const char *key = conf_digests_differ_in(
-                                &v->reports[conf->members[i]].option_digests,
-                                &v->reports[v->holder].option_digests, k);
+/* Those that do not hold the service send no report on it. */
+static void compare_voters_options(const struct api *a, const struct conf_service *conf,
+                                   const struct node_service_view *v, json_t *service)
+{
+        json_auto_t *voters = json_array();
 
-                        if (key)
-                                (void)json_array_append_new(keys, json_string(key));
-                }
-                if (json_array_size(keys) > 0)
-                        set(json_array_get(nodes, i), "options_differ", json_incref(keys));
+        for (size_t i = 0; i < a->conf->cluster.n_members; i++) {
+                const struct conf_member *m = a->conf->cluster.members[i];
+                const struct option_digests digests = conf_voter_digests_read(
+                        engine_option_digests(a->engine, m->id), conf->name);
+                json_t *keys = m->role == CONF_OBSERVER || !engine_is_up(a->engine, m->id)
+                                       ? NULL
+                                       : options_that_differ(&digests, v);
+
+                if (keys)
+                        (void)json_array_append_new(voters, json_pack("{s:s, s:o}", "name", m->name,
+                                                                      "options_differ", keys));
         }
+        if (json_array_size(voters) > 0)
+                set(service, "other_voters", json_incref(voters));
 }
 
 static void add_to_service(struct api *a, size_t index, json_t *status, struct instant now)
@@ -247,6 +274,7 @@ static void add_to_service(struct api *a, size_t index, json_t *status, struct i
                 set(service, "addresses_here", json_true());
         compare_vips(a, conf, &v, json_object_get(service, "nodes"));
         compare_options(conf, &v, json_object_get(service, "nodes"));
+        compare_voters_options(a, conf, &v, service);
         for (size_t i = 0; i < conf->n_members; i++) {
                 json_t *node = json_array_get(json_object_get(service, "nodes"), i);
                 node_id id = conf->members[i];
@@ -402,6 +430,7 @@ void api_add_vitals(struct api *a, json_t *status, struct instant now)
         set(status, "wrong_names", engine_hosts_json(a->engine));
         set(status, "etcd", engine_etcd_json(a->engine));
         add_to_raft(a, json_object_get(status, "raft"));
+        api_put_config(a, json_object_get(status, "members"));
         json_array_foreach(json_object_get(status, "members"), i, o) {
                 node_id id = a->conf->cluster.members[i]->id;
                 const char *conflict = node_faults_of(engine_node(a->engine), id)->address_conflict;

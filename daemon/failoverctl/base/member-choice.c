@@ -32,15 +32,28 @@ static bool is_for_one_node(const struct ctl *c, const struct ctl_command *comma
 
 static bool is_for_any_member(const struct ctl *c, const struct ctl_command *command)
 {
-        static command_function *const list[] = {
-                ctl_switchover,    ctl_failover,       ctl_cancel,
-                ctl_pause_service, ctl_resume_service, ctl_restart,
-                ctl_maintenance,   ctl_wait,           ctl_promote,
-                ctl_upgrade,       ctl_settings,       ctl_lost,
-                ctl_backup,        ctl_members,        ctl_force_leave,
-                ctl_event,         ctl_query,          ctl_reachability,
-                ctl_rtt,           ctl_keys,           NULL
-        };
+        static command_function *const list[] = { ctl_switchover,
+                                                  ctl_failover,
+                                                  ctl_cancel,
+                                                  ctl_pause_service,
+                                                  ctl_resume_service,
+                                                  ctl_restart,
+                                                  ctl_maintenance,
+                                                  ctl_wait,
+                                                  ctl_promote,
+                                                  ctl_upgrade,
+                                                  ctl_settings,
+                                                  ctl_lost,
+                                                  ctl_backup,
+                                                  ctl_members,
+                                                  ctl_force_leave,
+                                                  ctl_event,
+                                                  ctl_query,
+                                                  ctl_reachability,
+                                                  ctl_rtt,
+                                                  ctl_keys,
+                                                  ctl_config,
+                                                  NULL };
 
         return is_among(command, list) && !is_for_one_node(c, command);
 }

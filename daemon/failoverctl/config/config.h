@@ -8,7 +8,8 @@
  *
  * A member's block comes and goes with its address. When it goes, so do its fence block and its place in each
  * service's "members". The other names of a block are member.NAME.role, .site, .host_name, .api_port, .raft_port and
- * .gossip_port.
+ * .gossip_port. Name them all when you add a member, with null for a default: a node that was away may still have
+ * an earlier block of that name.
  *
  * The result must be a valid configuration on every node, and two voters are valid only with mode = manual. So to
  * replace a member, leave its block until the successor is known, and then change the address, or remove one block
@@ -33,5 +34,6 @@ enum ctl_exit cluster_config_apply(struct ctl *c, const json_t *edits);
  * that the cluster still keeps. That alters nothing in a current copy, unless it was edited by hand after a change.
  */
 
-/* failoverctl config show|set|unset|edit|undo */
+/* command.c: failoverctl config show|set|unset|edit|undo */
+bool cluster_config_has_verb(const char *word);
 enum ctl_exit cluster_config_command(struct ctl *c);

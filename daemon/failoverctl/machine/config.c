@@ -7,6 +7,7 @@
 #include "conf/upgraded.h"
 #include "daemon/executor/agent/agent-program.h"
 #include "daemon/executor/member-list.h"
+#include "daemon/failoverctl/config/config.h"
 #include "daemon/failoverctl/machine/machine.h"
 #include "election/base/memory.h"
 #include "election/base/words.h"
@@ -267,10 +268,14 @@ enum ctl_exit ctl_config(struct ctl *c)
 
         if (c->options.as && (strcmp(what, "check") != 0 || c->options.n_arguments == 1))
                 return ctl_fail(c, CTL_USAGE, "--as is for \"config check FILE\"");
+        if (cluster_config_has_verb(what))
+                return cluster_config_command(c);
+        if (c->options.n_arguments > 2)
+                return ctl_fail(c, CTL_USAGE, "config %s takes one file at most", what);
         if (strcmp(what, "check") == 0)
                 return check(c, path, c->options.n_arguments == 1);
         if (strcmp(what, "dump") == 0)
                 return dump(c, path);
-        fprintf(stderr, "failoverctl: use config check or config dump, not \"%s\"\n", what);
+        fprintf(stderr, "failoverctl: use config show, set, unset, edit, undo, check or dump, not \"%s\"\n", what);
         return CTL_USAGE;
 }

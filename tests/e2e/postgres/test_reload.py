@@ -242,13 +242,12 @@ def test_file_with_an_error_changes_nothing(lab):
 def test_what_needs_a_restart_is_named(lab):
     before = read(lab.db1)
     change(lab.db1, "  profile = cloud", "  profile = cloud  heartbeat = 140ms")
-    change(lab.db1, "  max_loss = 64MiB", "  max_loss = 32MiB  ttl = 11s")
+    change(lab.db1, "  max_loss = 64MiB", "  max_loss = 32MiB")
     try:
         output = reload(lab.db1, 'cluster: heartbeat = 140ms instead of 150ms', "max_loss = 32MiB instead of 64MiB",
-                        'not yet in effect: service "orders": ttl = 11s instead of 10s',
                         "systemctl restart failoverd on all members")
-        equal(output.count("not yet in effect"), 3, output)  # renew follows ttl
-        check("ttl = 11s" in lab.db1.log(), "the journal has it, too")
+        equal(output.count("not yet in effect"), 1, output)
+        check("heartbeat = 140ms" in lab.db1.log(), "the journal has it, too")
         # The next engine goes by what is in force, not by what the file says.
         engine = lab.db1.processes("engine")
         kill_pids(engine)
@@ -256,7 +255,7 @@ def test_what_needs_a_restart_is_named(lab):
         wait_for("an answer", lambda: lab.db1.ctl_json("status"), poll=0.1)
         with open(os.path.join(lab.db1.run_dir, "failoverd.conf"), encoding="ascii") as file:
             in_force = file.read()
-        check("ttl = 10s" in in_force and "max_loss = 32MiB" in in_force, in_force)
+        check("heartbeat = 150ms" in in_force and "max_loss = 32MiB" in in_force, in_force)
     finally:
         write(lab.db1, before)
         reload(lab.db1)

@@ -87,7 +87,7 @@ static const struct {
           "service \"orders\": max_loss = 1MiB instead of 16MiB", BY_RELOAD },
         { "postgres {", "members = { db1, db2 } postgres {",
           "service \"orders\": members = { \"db1\", \"db2\" } instead of all members with role = member", BY_ALL },
-        { "postgres {", "ttl = 2s postgres {", "service \"orders\": ttl = 2s instead of 3s", BY_ALL },
+        { "postgres {", "ttl = 2s postgres {", "service \"orders\": ttl = 2s instead of 3s", BY_RELOAD },
         { "postgres { data_dir = \"/pg\" }", "",
           "postgres of service \"orders\" was removed", BY_ALL },
         { "postgres { data_dir = \"/pg\" }", "agent { command = /bin/true user = root }",
