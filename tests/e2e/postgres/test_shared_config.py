@@ -9,10 +9,12 @@ import subprocess
 import pytest
 
 import etcdlab
+from earlier import OLDEST_MEMBER, build_of
 from expect import LIMIT, check, equal, kill_pids, now, run, wait_for
 from harness.labs import shared_lab
 from lab import SERVICE, Lab
 from postgres.test_reload import change, read, write
+from upgrade.test_mixed import replace
 
 pytestmark = pytest.mark.needs("postgresql-common")
 
@@ -191,6 +193,20 @@ def test_new_timing_restarts_one_engine_after_the_other(lab):
     check_uninterrupted(lab, *writing)
 
 
+@pytest.mark.long
+def test_block_of_a_member_comes_and_goes(lab):
+    before = files(lab)
+    for address in ("10.77.0.14", None):
+        lab.db1.ctl("member", *(["add", "db3", address] if address else ["remove", "db3"]))
+        number = api(lab.db1, "/propose", {"edits": {"member.db3.address": address},
+                                           "replaces": api(lab.db1, "")["version"]})["id"]
+        wait_for("the trials", lambda n=number: "version" in api(lab.db1, "/apply", {"id": n}), poll=0.5)
+        wait_for("the reloads", lambda a=address: all(
+            ('member "db3"' in read(n)) == ('member "db3"' in in_force(n)) == bool(a) for n in lab.nodes.values()))
+    equal(files(lab), before)
+    config(lab.db1, "undo", status=4, says="belongs to the member list")
+
+
 def is_proposed(state, value):
     return ((state.get("proposed") or {}).get("edits") or {}).get("service.orders.max_lag") == value
 
@@ -250,3 +266,19 @@ def test_etcd_needs_a_switchover_for_a_new_ttl(build, sandbox):
         config(lab.db1, "set", SERVICE + ".ttl=9s", "--yes")
         check(lab.master() != master, "the master has stayed")
         equal(service(lab.db1)["lease_ttl_ms"], 9000)
+
+
+@pytest.mark.long
+def test_member_of_1_2_keeps_the_files_and_the_lease_as_they_are(build, sandbox):
+    with Lab(build=build_of(OLDEST_MEMBER), extra="  ttl = 8s\n") as lab:
+        lab.build = build  # whose clients are used
+        lab.start_pair()
+        for node in (lab.db2, lab.db1):
+            replace(lab, node, build, signal.SIGTERM)
+            lab.wait_whole()
+        config(lab.db1, "set", "ttl=9s", status=4, says="witness runs failoverd 1.2")
+        change(lab.db1, "ttl = 8s", "ttl = 9s")
+        lab.db1.ctl("reload")
+        equal(lab.outlast_lease(lab.db1, terms=0.3)["lease_ttl_ms"], 8000)
+        replace(lab, lab.witness, build, signal.SIGTERM)
+        wait_for("the new TTL", lambda: service(lab.db1).get("lease_ttl_ms") == 9000, poll=0.2)

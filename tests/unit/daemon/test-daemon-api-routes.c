@@ -44,10 +44,10 @@ static const struct {
           WEB "/lost/acknowledge" },
         { "ask read", "order admin",
           "/v1/backup /v1/gossip/join /v1/gossip/leave /v1/gossip/force-leave /v1/gossip/keys "
-          "/v1/members/1f/promote /v1/tls/token /v1/tls/revoke /v1/secede " WEB "/bootstrap " WEB "/promote "
+          "/v1/config/apply /v1/members/1f/promote /v1/tls/token /v1/tls/revoke /v1/secede " WEB "/bootstrap " WEB "/promote "
           WEB "/settings/propose " WEB "/settings/apply " WEB "/drill " WEB "/remove " WEB "/upgrade" },
-        { "ask read", "ask admin", WEB "/survey/renew" },
-        { "ask admin", "closed", WEB "/settings" },
+        { "ask read", "ask admin", "/v1/config/propose " WEB "/survey/renew" },
+        { "ask admin", "closed", "/v1/config " WEB "/settings" },
         { "ask admin", "order admin",
           "/v1/auth/tokens /v1/auth/tokens/a /v1/auth/certificates /v1/auth/certificates/a /v1/auth/other "
           "/v2/auth/users /v2/auth/users/a /v2/auth/roles /v2/auth/roles/keys:/a /v2/auth/other " WEB "/survey" },

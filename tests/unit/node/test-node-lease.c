@@ -564,7 +564,7 @@ static void restart_with_ttl(struct bench *b, usec_t ttl)
 }
 
 /* The others go by the TTL that the log granted, so the holder does, too (rule L9). */
-static void ttl_that_was_raised_in_the_file_counts_from_the_next_grant_on(void **state)
+static void ttl_that_was_raised_in_the_file_counts_only_once_the_log_has_it(void **state)
 {
         struct bench b;
         uint64_t epoch;
@@ -574,7 +574,11 @@ static void ttl_that_was_raised_in_the_file_counts_from_the_next_grant_on(void *
         bench_lead(&b, 3);
         epoch = bench_view(&b, 1).epoch;
         restart_with_ttl(&b, 10 * BENCH_TTL);
+        for (unsigned i = 0; i < 1000 && bench_holder(&b, 1)->old_incarnation != 0; i++)
+                bench_wait(&b, USEC_PER_MSEC);
+        b.drop_proposals = true;
         bench_wait(&b, 2 * BENCH_TTL);
+        b.drop_proposals = false;
         assert_int_equal(bench_view(&b, 1).state, FAILOVER_MASTER);
         assert_int_equal(bench_view(&b, 1).epoch, epoch);
         bench_isolate(&b, 1, true);
@@ -660,7 +664,7 @@ int main(void)
                 cmocka_unit_test(steps_of_two_processes_never_have_one_id),
                 cmocka_unit_test(lone_voter_without_resources_is_master_at_once_and_rests),
                 cmocka_unit_test(lease_without_room_for_a_demotion_does_not_hang_the_node),
-                cmocka_unit_test(ttl_that_was_raised_in_the_file_counts_from_the_next_grant_on),
+                cmocka_unit_test(ttl_that_was_raised_in_the_file_counts_only_once_the_log_has_it),
                 cmocka_unit_test(ttl_that_was_lowered_in_the_file_costs_no_lease),
                 cmocka_unit_test(much_shorter_ttl_is_held_before_the_adopted_hold_runs_out),
                 cmocka_unit_test(master_that_may_suspend_survives_a_much_shorter_ttl),
