@@ -101,6 +101,7 @@ def test_ttl_goes_up_and_down_under_a_writing_client(lab):
 def test_options_that_are_not_shared_are_refused_by_each_node(lab):
     before = files(lab)
     config(lab.db1, "set", "start_command=/bin/true", status=2, says="not a shared option")
+    config(lab.db1, "set", "site=east", status=2, says="ambiguous; write member.db1.site or member.db2.site or")
     for edits in ({"service.orders.postgres.start_command": "true"}, {"node.user": "root"},
                   {"service.orders.ttl": '5s" priority = "1'}):
         number = api(lab.db1, "/propose", {"edits": edits, "replaces": api(lab.db1, "")["version"]})["id"]
@@ -168,6 +169,8 @@ def test_node_that_was_away_catches_up(lab):
     config(lab.db1, "set", "max_lag=12s", "node.log_level=debug")
     lab.witness.start()
     wait_for("the witness", lambda: all_have(lab, "max_lag = 12s") and all_have(lab, "log_level = debug"), poll=0.1)
+    config(lab.witness, "unset", "log_level")
+    check("log_level" not in "".join(files(lab)) and "log_level = info" in in_force(lab.db2), files(lab))
 
 
 @pytest.mark.long
