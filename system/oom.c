@@ -8,6 +8,7 @@
 
 enum {
         SCORE_SPARED = -900, /* as Debian starts PostgreSQL: behind all others, but not for ever */
+        SCORE_OFFERED = 1000,
         SCORE_STEP = 100,
 };
 
@@ -33,4 +34,9 @@ void oom_spare(void)
 void oom_expose(void)
 {
         (void)set_score(0); /* raising is always allowed; without /proc there is no favour either */
+}
+
+void oom_offer(void)
+{
+        (void)set_score(SCORE_OFFERED); /* likewise */
 }

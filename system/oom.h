@@ -9,3 +9,6 @@ void oom_spare(void);
 
 /* No favour for this process and what it starts. */
 void oom_expose(void);
+
+/* This process and what it starts go before all others. */
+void oom_offer(void);
